@@ -39,6 +39,8 @@ use paths::Bases;
 pub use admin::Admin;
 pub use auth::{Auth, Issuer};
 pub use check::is_log_filter;
+pub(crate) use check::{is_name, not_a_name};
+pub(crate) use http::origin_of;
 pub use http::{DemoAccount, Http};
 pub use media::{Bucket, Media};
 pub use node::{MediaAddress, Node};

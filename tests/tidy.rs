@@ -19,9 +19,9 @@ const LONGER: &[(&str, usize)] = &[];
 /// shared ones.
 const ACTORS: &[(&str, &[&str])] = &[
     ("fuzzing", &["incarnation", "cluster", "mailbox", "shard", "store"]),
-    ("node", &["incarnation", "cluster", "placement", "router", "shard", "store"]),
-    ("archive", &["mailbox", "placement", "shard", "store"]),
-    ("shard", &["cluster", "group", "mailbox", "placement", "restart", "router", "store", "user"]),
+    ("node", &["incarnation", "cluster", "router", "shard", "store"]),
+    ("archive", &["mailbox", "shard", "store"]),
+    ("shard", &["cluster", "group", "mailbox", "restart", "router", "store", "user"]),
     ("router", &["incarnation", "cluster", "user"]),
     ("incarnation", &["store"]),
     ("mailbox", &["group"]),
@@ -30,8 +30,7 @@ const ACTORS: &[(&str, &[&str])] = &[
     ("session", &[]),
     ("cluster", &["restart"]),
     ("store", &[]),
-    ("files", &["placement"]),
-    ("placement", &[]),
+    ("files", &[]),
     ("restart", &[]),
 ];
 
@@ -39,6 +38,8 @@ const ACTORS: &[(&str, &[&str])] = &[
 const SHARED: &[&str] = &[
     "packet",
     "facts",
+    "map",
+    "placement",
     "message",
     "level",
     "codec",

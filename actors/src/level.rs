@@ -10,7 +10,7 @@
 //! | level | rules and formats |
 //! |---|---|
 //! | 1 | Data without a level: the rules and formats of release 0.1.0, commit 786f994 |
-//! | 2 | The expiry clock counts elapsed time (`shard::expiry_clock`). Accepted times follow a clock that is set back. A full outbox refuses changes of a group's members. Large groups send silent messages as copies. Reading on one device is in the log for the others. A user without a password can get one. Erased users of an issuer keep their mark. Groups have links, and can let only admins post. Messages can be erased, and disappear. Devices have push subscriptions, receive signals, and have keys for encryption. Batches, shard heads and mailbox heads begin with their level |
+//! | 2 | The expiry clock counts elapsed time (`shard::expiry_clock`). Accepted times follow a clock that is set back. A full outbox refuses changes of a group's members. Large groups send silent messages as copies. Reading on one device is in the log for the others. A user without a password can get one. Erased users of an issuer keep their mark. Groups have links, and can let only admins post. Messages can be erased, and disappear. Devices have push subscriptions, receive signals, and have keys for encryption. The cluster map can change. Batches, shard heads and mailbox heads begin with their level |
 //!
 //! Rules for a new level:
 //!
@@ -206,6 +206,17 @@ impl KnownLevels {
     pub fn may_know(&self, node: NodeId, level: u8) -> bool {
         let newest = self.known().others.get(&node).copied().flatten();
         newest.is_none_or(|newest| newest >= level)
+    }
+
+    /// Sets the other nodes. New ones have not reported.
+    pub fn set_others(&self, others: &[NodeId], now: Duration) {
+        let mut known = self.known();
+        let before = known.common();
+        let newest = |node: &NodeId| (*node, known.others.get(node).copied().flatten());
+        known.others = others.iter().map(newest).collect();
+        if known.common() != before {
+            known.since = now;
+        }
     }
 
     /// Records the newest level that a reachable node may use. `now` is this node's monotonic time.

@@ -65,11 +65,11 @@
 //! | [`archive`] | a stopped cluster saved as plain files, and data directories made from it |
 //! | [`files`] | photos, films and other files: disk storage, choice of nodes, repair |
 //! | [`cluster`] | links between nodes, over ractor_cluster |
-//! | [`placement`] | nodes of each shard and of each file |
 //! | [`restart`] | limit for the restarts of failed actors |
 //! | `fuzzing` | decoders of untrusted bytes, for `fuzz/` and `tests/fuzzing.rs` |
 //! | [`mutant`] | planted bugs that the simulation must detect, not in release builds |
 //! | [`facts`] | settings and progress that the nodes compare |
+//! | [`map`], [`placement`] | nodes of the cluster, and the nodes of each shard and of each file |
 //! | [`packet`], [`message`] | data types of packets between nodes, and of messages between users |
 //! | [`level`] | versions of replicated rules and stored formats |
 //! | [`codec`], [`clock`] | binary encoding, and the system's clocks |
@@ -100,6 +100,7 @@ pub mod inbox;
 pub mod incarnation;
 pub mod level;
 pub mod mailbox;
+pub mod map;
 pub mod message;
 pub mod mutant;
 pub mod node;

@@ -49,6 +49,10 @@ pub enum Mutant {
     ExpiresWhileOff,
     /// A replica without a record of its shard counts itself among the shard's first members.
     JoinsUnasked,
+    /// A node leaves the cluster before its shards have moved.
+    EndsChangeEarly,
+    /// The old replicas of a moving shard lose their votes before the new ones are filled.
+    RemovesEarly,
 }
 
 #[cfg(debug_assertions)]

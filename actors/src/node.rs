@@ -1,11 +1,12 @@
 //! Node: starts the components of one node in order and stops them in reverse.
 
 mod bootstrap;
+mod following;
 mod introduction;
+mod locating;
 mod progress;
 mod workers;
 
-use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,20 +16,20 @@ use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
 use rand::Rng;
 use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
+use tokio::task::JoinHandle;
 
 use crate::cluster::{Links, LinksConfig, LinksError, Timing};
 use crate::facts::Facts;
-use crate::ids::{BootId, NodeId, ShardId};
+use crate::ids::{BootId, NodeId};
 use crate::incarnation::{self, IncarnationService};
 use crate::level::UnknownLevel;
-use crate::placement;
+use crate::map::{ClusterMap, Contact, Member};
 use crate::router::{self, Router};
 use crate::shard::worker::{self, Disks, Settings, Worker};
-use crate::store::Wanted;
-use crate::store::{LostJournal, REPLICAS_TO_SPARE_ONE};
-use crate::store::{Recovery, StoreError};
-use crate::store::{Store, StoreOptions};
+use crate::store::{MapStore, Store, StoreError, StoreOptions};
 use bootstrap::{Port, Replicas, Waiting};
+use following::Following;
+use locating::Located;
 use progress::Progress;
 
 pub use workers::Workers;
@@ -37,10 +38,12 @@ pub use workers::Workers;
 pub struct Options {
     /// Name of the cluster.
     pub cluster: String,
-    /// Id of this node: its position in `members`, from 1.
+    /// Position of this node in `members`, from 1. Its id, unless the cluster map has changed.
     pub me: NodeId,
-    /// Name and link address (`host:port`) of each node, in the cluster's order.
-    pub members: Vec<(String, String)>,
+    /// Nodes of the configuration, in its order.
+    pub members: Vec<Contact>,
+    /// Whether the cluster is known to exist, so that an empty node waits for one of its nodes.
+    pub joins: bool,
     /// Secret that all nodes share.
     pub cookie: String,
     /// Whether the links between the nodes are encrypted.
@@ -51,7 +54,7 @@ pub struct Options {
     pub data: PathBuf,
     /// Number of shards in the cluster.
     pub shards: u16,
-    /// Number of nodes that keep each shard.
+    /// Wanted number of replicas of each shard, unless the cluster map has changed.
     pub replicas: u16,
     /// Number of shard workers. Each has its own thread.
     pub workers: usize,
@@ -65,6 +68,13 @@ pub struct Options {
     pub timing: Timing,
 }
 
+impl Options {
+    /// Returns the name and the addresses of this node.
+    fn contact(&self) -> &Contact {
+        &self.members[usize::from(self.me.0) - 1]
+    }
+}
+
 /// Error at the start of a node.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
@@ -74,6 +84,20 @@ pub enum StartError {
     /// The links could not be started.
     #[error(transparent)]
     Links(#[from] LinksError),
+    /// The cluster map lacks the node of this data directory.
+    #[error(
+        "this node was removed from the cluster; to add the machine again, start it with an empty \
+         data directory and run `rookery nodes add`"
+    )]
+    Removed,
+    /// The node cannot be added, because the running cluster has another number of shards.
+    #[error("cluster.shards is {own} here and {theirs} in the running cluster; set it to {theirs}")]
+    Shards {
+        /// Number in the configuration.
+        own: u16,
+        /// Number of the cluster.
+        theirs: u16,
+    },
     /// A thread or an actor could not be started.
     #[error("cannot start the threads and actors of the node: {0}")]
     Actors(String),
@@ -92,6 +116,11 @@ pub enum Health {
     Outdated,
     /// Only a newer program can read the data of this node.
     Newer(UnknownLevel),
+    /// An operator has removed this node from the cluster.
+    Removed,
+    /// The node has no data, and a running cluster does not know it by its number in the
+    /// configuration. It must start again with [`Options::joins`].
+    Misplaced,
 }
 
 impl Health {
@@ -111,8 +140,8 @@ pub struct Node {
     threads: Vec<(oneshot::Sender<()>, thread::JoinHandle<()>)>,
     root: ActorRef<()>,
     health: watch::Receiver<Health>,
-    placement: BTreeMap<ShardId, Vec<NodeId>>,
     progress: Progress,
+    following: Option<JoinHandle<()>>,
 }
 
 /// Root supervisor: watches the shard workers, the links and the incarnation service. Data on disk
@@ -149,19 +178,17 @@ impl Actor for Root {
 impl Node {
     /// Opens the data directory, then starts the shard workers and the links.
     pub async fn start(options: Options) -> Result<Self, StartError> {
-        let ids: Vec<NodeId> = (1..).map(NodeId).take(options.members.len()).collect();
-        let me = options.me;
-        let (store, recovery) = open_store(&options).await?;
-        let boot = BootId(rand::rng().random());
+        let Located { me, map, store, recovery } = locating::locate(&options).await?;
+        let (boot, map) = (BootId(rand::rng().random()), Arc::new(map));
         let clock = Arc::clone(&options.settings.clock);
-        let others: Vec<NodeId> = ids.iter().copied().filter(|node| *node != me).collect();
-        let router = Router::new((me, boot), options.shards, others.iter().copied(), clock);
+        let router = Router::new((me, boot), options.shards, std::iter::empty(), clock);
         let (progress, records) = Progress::start(&router, &options.data)?;
-        router.introduce(introduction::of(&options, &store, &recovery, records));
-        let placement = placement::place(options.shards, &ids, options.replicas);
+        router.introduce(introduction::of(&options, &map, (&store, &recovery), records));
+        router.set_contact(options.cluster.clone(), options.contact().clone());
+        router.adopt(Arc::clone(&map));
         let disks =
             Disks { journal: store.journal.clone(), checkpoints: store.checkpoints.clone() };
-        let replicas = Replicas::new(&options, placement.clone(), disks.clone(), recovery.shards);
+        let replicas = Replicas::new(&options, router.clone(), disks.clone(), recovery.shards);
         let hosted = replicas.none();
         let replicas = match store.incarnations.incarnation {
             Some(_) => Waiting::Opened(replicas.open(&store.incarnations)?),
@@ -178,8 +205,8 @@ impl Node {
             threads: Vec::new(),
             root,
             health,
-            placement,
             progress,
+            following: None,
         };
         let mut workers = Vec::new();
         for shards in hosted {
@@ -197,44 +224,60 @@ impl Node {
         let (settled_tx, granted) = watch::channel(None);
         let port =
             Port { router: router.clone(), granted: settled_tx, health: Arc::clone(&health_tx) };
-        let name = |node: NodeId| options.members[usize::from(node.0) - 1].0.clone();
-        let named = others.iter().map(|node| (*node, name(*node)));
-        node.start_incarnations(boot, named, options.replicas, port).await?;
-        tokio::spawn(replicas.follow(granted, node.workers.clone(), health_tx));
-        let dial = |node: NodeId| options.members[usize::from(node.0) - 1].1.clone();
+        node.start_incarnations(Arc::clone(&map), port).await?;
+        tokio::spawn(replicas.follow(granted, node.workers.clone(), Arc::clone(&health_tx)));
+        node.start_links(options, &map, health_tx).await?;
+        Ok(node)
+    }
+
+    /// Starts the links, and follows the cluster map from then on.
+    async fn start_links(
+        &mut self,
+        options: Options,
+        map: &ClusterMap,
+        health: Arc<watch::Sender<Health>>,
+    ) -> Result<(), StartError> {
+        let (router, name) = (self.router.clone(), options.contact().name.clone());
+        let dial = |member: &Member| {
+            let configured = options.members.iter().find(|other| member.is_called(&other.name));
+            configured.unwrap_or(&member.contact).dial.clone()
+        };
         let config = LinksConfig {
-            me,
-            boot,
-            cluster: options.cluster,
+            me: router.me(),
+            boot: router.boot(),
+            cluster: options.cluster.clone(),
+            peers: map.others(router.me()).map(|(node, member)| (node, dial(member))).collect(),
             cookie: options.cookie,
             encrypts: options.encrypts,
             listener: options.listener,
-            peers: others.iter().map(|node| (*node, dial(*node))).collect(),
             timing: options.timing,
             // Packets between the links and a single shard worker then cross no threads.
-            runtime: node.handles.first().filter(|_| node.handles.len() == 1).cloned(),
+            runtime: self.handles.first().filter(|_| self.handles.len() == 1).cloned(),
         };
-        let root = node.root.get_cell();
+        let root = self.root.get_cell();
         let links = Links::start(config, Arc::new(router.clone()), Some(root)).await?;
-        router.set_links(Box::new(links));
-        Ok(node)
+        let following = Following {
+            router,
+            maps: MapStore::of(&options.data),
+            incarnations: self.store.incarnation_store.clone(),
+            lookup: links.lookup(),
+            cluster: options.cluster,
+            name,
+            configured: options.members,
+            health,
+        };
+        self.router.set_links(Box::new(links));
+        self.following = Some(tokio::spawn(following.run()));
+        Ok(())
     }
 
     /// Starts the incarnation service. Must precede the links, because the service needs every
     /// event of a link.
-    async fn start_incarnations(
-        &self,
-        boot: BootId,
-        others: impl Iterator<Item = (NodeId, String)>,
-        replicas: u16,
-        port: Port,
-    ) -> Result<(), StartError> {
-        let others: BTreeMap<NodeId, String> = others.collect();
+    async fn start_incarnations(&self, map: Arc<ClusterMap>, port: Port) -> Result<(), StartError> {
         let arguments = incarnation::Arguments {
             me: self.router.me(),
-            boot,
-            replicas: usize::from(replicas).min(others.len() + 1),
-            others,
+            boot: self.router.boot(),
+            map,
             incarnations: self.store.incarnations.clone(),
             incarnation_store: self.store.incarnation_store.clone(),
             port: Arc::new(port),
@@ -300,14 +343,9 @@ impl Node {
         self.health.clone()
     }
 
-    /// Returns the nodes that keep each shard, the preferred leader first.
-    #[must_use]
-    pub const fn placement(&self) -> &BTreeMap<ShardId, Vec<NodeId>> {
-        &self.placement
-    }
-
     /// Writes a last checkpoint and stops the node: first the workers, then the storage.
     pub async fn stop(self) {
+        self.following.iter().for_each(JoinHandle::abort);
         self.workers.checkpoint();
         // The workers answer this request after the checkpoint request. By then, the storage has
         // queued the checkpoint.
@@ -328,34 +366,6 @@ fn address(worker: ActorRef<worker::Msg>) -> Box<dyn router::Worker> {
     Box::new(move |message| {
         let _stopping = worker.cast(message);
     })
-}
-
-/// Opens the data directory. A lost journal is an error only if the other nodes cannot restore it.
-async fn open_store(options: &Options) -> Result<(Store, Recovery), StartError> {
-    let wanted = Wanted {
-        cluster: options.cluster.clone(),
-        node: options.members[usize::from(options.me.0) - 1].0.clone(),
-        node_id: options.me,
-        shards: options.shards,
-        members: options.members.iter().map(|(name, _)| name.clone()).collect(),
-    };
-    let is_new = !options.data.join("node.id").exists();
-    let (data, mut store) = (options.data.clone(), options.store.clone());
-    let replicas = usize::from(options.replicas).min(options.members.len());
-    if replicas >= usize::from(REPLICAS_TO_SPARE_ONE) {
-        store.lost_journal = LostJournal::NewIncarnation;
-    }
-    let opened = tokio::task::spawn_blocking(move || Store::open(&data, &wanted, store)).await;
-    let opened = opened.map_err(text)??;
-    if is_new {
-        let directory = std::path::absolute(&options.data).unwrap_or_else(|_| options.data.clone());
-        tracing::warn!(
-            directory = %directory.display(),
-            "the data directory was empty: this node starts without data. If it had data before, \
-             stop it and correct `data` in the configuration"
-        );
-    }
-    Ok(opened)
 }
 
 fn text(error: impl ToString) -> StartError {

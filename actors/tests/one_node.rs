@@ -17,6 +17,7 @@ use actors::ids::{Timestamp, UserId};
 use actors::inbox::{Inbox, inbox};
 use actors::level::{KnownLevels, NEWEST};
 use actors::mailbox::rules::{LARGE_GROUP, Policy};
+use actors::map::Contact;
 use actors::message::{Accepted, Content, Entry, Extra, Refusal, Send, What};
 use actors::node::{Health, Node, Options};
 use actors::packet::{Answer, Ask, LeaderRequest, Packet, Question, Start, Tell};
@@ -55,7 +56,8 @@ async fn start(data: &tempfile::TempDir, clock: Arc<dyn Clock>) -> Node {
     let options = Options {
         cluster: "alone".into(),
         me: NodeId(1),
-        members: vec![("a".into(), address)],
+        members: vec![Contact { name: "a".into(), dial: address, ..Contact::default() }],
+        joins: false,
         cookie: "secret".into(),
         encrypts: true,
         listener,

@@ -25,6 +25,8 @@ mod host;
 mod network;
 #[path = "../../tests/simulation/node.rs"]
 mod node;
+#[path = "../../tests/simulation/operator.rs"]
+mod operator;
 #[path = "../../tests/simulation/oracle.rs"]
 mod oracle;
 #[path = "../../tests/simulation/sockets.rs"]

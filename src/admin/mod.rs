@@ -10,6 +10,8 @@ mod descriptions;
 mod drain;
 mod guard;
 mod missing;
+mod nodes;
+mod nodes_view;
 mod recorder;
 #[cfg(test)]
 mod tests;
@@ -33,6 +35,8 @@ use guard::{Subject, guard};
 pub use drain::{Drain, IsStopping, drain_routes};
 pub use guard::Guard;
 pub use missing::{at_risk, joining, leaderless, lost_without, missing, needed};
+pub use nodes::nodes_routes;
+pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use recorder::{Recorder, RecorderTaken};
 pub use token::AdminTokens;
 pub use view::{

@@ -13,7 +13,7 @@ pub struct ClusterView {
     /// Name of the answering node. Omitted by earlier versions.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub node: String,
-    /// All nodes, in the order of the configuration.
+    /// All nodes, in the order in which they have joined the cluster.
     pub nodes: Vec<NodeView>,
     /// All shards, ordered by number.
     pub shards: Vec<ShardView>,
@@ -173,7 +173,7 @@ pub struct ReplicaView {
     pub applied: Option<u64>,
     /// Number of log entries that the replica lags behind the leader; `None` if unknown.
     pub behind: Option<u64>,
-    /// Whether the replica is still copying data after its disk was lost. It does not vote yet.
+    /// Whether the replica is still copying data, to a new node or a new disk. It does not vote yet.
     /// Omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joining: bool,

@@ -66,7 +66,7 @@ pub(crate) struct AdminClient {
 }
 
 impl AdminClient {
-    /// Finds the first node that runs.
+    /// Finds the first node that is ready, or else the first one that runs.
     pub(crate) async fn connect(options: &AdminOptions) -> Result<Self, Failure> {
         let default = Path::new(DEV_CONFIG);
         let config = options.config.as_deref().or_else(|| default.exists().then_some(default));
@@ -83,6 +83,15 @@ impl AdminClient {
                  {TOKEN}"
             )));
         };
+        // A node that starts, drains or waits to be added is the second choice.
+        for url in &access.urls {
+            let is_ready = |(status, _): (StatusCode, _)| status.is_success();
+            if access.urls.len() > 1
+                && http::get(url, "/readyz", ALIVE_WITHIN).await.is_ok_and(is_ready)
+            {
+                return Ok(Self { url: url.clone(), token });
+            }
+        }
         let mut tried = Vec::new();
         for url in access.urls {
             match http::get(&url, "/healthz", ALIVE_WITHIN).await {
@@ -97,6 +106,16 @@ impl AdminClient {
         )))
     }
 
+    /// Returns the URL of the node's admin API.
+    pub(crate) fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Returns a client for the admin API at another URL.
+    pub(crate) fn at(self, url: String) -> Self {
+        Self { url, ..self }
+    }
+
     /// Returns a client for the node with this name.
     pub(crate) async fn of_node(self, name: &str) -> Result<Self, Failure> {
         let view = self.cluster().await?;
@@ -108,7 +127,7 @@ impl AdminClient {
             let text = format!("no node `{name}`; the nodes are {}", names.join(", "));
             return Err(Failure::configuration(text));
         };
-        let other = Self { url: node.admin_url.clone(), token: self.token };
+        let other = self.at(node.admin_url.clone());
         // Nodes on different machines often have the same loopback address.
         match other.cluster().await {
             Ok(view) if view.node == name => Ok(other),
@@ -147,7 +166,7 @@ impl AdminClient {
         // A refusal of an unknown user names the field.
         if status == StatusCode::NOT_FOUND && problem["field"].is_null() {
             return Failure::configuration(format!(
-                "{} has no accounts; use the `admin_listen` address of a node with this version",
+                "{} does not know this call; use the `admin_listen` address of a node with this version",
                 self.url
             ));
         }

@@ -17,6 +17,7 @@ mod http;
 mod logging;
 mod manual;
 mod node;
+mod nodes;
 mod processes;
 mod restore_data;
 mod signals;
@@ -123,7 +124,7 @@ enum Command {
         verbatim_doc_comment
     )]
     RestoreData(RestoreData),
-    /// Save a stopped cluster to a directory, as a backup or to change its number of nodes.
+    /// Save a stopped cluster to a directory, as a backup.
     ///
     /// Needs the data directories of most nodes. Stop all nodes first: SIGTERM is enough. Photos and
     /// files are not included; copy the folder `media` of each data directory.
@@ -156,6 +157,14 @@ enum Command {
         rookery drain b --config cluster.toml\n  \
         rookery drain b --config cluster.toml --undo")]
     Drain(drain::Options),
+    /// List the nodes of a running cluster, or add, remove, replace and rename them.
+    ///
+    /// Each change prints its plan first, and asks for confirmation. The cluster serves its users
+    /// meanwhile. Exits with 2 if a plan is refused, and with 1 if it may succeed later.
+    #[command(after_help = "Examples:\n  \
+        rookery nodes --config cluster.toml\n  \
+        rookery nodes add d e --config cluster.toml --dry-run")]
+    Nodes(nodes::Options),
     /// Show the way of one message: when it was accepted, and which devices have it.
     ///
     /// Shows no content. The id of a message is in the answer to its sender, in each event with the
@@ -305,6 +314,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Restore(options) => archive::restore(&options),
         Command::Status(status) => block_on(status::run(status)),
         Command::Drain(options) => block_on(drain::run(options)),
+        Command::Nodes(options) => block_on(nodes::run(options)),
         Command::Explain(options) => block_on(explain::run(options)),
         Command::Token(token) => token::run(&token.config, &token.user, token.days),
         Command::User(user) => block_on(user::run(user)),

@@ -1,14 +1,19 @@
 //! `rookery node`: runs one node in the foreground.
 
+use std::os::unix::process::CommandExt;
 use std::path::Path;
+use std::process::Command;
 
 use rookery::audit;
 use rookery::config::Config;
-use rookery::node::Control;
+use rookery::node::{Control, NodeError};
 use tokio::sync::mpsc;
 
 use super::logging::Log;
 use super::{Failure, Outcome, check, signals};
+
+/// Environment variable that a node sets for itself after it has found a running cluster.
+const JOINS: &str = "ROOKERY_JOINS";
 
 /// Runs the node until it is stopped. Exit codes 2 and 3 mean that it could not start.
 pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
@@ -41,9 +46,25 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     };
     let stop = signals::stop_wish(exit_with_stdin, reload_all)
         .map_err(|error| Failure::new(format!("cannot install signal handlers: {error}")))?;
-    let ended = rookery::node::run(config, name, Control { stop, reload });
+    let joins = std::env::var_os(JOINS).is_some();
+    let ended = rookery::node::run(config, name, Control { stop, reload, joins });
     audit::flush();
-    ended.map_err(|error| Failure::with_code(error.exit_code(), error.to_string()))
+    match ended {
+        Err(NodeError::Misplaced) => Err(join()),
+        ended => ended.map_err(|error| Failure::with_code(error.exit_code(), error.to_string())),
+    }
+}
+
+/// Replaces the process by one that waits for the running cluster. Returns only after an error.
+fn join() -> Failure {
+    tracing::info!("found a running cluster: starting again to join it");
+    let error = match std::env::current_exe() {
+        Ok(program) => {
+            Command::new(program).args(std::env::args_os().skip(1)).env(JOINS, "1").exec()
+        }
+        Err(error) => error,
+    };
+    Failure::new(format!("{}: {error}", NodeError::Misplaced))
 }
 
 /// Reads the configuration file again and applies its log filter. An invalid file changes nothing.

@@ -97,14 +97,15 @@ fn placeholder(findings: &mut Findings, key: &str, secret: &str) {
 }
 
 /// Checks the name of a cluster or node. Names are used in file names and tokens.
-fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     let ok = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     name.len() <= 32
         && name.bytes().next().is_some_and(|b| b.is_ascii_lowercase())
         && name.bytes().all(ok)
 }
 
-fn not_a_name(given: &str) -> String {
+/// Returns the reason why a text is no name.
+pub(crate) fn not_a_name(given: &str) -> String {
     format!("must be 1 to 32 characters of a-z 0-9 -, beginning with a letter, not {given:?}")
 }
 

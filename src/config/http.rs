@@ -65,8 +65,7 @@ impl Http {
     /// others.
     #[must_use]
     pub fn origins(&self, nodes: &[Node]) -> Vec<String> {
-        let origin = |node: &Node| node.url.splitn(4, '/').take(3).collect::<Vec<_>>().join("/");
-        let chats = nodes.iter().filter(|_| self.chat).map(origin);
+        let chats = nodes.iter().filter(|_| self.chat).map(|node| origin_of(&node.url));
         self.cors_origins.iter().cloned().chain(chats).collect()
     }
 
@@ -75,6 +74,11 @@ impl Http {
     pub fn proxy_networks(&self) -> Vec<IpNet> {
         self.trusted_proxies.iter().filter_map(|text| network(text)).collect()
     }
+}
+
+/// Returns scheme, host and port of a URL.
+pub(crate) fn origin_of(url: &str) -> String {
+    url.splitn(4, '/').take(3).collect::<Vec<_>>().join("/")
 }
 
 /// Parses an IP address, or a network such as `10.0.0.0/8`.

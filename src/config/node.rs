@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use actors::map::{Contact, MediaContact};
 use serde::Deserialize;
 
 /// Difference between the ports of `listen` and, by default, `media_listen`.
@@ -122,6 +123,22 @@ impl Node {
     pub fn admin_url(&self) -> String {
         let scheme = if self.encrypts_admin { "https" } else { "http" };
         format!("{scheme}://{}", self.admin_listen)
+    }
+
+    /// Returns the name and the addresses, for the cluster map.
+    #[must_use]
+    pub fn contact(&self) -> Contact {
+        let media = |media: &MediaAddress| MediaContact {
+            dial: media.dial.clone(),
+            url: media.url.clone(),
+        };
+        Contact {
+            name: self.name.clone(),
+            dial: self.cluster_dial.clone(),
+            url: self.url.clone(),
+            admin_url: self.admin_url(),
+            media: self.media.as_ref().map(media),
+        }
     }
 
     /// Changes the default addresses for clients to `https`. On loopback, the admin API stays

@@ -41,11 +41,13 @@ impl Media {
             return Ok(vec![bucket]);
         }
         self.refresh().await;
-        let others = self.peers.values();
-        let usable = others.filter(|peer| peer.status().is_some_and(|status| status.has_space));
+        let others = self.peers.all();
+        let usable =
+            others.values().filter(|peer| peer.status().is_some_and(|status| status.has_space));
         let mut members: Vec<NodeId> = usable.map(|peer| peer.id).collect();
         members.extend(self.status().has_space.then_some(self.me));
-        let copies = usize::from(self.settings.copies).min(self.nodes);
+        members.retain(|node| self.peers.stays(*node));
+        let copies = usize::from(self.settings.copies).min(self.peers.staying());
         let chosen = rules::storage_nodes(prefix, &members, copies);
         if chosen.len() < copies {
             let detail = "too few nodes are up and have disk space for a new file; try again later";
@@ -57,12 +59,12 @@ impl Media {
 
     /// Asks the other nodes for their status, if the last answers are old.
     async fn refresh(&self) {
-        join_all(self.peers.values().map(|peer| peer.refresh())).await;
+        join_all(self.peers.all().values().map(|peer| peer.refresh())).await;
     }
 
     /// Returns all other nodes with a media service, in the rank order of this prefix.
     pub(super) fn others(&self, prefix: u16) -> Vec<Store> {
-        let members: Vec<NodeId> = self.peers.keys().copied().collect();
+        let members: Vec<NodeId> = self.peers.all().keys().copied().collect();
         let ranked = rules::storage_nodes(prefix, &members, members.len());
         ranked.into_iter().filter_map(|node| self.store(node)).collect()
     }

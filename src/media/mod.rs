@@ -19,6 +19,7 @@ mod headers;
 mod information;
 mod limits;
 mod peer;
+mod peers;
 mod popularity;
 mod possession;
 mod repairing;
@@ -31,7 +32,6 @@ mod storing;
 mod uploads;
 mod whole;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -48,7 +48,8 @@ use crate::rest::{self, Rest};
 use bucket::Bucket;
 use edge::Edge;
 use limits::Limits;
-use peer::{ClusterClock, NodeStatus, Peer};
+use peer::{ClusterClock, NodeStatus};
+use peers::Peers;
 use popularity::Popularity;
 use scanning::Scanner;
 use slowing::Slowing;
@@ -57,6 +58,7 @@ use store::Store;
 pub use blocking::routes as operator_routes;
 pub use document::openapi;
 pub use information::{Information, routes as information_routes};
+pub use peers::Nodes;
 pub use repairing::Others;
 pub use server::{Listener, Server};
 
@@ -77,9 +79,7 @@ pub struct Media {
     bucket: Option<Arc<Bucket>>,
     key: MediaKey,
     clock: ClusterClock,
-    peers: BTreeMap<NodeId, Arc<Peer>>,
-    /// Number of nodes in the cluster.
-    nodes: usize,
+    peers: Arc<Peers>,
     limits: Arc<Limits>,
     slowing: Slowing,
     finished: storing::Finished,
@@ -135,7 +135,7 @@ impl Media {
     /// Opens the files of a node. Returns the service and the repair of its files.
     pub fn open(
         config: &Config,
-        (me, own): (NodeId, &config::Node),
+        (me, own, nodes): (NodeId, &config::Node, Nodes),
         (information, rest): (Information, Arc<Rest>),
         clock: ClusterClock,
         trial: Trial,
@@ -144,14 +144,7 @@ impl Media {
         let options = DiskOptions { free_min: settings.free_min, fault: trial.fault };
         let disk = Disk::open(&own.data, options)?;
         let key = MediaKey::of(config.cluster.cookie.reveal());
-        let client = peer::client();
-        let others = config.ids().filter(|(id, _)| *id != me);
-        let peer = |(id, node): (NodeId, &config::Node)| {
-            let dial = &node.media.as_ref()?.dial;
-            let of = (id, node.name.as_str(), dial.as_str());
-            Some((id, Peer::new(of, key.clone(), Arc::clone(&clock), client.clone())))
-        };
-        let peers: BTreeMap<NodeId, Arc<Peer>> = others.filter_map(peer).collect();
+        let peers = Arc::new(Peers::new((me, nodes), key.clone(), Arc::clone(&clock)));
         let usual = RepairOptions::default();
         let (pause, patience) = trial.repair.unwrap_or((usual.pause, usual.patience));
         let options = RepairOptions {
@@ -164,7 +157,7 @@ impl Media {
         let scanner = settings.scan_url.as_deref().map(Scanner::new).transpose();
         let scanner = scanner.map_err(NotOpened::Scanner)?;
         let expiry_clock = Arc::default();
-        let others = Others::new(peers.clone(), Arc::clone(&expiry_clock));
+        let others = Others::new(Arc::clone(&peers), Arc::clone(&expiry_clock));
         let repair = Repair::new(me, disk.clone(), others, options);
         let bucket = settings.bucket.as_ref().map(Bucket::new).transpose()?.map(Arc::new);
         let media = Self {
@@ -173,7 +166,6 @@ impl Media {
             name: own.name.clone(),
             bucket,
             peers,
-            nodes: config.nodes.len(),
             limits: Limits::new(&settings),
             slowing: Slowing::new(),
             finished: storing::Finished::default(),
@@ -238,10 +230,17 @@ impl Media {
         self.limits.has_transfers()
     }
 
+    /// Returns whether the disk of this node has files, apart from cached ones.
+    #[must_use]
+    pub fn has_files(&self) -> bool {
+        self.disk.totals().files > 0
+    }
+
     /// Returns the state of the files on all nodes.
     #[must_use]
     pub fn overview(&self) -> Overview {
-        let peers = self.peers.values();
+        let all = self.peers.all();
+        let peers = all.values();
         let others = peers.clone().filter_map(|peer| Some(peer.status()?.single_copies));
         Overview {
             single_copies: self.repair.single_copies() + others.sum::<u64>(),
@@ -296,7 +295,7 @@ impl Media {
         if node == self.me {
             return Some(self.here());
         }
-        self.peers.get(&node).cloned().map(Store::There)
+        self.peers.get(node).map(Store::There)
     }
 }
 

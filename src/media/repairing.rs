@@ -1,6 +1,5 @@
 //! Repairing: gives `actors::files::repair` access to the files of the other nodes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,35 +9,38 @@ use actors::ids::{NodeId, Timestamp};
 use bytes::Bytes;
 
 use super::peer::Peer;
+use super::peers;
 
 /// Other nodes of the cluster.
 pub struct Others {
-    peers: BTreeMap<NodeId, Arc<Peer>>,
+    peers: Arc<peers::Peers>,
     /// Time that decides about deletions, in milliseconds, as known to this node.
     expiry_clock: Arc<AtomicU64>,
 }
 
 impl Others {
-    pub(super) const fn new(
-        peers: BTreeMap<NodeId, Arc<Peer>>,
-        expiry_clock: Arc<AtomicU64>,
-    ) -> Self {
+    pub(super) const fn new(peers: Arc<peers::Peers>, expiry_clock: Arc<AtomicU64>) -> Self {
         Self { peers, expiry_clock }
     }
 
-    fn peer(&self, node: NodeId) -> Result<&Peer, NoAnswer> {
-        self.peers.get(&node).map(Arc::as_ref).ok_or(NoAnswer)
+    fn peer(&self, node: NodeId) -> Result<Arc<Peer>, NoAnswer> {
+        self.peers.get(node).ok_or(NoAnswer)
     }
 }
 
 impl Peers for Others {
     fn nodes(&self) -> Vec<NodeId> {
-        self.peers.keys().copied().collect()
+        self.peers.all().keys().copied().collect()
+    }
+
+    fn is_leaving(&self, node: NodeId) -> bool {
+        !self.peers.stays(node)
     }
 
     fn now(&self) -> Timestamp {
         // All nodes follow the latest clock, so that they delete a file at the same time.
-        let others = self.peers.values().filter_map(|peer| Some(peer.status()?.expiry_clock));
+        let peers = self.peers.all();
+        let others = peers.values().filter_map(|peer| Some(peer.status()?.expiry_clock));
         let own = Timestamp(self.expiry_clock.load(Ordering::Relaxed));
         others.fold(own, Timestamp::max)
     }

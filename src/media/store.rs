@@ -46,6 +46,15 @@ impl fmt::Display for Store {
 }
 
 impl Store {
+    /// Returns the node of this storage. `None` for the bucket.
+    pub(super) fn node(&self) -> Option<NodeId> {
+        match self {
+            Self::Here(node, _) => Some(*node),
+            Self::There(peer) => Some(peer.id),
+            Self::Bucket(_) => None,
+        }
+    }
+
     pub(super) async fn begin(&self, name: &UploadName, plan: &Plan) -> Result<Progress, Failed> {
         match self {
             Self::Here(_, disk) => Ok(disk.begin(name, *plan).await?),

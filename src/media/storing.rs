@@ -199,6 +199,11 @@ impl Media {
 
     async fn finish(&self, upload: Ongoing) -> Result<Done, Problem> {
         let Ongoing { name, plan, stores, .. } = upload;
+        if stores.iter().filter_map(Store::node).any(|node| !self.peers.stays(node)) {
+            let detail =
+                "a node with this upload leaves the cluster; ask for the offset, and continue";
+            return Err(Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1)));
+        }
         let sha256 = match (plan.sha256, stores.first()) {
             (None, Some(store)) => store.hash(&name).await?,
             (sha256, _) => sha256.unwrap_or_default(),

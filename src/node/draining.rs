@@ -98,6 +98,11 @@ impl Draining {
         }
     }
 
+    /// Returns whether a drain has taken all its steps.
+    pub(super) fn is_over(&self) -> bool {
+        matches!(&*self.progress(), Progress::Draining(steps) if steps.is_finished())
+    }
+
     fn progress(&self) -> MutexGuard<'_, Progress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }

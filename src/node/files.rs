@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::ids::NodeId;
 use actors::router::Router;
 use axum::Router as Routes;
 
@@ -49,7 +48,7 @@ impl Files {
     /// Starts the service on the open port.
     pub(super) fn start(
         config: &Config,
-        (me, own): (NodeId, &config::Node),
+        own: &config::Node,
         rest: &Arc<Rest>,
         router: &Router,
         (listener, connections, tls): (Option<Listener>, ConnectionLimit, Option<Tls>),
@@ -62,7 +61,9 @@ impl Files {
         let clock = Arc::new(move || clock.agreed());
         let information = Information::new(config, address);
         let with = (information.clone(), Arc::clone(rest));
-        let opened = Media::open(config, (me, own), with, clock, test_faults::files());
+        let (me, cluster) = (router.me(), router.clone());
+        let nodes = Arc::new(move || cluster.nodes());
+        let opened = Media::open(config, (me, own, nodes), with, clock, test_faults::files());
         let (media, repair) = match opened {
             Ok(opened) => opened,
             Err(error) => {

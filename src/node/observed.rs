@@ -4,6 +4,7 @@ mod gauges;
 mod lasting;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use actors::facts::Metrics;
 use actors::facts::rules::Problem;
 use actors::ids::{NodeId, ShardId, Timestamp};
 use actors::level;
+use actors::map::{self, ClusterMap, Member};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::node as chat;
@@ -49,7 +51,8 @@ pub(super) struct View {
     router: Router,
     workers: chat::Workers,
     registry: Arc<ConnectionRegistry>,
-    placement: BTreeMap<ShardId, Vec<NodeId>>,
+    /// Data directory of this node.
+    data: PathBuf,
     own: RwLock<Vec<ShardStatus>>,
     readiness: Mutex<Readiness>,
     probes: Mutex<Probes>,
@@ -66,20 +69,19 @@ pub(super) struct View {
 impl View {
     pub(super) fn new(
         config: Config,
-        me: NodeId,
+        own: &crate::config::Node,
         node: &chat::Node,
         registry: Arc<ConnectionRegistry>,
         recorder: Recorder,
     ) -> Self {
         let (router, workers) = (node.router().clone(), node.workers().clone());
-        let placement = node.placement().clone();
         let view = Self {
             config,
-            me,
+            me: router.me(),
             router,
             workers,
             registry,
-            placement,
+            data: own.data.clone(),
             own: RwLock::default(),
             readiness: Mutex::default(),
             probes: Mutex::default(),
@@ -138,7 +140,7 @@ impl View {
                     || status.is_ok_and(|at| self.is_current(&own[at], health.get(shard))),
             }
         };
-        let shards: Vec<Seen> = self.placement.iter().map(seen).collect();
+        let shards: Vec<Seen> = self.router.map().placement.iter().map(seen).collect();
         let mut readiness = lock(&self.readiness);
         let had_started = readiness.has_started();
         readiness.observe(&shards, self.router.running());
@@ -171,17 +173,16 @@ impl View {
         if self.router.is_draining() {
             return Err(NotReady::Stopping);
         }
-        let of = self.config.nodes.len();
-        let nodes = (1..).map(NodeId).take(of).filter(|node| self.router.is_up(*node)).count();
-        if nodes * 2 <= of {
-            return Err(NotReady::Isolated { nodes, of });
+        let map = self.router.map();
+        if !map::is_majority(&map.quorums(), |node| self.router.is_up(node)) {
+            let nodes = map.nodes.keys().filter(|node| self.router.is_up(**node)).count();
+            return Err(NotReady::Isolated { nodes, of: map.nodes.len() });
         }
         lock(&self.readiness).result()
     }
 
     fn name(&self, node: NodeId) -> String {
-        let at = usize::from(node.0).saturating_sub(1);
-        self.config.nodes.get(at).map(|node| node.name.clone()).unwrap_or_default()
+        self.router.map().name(node)
     }
 
     /// Returns term and leader of a shard; `None` if the last known leader is unreachable or no
@@ -190,11 +191,11 @@ impl View {
         self.router.leader(shard).filter(|leader| self.router.still_serves(shard, *leader))
     }
 
-    fn node(&self, id: NodeId, node: &crate::config::Node) -> NodeView {
+    fn node(&self, id: NodeId, node: &Member) -> NodeView {
         let mut view = NodeView {
             name: node.name.clone(),
-            url: node.url.clone(),
-            admin_url: node.admin_url(),
+            url: node.contact.url.clone(),
+            admin_url: node.contact.admin_url.clone(),
             state: NodeState::Down,
             pid: None,
             version: None,
@@ -203,8 +204,8 @@ impl View {
             down_since: None,
             metrics: None,
         };
-        let leads =
-            self.placement.keys().filter(|shard| self.leader(**shard).is_some_and(|l| l.1 == id));
+        let leads = (0..self.router.shards())
+            .filter(|shard| self.leader(ShardId(*shard)).is_some_and(|l| l.1 == id));
         view.leads = u32::try_from(leads.count()).unwrap_or(u32::MAX);
         if id == self.me {
             let draining = self.router.is_draining();
@@ -229,15 +230,18 @@ impl View {
 
     /// Returns the client URLs of this node and of the other nodes that are up.
     fn client_urls(&self) -> Vec<Arc<str>> {
-        let own = self.config.ids().find(|(id, _)| *id == self.me);
-        let own = own.map(|(_, node)| node.url.as_str().into());
+        let own =
+            self.router.nodes().nodes.get(&self.me).map(|node| node.contact.url.as_str().into());
         own.into_iter().chain(self.elsewhere()).collect()
     }
 
     /// Returns the client URLs of the other nodes that are up and not draining.
     pub(super) fn elsewhere(&self) -> Vec<Arc<str>> {
-        let others = self.config.ids().filter(|(id, _)| *id != self.me);
-        let views = others.map(|(id, node)| self.node(id, node));
+        let map = self.router.nodes();
+        let views = map
+            .others(self.me)
+            .filter(|(id, _)| map.stays(*id))
+            .map(|(id, node)| self.node(id, node));
         views.filter(|view| view.state == NodeState::Up).map(|view| view.url.into()).collect()
     }
 
@@ -262,9 +266,10 @@ impl View {
     fn files(&self) -> Option<FilesView> {
         let media = self.media.get()?.as_deref();
         let overview = media.map(Media::overview).unwrap_or_default();
-        let without = self.config.ids().filter(|(id, node)| {
-            let is_off = *id == self.me && media.is_none();
-            is_off || node.media.is_none() || overview.silent.contains(id)
+        let map = self.router.nodes();
+        let without = map.nodes.iter().filter(|(id, node)| {
+            let is_off = **id == self.me && media.is_none();
+            is_off || node.contact.media.is_none() || overview.silent.contains(id)
         });
         let without = without.map(|(_, node)| node.name.clone()).collect();
         Some(FilesView { single_copies: overview.single_copies, without })
@@ -280,11 +285,16 @@ impl View {
         self.router.problems().into_iter().map(view).collect()
     }
 
-    fn shard(&self, shard: ShardId, health: &BTreeMap<ShardId, ShardHealth>) -> ShardView {
+    fn shard(
+        &self,
+        map: &ClusterMap,
+        shard: ShardId,
+        health: &BTreeMap<ShardId, ShardHealth>,
+    ) -> ShardView {
         let leader = self.leader(shard);
         let health = health.get(&shard).filter(|_| leader.is_some());
-        // After an edit of `cluster.replicas`, a shard can have more replicas than configured.
-        let placed = self.placement.get(&shard).map_or(&[][..], Vec::as_slice);
+        // During a move, and after an edit of `cluster.replicas`, a shard has further replicas.
+        let placed = map.voters(shard);
         let voting =
             health.into_iter().flat_map(|health| health.replicas.iter().map(|(node, _)| node));
         let nodes = placed.iter().chain(voting.filter(|node| !placed.contains(node)));
@@ -294,7 +304,7 @@ impl View {
             // The leader reports progress only for voting replicas.
             let joining = health.is_some() && known.is_none();
             ReplicaView {
-                node: self.name(*node),
+                node: map.name(*node),
                 applied,
                 joining,
                 behind: applied.zip(health).map(|(at, health)| health.last.saturating_sub(at)),
@@ -329,19 +339,19 @@ impl View {
 
 impl Observed for View {
     fn cluster(&self) -> ClusterView {
-        let health = self.health();
+        let (health, map) = (self.health(), self.router.nodes());
         let mut view = ClusterView {
             cluster: self.config.cluster.name.clone(),
             node: self.name(self.me),
-            nodes: self.config.ids().map(|(id, node)| self.node(id, node)).collect(),
-            shards: self.placement.keys().map(|shard| self.shard(*shard, &health)).collect(),
+            nodes: map.nodes.iter().map(|(id, node)| self.node(*id, node)).collect(),
+            shards: map.placement.keys().map(|shard| self.shard(&map, *shard, &health)).collect(),
             level: self.level(),
             problems: self.problems(),
             missing: Vec::new(),
             files: self.files(),
             time: clock::wall().0,
         };
-        self.add_metrics(&mut view);
+        self.add_metrics(&map, &mut view);
         view.missing = admin::missing(&view);
         lock(&self.lasting).add_to(&mut view);
         view
@@ -353,7 +363,7 @@ impl Observed for View {
                 Whom::User(user) => user,
                 Whom::Group(group) => actors::ids::UserId::of_group(&group),
             };
-            let shard = self.shard(self.router.shard_of(&user), &self.health());
+            let shard = self.shard(&self.router.map(), self.router.shard_of(&user), &self.health());
             let sessions = match self.router.ask(&user, Question::Sessions, PATIENCE).await {
                 Ok(Answer::Sessions(sessions)) => sessions,
                 _ => Vec::new(),

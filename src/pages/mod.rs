@@ -42,30 +42,30 @@ pub struct DemoAccount {
     pub password: String,
 }
 
+/// Returns addresses that can change while the node runs.
+pub type Addresses = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
+
 /// Settings of the pages.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub struct Settings {
     /// Directory with the folders `chat` and `client`. Default: the files in the program.
     pub files: Option<PathBuf>,
     /// Addresses of all nodes and of their files. The chat may connect to them.
-    pub nodes: Vec<String>,
+    pub nodes: Option<Addresses>,
     /// Accounts that the sign-in page offers.
     pub demo: Vec<DemoAccount>,
 }
 
 struct Pages {
     files: Files,
-    policy: HeaderValue,
+    nodes: Option<Addresses>,
     demo: Vec<DemoAccount>,
 }
 
 /// Routes of the chat (`/`, `/chat/`) and of the library (`/client/`).
 pub fn router(settings: Settings) -> Router {
-    let pages = Pages {
-        files: Files::new(settings.files),
-        policy: policy::of(&settings.nodes),
-        demo: settings.demo,
-    };
+    let pages =
+        Pages { files: Files::new(settings.files), nodes: settings.nodes, demo: settings.demo };
     let to_chat = || get(async || Redirect::temporary("/chat/"));
     Router::new()
         .route("/", to_chat())
@@ -81,7 +81,7 @@ pub fn router(settings: Settings) -> Router {
 /// files in the program, if the directory has this page.
 pub fn operator_router(files: Option<PathBuf>) -> Router {
     let files = files.filter(|files| files.join(listing::OPERATOR).is_dir());
-    let pages = Pages { files: Files::new(files), policy: policy::of(&[]), demo: Vec::new() };
+    let pages = Pages { files: Files::new(files), nodes: None, demo: Vec::new() };
     Router::new()
         .route("/", get(operator_start))
         .route("/operator/{*path}", get(operator))
@@ -142,7 +142,8 @@ impl Pages {
         headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
-        headers.insert(CONTENT_SECURITY_POLICY, self.policy.clone());
+        let nodes = self.nodes.as_ref().map(|nodes| nodes()).unwrap_or_default();
+        headers.insert(CONTENT_SECURITY_POLICY, policy::of(&nodes));
         if path == files::SERVICE_WORKER {
             headers.insert(SERVICE_WORKER_ALLOWED, HeaderValue::from_static("/"));
         }

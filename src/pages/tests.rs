@@ -25,7 +25,7 @@ async fn ask(router: &Router, path: &str, headers: &[(HeaderName, &str)]) -> Ans
 
 fn settings() -> Settings {
     let nodes = vec!["https://a.example.org/chat".to_owned(), "http://127.0.0.1:8081".to_owned()];
-    Settings { nodes, ..Settings::default() }
+    Settings { nodes: Some(Arc::new(move || Vec::clone(&nodes))), ..Settings::default() }
 }
 
 #[tokio::test]

@@ -12,9 +12,11 @@ use tower_http::cors::{AllowOrigin, CorsLayer};
 use tracing::Instrument;
 use tracing::field::display;
 
+use super::NodeUrls;
 use super::input::IDEMPOTENCY_KEY;
 use super::peer_of;
 use super::problem::{Code, PROBLEM, Problem};
+use crate::config::origin_of;
 
 /// Header with the id of a request. Log lines and problem documents have the same id.
 pub(super) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -133,7 +135,7 @@ fn as_sent(origin: &str) -> String {
 /// safe, because the API never reads cookies. `allowed` and `exposed` are headers beyond the usual
 /// ones.
 pub(super) fn cors(
-    origins: &[String],
+    (origins, nodes): (&[String], Option<&NodeUrls>),
     allowed: &[HeaderName],
     exposed: &[HeaderName],
 ) -> Option<CorsLayer> {
@@ -143,7 +145,13 @@ pub(super) fn cors(
     let origins = if origins.iter().any(|origin| origin == "*") {
         AllowOrigin::any()
     } else {
-        AllowOrigin::list(origins.iter().filter_map(|origin| as_sent(origin).parse().ok()))
+        let (fixed, nodes): (Vec<String>, _) =
+            (origins.iter().map(|it| as_sent(it)).collect(), nodes.cloned());
+        AllowOrigin::predicate(move |origin, _| {
+            let is_node =
+                |nodes: &NodeUrls| nodes().iter().any(|url| *origin == as_sent(&origin_of(url)));
+            fixed.iter().any(|fixed| origin == fixed) || nodes.as_ref().is_some_and(is_node)
+        })
     };
     let layer = CorsLayer::new()
         .allow_origin(origins)

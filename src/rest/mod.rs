@@ -85,6 +85,9 @@ pub(crate) use health::routes as health_routes;
 pub(crate) use input::bearer;
 pub(crate) use operators::routes as operator_routes;
 
+/// Returns the present client URLs of all nodes.
+pub type NodeUrls = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
+
 /// Detail of the problem for a path without a route.
 const UNKNOWN_PATH: &str = "no resource has this path; check the URL";
 
@@ -158,6 +161,8 @@ pub struct Rest {
     token_life: Duration,
     session: Duration,
     cors_origins: Vec<String>,
+    /// Nodes whose chat pages may call this one, besides those of the configuration.
+    nodes: Option<NodeUrls>,
     timeout: Duration,
     body_max: usize,
     message_body_max: usize,
@@ -185,6 +190,7 @@ impl Rest {
             token_life: auth.token_life.min(session),
             session: auth.session,
             cors_origins: config.http.origins(&config.nodes),
+            nodes: None,
             timeout: limits.http_timeout,
             body_max: limits.frame_bytes_max as usize,
             message_body_max: limits.body_bytes_max as usize,
@@ -193,6 +199,12 @@ impl Rest {
             links: GroupLinks::new(config.http.group_link_url.as_deref()),
             turn: config.turn.as_ref().map(turn::Turn::new),
         }
+    }
+
+    /// Lets the chat pages of these nodes call this one.
+    #[must_use]
+    pub fn with_nodes(self, nodes: Option<NodeUrls>) -> Self {
+        Self { nodes, ..self }
     }
 
     /// Reads a JSON body within its size limit, then takes a request slot. The slot is taken last,
@@ -327,7 +339,7 @@ pub(crate) fn with_cors(
     allowed: &[HeaderName],
     exposed: &[HeaderName],
 ) -> Router {
-    match self::middleware::cors(&rest.cors_origins, allowed, exposed) {
+    match self::middleware::cors((&rest.cors_origins, rest.nodes.as_ref()), allowed, exposed) {
         Some(cors) => routes.layer(cors),
         None => routes,
     }

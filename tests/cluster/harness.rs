@@ -274,7 +274,8 @@ impl Cluster {
         self.spawn_node(command, name, &self.config_file());
     }
 
-    fn spawn_node(&self, mut command: Command, name: &str, config: &Path) {
+    /// Starts a node through a command, with a configuration file of its own.
+    pub(crate) fn spawn_node(&self, mut command: Command, name: &str, config: &Path) {
         let log = OpenOptions::new().create(true).append(true).open(self.log_file(name)).unwrap();
         let child = command
             .arg("node")

@@ -50,6 +50,7 @@ mod media;
 mod media_bucket;
 mod media_edge;
 mod media_limits;
+mod membership;
 mod mock_server;
 mod monitoring;
 mod msgpack;

@@ -100,7 +100,7 @@ pub(crate) async fn upload(node: &str, user: &User, file: &File) -> String {
     answer.headers["media-id"].to_str().unwrap().to_owned()
 }
 
-async fn download(node: &str, user: &User, id: &str) -> Answer {
+pub(crate) async fn download(node: &str, user: &User, id: &str) -> Answer {
     ask(Method::GET, &format!("{node}/v1/media/{id}"), user, &[], Bytes::new()).await
 }
 

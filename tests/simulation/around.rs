@@ -2,6 +2,7 @@
 //! queue.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Instant;
 
 use actors::clock;
@@ -10,6 +11,7 @@ use actors::ids::{Conversation, DeviceId, GroupId, MessageId, Number, Seq};
 use actors::ids::{ShardId, Timestamp, UserId};
 use actors::level::NEWEST;
 use actors::mailbox::rules::LARGE_GROUP;
+use actors::map::ClusterMap;
 use actors::message::group::Call;
 use actors::message::{Resume, Send};
 #[cfg(debug_assertions)]
@@ -22,6 +24,8 @@ use crate::chance::{Chance, mix};
 use crate::disk::Drive;
 use crate::host::Timer;
 use crate::network::Network;
+use crate::node::node_id;
+use crate::operator::{Changes, contact};
 use crate::oracle::Oracle;
 
 /// Bug planted in the simulated host, to prove that the checks detect it.
@@ -100,6 +104,10 @@ pub(crate) enum At {
     Socket(u64, Up),
     Transfer(ShardId, usize),
     CrashActors(UserId),
+    /// An operator requests this version of the map.
+    Commit(Box<ClusterMap>),
+    /// A lookup has found this map.
+    Offer(Arc<ClusterMap>),
 }
 
 /// Event in the queue.
@@ -115,6 +123,8 @@ pub(crate) enum Event {
     Refused(usize),
     /// The operator changes the number of replicas from 1 to that of the nodes.
     EditReplicas,
+    /// Next step of the operator who changes the nodes.
+    Operator,
     /// End of the isolation that began at this time.
     Reunite(u64),
     /// Next step of a client.
@@ -172,6 +182,9 @@ pub(crate) struct Counts {
     pub(crate) weeks_off: u64,
     /// Shards that have risen to a newer level.
     pub(crate) risen: u64,
+    /// Versions of the cluster map, and replicas that were deleted after their shard had moved.
+    pub(crate) versions: u64,
+    pub(crate) discards: u64,
 }
 
 impl Counts {
@@ -193,6 +206,8 @@ impl Counts {
         self.typing += other.typing;
         self.weeks_off += other.weeks_off;
         self.risen += other.risen;
+        self.versions += other.versions;
+        self.discards += other.discards;
     }
 
     /// Returns whether all counters are above 0.
@@ -201,7 +216,7 @@ impl Counts {
         let of_clients = [self.conflicts, self.posts, self.outsiders, self.devices, self.fetches];
         let all = [compactions, installs, loads, runs, cut_off, refused];
         let of_users = [self.notices, self.copies, self.presence, self.typing];
-        let of_operators = [self.weeks_off, self.risen];
+        let of_operators = [self.weeks_off, self.risen, self.versions, self.discards];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
         all.into_iter().all(|count| *count > 0)
     }
@@ -236,6 +251,9 @@ pub(crate) struct Around {
     /// Progress records of each disk, written like the incarnation record.
     pub(crate) records: Vec<Records>,
     pub(crate) ages: Vec<DiskAge>,
+    /// Cluster map of each machine. `None` until the machine is added.
+    pub(crate) maps: Vec<Option<Arc<ClusterMap>>>,
+    pub(crate) changes: Option<Changes>,
     pub(crate) oracle: Oracle,
     pub(crate) plant: Plant,
     pub(crate) shards: u16,
@@ -243,8 +261,6 @@ pub(crate) struct Around {
     /// Slowdown factor of the clients.
     pub(crate) pace: u64,
     pub(crate) minority: Option<Minority>,
-    /// Configured number of replicas.
-    pub(crate) replicas: usize,
     /// Time for which the whole cluster was off, in milliseconds.
     pub(crate) off_ms: u64,
     /// Newest level that the program of each node knows.
@@ -274,18 +290,36 @@ impl Around {
             incarnations: (1..).take(nodes).map(|id| Incarnations::new(StoreId(id))).collect(),
             records: vec![Records::default(); nodes],
             ages: vec![DiskAge::Current; nodes],
+            maps: vec![None; nodes],
+            changes: None,
             oracle: Oracle::default(),
             plant,
             shards,
             connections: 0,
             pace: 1,
             minority: None,
-            replicas: nodes,
             off_ms: 0,
             levels: vec![if begins_old(seed) { 1 } else { NEWEST }; nodes],
             counts: Counts::default(),
             sockets: BTreeMap::new(),
         }
+    }
+
+    /// Gives the first machines a configuration with these machines and this number of replicas.
+    pub(crate) fn configure(&mut self, founders: usize, replicas: usize) {
+        let contacts = (0..founders).map(node_id).map(contact).collect();
+        let map = ClusterMap::first(contacts, self.shards, u16::try_from(replicas).unwrap());
+        self.maps[..founders].fill(Some(Arc::new(map)));
+    }
+
+    /// Returns the newest map that a machine has stored.
+    pub(crate) fn newest_map(&self) -> Arc<ClusterMap> {
+        Arc::clone(self.maps.iter().flatten().max_by_key(|map| map.version).unwrap())
+    }
+
+    /// Returns whether the map of one machine has another one.
+    pub(crate) fn knows(&self, index: usize, other: usize) -> bool {
+        self.maps[index].as_ref().is_some_and(|map| map.nodes.contains_key(&node_id(other)))
     }
 
     pub(crate) fn at(&mut self, when: u64, event: Event) {

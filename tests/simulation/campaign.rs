@@ -47,7 +47,7 @@ fn rules() -> [Planted; 0] {
 
 /// Returns the production rules that can be broken.
 #[cfg(debug_assertions)]
-fn rules() -> [Planted; 21] {
+fn rules() -> [Planted; 23] {
     [
         (Plant::Rule(Mutant::ForgetsMessages), 10, "per row"),
         (Plant::Rule(Mutant::LosesWatermark), 10, "is stored twice"),
@@ -70,6 +70,8 @@ fn rules() -> [Planted; 21] {
         (Plant::Rule(Mutant::RulesOfProgram), 40, "did not settle"),
         (Plant::Rule(Mutant::ExpiresWhileOff), 60, "expired too early"),
         (Plant::Rule(Mutant::JoinsUnasked), 60, "applied different entries"),
+        (Plant::Rule(Mutant::EndsChangeEarly), 40, "did not settle"),
+        (Plant::Rule(Mutant::RemovesEarly), 40, "fewer voters"),
     ]
 }
 

@@ -32,6 +32,7 @@ enum Operation {
     ImportChunk(ShardId, Pairs, Reply<()>),
     ImportFinish(ShardId, ShardImage, Reply<()>),
     ImportAbort(ShardId),
+    Discard(ShardId, Reply<()>),
 }
 
 /// Answer to a completed operation. It must be given without the lock of the disk, because the
@@ -309,6 +310,10 @@ impl Storage for Drive {
     fn import_abort(&self, shard: ShardId) {
         self.begin(Operation::ImportAbort(shard));
     }
+
+    fn discard(&self, shard: ShardId, reply: Reply<()>) {
+        self.begin(Operation::Discard(shard, reply));
+    }
 }
 
 impl Disk {
@@ -339,6 +344,11 @@ impl Disk {
             Operation::ImportFinish(shard, image, reply) => {
                 let result = self.install(shard, image);
                 Box::new(move || reply(result))
+            }
+            Operation::Discard(shard, reply) => {
+                self.images.remove(&shard);
+                self.counts.discards += 1;
+                Box::new(move || reply(Ok(())))
             }
             Operation::ImportAbort(shard) => {
                 self.imports.remove(&shard);

@@ -5,13 +5,14 @@
 use std::collections::BTreeSet;
 
 use actors::facts::Records;
-use actors::ids::{ReplicaId, ShardId};
+use actors::ids::{NodeId, ReplicaId, ShardId};
 use actors::store::{Incarnations, StoreId};
 
 use crate::around::{At, DiskAge, Event, Minority, Plant};
 use crate::chance::{Chance, mix};
 use crate::disk::DiskCopy;
-use crate::node::{Node, node_id};
+use crate::node::{Node, index_of, node_id};
+use crate::operator::Changes;
 use crate::world::{MS, SECOND, Scenario, World};
 
 /// Kind of fault.
@@ -112,8 +113,9 @@ impl World {
 
     /// Executes a fault. Returns `false` if the fault is not possible.
     fn strike(&mut self, fault: Fault) -> bool {
-        let count = self.nodes.len();
-        let (one, other) = (self.around.chance.below(count), self.around.chance.below(count));
+        let nodes: Vec<NodeId> = self.around.newest_map().nodes.keys().copied().collect();
+        let mut any = || index_of(nodes[self.around.chance.below(nodes.len())]);
+        let (one, other) = (any(), any());
         match fault {
             Fault::Crash => self.crash_some(&[one]),
             Fault::CrashTwo => self.crash_some(&[one, other]),
@@ -146,11 +148,11 @@ impl World {
         let count = self.nodes.len();
         // A shard with few replicas can have a majority of them in the minority of the nodes.
         let mut shards = (0..self.around.shards).map(ShardId);
-        let is_edited = self.around.oracle.replicas_edited;
+        let is_edited = self.around.oracle.replicas_vary;
         if is_edited && !shards.all(|shard| self.is_full(shard, usize::MAX)) {
             return false;
         }
-        if self.around.minority.is_some() || count < 3 {
+        if self.around.minority.is_some() || count < 3 || self.around.changes.is_some() {
             return false;
         }
         let (first, size) =
@@ -213,7 +215,8 @@ impl World {
     /// that every replica votes. Otherwise, the fault is not possible.
     fn lose_disk(&mut self, index: usize) -> bool {
         let mut shards = (0..self.around.shards).map(ShardId);
-        if self.nodes.len() < 3 || !shards.all(|shard| self.is_full(shard, index)) {
+        let has_few = self.nodes.len() < 3 || self.around.changes == Some(Changes::OfOne);
+        if has_few || !shards.all(|shard| self.is_full(shard, index)) {
             return false;
         }
         let copy = self.copies[index].take();
@@ -254,6 +257,7 @@ impl World {
         self.around.ages[index] = DiskAge::Current;
         self.around.disks[index].lose();
         self.around.records[index] = Records::default();
+        self.around.maps[index] = Some(self.around.newest_map());
         if self.around.plant != Plant::ForgetsIncarnation {
             self.around.incarnations[index] = Incarnations::new(StoreId(self.incarnations));
         }
@@ -261,13 +265,20 @@ impl World {
         self.around.after(span, Event::Start(index));
     }
 
-    /// Returns whether the voters of a shard are exactly the current replicas of all nodes. Ignores
-    /// the knowledge of the node `but`.
+    /// Returns whether the voters of a shard are exactly the current replicas of all its nodes.
+    /// Ignores the knowledge of the node `but`.
     pub(crate) fn is_full(&self, shard: ShardId, but: usize) -> bool {
         let mut full: Vec<u64> = Vec::new();
-        for (index, known) in self.around.incarnations.iter().enumerate() {
-            let Some(incarnation) = known.incarnation else { return false };
-            full.push(ReplicaId::of(node_id(index), incarnation).0);
+        let map = self.around.newest_map();
+        // An edit of the configuration ends with a replica on each node.
+        let all: Vec<NodeId> = map.nodes.keys().copied().collect();
+        let nodes = if map.is_first() { &all } else { map.voters(shard) };
+        let incarnation = |node: &NodeId| self.around.incarnations[index_of(*node)].incarnation;
+        if map.is_changing || all.iter().any(|node| incarnation(node).is_none()) {
+            return false;
+        }
+        for node in nodes {
+            full.extend(incarnation(node).map(|incarnation| ReplicaId::of(*node, incarnation).0));
         }
         full.sort_unstable();
         let knows = |node: &Node| {
@@ -276,8 +287,8 @@ impl World {
             voters.sort_unstable();
             voters == full
         };
-        let mut others = self.nodes.iter().enumerate().filter(|(index, _)| *index != but);
-        others.all(|(_, node)| node.as_ref().is_some_and(knows))
+        let mut others = nodes.iter().map(|node| index_of(*node)).filter(|index| *index != but);
+        others.all(|index| self.nodes[index].as_ref().is_some_and(knows))
     }
 
     fn transfer(&mut self, from: usize, to: usize) {
@@ -293,7 +304,8 @@ impl World {
         let mut most = [10_000, 3_600_000, DAY_MS][self.around.chance.below(3)];
         let others = self.clocks.iter().enumerate().filter(|(other, _)| *other != index);
         let mut right = others.map(|(_, clock)| clock.ahead_ms.unsigned_abs() <= DAY_MS);
-        if most == DAY_MS && self.clocks.len() >= 3 && right.all(|right| right) {
+        let has_median = self.clocks.len() >= 3 && self.around.changes.is_none();
+        if most == DAY_MS && has_median && right.all(|right| right) {
             // The jump is longer than the lifetime of a message. If a single wrong clock could
             // expire messages, the checks would fail.
             most *= 90;

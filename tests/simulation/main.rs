@@ -18,6 +18,7 @@ mod faults;
 mod host;
 mod network;
 mod node;
+mod operator;
 mod oracle;
 mod sockets;
 mod world;

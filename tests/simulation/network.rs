@@ -98,14 +98,14 @@ impl Network {
     pub(crate) fn look(
         &mut self,
         now: u64,
-        alive: &[bool],
+        can_link: impl Fn(usize, usize) -> bool,
         awake: &[bool],
         chance: &mut Chance,
     ) -> Vec<(usize, usize, u64, bool)> {
         let mut changed = Vec::new();
         for (&(a, b), link) in &mut self.links {
             let cut = self.cuts.contains(&(a, b)) || self.cuts.contains(&(b, a));
-            let dead = !alive[a] || !alive[b];
+            let dead = !can_link(a, b);
             let silent = cut
                 || dead
                 || !awake[a]

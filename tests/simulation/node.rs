@@ -10,7 +10,7 @@ use actors::clock;
 use actors::cluster::{Class, Inbound as _};
 use actors::codec;
 use actors::facts::{self, Facts};
-use actors::ids::{BootId, NodeId, ReplicaId, Seq, ShardId, Timestamp, UserId};
+use actors::ids::{BootId, Incarnation, NodeId, Seq, SessionId, ShardId, Timestamp, UserId};
 use actors::incarnation::rules::{Effect, Note, Rules};
 #[cfg(debug_assertions)]
 use actors::level::pretend as run_program;
@@ -21,12 +21,11 @@ use actors::mailbox::{self, send_queue};
 use actors::message::access::Grant;
 use actors::message::{Accepted, Entry, Send, What};
 use actors::packet::Packet;
-use actors::placement::place;
 use actors::router::{Introduction, Router};
 use actors::session::{Identity, Limits};
 use actors::shard::leader::{Notice, Quota};
 use actors::shard::replica::{Pace, Replica};
-use actors::shard::worker::{self, Core, Host as _, Msg, Push, Settings, Storage as _};
+use actors::shard::worker::{self, Core, Host as _, Msg, Push, Settings};
 use actors::store;
 use actors::user::{self, rules as user_rules};
 
@@ -35,6 +34,7 @@ use crate::chance::mix;
 use crate::disk::{Drive, cold_users};
 use crate::host::{Actors, Links, Who};
 use crate::network::Network;
+use crate::operator::{Changes, commit};
 use crate::sockets::{Frame, Socket};
 
 /// Interval of Raft's ticks, in microseconds.
@@ -68,7 +68,6 @@ pub(crate) struct Node {
     pub(crate) boot: u64,
     /// Newest level that the node's program knows.
     pub(crate) program: u8,
-    replicas: usize,
     /// Error of the wall clock.
     pub(crate) wall: Clock,
     clock: Arc<NodeClock>,
@@ -133,12 +132,10 @@ impl Node {
         let (me, seed) = (node_id(index), mix(around.seed ^ mix(boot)));
         let program = around.levels[index];
         run_program(program);
-        let others: Vec<NodeId> =
-            (0..around.disks.len()).map(node_id).filter(|node| *node != me).collect();
         let (micros, ms) = (AtomicU64::new(around.now), AtomicU64::new(around.wall(wall).0));
         let clock = Arc::new(NodeClock { start: around.start, micros, wall: ms });
         let router =
-            Router::new((me, BootId(boot)), around.shards, others.iter().copied(), clock.clone());
+            Router::new((me, BootId(boot)), around.shards, std::iter::empty(), clock.clone());
         let actors = Actors::new(seed, around.plant);
         let links = Links::new(mix(seed), around.plant);
         let address = actors.clone();
@@ -148,7 +145,7 @@ impl Node {
         let told = Arc::clone(&notices);
         let tell = move |notice| told.lock().unwrap_or_else(PoisonError::into_inner).push(notice);
         let push = Push { after: PUSH_AFTER, tell: Arc::new(tell) };
-        let levels = KnownLevels::new(program, others.iter().copied()).steady_after(STEADY);
+        let levels = KnownLevels::new(program, []).steady_after(STEADY);
         let (drive, settings) =
             (around.disks[index].clone(), settings(around, (clock.clone(), levels.clone()), push));
         let worker = Core::new(
@@ -173,7 +170,6 @@ impl Node {
             index,
             boot,
             program,
-            replicas: around.replicas,
             wall,
             clock,
             router,
@@ -181,8 +177,7 @@ impl Node {
             actors,
             links,
             drive,
-            incarnations: Rules::new(me, BootId(boot), others, known)
-                .with_replicas(around.replicas),
+            incarnations: Rules::new(me, BootId(boot), Vec::new(), known),
             sockets: BTreeMap::new(),
             ready: Vec::new(),
             running: false,
@@ -192,7 +187,7 @@ impl Node {
             settings,
             limits: Arc::new(Limits::default()),
         };
-        node.incarnations(around, Rules::start);
+        node.adopt(around);
         let (tick, beat) = (around.chance.between(1, TICK), around.chance.between(1, BEAT));
         around.after(tick, Event::Node(index, boot, At::Tick));
         around.after(beat, Event::Node(index, boot, At::Beat));
@@ -239,28 +234,27 @@ impl Node {
         }
     }
 
+    /// Uses the stored map.
+    fn adopt(&mut self, around: &mut Around) {
+        let map = around.maps[self.index].clone().expect("only added machines start");
+        self.router.adopt(Arc::clone(&map));
+        // Simulated nodes have no files, and their clients leave when the node stops.
+        self.router.set_empty(true);
+        self.incarnations(around, |rules, out| rules.follow(&map, out));
+    }
+
     /// Joins the cluster: opens the replicas of all shards.
     fn join(&mut self) {
-        let (me, shards) = (self.router.me(), self.router.shards());
+        let (me, map) = (self.router.me(), self.router.map());
         let incarnations = self.incarnations.incarnations();
         let incarnation = incarnations.incarnation.expect("only a node with one joins");
         self.router.accept(me, Some(incarnation));
         if let Some(replicas) = incarnations.first_replicas {
             self.router.set_first_replicas(replicas);
         }
-        let count = u16::try_from(self.router.peers().len() + 1).unwrap();
-        let nodes: Vec<NodeId> = (1..=count).map(NodeId).collect();
-        let mut found = self.drive.recover();
-        let placement = place(shards, &nodes, u16::try_from(self.replicas).unwrap());
-        let records = worker::record_first_members(&placement, (incarnations, &nodes), &mut found);
-        self.drive.log(records, Arc::new(|_| ()));
-        let mut opened = Vec::new();
-        for (shard, placement) in placement.into_iter().filter(|(_, at)| at.contains(&me)) {
-            let place = (ReplicaId::of(me, incarnation), placement, shards);
-            let recovered = found.remove(&shard);
-            let hosted = worker::open(shard, place, recovered, &self.drive, &self.settings);
-            opened.push(hosted.unwrap());
-        }
+        let found = self.drive.recover();
+        let opened =
+            worker::open(&map, (me, incarnations), found, &self.drive, &self.settings).unwrap();
         self.actors.send(Msg::Host(opened));
     }
 
@@ -280,25 +274,7 @@ impl Node {
                 self.actors.send(Msg::Tick);
                 around.after(TICK, Event::Node(self.index, self.boot, At::Tick));
             }
-            At::Beat => {
-                let beat = Packet::Beat(self.router.beat());
-                if let Some(records) = self.router.changed_records() {
-                    around.records[self.index] = records;
-                }
-                for (node, problem) in self.router.problems() {
-                    let node = index_of(node);
-                    let is_current = around.ages[node] == DiskAge::Current;
-                    assert!(!is_current, "node {node} is refused: {}", problem.text);
-                    around.after(1, Event::Refused(node));
-                }
-                for peer in self.links.peers() {
-                    let _down = self.router.send(peer, Class::Control, std::slice::from_ref(&beat));
-                }
-                let router = self.router.clone();
-                let spared = |node| router.can_spare(node);
-                self.incarnations(around, |rules, out| rules.tick(spared, out));
-                around.after(BEAT, Event::Node(self.index, self.boot, At::Beat));
-            }
+            At::Beat => self.beat(around),
             At::SessionTick(count) => self.frame(count, Frame::Tick),
             At::Timer(timer) => self.actors.timer(timer),
             At::Packets(from, _, packets) => self.packets(from, packets, around),
@@ -336,8 +312,42 @@ impl Node {
                 }
             }
             At::CrashActors(user) => self.actors.send(Msg::Crash(user)),
+            At::Commit(map) => {
+                let session =
+                    SessionId { node: self.router.me(), boot: BootId(self.boot), count: 0 };
+                let _no_leader = self.router.ask_leader(commit(*map, session));
+            }
+            At::Offer(map) => self.router.offer(map),
         }
         self.settle(around);
+    }
+
+    /// Stores a newer map, and sends the heartbeats.
+    fn beat(&mut self, around: &mut Around) {
+        if let Some(map) = self.router.newer_map() {
+            let mut same =
+                around.maps.iter().flatten().filter(|other| other.version == map.version);
+            assert!(same.all(|other| *other == map), "two maps have the same version");
+            around.maps[self.index] = Some(map);
+            self.adopt(around);
+        }
+        let beat = Packet::Beat(self.router.beat());
+        if let Some(records) = self.router.changed_records() {
+            around.records[self.index] = records;
+        }
+        for (node, problem) in self.router.problems() {
+            let node = index_of(node);
+            let is_current = around.ages[node] == DiskAge::Current;
+            assert!(!is_current, "node {node} is refused: {}", problem.text);
+            around.after(1, Event::Refused(node));
+        }
+        for peer in self.links.peers() {
+            let _down = self.router.send(peer, Class::Control, std::slice::from_ref(&beat));
+        }
+        let router = self.router.clone();
+        let spared = |node| router.can_spare(node);
+        self.incarnations(around, |rules, out| rules.tick(spared, out));
+        around.after(BEAT, Event::Node(self.index, self.boot, At::Beat));
     }
 
     /// Schedules all work that the last event has caused.
@@ -451,7 +461,18 @@ impl Node {
                 around.oracle.applied(replica, checked, &around.disks);
                 replica.state().check();
             }
-            assert!(!replica.lacks_state() || replica.is_blank(), "{shard} has lost its state");
+            // A crash can interrupt the deletion of a shard that has moved away.
+            let may_lack = replica.is_dormant() || around.changes.is_some();
+            assert!(!replica.lacks_state() || may_lack, "{shard} has lost its state");
+            if around.changes == Some(Changes::OfThree) && replica.role().serves {
+                // Only the replica of a lost disk is removed before it is replaced.
+                let lost = around
+                    .incarnations
+                    .iter()
+                    .filter(|it| it.incarnation > Some(Incarnation::FIRST));
+                let voters = replica.members().voters.len();
+                assert!(voters >= 3 || lost.count() > 0, "{shard} has fewer voters than copies");
+            }
         }
         let notices =
             std::mem::take(&mut *self.notices.lock().unwrap_or_else(PoisonError::into_inner));

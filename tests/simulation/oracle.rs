@@ -50,8 +50,8 @@ pub(crate) struct Oracle {
     pub(crate) had: BTreeMap<(UserId, UserId), Seq>,
     pub(crate) club: Option<Club>,
     pub(crate) trace: u64,
-    /// Whether the shards of this run begin with a single replica.
-    pub(crate) replicas_edited: bool,
+    /// Whether the number of replicas changes during this run.
+    pub(crate) replicas_vary: bool,
 }
 
 fn hash(bytes: &[u8]) -> u64 {
@@ -97,7 +97,7 @@ impl Oracle {
                 disk.has_lost(shard, index) || disk.holds(shard, index, term)
             };
             let copies = disks.iter().filter(holds).count();
-            let majority = if self.replicas_edited { 1 } else { disks.len() / 2 + 1 };
+            let majority = if self.replicas_vary { 1 } else { disks.len() / 2 + 1 };
             assert!(
                 copies >= majority,
                 "entry {} of {shard} is not durable on a majority",

@@ -13,7 +13,8 @@ use crate::clients::{Client, Line};
 use crate::clubs::Club;
 use crate::disk::DiskCopy;
 use crate::faults::{Faults, KINDS};
-use crate::node::Node;
+use crate::node::{Node, node_id};
+use crate::operator::{Changes, MACHINES};
 
 pub(crate) const MS: u64 = 1_000;
 pub(crate) const SECOND: u64 = 1_000 * MS;
@@ -94,6 +95,7 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
     if begins_old(scenario.seed) {
         world.around.counts.risen += u64::from(world.around.shards);
     }
+    world.around.counts.versions += world.around.newest_map().version;
     for disk in &world.around.disks {
         world.around.counts.add(disk.take_counts());
     }
@@ -107,11 +109,29 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
     }
 }
 
+/// Sets the first nodes and replicas, and plans their changes.
+fn configure(around: &mut Around, changes: Option<Changes>) {
+    let nodes = around.disks.len();
+    let is_edited = nodes == 3 && mix(around.seed ^ 0xED17).is_multiple_of(5);
+    (around.changes, around.oracle.replicas_vary) = (changes, is_edited || changes.is_some());
+    if let Some(changes) = changes {
+        around.configure(changes.founders(), 3);
+        around.after(SECOND, Event::Operator);
+    } else if is_edited {
+        around.configure(nodes, 1);
+        around.after(5 * SECOND, Event::EditReplicas);
+    } else {
+        around.configure(nodes, nodes);
+    }
+}
+
 impl World {
     fn new(scenario: &Scenario) -> Self {
         let Scenario { seed, plant, .. } = *scenario;
         let shape = mix(seed);
-        let nodes = [3, 3, 3, 3, 3, 3, 5, 1][usize::try_from(shape % 8).unwrap()];
+        let changes = Changes::of(seed, plant);
+        let fixed = [3, 3, 3, 3, 3, 3, 5, 1][usize::try_from(shape % 8).unwrap()];
+        let nodes = changes.map_or(fixed, |_| MACHINES);
         let shards = 2 + u16::try_from((shape >> 8) % 3).unwrap();
         let mut around = Around::new(seed, nodes, shards, plant);
         around.pace = PACES[usize::try_from((shape >> 24) % 4).unwrap()];
@@ -130,10 +150,7 @@ impl World {
                 clients.push(client);
             }
         }
-        if nodes == 3 && mix(seed ^ 0xED17).is_multiple_of(5) {
-            (around.replicas, around.oracle.replicas_edited) = (1, true);
-            around.after(5 * SECOND, Event::EditReplicas);
-        }
+        configure(&mut around, changes);
         for node in 0..nodes {
             around.after(1, Event::Start(node));
         }
@@ -192,6 +209,7 @@ impl World {
             Event::Resume(node, boot) => self.resume(node, boot),
             Event::Links => self.links(),
             Event::Fault => self.fault(),
+            Event::Operator => self.operate(),
             Event::EditReplicas => self.edit_replicas(),
             Event::Reunite(since) => {
                 if self.around.minority.as_ref().is_some_and(|minority| minority.since == since) {
@@ -237,7 +255,7 @@ impl World {
     pub(crate) fn start(&mut self, index: usize) {
         if self.around.now < self.full[index] {
             self.around.after(100 * MS, Event::Start(index));
-        } else if self.nodes[index].is_none() {
+        } else if self.nodes[index].is_none() && self.around.knows(index, index) {
             self.boots += 1;
             // Some restarts bring the newest program.
             if self.boots > self.nodes.len() as u64 && mix(self.boots).is_multiple_of(2) {
@@ -285,7 +303,7 @@ impl World {
 
     /// Restarts all nodes with the new number of replicas.
     fn edit_replicas(&mut self) {
-        self.around.replicas = self.nodes.len();
+        self.around.configure(self.nodes.len(), self.nodes.len());
         for index in 0..self.nodes.len() {
             self.crash(index);
             let span = self.around.chance.between(20 * MS, 2 * SECOND);
@@ -299,11 +317,14 @@ impl World {
     }
 
     fn break_links(&mut self) {
-        let alive: Vec<bool> = self.nodes.iter().map(Option::is_some).collect();
+        let count = self.nodes.len();
+        let dials = |a: usize, b: usize| self.nodes[a].is_some() && self.around.knows(a, b);
+        let dials: Vec<bool> = (0..count * count).map(|at| dials(at / count, at % count)).collect();
+        let can_link = |a: usize, b: usize| dials[a * count + b] && dials[b * count + a];
         let awake: Vec<bool> = self.paused.iter().map(Option::is_none).collect();
         let mut found = Vec::new();
         let Around { network, chance, now, .. } = &mut self.around;
-        for (a, b, generation, up) in network.look(*now, &alive, &awake, chance) {
+        for (a, b, generation, up) in network.look(*now, can_link, &awake, chance) {
             found.push((a, b, generation, up));
         }
         let boot = |nodes: &[Option<Node>], at: usize| nodes[at].as_ref().map_or(0, |n| n.boot);
@@ -361,12 +382,19 @@ impl World {
                 return Some(format!("{} of {} sees {friend} offline", client.device, client.user));
             }
         }
-        let shards = (0..self.around.shards).map(ShardId);
-        shards.filter_map(|shard| self.missing_in(shard)).next()
+        let mut shards = (0..self.around.shards).map(ShardId);
+        self.unsettled_map().or_else(|| shards.find_map(|shard| self.missing_in(shard)))
     }
 
     fn missing_in(&self, shard: ShardId) -> Option<String> {
-        let nodes: Vec<&Node> = self.nodes.iter().flatten().collect();
+        let map = self.around.newest_map();
+        let (nodes, others): (Vec<&Node>, Vec<&Node>) =
+            self.nodes.iter().flatten().partition(|node| map.keeps(node_id(node.index), shard));
+        let has_state =
+            |node: &Node| node.replica(shard).is_some_and(|it| it.state().applied().0 > 0);
+        if others.into_iter().any(has_state) {
+            return Some(format!("{shard}: a node has not deleted its former replica"));
+        }
         let states: Vec<&State> =
             nodes.iter().filter_map(|node| Some(node.replica(shard)?.state())).collect();
         if states.len() < nodes.len() || !self.is_full(shard, usize::MAX) {

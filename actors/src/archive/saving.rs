@@ -187,6 +187,7 @@ fn state_of(
         state = restore_state(shard, shards, disks)?;
         replay(&mut state, recovery.shards.get(&shard), (shard, disks))?;
     }
+    state.forget_map();
     if state.applied().0 == 0 {
         // Replicas without a log would wait for a leader for ever.
         state.skip(1, 1);

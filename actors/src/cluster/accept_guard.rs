@@ -19,7 +19,8 @@ use super::connection::{
     EARLY_BYTES_MAX, Early, OtherCookie, Reading, Receive, Wire, Writing, split,
 };
 use super::encryption::Tls;
-use super::links::Shared;
+use super::lookup;
+use super::shared::Shared;
 
 /// Maximum number of incoming connections that wait for authentication.
 pub(super) const WAITING_MAX: usize = 16;
@@ -53,6 +54,12 @@ impl AcceptGuard {
         ready: Duration,
         receive: Receive,
     ) -> (Guarded, Fate) {
+        let (early, fate) = self.enter((label.clone(), incoming), ready);
+        (self.attach((stream, tls), label, early, receive), fate)
+    }
+
+    /// Counts a connection as waiting, and starts its deadline.
+    fn enter(&self, (label, incoming): (String, bool), ready: Duration) -> (Early, Fate) {
         let (pass, passed) = oneshot::channel();
         let (settle, fate) = oneshot::channel();
         let early = Early {
@@ -61,7 +68,6 @@ impl AcceptGuard {
             bytes_left: EARLY_BYTES_MAX,
             settle,
         };
-        let (reading, writing, wire) = split(stream, tls, early, receive);
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         waiting.retain(|stream| !stream.pass.is_closed());
         while waiting.iter().filter(|stream| stream.incoming).count() >= WAITING_MAX {
@@ -70,8 +76,24 @@ impl AcceptGuard {
             let oldest = waiting.iter().position(|stream| stream.incoming);
             oldest.map(|at| waiting.remove(at));
         }
-        waiting.push_back(Waiting { label: label.clone(), incoming, pass, wire });
-        (Guarded { label, reading, writing }, fate)
+        waiting.push_back(Waiting { label, incoming, pass, wire: Weak::new() });
+        (early, fate)
+    }
+
+    /// Prepares a waiting connection for the node server.
+    fn attach(
+        &self,
+        (stream, tls): (TcpStream, Option<Tls>),
+        label: String,
+        early: Early,
+        receive: Receive,
+    ) -> Guarded {
+        let (reading, writing, wire) = split(stream, tls, early, receive);
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(stream) = waiting.iter_mut().find(|stream| stream.label == label) {
+            stream.wire = wire;
+        }
+        Guarded { label, reading, writing }
     }
 
     /// Lifts the limits of a connection whose session is ready. Returns its sending side.
@@ -164,10 +186,29 @@ impl State {
         if stream.set_nodelay(true).is_err() {
             return;
         }
-        let Ok(tls) = self.shared.begin(false) else { return };
-        let (ready, receive) = (self.shared.timing.ready, self.shared.receiver());
-        let (stream, _) = self.shared.guard.guard((stream, tls), (label, true), ready, receive);
-        self.shared.hand_over(stream, true);
+        let (early, _) = self.shared.guard.enter((label.clone(), true), self.shared.timing.ready);
+        tokio::spawn(serve(Arc::clone(&self.shared), stream, label, early));
+    }
+}
+
+/// Answers a lookup, or passes a link to the node server. The first byte tells which one it is.
+async fn serve(shared: Arc<Shared>, stream: TcpStream, label: String, mut early: Early) {
+    let mut first = [0];
+    let Some(Ok(1)) = in_time(&mut early, stream.peek(&mut first)).await else { return };
+    if first == [lookup::MARK] {
+        let _asked_again =
+            in_time(&mut early, shared.lookup.answer(stream, &*shared.inbound)).await;
+    } else if let Ok(tls) = shared.begin(false) {
+        shared.hand_over(shared.guard.attach((stream, tls), label, early, shared.receiver()), true);
+    }
+}
+
+/// Returns `None` if the deadline of a waiting connection passes first, or if newer ones displace it.
+async fn in_time<T>(early: &mut Early, work: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        done = work => Some(done),
+        _displaced = &mut early.passed => None,
+        () = &mut early.deadline => None,
     }
 }
 

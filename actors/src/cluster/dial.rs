@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::connection::OtherCookie;
-use super::links::Shared;
+use super::shared::Shared;
 use crate::ids::NodeId;
 
 /// Name lookups that can run at the same time. Each one needs a thread, and it may hang.
@@ -38,7 +38,7 @@ pub(super) async fn dial(shared: Arc<Shared>, node: NodeId, address: String) {
     }
 }
 
-async fn connect(address: &str) -> io::Result<TcpStream> {
+pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
     let stream = match address.parse::<SocketAddr>() {
         Ok(address) => TcpStream::connect(address).await?,
         Err(_) => TcpStream::connect(&*look_up(address.to_owned()).await?).await?,

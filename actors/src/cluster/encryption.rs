@@ -24,6 +24,8 @@ use rustls::{
     CertificateError, ClientConfig, ClientConnection, Connection, DigitallySignedStruct,
     DistinguishedName, Error, InvalidMessage, ServerConfig, ServerConnection, SignatureScheme,
 };
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
 /// Separates this use of the cookie from others.
 const PURPOSE: &[u8] = b"rookery links between nodes";
@@ -71,6 +73,23 @@ impl Encryption {
         // The links limit the bytes that wait for a peer.
         connection.set_buffer_limit(None);
         Ok(Tls(Mutex::new(connection)))
+    }
+
+    /// Encrypts a dialed connection that is no link.
+    pub(super) async fn connect(
+        &self,
+        stream: TcpStream,
+    ) -> io::Result<client::TlsStream<TcpStream>> {
+        let name = ServerName::try_from(ANY_NODE).map_err(io::Error::other)?;
+        TlsConnector::from(Arc::clone(&self.client)).connect(name, stream).await
+    }
+
+    /// Encrypts an accepted connection that is no link.
+    pub(super) async fn accept(
+        &self,
+        stream: TcpStream,
+    ) -> io::Result<server::TlsStream<TcpStream>> {
+        TlsAcceptor::from(Arc::clone(&self.server)).accept(stream).await
     }
 }
 

@@ -19,10 +19,10 @@ use super::connection::Wire;
 use super::dial::dial;
 use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
 use super::frame_receiver;
-use super::links::Shared;
 use super::pulse::Pulse;
 use super::rules::{Class, Confirmations, Detector, Handshake, Health, Redial};
 use super::send_buffer::SendBuffer;
+use super::shared::Shared;
 use crate::ids::BootId;
 use crate::packet::Packet;
 
@@ -49,6 +49,8 @@ pub(super) enum Msg {
     CookieDiffers,
     /// Another process may use the number of the peer.
     AllowReplacement,
+    /// The addresses of the peer have changed.
+    Addresses(Vec<String>),
     /// The time `probe` has passed.
     ProbeDue,
     /// A new connection attempt may be due.
@@ -64,14 +66,15 @@ pub(super) struct Link;
 pub(super) struct Arguments {
     pub(super) shared: Arc<Shared>,
     pub(super) buffer: Arc<SendBuffer>,
-    pub(super) address: String,
+    pub(super) addresses: Vec<String>,
 }
 
 pub(super) struct State {
     myself: ActorRef<Msg>,
     shared: Arc<Shared>,
     buffer: Arc<SendBuffer>,
-    address: String,
+    /// Addresses of the peer. The first one is dialed next.
+    addresses: Vec<String>,
     /// Ready sessions. The last one is in use. Several exist only until the node servers have
     /// chosen one.
     sessions: Vec<Session>,
@@ -108,7 +111,7 @@ impl Actor for Link {
         myself: ActorRef<Msg>,
         arguments: Arguments,
     ) -> Result<State, ActorProcessingErr> {
-        let Arguments { shared, buffer, address } = arguments;
+        let Arguments { shared, buffer, addresses } = arguments;
         if buffer.close() {
             shared.inbound.down(buffer.node);
         }
@@ -127,7 +130,7 @@ impl Actor for Link {
             sessions: Vec::new(),
             shared,
             buffer,
-            address,
+            addresses,
         })
     }
 
@@ -149,6 +152,7 @@ impl Actor for Link {
             Msg::AllLost => state.all_lost(),
             Msg::CookieDiffers => state.redial.refused(state.shared.now()),
             Msg::AllowReplacement => state.is_replaceable = true,
+            Msg::Addresses(addresses) => state.addresses = addresses,
             Msg::ProbeDue => state.probe(),
             Msg::DialDue => state.dial_if_due(),
             Msg::DialEnded => {
@@ -393,8 +397,10 @@ impl State {
         if !self.sessions.is_empty() || !self.redial.due(now) {
             return;
         }
+        let Some(address) = self.addresses.first().cloned() else { return };
+        self.addresses.rotate_left(1);
         self.redial.begun(now, chance());
-        let dialling = dial(self.shared.clone(), self.buffer.node, self.address.clone());
+        let dialling = dial(self.shared.clone(), self.buffer.node, address);
         let link = self.myself.clone();
         tokio::spawn(async move {
             dialling.await;

@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError, Weak};
+use std::time::Duration;
 
-use bytes::Bytes;
 use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, SpawnErr, SupervisionEvent};
 use ractor_cluster::node::{NodeConnectionMode, NodeServerSessionInformation};
 use ractor_cluster::{
@@ -15,17 +14,14 @@ use ractor_cluster::{
 };
 use tokio::net::TcpListener;
 
-use super::Inbound;
-use super::accept_guard::{AcceptGuard, Acceptor};
-use super::connection::{Receive, Wire};
-use super::encryption::{Encryption, Tls};
-use super::frame::{self, FRAME_BYTES_MAX};
+use super::accept_guard::Acceptor;
+use super::connection::Wire;
+use super::frame::FRAME_BYTES_MAX;
 use super::frame_receiver::{self, FrameReceiver};
 use super::link::{self, Link};
-use super::rules::{CookieCheck, Timing};
-use super::send_buffer::SendBuffer;
-use crate::clock;
-use crate::ids::{BootId, NodeId};
+use super::rules::CookieCheck;
+use super::shared::Shared;
+use crate::ids::NodeId;
 use crate::restart::{Restarts, Verdict};
 
 /// Maximum number of bytes that `ractor_cluster` adds to a frame.
@@ -36,150 +32,10 @@ const NOWHERE: IpAddr = IpAddr::V4(Ipv4Addr::BROADCAST);
 /// Maximum number of restarts within `RESTART_WINDOW`. After that, the supervisor fails, too.
 const RESTARTS_MAX: usize = 10;
 const RESTART_WINDOW: Duration = Duration::from_secs(10);
+/// Time for which the link to a removed node stays, so that the node hears of its removal.
+const LINGER: Duration = Duration::from_secs(3);
 /// Time after which connections of unknown nodes are logged again.
 const LOG_AGAIN_AFTER: Duration = Duration::from_secs(3_600);
-
-/// State shared by the actors of this module and the `Links` handles.
-pub(super) struct Shared {
-    pub(super) me: NodeId,
-    pub(super) boot: BootId,
-    pub(super) cluster: String,
-    pub(super) timing: Timing,
-    pub(super) inbound: Arc<dyn Inbound>,
-    pub(super) guard: AcceptGuard,
-    /// Encryption of new connections, unless the operator has turned it off.
-    encryption: Option<Encryption>,
-    supervisor: OnceLock<ActorRef<Msg>>,
-    pub(super) peers: BTreeMap<NodeId, Arc<SendBuffer>>,
-    /// Number of frames and sessions that were rejected: damaged, or from unknown nodes.
-    pub(super) refused: AtomicU64,
-    started: Instant,
-    dials: AtomicU64,
-    server: Mutex<Option<ActorRef<NodeServerMessage>>>,
-}
-
-impl Shared {
-    pub(super) fn new(
-        me: (NodeId, BootId),
-        cluster: String,
-        encryption: Option<Encryption>,
-        timing: Timing,
-        inbound: Arc<dyn Inbound>,
-        peers: impl Iterator<Item = NodeId>,
-    ) -> Self {
-        let (me, boot) = me;
-        // Generations start at a different number for each boot id. So an echo from the last start
-        // of this node does not match the present session.
-        let first_generation = u32::try_from(boot.0 & 0x7fff_ffff).unwrap_or_default();
-        let peers = peers.map(|node| (node, Arc::new(SendBuffer::new(node, first_generation))));
-        Self {
-            me,
-            boot,
-            cluster,
-            timing,
-            inbound,
-            guard: AcceptGuard::default(),
-            encryption,
-            supervisor: OnceLock::new(),
-            peers: peers.collect(),
-            refused: AtomicU64::new(0),
-            started: clock::monotonic(),
-            dials: AtomicU64::new(0),
-            server: Mutex::new(None),
-        }
-    }
-
-    /// Returns the time since the links started.
-    pub(super) fn now(&self) -> Duration {
-        clock::monotonic().saturating_duration_since(self.started)
-    }
-
-    /// Begins the encryption of a connection. `None` if the operator has turned it off.
-    pub(super) fn begin(&self, is_dialing: bool) -> Result<Option<Tls>, rustls::Error> {
-        let begun = self.encryption.as_ref().map(|all| all.begin(is_dialing)).transpose();
-        if let Err(error) = &begun {
-            tracing::error!(%error, "cannot encrypt a connection to another node");
-        }
-        begun
-    }
-
-    /// Reports that a node has another cookie.
-    pub(super) fn refuse(&self, node: NodeId) {
-        if let Some(supervisor) = self.supervisor.get() {
-            // Sending fails only if the supervisor has ended.
-            let _ = supervisor.cast(Msg::OtherCookie(node));
-        }
-    }
-
-    /// Returns a label for an outgoing connection, unique on this node.
-    pub(super) fn label(&self, to: NodeId) -> String {
-        let count = self.dials.fetch_add(1, Ordering::Relaxed);
-        format!("out {count} to {to}")
-    }
-
-    /// Returns the function that handles the frames of a connection.
-    pub(super) fn receiver(self: &Arc<Self>) -> Receive {
-        let shared = Arc::clone(self);
-        Arc::new(move |bytes| shared.receive(bytes))
-    }
-
-    /// Passes a frame to the link of its sender.
-    pub(super) fn receive(&self, bytes: Bytes) {
-        let head = match frame::read(&bytes) {
-            Ok(head) => head,
-            Err(bad) => {
-                self.refused.fetch_add(1, Ordering::Relaxed);
-                tracing::debug!(%bad, "invalid frame rejected");
-                return;
-            }
-        };
-        match self.peers.get(&head.from) {
-            // A link that is restarting misses this frame. Its session ends, too, which informs the
-            // peer.
-            Some(buffer) => buffer.tell(link::Msg::Arrived { head, bytes }),
-            None => {
-                self.refused.fetch_add(1, Ordering::Relaxed);
-            }
-        }
-    }
-
-    pub(super) fn server(&self) -> Option<ActorRef<NodeServerMessage>> {
-        let server = self.server.lock().unwrap_or_else(PoisonError::into_inner);
-        server.clone()
-    }
-
-    /// Returns the node name and host name for `ractor_cluster`: `<node>-<boot>` and
-    /// `<node>.<cluster>`.
-    ///
-    /// The boot id distinguishes a restarted node from its earlier process, whose sessions its
-    /// peers may still hold. The host names must differ between nodes, because `ractor_cluster`
-    /// compares connection strings to detect connections to itself.
-    fn names(&self) -> (String, String) {
-        let node = self.me;
-        (format!("{node}-{:016x}", self.boot.0), format!("{node}.{}", self.cluster))
-    }
-
-    /// Parses the name that another node announces. Returns `None` unless the node is a peer of
-    /// this cluster.
-    fn peer(&self, announced: &str) -> Option<(&Arc<SendBuffer>, BootId)> {
-        let (name, host) = announced.split_once('@')?;
-        let (node, boot) = name.split_once('-')?;
-        let node = NodeId(node.parse().ok()?);
-        let boot = BootId(u64::from_str_radix(boot, 16).ok()?);
-        if host != format!("{node}.{}", self.cluster) {
-            return None;
-        }
-        Some((self.peers.get(&node)?, boot))
-    }
-
-    /// Returns the peer of a session and its boot id, as far as the peer has announced them.
-    fn peer_of(
-        &self,
-        session: &NodeServerSessionInformation,
-    ) -> Option<(&Arc<SendBuffer>, BootId)> {
-        self.peer(&session.peer_name.as_ref()?.name)
-    }
-}
 
 /// Event from the node server.
 #[derive(RactorMessage)]
@@ -194,6 +50,10 @@ pub(super) enum Msg {
     Gone(Box<NodeServerSessionInformation>),
     /// A connection has failed, because this node has another cookie.
     OtherCookie(NodeId),
+    /// The other nodes or their addresses have changed.
+    Peers(BTreeMap<NodeId, String>),
+    /// The time `LINGER` has passed since the removal of a node.
+    RemovalDue(NodeId),
 }
 
 /// Supervisor actor.
@@ -212,6 +72,9 @@ pub(super) struct State {
     shared: Arc<Shared>,
     cookie: String,
     listener: Arc<TcpListener>,
+    /// Addresses from the start of the links.
+    configured: BTreeMap<NodeId, String>,
+    /// Newest address of each peer.
     addresses: BTreeMap<NodeId, String>,
     children: HashMap<ActorId, Child>,
     /// Ready sessions by actor. For a short time, one peer can have several.
@@ -249,6 +112,7 @@ impl Actor for Supervisor {
             myself,
             cookie: arguments.cookie,
             listener,
+            configured: arguments.addresses.clone(),
             addresses: arguments.addresses,
             children: HashMap::new(),
             sessions: HashMap::new(),
@@ -280,6 +144,8 @@ impl Actor for Supervisor {
             Msg::Ready(session, wire) => state.ready(&session, wire),
             Msg::Gone(session) => state.gone(&session),
             Msg::OtherCookie(node) => state.other_cookie(node),
+            Msg::Peers(peers) => state.set_peers(peers).await?,
+            Msg::RemovalDue(node) => state.remove(node),
         }
         Ok(())
     }
@@ -320,7 +186,7 @@ impl State {
             Child::Server => {
                 self.sessions.clear();
                 self.opened.clear();
-                for buffer in self.shared.peers.values() {
+                for buffer in self.shared.buffers() {
                     buffer.tell(link::Msg::AllLost);
                 }
             }
@@ -354,18 +220,47 @@ impl State {
                 acceptor.get_cell()
             }
             Child::Link(node) => {
-                let (Some(buffer), Some(address)) =
-                    (shared.peers.get(&node).cloned(), self.addresses.get(&node))
-                else {
-                    return Ok(());
-                };
-                let arguments = link::Arguments { shared, buffer, address: address.clone() };
+                let (buffer, addresses) = (shared.add_peer(node), self.addresses_of(node));
+                let arguments = link::Arguments { shared, buffer, addresses };
                 let (link, _) = Actor::spawn_linked(None, Link, arguments, me).await?;
                 link.get_cell()
             }
         };
         self.children.insert(cell.get_id(), child);
         Ok(())
+    }
+
+    /// Returns the addresses at which a node is dialed in turn.
+    fn addresses_of(&self, node: NodeId) -> Vec<String> {
+        let both = self.configured.get(&node).into_iter().chain(self.addresses.get(&node));
+        let mut addresses: Vec<String> = both.cloned().collect();
+        addresses.dedup();
+        addresses
+    }
+
+    async fn set_peers(&mut self, peers: BTreeMap<NodeId, String>) -> Result<(), SpawnErr> {
+        let before = std::mem::replace(&mut self.addresses, peers.clone());
+        for node in before.into_keys().filter(|node| !peers.contains_key(node)) {
+            self.myself.send_after(LINGER, move || Msg::RemovalDue(node));
+        }
+        for node in peers.into_keys() {
+            match self.shared.buffer(node) {
+                Some(buffer) => buffer.tell(link::Msg::Addresses(self.addresses_of(node))),
+                None => self.start(Child::Link(node)).await?,
+            }
+        }
+        Ok(())
+    }
+
+    fn remove(&mut self, node: NodeId) {
+        self.shared.remove_peer(node);
+        self.stop_sessions(|other| other == node);
+        for link in self.myself.get_children() {
+            if self.children.get(&link.get_id()) == Some(&Child::Link(node)) {
+                self.children.remove(&link.get_id());
+                link.stop(Some("node was removed".to_owned()));
+            }
+        }
     }
 
     async fn start_server(&self) -> Result<ActorRef<NodeServerMessage>, SpawnErr> {
@@ -430,7 +325,7 @@ impl State {
             tracing::error!(
                 node = session.peer_name.as_ref().map(|name| name.name.as_str()),
                 "rejected a connection: correct cookie, but the node has another cluster.name, has \
-                 the same number as this node, or is missing in this configuration: use the same \
+                 the same number as this node, was removed, or is missing in this configuration: use the same \
                  [[node]] sections in the same order on all nodes"
             );
         }
@@ -439,7 +334,7 @@ impl State {
     fn gone(&mut self, session: &NodeServerSessionInformation) {
         let id = session.actor.get_id();
         if let Some((node, _)) = self.sessions.remove(&id)
-            && let Some(buffer) = self.shared.peers.get(&node)
+            && let Some(buffer) = self.shared.buffer(node)
         {
             buffer.tell(link::Msg::SessionLost(id));
         }
@@ -455,7 +350,7 @@ impl State {
 
     /// Handles a connection that has failed because of the cookie.
     fn other_cookie(&mut self, node: NodeId) {
-        let Some(buffer) = self.shared.peers.get(&node) else { return };
+        let Some(buffer) = self.shared.buffer(node) else { return };
         let cookie = self.cookies.entry(node).or_default();
         let logs = cookie.failed(self.shared.now());
         if cookie.differs() {

@@ -26,12 +26,15 @@ pub mod frame;
 mod frame_receiver;
 mod link;
 mod links;
+mod lookup;
 mod pulse;
 pub mod rules;
 mod send_buffer;
+mod shared;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -44,8 +47,8 @@ use tokio::sync::{oneshot, watch};
 
 use crate::ids::{BootId, NodeId};
 use crate::packet::{Beat, Packet};
-use encryption::Encryption;
 
+pub use lookup::Lookup;
 pub use rules::{Class, Timing};
 
 /// Time that `stop` waits for hanging name lookups.
@@ -66,7 +69,8 @@ pub struct LinksConfig {
     pub encrypts: bool,
     /// Listener for connections from other nodes.
     pub listener: TcpListener,
-    /// Id and address (`host:port`) of each other node.
+    /// Id and address (`host:port`) of each other node. These addresses stay in use beside those of
+    /// `set_peers`, because a node can have another address for each of its peers.
     pub peers: Vec<(NodeId, String)>,
     /// Intervals and timeouts of the links.
     pub timing: Timing,
@@ -84,6 +88,10 @@ pub trait Inbound: Send + Sync + 'static {
     fn down(&self, peer: NodeId);
     /// Returns the content of the next heartbeat.
     fn beat(&self) -> Beat;
+    /// Returns the answer to a [`Lookup`], if there is one.
+    fn look_up(&self, _request: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
 }
 
 /// Sender of packets to other nodes.
@@ -97,6 +105,9 @@ pub trait Outbound: Send + Sync {
     /// Allows another process to take the place of the connected one, which has the number of a node
     /// but is not that node.
     fn allow_replacement(&self, node: NodeId);
+
+    /// Sets the other nodes and their addresses. Links to all others end after a moment.
+    fn set_peers(&self, _peers: BTreeMap<NodeId, String>) {}
 }
 
 /// Reason why packets were refused. With `TooLong`, only the packets that are too long are lost. In
@@ -167,7 +178,7 @@ pub struct PeerStatus {
 /// Links of this node to all others. Cheap to clone, and usable from any thread.
 #[derive(Clone)]
 pub struct Links {
-    shared: Arc<links::Shared>,
+    shared: Arc<shared::Shared>,
     supervisor: ActorRef<links::Msg>,
     ended: watch::Receiver<()>,
 }
@@ -186,14 +197,13 @@ impl Links {
         supervisor: Option<ActorCell>,
     ) -> Result<Self, LinksError> {
         let (say, started) = oneshot::channel();
-        let encryption = config.encrypts.then(|| Encryption::new(&config.cookie));
-        let encryption = encryption.transpose().map_err(LinksError::Key)?;
+        let lookup = Lookup::new(&config.cookie)?;
         if let Some(runtime) = config.runtime.clone() {
-            runtime.spawn(run(config, encryption, inbound, supervisor, say));
+            runtime.spawn(run(config, lookup, inbound, supervisor, say));
         } else {
             std::thread::Builder::new()
                 .name("links".to_owned())
-                .spawn(move || thread(config, encryption, inbound, supervisor, say))
+                .spawn(move || thread(config, lookup, inbound, supervisor, say))
                 .map_err(LinksError::Thread)?;
         }
         let links = started.await.unwrap_or(Err(LinksError::Ended))?;
@@ -210,20 +220,20 @@ impl Links {
         class: Class,
         packets: impl AsRef<[Packet]>,
     ) -> Result<(), Refused> {
-        let send_buffer = self.shared.peers.get(&to).ok_or(Refused::Down)?;
+        let send_buffer = self.shared.buffer(to).ok_or(Refused::Down)?;
         send_buffer.send(class, packets.as_ref())
     }
 
     /// Returns whether the link to a node is up.
     #[must_use]
     pub fn is_up(&self, node: NodeId) -> bool {
-        self.shared.peers.get(&node).is_some_and(|send_buffer| send_buffer.is_up())
+        self.shared.buffer(node).is_some_and(|send_buffer| send_buffer.is_up())
     }
 
     /// Returns the status of the link to each peer.
     #[must_use]
     pub fn status(&self) -> Vec<PeerStatus> {
-        self.shared.peers.values().map(|g| g.status()).collect()
+        self.shared.buffers().iter().map(|buffer| buffer.status()).collect()
     }
 
     /// Returns the number of rejected frames and sessions: damaged, of another version, or from
@@ -237,6 +247,12 @@ impl Links {
     #[must_use]
     pub fn unready(&self) -> usize {
         self.shared.guard.waiting()
+    }
+
+    /// Returns a client for lookups.
+    #[must_use]
+    pub fn lookup(&self) -> Lookup {
+        self.shared.lookup.clone()
     }
 
     /// Stops all links and their thread. From then on, all clones refuse packets with `Down`.
@@ -257,9 +273,13 @@ impl Outbound for Links {
     }
 
     fn allow_replacement(&self, node: NodeId) {
-        if let Some(send_buffer) = self.shared.peers.get(&node) {
+        if let Some(send_buffer) = self.shared.buffer(node) {
             send_buffer.tell(link::Msg::AllowReplacement);
         }
+    }
+
+    fn set_peers(&self, peers: BTreeMap<NodeId, String>) {
+        let _stopped = self.supervisor.cast(links::Msg::Peers(peers));
     }
 }
 
@@ -268,7 +288,7 @@ type Started = oneshot::Sender<Result<Links, LinksError>>;
 /// Runs the links until their supervisor ends.
 fn thread(
     config: LinksConfig,
-    encryption: Option<Encryption>,
+    lookup: Lookup,
     inbound: Arc<dyn Inbound>,
     supervisor: Option<ActorCell>,
     say: Started,
@@ -282,27 +302,26 @@ fn thread(
             return;
         }
     };
-    runtime.block_on(run(config, encryption, inbound, supervisor, say));
+    runtime.block_on(run(config, lookup, inbound, supervisor, say));
     runtime.shutdown_timeout(LOOKUP_PATIENCE);
 }
 
 async fn run(
     config: LinksConfig,
-    encryption: Option<Encryption>,
+    lookup: Lookup,
     inbound: Arc<dyn Inbound>,
     supervisor: Option<ActorCell>,
     say: Started,
 ) {
     let me = config.me;
     let others = config.peers.into_iter().filter(|(node, _)| *node != me);
-    let addresses: std::collections::BTreeMap<_, _> = others.collect();
-    let shared = Arc::new(links::Shared::new(
+    let addresses: BTreeMap<_, _> = others.collect();
+    let shared = Arc::new(shared::Shared::new(
         (me, config.boot),
         config.cluster,
-        encryption,
+        (lookup, config.encrypts),
         config.timing,
         inbound,
-        addresses.keys().copied(),
     ));
     let arguments = links::Arguments {
         shared: shared.clone(),
@@ -326,7 +345,7 @@ async fn run(
     let _ = say.send(Ok(links));
     // The handle completes however the supervisor ends: by a stop, a failure or a kill.
     let _ = handle.await;
-    for send_buffer in shared.peers.values() {
+    for send_buffer in shared.buffers() {
         if send_buffer.close() {
             shared.inbound.down(send_buffer.node);
         }

@@ -9,7 +9,7 @@ use super::cast;
 use super::connection::Wire;
 use super::frame::{self, Head, Kind, Rest};
 use super::link::clock;
-use super::links::Shared;
+use super::shared::Shared;
 
 /// Way to the peer, and the header of the last frame.
 #[derive(Clone)]
@@ -33,7 +33,7 @@ pub(super) async fn run(links: Weak<Shared>) {
 
 fn beat(shared: &Arc<Shared>) {
     let now = shared.now();
-    for buffer in shared.peers.values() {
+    for buffer in shared.buffers() {
         let Some(Pulse { wire, to, head }) = buffer.late_pulse(now, shared.timing.probe * 2) else {
             continue;
         };

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec;
 use crate::ids::{NodeId, Timestamp};
+use crate::map::{ClusterMap, Contact, Moves};
 
 pub use records::{Record, Records};
 
@@ -27,7 +28,7 @@ pub use records::{Record, Records};
 pub const SHARDS: Field<u64> = Field::new(1);
 /// Number of nodes that keep each shard.
 pub const REPLICAS: Field<u64> = Field::new(2);
-/// Names of all nodes, in the order of their ids.
+/// Names of the nodes that have created the cluster, in the order of their ids.
 pub const NODES: Field<Vec<String>> = Field::new(3);
 /// Oldest level that the program knows.
 pub const OLDEST_LEVEL: Field<u8> = Field::new(4);
@@ -72,6 +73,12 @@ pub const PUSH_SECRET: Field<Hash> = Field::new(22);
 pub const FIRST_REPLICAS: Field<u16> = Field::new(23);
 /// Selected metrics of the node, sent every second.
 pub const METRICS: Field<Metrics> = Field::new(24);
+/// Cluster map. Missing while it follows the configuration.
+pub const MAP: Field<ClusterMap> = Field::new(25);
+/// Progress of the node in a change of the map.
+pub const MOVES: Field<Moves> = Field::new(26);
+/// Name and addresses of the node, from its own configuration.
+pub const CONTACT: Field<Contact> = Field::new(27);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);
@@ -103,6 +110,12 @@ impl Facts {
         codec::decode(self.0.get(&field.number)?).ok()
     }
 
+    /// Returns whether a field is there.
+    #[must_use]
+    pub fn has<T>(&self, field: Field<T>) -> bool {
+        self.0.contains_key(&field.number)
+    }
+
     /// Sets a field.
     #[must_use]
     pub fn with<T: Serialize>(mut self, field: Field<T>, value: &T) -> Self {
@@ -118,6 +131,9 @@ impl Facts {
     /// Returns the name of a node according to these facts.
     #[must_use]
     pub fn name(&self, node: NodeId) -> Option<String> {
+        if let Some(member) = self.get(MAP).and_then(|mut map| map.nodes.remove(&node)) {
+            return Some(member.name);
+        }
         let at = usize::from(node.0).checked_sub(1)?;
         self.get(NODES)?.get(at).cloned()
     }

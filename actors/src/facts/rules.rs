@@ -192,7 +192,10 @@ impl Kind {
 pub fn compare(own: &Facts, theirs: &Facts, (me, node): (&str, &str)) -> Vec<Problem> {
     let differs = |setting: &Setting| {
         let (mine, other) = (own.0.get(&setting.field)?, theirs.0.get(&setting.field)?);
-        if mine == other {
+        // After its first change, the map has the number of replicas.
+        let is_in_map = setting.field == super::REPLICAS.number
+            && (own.has(super::MAP) || theirs.has(super::MAP));
+        if mine == other || is_in_map {
             return None;
         }
         let Setting { name, effect, .. } = setting;

@@ -26,6 +26,11 @@ pub trait Peers: Send + Sync {
     /// Returns all other nodes, also those that are not reachable.
     fn nodes(&self) -> Vec<NodeId>;
 
+    /// Returns whether a node, which can be this one, leaves the cluster. Its files move to others.
+    fn is_leaving(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// Returns the time that decides about deletions. Until it is known, returns 0.
     fn now(&self) -> Timestamp;
 
@@ -229,6 +234,7 @@ impl<P: Peers> Repair<P> {
                 members.push(Member { node, has_space });
             }
         }
+        members.retain(|member| !self.peers.is_leaving(member.node));
         Ok(Round { members, now: self.peers.now(), summaries })
     }
 

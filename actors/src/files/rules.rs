@@ -26,7 +26,7 @@ pub struct Member {
 pub struct View<'a> {
     /// Node that applies the rules.
     pub me: NodeId,
-    /// Nodes that were reachable within the last minutes, and this one.
+    /// Nodes that were reachable within the last minutes, and this one. Lacks leaving nodes.
     pub members: &'a [Member],
     /// Number of nodes that store each file.
     pub copies: usize,
@@ -93,7 +93,8 @@ impl View<'_> {
             Some(_) if nodes.contains(&self.me) => None,
             Some(_) => {
                 let is_safe = nodes.iter().all(|node| holders.get(node) == Some(&merged));
-                is_safe.then_some(Action::Surplus)
+                // A leaving node is no member, and may reach none.
+                (is_safe && !nodes.is_empty()).then_some(Action::Surplus)
             }
             None if !nodes.contains(&self.me) => None,
             None if merged.blocked => Some(Action::Update(merged)),

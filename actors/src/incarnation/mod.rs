@@ -15,7 +15,6 @@ pub mod rules;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +23,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 
 use crate::codec;
 use crate::ids::{BootId, Incarnation, NodeId};
+use crate::map::ClusterMap;
 use crate::store::{IncarnationStore, Incarnations};
 use rules::{Effect, Note, Rules, Waiting};
 
@@ -67,6 +67,8 @@ pub enum Msg {
     Note(NodeId, Bytes),
     /// This data directory lacks this number of entries that it has confirmed to other nodes.
     Outdated(u64),
+    /// This node uses another version of the cluster map.
+    Map(Arc<ClusterMap>),
     /// The time `TICK` has passed.
     TickDue,
 }
@@ -82,10 +84,8 @@ pub struct Arguments {
     pub me: NodeId,
     /// Boot id of this node.
     pub boot: BootId,
-    /// Names of the other nodes.
-    pub others: BTreeMap<NodeId, String>,
-    /// Number of replicas of each shard.
-    pub replicas: usize,
+    /// Nodes of the cluster.
+    pub map: Arc<ClusterMap>,
     /// Incarnation record, as read from the data directory.
     pub incarnations: Incarnations,
     /// Storage of the incarnation record.
@@ -97,7 +97,7 @@ pub struct Arguments {
 /// State of the actor.
 pub struct State {
     myself: ActorRef<Msg>,
-    others: BTreeMap<NodeId, String>,
+    map: Arc<ClusterMap>,
     rules: Rules,
     incarnation_store: IncarnationStore,
     port: Arc<dyn Port>,
@@ -116,15 +116,13 @@ impl Actor for IncarnationService {
         myself: ActorRef<Msg>,
         arguments: Arguments,
     ) -> Result<State, ActorProcessingErr> {
-        let Arguments { me, boot, others, replicas, incarnations, incarnation_store, port } =
-            arguments;
-        let rules = Rules::new(me, boot, others.keys().copied().collect(), incarnations)
-            .with_replicas(replicas);
+        let Arguments { me, boot, map, incarnations, incarnation_store, port } = arguments;
+        let rules = Rules::new(me, boot, Vec::new(), incarnations);
         let complain_at = COMPLAIN_TICKS;
         let mut state =
-            State { myself, others, rules, incarnation_store, port, ticks: 0, complain_at };
+            State { myself, map, rules, incarnation_store, port, ticks: 0, complain_at };
         let mut out = Vec::new();
-        state.rules.start(&mut out);
+        state.rules.follow(&state.map, &mut out);
         state.perform_all(out).await?;
         state.plan_tick();
         Ok(state)
@@ -148,6 +146,10 @@ impl Actor for IncarnationService {
                     "stopping: the data directory is an older copy that lacks confirmed entries"
                 );
                 state.port.outdated();
+            }
+            Msg::Map(map) => {
+                state.rules.follow(&map, &mut out);
+                state.map = map;
             }
             Msg::TickDue => state.tick(&mut out),
         }
@@ -209,7 +211,7 @@ impl State {
 
     fn complain(&self) {
         let names = |nodes: Vec<NodeId>| {
-            let names = nodes.iter().filter_map(|node| self.others.get(node).map(String::as_str));
+            let names = nodes.into_iter().map(|node| self.map.name(node));
             names.collect::<Vec<_>>().join(", ")
         };
         match self.rules.waiting() {

@@ -6,6 +6,7 @@
 //!
 //! - **First incarnation:** claimed when *all* other nodes have answered and none knows an earlier
 //!   data directory. Granted when all of them have recorded it.
+//! - **First incarnation of an added node:** granted by the cluster map, which names the directory.
 //! - **Later incarnation:** the highest one that a *majority of the others* knows, plus one.
 //!   Granted when a majority of the others has recorded it.
 //!
@@ -32,12 +33,17 @@
 //! a majority of the cluster. Notes arrive only from nodes with the same settings. So a node with
 //! wrong settings or a replaced data directory changes nothing.
 
+mod claims;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BootId, Incarnation, NodeId};
+use crate::map::{self, ClusterMap};
 use crate::store::{Incarnations, Known, StoreId};
+
+pub use claims::{claim, majority, quorum};
 
 /// Note: status of a node's incarnation, sent to each other node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,7 +101,11 @@ pub struct Rules {
     me: NodeId,
     boot: BootId,
     others: Vec<NodeId>,
-    /// Number of replicas of each shard, according to the configuration.
+    /// Nodes of which a majority must be heard before the replicas start.
+    quorums: [Vec<NodeId>; 2],
+    /// First data directories of the nodes that were added after the creation of the cluster.
+    added: BTreeMap<NodeId, StoreId>,
+    /// Number of replicas of each shard, according to the map.
     replicas: usize,
     /// Number of replicas with which the cluster was created, according to the other nodes.
     first_replicas: Option<u16>,
@@ -115,40 +125,6 @@ pub struct Rules {
     takes_part: bool,
 }
 
-/// Returns how many of `others` nodes are a majority.
-#[must_use]
-pub const fn majority(others: usize) -> usize {
-    others / 2 + 1
-}
-
-/// Returns the incarnation that a data directory can claim, or `None` if too few nodes have
-/// answered.
-///
-/// `answered` is the number of answers from `others` nodes. `earlier` is the highest known
-/// incarnation of an earlier data directory. `own` is the highest one in which a node has recorded
-/// this directory.
-#[must_use]
-pub fn claim(
-    answered: usize,
-    others: usize,
-    earlier: Option<Incarnation>,
-    own: Option<Incarnation>,
-) -> Option<Incarnation> {
-    // Notes are untrusted: after the highest possible number there is no next incarnation.
-    let least = match earlier {
-        Some(Incarnation(earlier)) => Incarnation(earlier.checked_add(1)?),
-        None => Incarnation::FIRST,
-    };
-    let claimed = own.map_or(least, |own| own.max(least));
-    (answered >= quorum(claimed, others)).then_some(claimed)
-}
-
-/// Returns how many of the other nodes must have answered before a claim, and must record it.
-#[must_use]
-pub fn quorum(claimed: Incarnation, others: usize) -> usize {
-    if claimed == Incarnation::FIRST { others } else { majority(others) }
-}
-
 impl Rules {
     /// Creates the state from the record in the data directory.
     #[must_use]
@@ -156,6 +132,8 @@ impl Rules {
         Self {
             me,
             boot,
+            quorums: [[&others[..], &[me]].concat(), Vec::new()],
+            added: BTreeMap::new(),
             replicas: others.len() + 1,
             first_replicas: None,
             spared: (BTreeSet::new(), BTreeSet::new()),
@@ -184,7 +162,21 @@ impl Rules {
         self.first_replicas = replicas;
     }
 
-    /// Handles the start of the node.
+    /// Handles the start of the node, and each later version of the cluster map.
+    pub fn follow(&mut self, map: &ClusterMap, out: &mut Vec<Effect>) {
+        self.others = map.others(self.me).map(|(node, _)| node).collect();
+        (self.quorums, self.replicas) = (map.quorums(), map.replicas());
+        let first = |(node, member): (&NodeId, &map::Member)| {
+            Some((*node, StoreId(member.first_directory?)))
+        };
+        self.added = map.nodes.iter().filter_map(first).collect();
+        self.up.retain(|node, _| map.nodes.contains_key(node));
+        self.heard.retain(|node, _| map.nodes.contains_key(node));
+        self.accepted.retain(|node, _| map.nodes.contains_key(node));
+        self.start(out);
+    }
+
+    /// Handles the start of a node whose cluster has the nodes given to `new`.
     pub fn start(&mut self, out: &mut Vec<Effect>) {
         self.review(out);
     }
@@ -283,6 +275,7 @@ impl Rules {
     fn review(&mut self, out: &mut Vec<Effect>) {
         loop {
             let before = self.incarnations.clone();
+            self.take_added();
             self.learn();
             self.take_claims();
             self.settle();
@@ -298,111 +291,6 @@ impl Rules {
         self.take_part(out);
         self.tell(out);
         self.check();
-    }
-
-    /// Copies newer records from the notes of other nodes.
-    fn learn(&mut self) {
-        for note in self.heard.values() {
-            for (node, theirs) in &note.known {
-                let is_member = *node == self.me || self.others.contains(node);
-                // Records about this node matter only while it has no incarnation, and only if they
-                // are about an earlier data directory.
-                let is_mine = *node == self.me
-                    && (self.incarnations.incarnation.is_some()
-                        || theirs.directory == Some(self.incarnations.directory));
-                if is_member && !is_mine {
-                    record(&mut self.incarnations, *node, *theirs);
-                }
-            }
-        }
-    }
-
-    /// Records the incarnations and claims of the nodes that sent notes.
-    fn take_claims(&mut self) {
-        for (node, note) in &self.heard {
-            let claimed = |incarnation: Option<Incarnation>| {
-                incarnation
-                    .map(|incarnation| Known { incarnation, directory: Some(note.directory) })
-            };
-            if let Some(had) = claimed(note.incarnation) {
-                record(&mut self.incarnations, *node, had);
-            } else if let Some(claim) = claimed(note.claim)
-                && self.admits(*node, claim)
-            {
-                record(&mut self.incarnations, *node, claim);
-            }
-        }
-    }
-
-    /// Returns whether a claim can be recorded.
-    fn admits(&self, node: NodeId, claim: Known) -> bool {
-        match self.incarnations.known.get(&node) {
-            None if claim.incarnation == Incarnation::FIRST => true,
-            // A claim must be higher than the recorded incarnation, even if the data directory of
-            // that one is unknown.
-            Some(known) if known.incarnation >= claim.incarnation => false,
-            _ => self.is_spared(node) && self.can_restore(self.nodes_with_data(node)),
-        }
-    }
-
-    fn is_spared(&self, node: NodeId) -> bool {
-        self.spared.0.contains(&node) && self.spared.1.contains(&node)
-    }
-
-    fn forget_spared(&mut self, node: NodeId) {
-        self.spared.0.remove(&node);
-        self.spared.1.remove(&node);
-    }
-
-    /// Returns whether the data of all other nodes can be restored from `nodes_with_data` nodes. All
-    /// nodes without data may belong to the same shard, so only as many are tolerated as one shard
-    /// can lose.
-    pub(super) fn can_restore(&self, nodes_with_data: usize) -> bool {
-        let spare = self.replicas.saturating_sub(1) / 2;
-        nodes_with_data + spare > self.others.len()
-    }
-
-    /// Returns how many nodes except this one have their data, as far as this node knows.
-    fn nodes_with_data(&self, besides: NodeId) -> usize {
-        let accepted = self.accepted.keys().filter(|node| **node != besides).count();
-        accepted + usize::from(self.incarnations.incarnation.is_some())
-    }
-
-    /// Returns the highest known incarnations of this node: of an earlier data directory, and of
-    /// the current one.
-    fn known_of_me(&self) -> (Option<Incarnation>, Option<Incarnation>) {
-        let of_me = self.heard.values().filter_map(|note| note.known.get(&self.me));
-        let (own, others): (Vec<&Known>, Vec<&Known>) =
-            of_me.partition(|known| known.directory == Some(self.incarnations.directory));
-        let earlier = others.into_iter().chain(self.incarnations.known.get(&self.me));
-        let earlier = earlier.map(|known| known.incarnation).max();
-        (earlier, own.iter().map(|known| known.incarnation).max())
-    }
-
-    fn claim(&self) -> Option<Incarnation> {
-        let (earlier, own) = self.known_of_me();
-        claim(self.heard.len(), self.others.len(), earlier, own)
-    }
-
-    /// Returns whether a node has recorded this data directory under this incarnation.
-    fn witness(&self, node: NodeId, incarnation: Incarnation) -> bool {
-        let claim = Known { incarnation, directory: Some(self.incarnations.directory) };
-        self.heard.get(&node).is_some_and(|note| note.known.get(&self.me) == Some(&claim))
-    }
-
-    fn settle(&mut self) {
-        if self.incarnations.incarnation.is_some() {
-            return;
-        }
-        let Some(claim) = self.claim() else { return };
-        let witnesses = self.others.iter().filter(|node| self.witness(**node, claim)).count();
-        if witnesses >= quorum(claim, self.others.len()) {
-            self.incarnations.incarnation = Some(claim);
-            if claim == Incarnation::FIRST {
-                let configured = u16::try_from(self.replicas).ok();
-                self.incarnations.first_replicas = self.first_replicas.or(configured);
-            }
-        }
     }
 
     /// Updates the accepted incarnation of each node. Returns whether one has changed.
@@ -452,7 +340,9 @@ impl Rules {
     /// confirmed that its data directory is the newest.
     fn take_part(&mut self, out: &mut Vec<Effect>) {
         let Some(incarnation) = self.incarnations.incarnation else { return };
-        let most = (self.heard.len() + 1) * 2 > self.others.len() + 1;
+        let most = map::is_majority(&self.quorums, |node| {
+            node == self.me || self.heard.contains_key(&node)
+        });
         if most && !self.superseded && !std::mem::replace(&mut self.takes_part, true) {
             out.push(Effect::Settled(incarnation));
         }
@@ -475,14 +365,5 @@ impl Rules {
                 out.push(Effect::Tell(*node, note));
             }
         }
-    }
-}
-
-/// Records a higher incarnation, or the missing data directory id of the recorded one.
-fn record(incarnations: &mut Incarnations, node: NodeId, new: Known) {
-    let known = incarnations.known.entry(node).or_insert(new);
-    let same_and_named = known.incarnation == new.incarnation && known.directory.is_none();
-    if known.incarnation < new.incarnation || same_and_named {
-        *known = new;
     }
 }

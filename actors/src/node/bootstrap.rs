@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use super::{Health, Options, Workers};
 use crate::cluster::Class;
-use crate::ids::{Incarnation, NodeId, ReplicaId, ShardId};
+use crate::ids::{Incarnation, NodeId, ShardId};
 use crate::incarnation;
 use crate::packet::Packet;
 use crate::router::Router;
@@ -59,14 +59,10 @@ impl incarnation::Port for Port {
 
 /// Settings and disk contents from which this node's replicas are built.
 pub(super) struct Replicas {
-    me: NodeId,
-    shards: u16,
-    placement: BTreeMap<ShardId, Vec<NodeId>>,
+    router: Router,
     disks: Disks,
     settings: Settings,
     workers: usize,
-    /// Nodes of the cluster.
-    nodes: Vec<NodeId>,
     /// Contents of the disk for each shard.
     found: BTreeMap<ShardId, ShardRecovery>,
 }
@@ -74,14 +70,12 @@ pub(super) struct Replicas {
 impl Replicas {
     pub(super) fn new(
         options: &Options,
-        placement: BTreeMap<ShardId, Vec<NodeId>>,
+        router: Router,
         disks: Disks,
         found: BTreeMap<ShardId, ShardRecovery>,
     ) -> Self {
         let (settings, workers) = (options.settings.clone(), options.workers.max(1));
-        let (me, shards) = (options.me, options.shards);
-        let nodes = (1..).map(NodeId).take(options.members.len()).collect();
-        Self { me, shards, placement, disks, settings, workers, nodes, found }
+        Self { router, disks, settings, workers, found }
     }
 
     /// Returns an empty list of replicas for each shard worker.
@@ -90,29 +84,11 @@ impl Replicas {
     }
 
     /// Builds the replicas and returns those of each shard worker. Blocks while it reads the disk.
-    pub(super) fn open(
-        mut self,
-        incarnations: &Incarnations,
-    ) -> Result<Vec<Vec<Hosted>>, StoreError> {
-        let me = ReplicaId::of(self.me, incarnations.incarnation.unwrap_or_default());
+    pub(super) fn open(self, incarnations: &Incarnations) -> Result<Vec<Vec<Hosted>>, StoreError> {
+        let (map, me) = (self.router.map(), (self.router.me(), incarnations));
         let mut hosted = self.none();
-        let records = worker::record_first_members(
-            &self.placement,
-            (incarnations, &self.nodes),
-            &mut self.found,
-        );
-        // Later writes to the journal, such as votes, are on disk only after these.
-        self.disks.journal.write(records, Arc::new(|_| ()));
-        for (shard, at) in &self.placement {
-            let found = self.found.remove(shard);
-            // A member stays a member when the configuration places the shard elsewhere.
-            let is_member = found.as_ref().is_some_and(|found| worker::is_member(me, found));
-            if !at.contains(&self.me) && !is_member {
-                continue;
-            }
-            let placement = (me, at.clone(), self.shards);
-            let opened = worker::open(*shard, placement, found, &self.disks, &self.settings)?;
-            hosted[usize::from(shard.0) % self.workers].push(opened);
+        for opened in worker::open(&map, me, self.found, &self.disks, &self.settings)? {
+            hosted[usize::from(opened.shard().0) % self.workers].push(opened);
         }
         Ok(hosted)
     }

@@ -3,22 +3,22 @@
 use super::Options;
 use crate::facts::{self, Facts, Records};
 use crate::ids::millis;
+use crate::map::ClusterMap;
 use crate::router::Introduction;
 use crate::store::{self, Durability, Recovery, Store};
 
 /// Returns the facts about a node that has opened its data directory.
 pub(super) fn of(
     options: &Options,
-    opened: &Store,
-    recovery: &Recovery,
+    map: &ClusterMap,
+    (opened, recovery): (&Store, &Recovery),
     records: Records,
 ) -> Introduction {
-    let names: Vec<String> = options.members.iter().map(|(name, _)| name.clone()).collect();
-    let (policy, replicas) = (options.settings.policy, usize::from(options.replicas));
+    let policy = options.settings.policy;
     let mut settings = Facts::default()
         .with(facts::SHARDS, &u64::from(options.shards))
-        .with(facts::REPLICAS, &(replicas.min(names.len()) as u64))
-        .with(facts::NODES, &names)
+        .with(facts::REPLICAS, &(map.replicas() as u64))
+        .with(facts::NODES, &map.founders)
         .with(facts::EXPIRY, &millis(policy.expiry))
         .with(facts::HISTORY, &millis(policy.history));
     if let Some(replicas) = opened.incarnations.first_replicas {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Presence, Signal};
 use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, UserId};
+use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, Wanted};
 use crate::message::{CidUse, DeviceInfo, Entry, group, keys, people};
@@ -152,6 +153,9 @@ pub enum Question {
     KeysLeft(DeviceId),
     /// To a key directory: get the packages that a request has taken. Only for the leader itself.
     KeysTaken(u128),
+    /// To `map::SHARD`: replace the cluster map by its next version. Refused with `Conflict` if that
+    /// version exists with another content. Since level 2.
+    ChangeMap(Box<ClusterMap>),
 }
 
 /// Answer to a `Question`.

@@ -14,13 +14,14 @@ use std::sync::atomic::Ordering;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::Router;
+use super::{Router, read};
 use crate::cluster::Class;
 use crate::facts::rules::{self, Problem};
 use crate::facts::{self, Facts, Metrics, Record, Records};
 use crate::ids::{BootId, NodeId, ShardId};
 use crate::incarnation;
 use crate::level::{self, KnownLevels};
+use crate::map::{ClusterMap, Contact};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::Packet;
 
@@ -159,21 +160,18 @@ impl Router {
         self.facts().values().find_map(|facts| facts.get(facts::FIRST_REPLICAS))
     }
 
-    /// Returns whether packets are exchanged with another node.
-    #[must_use]
-    pub(super) fn is_admitted(&self, node: NodeId) -> bool {
-        self.0.admitted.get(&node).is_some_and(|admitted| admitted.load(Ordering::Acquire))
-    }
-
     /// Handles a new link: sends all facts about this node, before any other packet.
     pub(super) fn greet(&self, node: NodeId, boot: BootId) {
+        if !self.is_member(node) {
+            return;
+        }
         let confirmed = self.confirmed();
         let mut admission = self.admission();
         let facts = admission.introduction(confirmed);
         let peer = admission.peers.entry(node).or_default();
         (peer.boot, peer.since, peer.reported) = (Some(boot), self.running(), confirmed);
         drop(admission);
-        self.send_facts(node, facts);
+        self.send_facts(node, self.with_membership(facts));
         self.review(node);
     }
 
@@ -193,8 +191,8 @@ impl Router {
         admission.peers.remove(&node);
         admission.own.levels.lost(node, self.running());
         drop(admission);
-        let admitted = self.0.admitted.get(&node);
-        if admitted.is_some_and(|admitted| admitted.swap(false, Ordering::AcqRel)) {
+        self.forget_membership(node);
+        if self.set_admitted(node, false) {
             self.tell_incarnations(incarnation::Msg::Down(node));
             self.link(node, false);
         }
@@ -202,7 +200,11 @@ impl Router {
 
     /// Handles facts from a node.
     pub(super) fn learn(&self, from: NodeId, newer: Facts) {
-        let has_settings = newer.get(facts::SHARDS).is_some();
+        if !self.is_member(from) {
+            return;
+        }
+        self.hear_membership(from, &newer);
+        let has_settings = newer.has(facts::SHARDS) || newer.has(facts::MAP);
         let mut admission = self.admission();
         let known = admission.peers.entry(from).or_default().facts.get_or_insert_default();
         known.update(newer);
@@ -247,7 +249,9 @@ impl Router {
             problems.extend(admission.outdated(node, facts));
         }
         let names = facts.name(node).zip(admission.own.settings.name(node));
-        let is_expected = names.is_none_or(|(name, expected)| name == expected);
+        // A node with a map has its number from the cluster. Its name may have changed.
+        let is_expected =
+            facts.has(facts::MAP) || names.is_none_or(|(name, expected)| name == expected);
         let newest_level = facts.get(facts::NEWEST_LEVEL).unwrap_or(level::OLDEST);
         let separated = lacks.is_some() || problems.iter().any(|problem| problem.separates);
         if let Some(peer) = admission.peers.get_mut(&node) {
@@ -266,11 +270,35 @@ impl Router {
             // The number belongs to another node, which must be able to connect.
             links.allow_replacement(node);
         }
-        let Some(admitted) = self.0.admitted.get(&node) else { return };
-        if !separated && !admitted.swap(true, Ordering::AcqRel) {
+        if !separated && self.set_admitted(node, true) {
             self.tell_incarnations(incarnation::Msg::Up(node, boot));
             self.link(node, true);
         }
+    }
+
+    /// Returns the addresses that a linked node has reported.
+    pub(super) fn contact_of(&self, node: NodeId) -> Option<Contact> {
+        self.admission().peers.get(&node)?.facts.as_ref()?.get(facts::CONTACT)
+    }
+
+    /// Makes a stored map part of the facts about this node, and compares all nodes again.
+    pub(super) fn publish(&self, map: &ClusterMap) {
+        let news = Facts::default().with(facts::MAP, map);
+        let mut admission = self.admission();
+        admission.own.settings.update(news.clone());
+        let linked: Vec<NodeId> = admission.peers.keys().copied().collect();
+        drop(admission);
+        self.tell_facts(&news);
+        linked.into_iter().for_each(|node| self.review(node));
+    }
+
+    /// Sends changed facts to all linked nodes.
+    pub(super) fn tell_facts(&self, facts: &Facts) {
+        let admission = self.admission();
+        let linked = admission.peers.iter().filter(|(_, peer)| peer.boot.is_some());
+        let linked: Vec<NodeId> = linked.map(|(node, _)| *node).collect();
+        drop(admission);
+        linked.into_iter().for_each(|node| self.send_facts(node, facts.clone()));
     }
 
     fn send_facts(&self, to: NodeId, facts: Facts) {
@@ -321,6 +349,7 @@ impl Router {
         for node in to {
             self.send_facts(node, Facts::default().with(facts::CONFIRMED, &confirmed));
         }
+        self.report_moves();
     }
 
     /// Returns the progress of the other nodes, if it has changed since the last call.
@@ -334,6 +363,7 @@ impl Router {
     /// `None` if the node is unreachable.
     #[must_use]
     pub fn retention_times(&self) -> Vec<Option<(Duration, Duration)>> {
+        let peers: Vec<NodeId> = read(&self.0.peers).keys().copied().collect();
         let admission = self.admission();
         let times = |node: &NodeId| {
             let facts = admission.peers.get(node)?.facts.as_ref()?;
@@ -341,7 +371,7 @@ impl Router {
             let (expiry, history) = times.filter(|_| self.is_admitted(*node))?;
             Some((Duration::from_millis(expiry), Duration::from_millis(history)))
         };
-        self.0.admitted.keys().map(times).collect()
+        peers.iter().map(times).collect()
     }
 
     /// Returns the facts of each linked node.
@@ -355,7 +385,8 @@ impl Router {
     /// Sends selected metrics of this node to the other nodes.
     pub fn report_metrics(&self, metrics: &Metrics) {
         let packets = [Packet::Facts(Facts::default().with(facts::METRICS, metrics))];
-        for node in self.0.admitted.keys() {
+        let peers: Vec<NodeId> = read(&self.0.peers).keys().copied().collect();
+        for node in &peers {
             let _replaced_by_the_next_report = self.send(*node, Class::Normal, &packets);
         }
     }

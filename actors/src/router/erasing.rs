@@ -118,7 +118,8 @@ impl Router {
                     Question::EraseMessage { .. }
                     | Question::Subscribe { .. }
                     | Question::EndSubscription(_)
-                    | Question::Signal(_),
+                    | Question::Signal(_)
+                    | Question::ChangeMap(_),
             } => Tell::Answer { request: *request, answer: Err(Refusal::Upgrading) },
             _ => return false,
         };

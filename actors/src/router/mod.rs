@@ -16,6 +16,8 @@ pub mod group_messages;
 mod heartbeats;
 mod inbound;
 mod listing;
+mod membership;
+mod peers;
 mod profile_cache;
 mod signals;
 mod watching;
@@ -36,11 +38,14 @@ use ractor::ActorRef;
 use self::admission::Admission;
 use self::cluster_clock::ClusterClock;
 use self::group_messages::GroupMessageCache;
+use self::membership::Membership;
+use self::peers::Standing;
 use crate::clock::Clock;
 use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};
-use crate::ids::{BootId, Incarnation, NodeId, ReplicaId, SessionId, ShardId, UserId, shard_of};
+use crate::ids::{BootId, NodeId, SessionId, ShardId, UserId, shard_of};
 use crate::inbox;
 use crate::incarnation;
+use crate::map::{ClusterMap, Contact};
 use crate::packet::{Beat, LeaderRequest, Packet, ShardHealth, ToSession};
 
 /// The leader of a shard is unknown or unreachable.
@@ -79,10 +84,9 @@ struct Shared {
     workers: OnceLock<Vec<Box<dyn Worker>>>,
     links: OnceLock<Box<dyn Outbound>>,
     incarnations: OnceLock<ActorRef<incarnation::Msg>>,
-    /// Accepted incarnation of each node, including this one. 0 if none is accepted.
-    accepted: BTreeMap<NodeId, AtomicU32>,
-    /// Whether packets are exchanged with each other node.
-    admitted: BTreeMap<NodeId, AtomicBool>,
+    /// Standing of each node of the map, including this one.
+    standings: RwLock<BTreeMap<NodeId, Standing>>,
+    membership: Membership,
     admission: Mutex<Admission>,
     /// Index up to which this node has confirmed entries of each shard on its disk.
     confirmed: Vec<AtomicU64>,
@@ -114,7 +118,8 @@ struct Present {
 }
 
 impl Router {
-    /// Creates the router. `boot` identifies this start of the node.
+    /// Creates the router. `boot` identifies this start of the node. `peers` count until the first
+    /// call of `adopt`.
     #[must_use]
     pub fn new(
         (me, boot): (NodeId, BootId),
@@ -124,6 +129,7 @@ impl Router {
     ) -> Self {
         let peers: Vec<NodeId> = peers.collect();
         let nodes = peers.iter().copied().chain([me]);
+        let contacts = vec![Contact::default(); peers.len() + 1];
         let unknown = Peer { beat: None, up: false };
         Self(Arc::new(Shared {
             me,
@@ -134,8 +140,8 @@ impl Router {
             workers: OnceLock::new(),
             links: OnceLock::new(),
             incarnations: OnceLock::new(),
-            accepted: nodes.map(|node| (node, AtomicU32::new(0))).collect(),
-            admitted: peers.iter().map(|peer| (*peer, AtomicBool::new(false))).collect(),
+            standings: RwLock::new(nodes.map(|node| (node, Standing::default())).collect()),
+            membership: Membership::new(ClusterMap::first(contacts, shards, u16::MAX)),
             admission: Mutex::default(),
             confirmed: (0..shards).map(|_| AtomicU64::new(0)).collect(),
             sessions: RwLock::default(),
@@ -163,28 +169,13 @@ impl Router {
     /// Connects the links. Packets before this call are refused.
     pub fn set_links(&self, links: Box<dyn Outbound>) {
         let _set_once = self.0.links.set(links);
+        self.update_links();
         self.greet_all();
     }
 
     /// Connects the incarnation service. Events before this call are lost.
     pub fn set_incarnations(&self, incarnations: ActorRef<incarnation::Msg>) {
         let _set_once = self.0.incarnations.set(incarnations);
-    }
-
-    /// Sets the only incarnation of a node from which Raft messages are accepted. `None` rejects
-    /// all.
-    pub fn accept(&self, node: NodeId, incarnation: Option<Incarnation>) {
-        if let Some(accepted) = self.0.accepted.get(&node) {
-            accepted.store(incarnation.unwrap_or_default().0, Ordering::Release);
-        }
-    }
-
-    /// Returns the Raft id of a node's replicas, or `None` if no incarnation of the node is
-    /// accepted.
-    #[must_use]
-    pub fn replica(&self, node: NodeId) -> Option<ReplicaId> {
-        let incarnation = self.0.accepted.get(&node)?.load(Ordering::Acquire);
-        (incarnation != 0).then(|| ReplicaId::of(node, Incarnation(incarnation)))
     }
 
     fn tell_incarnations(&self, message: incarnation::Msg) {
@@ -455,6 +446,10 @@ impl LinksInbound for Router {
     fn beat(&self) -> Beat {
         self.report_progress();
         self.heartbeat()
+    }
+
+    fn look_up(&self, request: &[u8]) -> Option<Vec<u8>> {
+        self.answer_lookup(request)
     }
 }
 

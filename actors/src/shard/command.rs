@@ -15,6 +15,7 @@ use crate::ids::{ShardId, Timestamp, UserId, millis};
 use crate::level::{self, Version, Written};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::{Effect, Policy};
+use crate::map::ClusterMap;
 use crate::message::Entry;
 use crate::packet::Envelope;
 
@@ -91,6 +92,8 @@ pub enum Command {
         /// Version of the leader's program, for programs that do not know the level.
         version: Version,
     },
+    /// Replaces the cluster map, unless the shard has the same or a higher version. Since level 2.
+    Map(Box<ClusterMap>),
 }
 
 impl Command {
@@ -106,6 +109,7 @@ impl Command {
     pub const fn is_awaited(&self) -> bool {
         match self {
             Self::Mailbox(_, change) => !change.is_progress(),
+            Self::Map(_) => true,
             Self::Receive { .. } | Self::Taken { .. } | Self::Policy(_) | Self::Level { .. } => {
                 false
             }

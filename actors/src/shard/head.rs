@@ -2,14 +2,17 @@
 //!
 //! ```text
 //! level 1:   wall time | expiry clock | policy | outbox | applied envelopes
-//! level 2:   header (see `level`) | `ExpiryClock` | policy | outbox | applied envelopes
+//! level 2:   header (see `level`) | `ExpiryClock` | policy | outbox | applied envelopes | map, if any
 //! ```
+
+use std::sync::Arc;
 
 use super::expiry_clock::ExpiryClock;
 use super::outbox::{AppliedEnvelopes, Outbox};
 use crate::codec::{self, BadBytes};
 use crate::level::{self, Written};
 use crate::mailbox::rules::Policy;
+use crate::map::ClusterMap;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Head {
@@ -19,6 +22,8 @@ pub(super) struct Head {
     pub(super) policy: Policy,
     pub(super) outbox: Outbox,
     pub(super) applied: AppliedEnvelopes,
+    /// Newest cluster map. Only `map::SHARD` has one, from the first change on.
+    pub(super) map: Option<Arc<ClusterMap>>,
 }
 
 impl Default for Head {
@@ -29,6 +34,7 @@ impl Default for Head {
             policy: Policy::default(),
             outbox: Outbox::default(),
             applied: AppliedEnvelopes::default(),
+            map: None,
         }
     }
 }
@@ -36,11 +42,15 @@ impl Default for Head {
 impl Head {
     /// Encodes the head in the format of its level.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let Self { level, clock, policy, outbox, applied } = self;
+        let Self { level, clock, policy, outbox, applied, map } = self;
         if *level < 2 {
             return level::encode(*level, &(clock.wall, clock.age, policy, outbox, applied));
         }
-        level::encode(*level, &(clock, policy, outbox, applied))
+        let mut bytes = level::encode(*level, &(clock, policy, outbox, applied));
+        if let Some(map) = map {
+            codec::append(&mut bytes, map);
+        }
+        bytes
     }
 
     /// Decodes a head of any known level.
@@ -49,10 +59,24 @@ impl Head {
         if level < 2 {
             let (wall, cautious, policy, outbox, applied) = codec::decode_whole(bytes)?;
             let clock = ExpiryClock::first(wall, cautious);
-            return Ok(Self { level, clock, policy, outbox, applied });
+            return Ok(Self { level, clock, policy, outbox, applied, map: None });
         }
-        let (clock, policy, outbox, applied) = codec::decode_whole(bytes)?;
-        Ok(Self { level, clock, policy, outbox, applied })
+        let ((clock, policy, outbox, applied), map) = match codec::decode_whole(bytes) {
+            Ok(head) => (head, None),
+            Err(_) => codec::decode_whole(bytes).map(|(head, map)| (head, Some(map)))?,
+        };
+        Ok(Self { level, clock, policy, outbox, applied, map })
+    }
+
+    /// Takes a map with a higher version. Returns whether the head has this map.
+    pub(super) fn change_map(&mut self, map: ClusterMap) -> bool {
+        match &self.map {
+            Some(known) if known.version >= map.version => **known == map,
+            _ => {
+                self.map = Some(Arc::new(map));
+                true
+            }
+        }
     }
 
     /// Raises the level, one after the other.

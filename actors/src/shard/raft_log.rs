@@ -31,6 +31,9 @@ pub struct RaftLog {
     /// have fallen too far behind.
     image: Option<(LogPosition, ConfState)>,
     wanted: Cell<bool>,
+    /// Index of the last applied entry that has removed a member. An older checkpoint would tell a
+    /// replica that is added again that it still votes.
+    removed_at: u64,
 }
 
 impl RaftLog {
@@ -74,6 +77,16 @@ impl RaftLog {
 
     pub(super) fn set_conf_state(&mut self, conf_state: ConfState) {
         self.conf_state = conf_state;
+    }
+
+    pub(super) const fn set_removed_at(&mut self, index: u64) {
+        self.removed_at = index;
+    }
+
+    /// The index of the last entry since the start that has removed a member, or 0.
+    #[must_use]
+    pub const fn removed_at(&self) -> u64 {
+        self.removed_at
     }
 
     /// Drops entries up to and including `index`. Returns the new start of the log.
@@ -205,7 +218,7 @@ impl Storage for RaftLog {
     }
 
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
-        let needed = request_index.max(self.start.index);
+        let needed = request_index.max(self.start.index).max(self.removed_at);
         // A replica refuses a checkpoint whose member list does not contain it.
         let fits = |image: &&(LogPosition, ConfState)| {
             let (at, conf) = image;

@@ -12,6 +12,7 @@
 //! is raft-rs. The calls below follow the order that its asynchronous `Ready` requires.
 
 pub(crate) mod hearing;
+mod lacking;
 pub mod members;
 mod outputs;
 mod proposed;
@@ -96,6 +97,9 @@ pub struct Replica {
     /// Whether this replica has never had a state. Until the first checkpoint arrives, it does not
     /// vote either.
     is_blank: bool,
+    /// Whether this replica has no state and is no member, as far as it knows. It then accepts no
+    /// entries before a checkpoint, so that no leader gives it a vote too early.
+    is_dormant: bool,
     /// Monotonic time at the last call of `advance`.
     now: Duration,
     /// Monotonic time up to which batches have counted the elapsed time.
@@ -147,6 +151,7 @@ impl Replica {
             kept,
             lacks_state: false,
             is_blank: false,
+            is_dormant: false,
             now: Duration::ZERO,
             counted: None,
             ticket: 0,
@@ -174,30 +179,6 @@ impl Replica {
     #[must_use]
     pub const fn role(&self) -> Role {
         self.role
-    }
-
-    /// Marks the state as lost. From then on this replica votes and stores entries, but applies
-    /// none and does not lead. It asks the leader for a checkpoint.
-    pub const fn lose_state(&mut self) {
-        self.lacks_state = true;
-    }
-
-    /// Whether the state is lost and no other checkpoint is installed yet.
-    #[must_use]
-    pub const fn lacks_state(&self) -> bool {
-        self.lacks_state
-    }
-
-    /// Marks this replica as one that has never had a state. It neither votes nor leads until a
-    /// leader has sent a checkpoint.
-    pub const fn begin_blank(&mut self) {
-        (self.lacks_state, self.is_blank) = (true, true);
-    }
-
-    /// Whether this replica has never had a state.
-    #[must_use]
-    pub const fn is_blank(&self) -> bool {
-        self.is_blank
     }
 
     /// The index of the newest entry in the log.
@@ -299,7 +280,7 @@ impl Replica {
         // installation ends here, and not when the state is in memory.
         if let Some((_, index)) = self.installed.take_if(|(with, _)| *with <= number) {
             self.installing = false;
-            (self.lacks_state, self.is_blank) = (false, false);
+            (self.lacks_state, self.is_blank, self.is_dormant) = (false, false, false);
             self.raft.advance_apply_to(index);
         }
     }

@@ -10,6 +10,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 
 pub use super::command::{Batch, Command, Happened};
 use super::head::Head;
@@ -20,6 +21,7 @@ use crate::level;
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::image::{self, Changes, Stored};
 use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
+use crate::map::ClusterMap;
 use crate::message::group::Call;
 use crate::message::{Refusal, keys};
 use crate::mutant::{Mutant, is_planted};
@@ -135,7 +137,10 @@ impl State {
                 Command::Receive { envelopes, .. } => {
                     envelopes.iter().flat_map(Envelope::owners).for_each(&mut need);
                 }
-                Command::Taken { .. } | Command::Policy(_) | Command::Level { .. } => {}
+                Command::Taken { .. }
+                | Command::Policy(_)
+                | Command::Level { .. }
+                | Command::Map(_) => {}
             }
         }
         missing.into_iter().collect()
@@ -260,6 +265,10 @@ impl State {
                 self.head.rise(level);
                 Outcome::Done
             }
+            Command::Map(map) => match self.head.change_map(*map) {
+                true => Outcome::Done,
+                false => Outcome::Refused(Refusal::Conflict),
+            },
         }
     }
 
@@ -347,6 +356,17 @@ impl State {
     pub(crate) fn mend(&mut self, other: ShardId, received: u64, first: u64) {
         self.head.outbox.continue_after(other, received);
         self.head.applied.skip_to(other, first.saturating_sub(1));
+    }
+
+    /// The newest cluster map in this shard.
+    #[must_use]
+    pub const fn map(&self) -> Option<&Arc<ClusterMap>> {
+        self.head.map.as_ref()
+    }
+
+    /// Removes the cluster map. A restored cluster has the nodes of its configuration.
+    pub(crate) fn forget_map(&mut self) {
+        self.head.map = None;
     }
 
     /// The retention times.

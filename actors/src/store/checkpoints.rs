@@ -251,6 +251,11 @@ impl Checkpoints {
         self.order(writer::Order::ImportAbort { shard });
     }
 
+    /// Deletes a shard's checkpoint. Answers when no start can find it any more.
+    pub fn discard(&self, shard: ShardId, reply: Reply<()>) {
+        self.order(writer::Order::Discard { shard, reply });
+    }
+
     /// Writes all pending data and ends the threads.
     pub fn close(&self) {
         self.0.close();

@@ -5,7 +5,7 @@
 //!            cluster = <name>          cluster_id = <ULID>
 //!            node = <name>             node_id = <number>
 //!            store_id = <ULID>         shards = <number>
-//!            member = <name>           once for each, in the order of their ids
+//!            member = <name>           once for each founder, in the order of their ids
 //!            crc = <8 hexadecimal digits over all lines before>
 //! ```
 //! The file has one pair per line. It is written once, for a new directory; an upgrade changes only
@@ -45,11 +45,11 @@ pub struct Wanted {
     pub cluster: String,
     /// Name of this node.
     pub node: String,
-    /// Number of this node: its position among the members, from 1.
+    /// Number of this node. A founder has its position among the members, from 1.
     pub node_id: NodeId,
     /// Number of shards, fixed when the cluster is created.
     pub shards: u16,
-    /// Names of all nodes, in the order of their numbers.
+    /// Names of the nodes that have created the cluster, in the order of their numbers.
     pub members: Vec<String>,
 }
 

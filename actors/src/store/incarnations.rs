@@ -76,6 +76,12 @@ impl Incarnations {
         Self { directory, incarnation: None, known: BTreeMap::new(), first_replicas: None }
     }
 
+    /// Returns whether the directory has never taken part in a cluster, so that it has no data.
+    #[must_use]
+    pub fn is_unused(&self) -> bool {
+        self.incarnation.is_none() && self.known.is_empty()
+    }
+
     /// Returns the record of a data directory of format 1. All nodes of its cluster have their
     /// first incarnation.
     fn before_incarnations(identity: &Identity, wanted: &Wanted) -> Self {
@@ -110,9 +116,9 @@ impl IncarnationStore {
         replace(&self.dir, FILE, &codec::seal(VERSION, incarnations))
     }
 
-    /// Returns whether the directory has never taken part in a cluster, so that it has no data.
+    /// Returns whether the record is readable and [unused](Incarnations::is_unused).
     pub(super) fn is_unused(&self) -> bool {
-        self.read().is_ok_and(|record| record.incarnation.is_none() && record.known.is_empty())
+        self.read().is_ok_and(|record| record.is_unused())
     }
 
     /// Reads the record. Upgrades a data directory of an older format.
@@ -142,7 +148,7 @@ impl IncarnationStore {
     }
 
     /// Reads the record of a directory with the current format.
-    pub(super) fn read(&self) -> Result<Incarnations, StoreError> {
+    pub fn read(&self) -> Result<Incarnations, StoreError> {
         let file = self.dir.join(FILE);
         let damaged = |why| StoreError::IdentityDamaged { file: file.clone(), why };
         let bytes = match std::fs::read(&file) {

@@ -1,8 +1,9 @@
 //! Store: durable storage of one node.
 //!
 //! Owns      the data directory: `node.id` (identity), `births` (incarnation record),
-//!           `progress` (records of the other nodes), `LOCK`, `journal/` (Raft logs of all shards)
-//!           and `state/` (their checkpoints). Only one process uses it at a time.
+//!           `progress` (records of the other nodes), `map` (cluster map), `LOCK`, `journal/` (Raft
+//!           logs of all shards) and `state/` (their checkpoints).
+//!           Only one process uses it at a time.
 //! Promises  confirmed writes survive a power cut. Unreadable data is an error that names the file
 //!           and says what to do. The data of another node is refused and never changed.
 //!           Other users of the machine cannot read the files.
@@ -36,6 +37,7 @@ mod fsync;
 mod identity;
 mod incarnations;
 mod journal;
+mod map;
 mod private;
 mod progress;
 mod reports;
@@ -57,6 +59,7 @@ pub use incarnations::{IncarnationStore, Incarnations, Known};
 pub use journal::{
     Durability, Fatal, Journal, JournalOptions, JournalStats, LogStart, Record, Recovered, Written,
 };
+pub use map::MapStore;
 pub use progress::ProgressStore;
 pub use resources::check_resources;
 
@@ -234,6 +237,11 @@ impl Store {
         Ok(())
     }
 
+    /// Gives an unused directory the number that the cluster has for its node.
+    pub fn renumber(&mut self, dir: &Path, wanted: &Wanted) -> Result<(), StoreError> {
+        self.identity.replace(dir, wanted)
+    }
+
     /// Writes all pending data and ends all threads.
     pub fn close(&self) {
         self.journal.close();
@@ -345,6 +353,18 @@ pub fn recover(
     shards
 }
 
+/// Returns the size of all checkpoints in a data directory, in bytes. Blocks.
+pub fn checkpoint_bytes(dir: &Path) -> std::io::Result<u64> {
+    size::size(&dir.join("state")).map(|size| size.bytes)
+}
+
+/// Returns the free space on the disk of a data directory, in bytes.
+#[must_use]
+pub fn free_bytes(dir: &Path) -> Option<u64> {
+    let disk = rustix::fs::statvfs(dir).ok()?;
+    Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
 /// Returns the sum of the last log positions of all shards. No restart makes it lower than the sum of
 /// the confirmed positions at any earlier time.
 #[must_use]
@@ -413,13 +433,13 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     let record = checkpoints::value_log::fuzz(bytes);
     let (image, log) = (checkpoints::layout::fuzz(bytes), journal::fuzz(bytes));
     let own = identity::fuzz(bytes) || incarnations::fuzz(bytes) || progress::fuzz(bytes);
-    own || record || image || log
+    own || map::fuzz(bytes) || record || image || log
 }
 
 /// For fuzzing: returns valid files and values.
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let mut seeds = journal::seeds();
-    seeds.extend([identity::seed(), incarnations::seed(), progress::seed()]);
+    seeds.extend([identity::seed(), incarnations::seed(), progress::seed(), map::seed()]);
     seeds.push(checkpoints::layout::seed());
     seeds
 }

@@ -6,6 +6,7 @@ use std::fs;
 use actors::clock;
 use actors::facts::Metrics;
 use actors::ids::Timestamp;
+use actors::map::ClusterMap;
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
 use rustix::process::{Resource, getrlimit};
@@ -85,8 +86,7 @@ impl View {
         }
         let budget = self.config.storage.memory_budget;
         metrics::gauge!("rookery_memory_budget_bytes").set(number64(budget));
-        let own = self.config.ids().find(|(id, _)| *id == self.me);
-        if let Some(disk) = own.and_then(|(_, node)| rustix::fs::statvfs(&node.data).ok()) {
+        if let Ok(disk) = rustix::fs::statvfs(&self.data) {
             let bytes = |blocks: u64| number64(blocks.saturating_mul(disk.f_frsize));
             metrics::gauge!("rookery_disk_free_bytes").set(bytes(disk.f_bavail));
             metrics::gauge!("rookery_disk_size_bytes").set(bytes(disk.f_blocks));
@@ -107,11 +107,11 @@ impl View {
     }
 
     /// Adds the last metrics of all reachable nodes.
-    pub(super) fn add_metrics(&self, view: &mut ClusterView) {
+    pub(super) fn add_metrics(&self, map: &ClusterMap, view: &mut ClusterView) {
         let mut all = self.router.metrics();
         all.insert(self.me, lock(&self.metrics).clone());
-        for ((id, _), node) in self.config.ids().zip(&mut view.nodes) {
-            let metrics = all.remove(&id);
+        for (id, node) in map.nodes.keys().zip(&mut view.nodes) {
+            let metrics = all.remove(id);
             node.metrics = metrics
                 .map(|(at, values)| MetricsView { at: at.0, values: values.into_iter().collect() });
         }

@@ -364,10 +364,20 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         let change = change.at_level(replica.state().level());
+        self.submit(replica, Command::Mailbox(user, change), asked, out);
+    }
+
+    fn submit(
+        &mut self,
+        replica: &mut Replica,
+        command: Command,
+        asked: Asked,
+        out: &mut Vec<Output>,
+    ) {
         self.next_ask += 1;
         let ticket = self.next_ask;
         self.asked.insert(ticket, asked);
-        if replica.propose(Command::Mailbox(user, change), Origin::Leader(ticket)).is_err() {
+        if replica.propose(command, Origin::Leader(ticket)).is_err() {
             self.lost(replica.shard(), Origin::Leader(ticket), out);
         }
     }

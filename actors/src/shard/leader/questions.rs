@@ -5,9 +5,11 @@ use crate::ids::{Epoch, SessionId, Timestamp, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::cids::Cids;
 use crate::mailbox::rules::Mailbox;
+use crate::map::{self, ClusterMap};
 use crate::message::{CidUse, Refusal};
 use crate::packet::{Answer, Ask, LeaderRequest, PresenceRequest, Question, Tell};
 use crate::shard::replica::Replica;
+use crate::shard::state::Command;
 
 /// Maximum number of client ids sent to a session at once. If the user has used more in 30 days,
 /// the session asks about each id.
@@ -182,7 +184,7 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         user: UserId,
-        (session, request): (SessionId, u32),
+        asker @ (session, request): (SessionId, u32),
         question: Question,
         (wall, chance): (Timestamp, u128),
         out: &mut Vec<Output>,
@@ -192,13 +194,13 @@ impl ShardLeader {
             return out.push(Output::Tell(session, Tell::Answer { request, answer }));
         }
         let question = match change(question, mailbox.is_some(), || Epoch::new(wall, chance)) {
-            Ok(change) => return self.propose_for(replica, user, (session, request), change, out),
+            Ok(change) => return self.propose_for(replica, user, asker, change, out),
             Err(question) => question,
         };
         let answer = match question {
             Question::Devices if mailbox.is_some() => {
                 let devices = mailbox.map(Mailbox::devices).unwrap_or_default();
-                out.push(Output::Devices(user, (session, request), devices));
+                out.push(Output::Devices(user, asker, devices));
                 return;
             }
             Question::Cids { uses, all } => {
@@ -206,13 +208,13 @@ impl ShardLeader {
                 return self.cids(replica, asked, out);
             }
             Question::Conversations { .. } | Question::History(_) => {
-                return self.settle(user, (session, request), question, out);
+                return self.settle(user, asker, question, out);
             }
             Question::Groups => {
-                return self.own_question(replica, user, (session, request), question, out);
+                return self.own_question(replica, user, asker, question, out);
             }
             Question::GroupLog { .. } => {
-                return self.search(replica, user, (session, request), question, out);
+                return self.search(replica, user, asker, question, out);
             }
             Question::Copied(cid) => done_if(self.has_copy(replica, &user, cid)),
             Question::IsErased(mid) => done_if(mailbox.is_some_and(|it| it.has_erased(mid))),
@@ -227,15 +229,16 @@ impl ShardLeader {
             | Question::KeysTaken(_)
             | Question::Profile { .. } => Self::of_people(replica, &(user, question)),
             Question::Presence { by } if mailbox.is_some() => {
-                out.push(Output::IsThere(user, (session, request), by));
+                out.push(Output::IsThere(user, asker, by));
                 return;
             }
             Question::Signal(signal) => {
-                return out.push(Output::Signal(user, (session, request), signal));
+                return out.push(Output::Signal(user, asker, signal));
             }
             Question::Presence { .. } | Question::Devices => Err(Refusal::NotFound),
             // The shard worker answers this question: it knows the connected sessions.
             Question::Sessions => Ok(Answer::Sessions(Vec::new())),
+            Question::ChangeMap(map) => return self.change_map(replica, map, asker, out),
             Question::Users { after, limit } => Ok(users(replica, after.as_ref(), limit.into())),
             Question::Open => Ok(Answer::Done),
             Question::Register(_) => Err(Refusal::Taken),
@@ -270,6 +273,20 @@ impl ShardLeader {
         }
         let asked = Self::asked_by(&user, (session, request), &change);
         self.propose(replica, user, change, asked, out);
+    }
+
+    fn change_map(
+        &mut self,
+        replica: &mut Replica,
+        map: Box<ClusterMap>,
+        (session, request): (SessionId, u32),
+        out: &mut Vec<Output>,
+    ) {
+        if replica.state().level() < map::LEVEL {
+            let answer = Err(Refusal::Upgrading);
+            return out.push(Output::Tell(session, Tell::Answer { request, answer }));
+        }
+        self.submit(replica, Command::Map(map), Asked::Question(session, request), out);
     }
 
     fn cids(&mut self, replica: &Replica, asked: AskedCids, out: &mut Vec<Output>) {

@@ -25,6 +25,7 @@ impl Replica {
         if self.is_blank && asks_for_vote.contains(&message.get_msg_type()) {
             return;
         }
+        self.refuse_entries();
         if let Err(error) = self.raft.step(message) {
             tracing::debug!(shard = %self.shard(), %error, "Raft message rejected");
         }

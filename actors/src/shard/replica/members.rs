@@ -1,12 +1,14 @@
-//! Raft membership changes: replaces the replica of a node that has lost its disk.
+//! Raft membership changes: moves a shard to other nodes, and replaces the replica of a lost disk.
 //!
 //! A node that comes back without its data has a new incarnation, and so a new replica id. The
-//! shard's leader replaces the old replica in three steps, each a committed entry of the shard's
-//! log:
+//! shard's leader compares the members with the cluster map, and takes the first possible step. Each
+//! is a committed entry of the shard's log:
 //!
-//! 1. Remove the replica of the old incarnation.
-//! 2. Add the new replica as a learner, which does not count towards majorities.
+//! 1. Remove the replica of an old incarnation, or a learner that the map does not want.
+//! 2. Add a wanted replica as a learner, which does not count towards majorities.
 //! 3. Give the learner a vote when it has caught up.
+//! 4. When all wanted voters have caught up, remove another voter. A leader never removes itself,
+//!    because the library would leave it stuck. It hands over its leadership first.
 //!
 //! Only one change is in progress at a time. So every majority of voters has all confirmed entries.
 //! A shard that has lost too many replicas has no leader, rather than a smaller majority.
@@ -22,7 +24,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Outputs, Replica, Write};
 use crate::codec;
-use crate::ids::{NodeId, ReplicaId};
+use crate::ids::{NodeId, ReplicaId, ShardId};
+use crate::map::ClusterMap;
+use crate::mutant::{Mutant, is_planted};
 
 /// Maximum number of entries that a learner may lack when it receives its vote.
 const CAUGHT_UP: u64 = 64;
@@ -30,7 +34,7 @@ const CAUGHT_UP: u64 = 64;
 /// One membership change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Removes a replica whose incarnation is outdated.
+    /// Removes a replica whose incarnation is outdated, or whose shard has moved.
     Remove(ReplicaId),
     /// Adds a replica as a learner.
     Learn(ReplicaId),
@@ -38,28 +42,72 @@ pub enum Change {
     Promote(ReplicaId),
 }
 
-/// Returns the next membership change that the shard needs, if any. `placement` lists the nodes that
-/// keep the shard, and `present` returns the current replica id of a node, if known.
+/// Members that a shard should have.
+#[derive(Debug, Clone, Copy)]
+pub struct Wanted<'a> {
+    /// Nodes whose replicas should vote.
+    pub voters: &'a [NodeId],
+    /// Node whose replica should stay a learner.
+    pub standby: Option<NodeId>,
+    /// Whether the replicas of all other nodes are removed. An edited configuration removes none.
+    pub is_exact: bool,
+    /// Whether a replica may be added at this moment.
+    pub may_fill: bool,
+}
+
+impl<'a> Wanted<'a> {
+    /// Returns the members that a map wants for a shard.
+    #[must_use]
+    pub fn of(map: &'a ClusterMap, shard: ShardId) -> Self {
+        let (voters, standby) = (map.voters(shard), map.standby);
+        Self { voters, standby, is_exact: !map.is_first(), may_fill: true }
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.voters.iter().copied().chain(self.standby)
+    }
+}
+
+fn ids(ids: &[u64]) -> impl Iterator<Item = ReplicaId> + Clone {
+    ids.iter().map(|id| ReplicaId(*id))
+}
+
+/// Returns the next membership change that the shard needs, if any. `present` returns the current
+/// replica id of a node, if known.
 #[must_use]
 pub fn next(
-    conf: &ConfState,
-    placement: &[NodeId],
+    (conf, leader): (&ConfState, ReplicaId),
+    wanted: &Wanted<'_>,
     present: impl Fn(NodeId) -> Option<ReplicaId>,
     caught_up: impl Fn(ReplicaId) -> bool,
 ) -> Option<Change> {
-    let members = || conf.voters.iter().chain(&conf.learners).map(|id| ReplicaId(*id));
+    let (voters, learners) = (ids(&conf.voters), ids(&conf.learners));
+    let members = || voters.clone().chain(learners.clone());
     let is_over = |id: &ReplicaId| {
         present(id.node()).is_some_and(|present| present.incarnation() > id.incarnation())
     };
-    if let Some(over) = members().find(is_over) {
+    let is_unwanted =
+        |id: &ReplicaId| wanted.is_exact && wanted.nodes().all(|node| node != id.node());
+    if let Some(over) = members().find(is_over).or_else(|| learners.clone().find(is_unwanted)) {
         return Some(Change::Remove(over));
     }
-    let missing = placement.iter().filter(|node| members().all(|id| id.node() != **node));
-    if let Some(new) = missing.filter_map(|node| present(*node)).next() {
+    let missing = wanted.nodes().filter(|node| members().all(|id| id.node() != *node));
+    if let Some(new) = missing.filter_map(&present).next().filter(|_| wanted.may_fill) {
         return Some(Change::Learn(new));
     }
-    let mut learners = conf.learners.iter().map(|id| ReplicaId(*id));
-    learners.find(|id| present(id.node()) == Some(*id) && caught_up(*id)).map(Change::Promote)
+    let is_ready = |id: &ReplicaId| present(id.node()) == Some(*id) && caught_up(*id);
+    let mut ready = learners.clone().filter(|id| is_ready(id) && wanted.standby != Some(id.node()));
+    // Two voters stop at the failure of either, so the third must be able to follow at once.
+    let needs_third = wanted.is_exact && conf.voters.len() == 1 && wanted.voters.len() > 2;
+    if let Some(learner) = ready.next().filter(|_| !needs_third || ready.next().is_some()) {
+        return Some(Change::Promote(learner));
+    }
+    let votes = |node: &NodeId| voters.clone().any(|id| id.node() == *node && is_ready(&id));
+    let are_replaced = wanted.voters.iter().all(votes) || is_planted(Mutant::RemovesEarly);
+    let surplus = voters.clone().filter(|id| *id != leader && !wanted.voters.contains(&id.node()));
+    // Unreachable voters go first, so that the reachable ones stay a majority.
+    let surplus = surplus.min_by_key(|id| present(id.node()).is_some());
+    surplus.filter(|_| wanted.is_exact && are_replaced).map(Change::Remove)
 }
 
 impl Change {
@@ -95,30 +143,60 @@ impl Replica {
         all.filter(|id| ReplicaId(*id).node() == node).max()
     }
 
+    /// Returns whether this replica serves requests, and no membership change is in progress.
+    fn may_change_members(&self) -> bool {
+        let leads = self.raft.raft.state == StateRole::Leader && self.role.serves;
+        leads && !self.installing && !self.raft.raft.has_pending_conf()
+    }
+
+    /// Returns whether a member has a state and nearly all entries of this leader.
+    fn has_caught_up(&self, id: ReplicaId) -> bool {
+        // `recent_active` is no use here, because Raft resets it at each election timeout.
+        self.raft.raft.prs().get(id.0).is_some_and(|progress| {
+            let has_state = progress.pending_request_snapshot == raft::INVALID_INDEX;
+            has_state && progress.matched > 0 && progress.matched + CAUGHT_UP >= self.last_index()
+        })
+    }
+
     /// Proposes the next membership change. Does nothing unless this replica serves requests and no
     /// other change is in progress.
     pub fn change_members(
         &mut self,
-        placement: &[NodeId],
+        wanted: &Wanted<'_>,
         present: impl Fn(NodeId) -> Option<ReplicaId>,
     ) -> Option<Change> {
-        let leads = self.raft.raft.state == StateRole::Leader && self.role.serves;
-        if !leads || self.installing || self.raft.raft.has_pending_conf() {
+        if !self.may_change_members() {
             return None;
         }
-        let last = self.last_index();
-        let caught_up = |id: ReplicaId| {
-            let progress = self.raft.raft.prs().get(id.0);
-            // `recent_active` is no use here, because Raft resets it at each election timeout.
-            // `present` already shows that the node is there.
-            progress.is_some_and(|p| {
-                let has_state = p.pending_request_snapshot == raft::INVALID_INDEX;
-                has_state && p.matched > 0 && p.matched + CAUGHT_UP >= last
-            })
-        };
-        let change = next(self.members(), placement, present, caught_up)?;
+        let group = (self.members(), ReplicaId(self.raft.raft.id));
+        let change = next(group, wanted, present, |id| self.has_caught_up(id))?;
         let proposed = self.raft.propose_conf_change(codec::encode(&change), change.for_raft());
         proposed.ok().map(|()| change)
+    }
+
+    /// Returns whether this leader has a learner that still needs data or its vote.
+    #[must_use]
+    pub fn is_filling(&self, wanted: &Wanted<'_>) -> bool {
+        let is_complete =
+            |id: ReplicaId| wanted.standby == Some(id.node()) && self.has_caught_up(id);
+        !ids(&self.members().learners).all(is_complete)
+    }
+
+    /// Returns whether this replica leads exactly the wanted members, and all have caught up.
+    #[must_use]
+    pub fn is_settled(
+        &self,
+        wanted: &Wanted<'_>,
+        present: impl Fn(NodeId) -> Option<ReplicaId>,
+    ) -> bool {
+        let are = |members: &[u64], nodes: &[NodeId]| {
+            let is_there = |id: ReplicaId| members.contains(&id.0) && self.has_caught_up(id);
+            members.len() == nodes.len()
+                && nodes.iter().all(|node| present(*node).is_some_and(is_there))
+        };
+        self.may_change_members()
+            && are(&self.members().voters, wanted.voters)
+            && are(&self.members().learners, wanted.standby.as_slice())
     }
 
     /// Applies an entry that is not a batch of commands.
@@ -133,6 +211,9 @@ impl Replica {
                 .apply_conf_change(&change.for_raft())
                 .expect("at least the leader remains a member");
             self.raft.mut_store().set_conf_state(conf_state.clone());
+            if let Change::Remove(_) = change {
+                self.raft.mut_store().set_removed_at(entry.index);
+            }
             // The commit index is written with the new members. After a restart, the replica must
             // know them before the next election: the original members may be unable to elect a
             // leader.
@@ -283,6 +364,9 @@ mod tests {
     }
 
     const PLACE: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+    const CONFIGURED: Wanted<'_> =
+        Wanted { voters: &PLACE, standby: None, is_exact: false, may_fill: true };
+    const LEADER: ReplicaId = ReplicaId(1);
 
     #[test]
     fn in_its_first_incarnation_a_replica_has_the_number_of_its_node() {
@@ -299,7 +383,7 @@ mod tests {
         let whole = [id(1, 1), id(2, 1), id(3, 1)];
         let next_of = |voters: &[ReplicaId], learners: &[ReplicaId], caught_up: bool| {
             let conf = conf(voters, learners);
-            next(&conf, &PLACE, present, if caught_up { always } else { never })
+            next((&conf, LEADER), &CONFIGURED, present, if caught_up { always } else { never })
         };
         assert_eq!(next_of(&whole, &[], true), Some(Change::Remove(id(2, 1))));
         let two = [id(1, 1), id(3, 1)];
@@ -313,7 +397,7 @@ mod tests {
     fn a_learner_that_lost_its_disk_again_is_replaced_too() {
         let present = |node: NodeId| Some(id(node.0, if node.0 == 2 { 3 } else { 1 }));
         let conf = conf(&[id(1, 1), id(3, 1)], &[id(2, 2)]);
-        let change = next(&conf, &PLACE, present, |_| true);
+        let change = next((&conf, LEADER), &CONFIGURED, present, |_| true);
         assert_eq!(change, Some(Change::Remove(id(2, 2))));
     }
 
@@ -321,10 +405,75 @@ mod tests {
     fn an_unreachable_node_keeps_its_replica() {
         let present = |node: NodeId| (node.0 != 2).then(|| id(node.0, 1));
         let conf = conf(&[id(1, 1), id(2, 1), id(3, 1)], &[]);
-        assert_eq!(next(&conf, &PLACE, present, |_| true), None);
+        assert_eq!(next((&conf, LEADER), &CONFIGURED, present, |_| true), None);
+    }
+
+    #[test]
+    fn an_edited_configuration_removes_no_voter() {
+        let conf = conf(&[id(1, 1), id(2, 1), id(3, 1)], &[]);
+        let (present, one) = (|node: NodeId| Some(id(node.0, 1)), &PLACE[..1]);
+        let edited = Wanted { voters: one, ..CONFIGURED };
+        assert_eq!(next((&conf, LEADER), &edited, present, |_| true), None);
+        let changed = Wanted { is_exact: true, ..edited };
+        assert_eq!(
+            next((&conf, LEADER), &changed, present, |_| true),
+            Some(Change::Remove(id(2, 1)))
+        );
+    }
+
+    #[test]
+    fn a_single_voter_waits_until_two_learners_are_filled() {
+        let conf = conf(&[LEADER], &[id(2, 1), id(3, 1)]);
+        let (wanted, present) =
+            (Wanted { is_exact: true, ..CONFIGURED }, |node: NodeId| Some(id(node.0, 1)));
+        assert_eq!(next((&conf, LEADER), &wanted, present, |one| one != id(3, 1)), None);
+        assert_eq!(
+            next((&conf, LEADER), &wanted, present, |_| true),
+            Some(Change::Promote(id(2, 1)))
+        );
+    }
+
+    fn nodes() -> impl Strategy<Value = Vec<u16>> {
+        prop::sample::subsequence((1..=7).collect::<Vec<u16>>(), 1..=5)
     }
 
     proptest! {
+        #[test]
+        fn any_members_become_those_of_the_map_and_no_vote_ends_early(
+            from in nodes(),
+            learning in nodes(),
+            to in nodes(),
+            standby in prop::option::of(1_u16..=7),
+        ) {
+            let mut voters: Vec<ReplicaId> = from.iter().map(|node| id(*node, 1)).collect();
+            let learning = learning.iter().filter(|node| !from.contains(node));
+            let mut learners: Vec<ReplicaId> = learning.map(|node| id(*node, 1)).collect();
+            let standby = standby.filter(|node| !to.contains(node)).map(NodeId);
+            let (to, goal): (Vec<NodeId>, Vec<ReplicaId>) = to.iter().map(|node| (NodeId(*node), id(*node, 1))).unzip();
+            let wanted = Wanted { voters: &to, standby, is_exact: true, may_fill: true };
+            for _ in 0..25 {
+                // The leadership moves to the preferred node as soon as that one votes.
+                let leader = *voters.iter().find(|id| **id == goal[0]).unwrap_or(&voters[0]);
+                let present = |node: NodeId| Some(id(node.0, 1));
+                match next((&conf(&voters, &learners), leader), &wanted, present, |_| true) {
+                    Some(Change::Remove(gone)) if voters.contains(&gone) => {
+                        prop_assert!(gone != leader && goal.iter().all(|id| voters.contains(id)));
+                        voters.retain(|id| *id != gone);
+                    }
+                    Some(Change::Remove(gone)) => learners.retain(|id| *id != gone),
+                    Some(Change::Learn(new)) => learners.push(new),
+                    Some(Change::Promote(new)) => {
+                        learners.retain(|id| *id != new);
+                        voters.push(new);
+                    }
+                    None => break,
+                }
+            }
+            voters.sort();
+            prop_assert_eq!(voters, goal);
+            prop_assert_eq!(learners, Vec::from_iter(standby.map(|node| id(node.0, 1))));
+        }
+
         #[test]
         fn all_present_replicas_vote_in_the_end(
             incarnations in prop::collection::vec(1_u32..4, 3),
@@ -337,7 +486,7 @@ mod tests {
                 if *votes { voters.push(member) } else { learners.push(member) }
             }
             for _ in 0..20 {
-                let Some(change) = next(&conf(&voters, &learners), &PLACE, present, |_| true) else { break };
+                let Some(change) = next((&conf(&voters, &learners), LEADER), &CONFIGURED, present, |_| true) else { break };
                 match change {
                     Change::Remove(gone) => {
                         prop_assert!(present(gone.node()) > Some(gone), "only outdated replicas are removed");

@@ -30,7 +30,7 @@ impl Replica {
     /// Advances Raft's clock by one tick. Returns whether `advance` may have work.
     pub fn tick(&mut self) -> bool {
         // The library must neither tick nor step until the checkpoint is installed.
-        if self.installing {
+        if self.installing || self.is_dormant {
             return false;
         }
         if !self.lacks_state {

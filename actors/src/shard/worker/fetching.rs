@@ -11,7 +11,9 @@ impl Core {
     /// itself but has no replica of the group's shard, the request goes to that shard's leader.
     pub(super) fn fetch(&mut self, from: NodeId, fetch: Fetch) {
         let shard = self.router.shard_of(&UserId::of_group(&fetch.group));
-        let Some(hosted) = self.shards.get_mut(&shard) else {
+        let is_kept = self.router.map().keeps(self.router.me(), shard);
+        let hosted = self.shards.get_mut(&shard).filter(|hosted| is_kept || hosted.role.leads);
+        let Some(hosted) = hosted else {
             if from == self.router.me() {
                 self.outlet.leader(shard, Packet::Fetch(Box::new(fetch)));
                 self.schedule();

@@ -5,7 +5,7 @@
 //! them once, for all shards. They follow from the number of replicas with which the cluster was
 //! created, and all nodes agree on this number (`Incarnations::first_replicas`).
 //!
-//! Only the first data directory of a node has first members. The replicas of a later one stay
+//! Only the first data directory of a founder has first members. The replicas of all others stay
 //! blank: they do not vote until a leader has sent a checkpoint.
 
 use std::collections::BTreeMap;
@@ -13,28 +13,27 @@ use std::collections::BTreeMap;
 use raft::eraftpb::ConfState;
 
 use crate::ids::{Incarnation, NodeId, ReplicaId, ShardId};
+use crate::map::ClusterMap;
 use crate::mutant::{Mutant, is_planted};
 use crate::placement::place;
 use crate::store::{Incarnations, Record, Replicas, ShardRecovery};
 
-/// Records the first members of all shards, once for each data directory. Must precede `open`.
-/// Returns the records for the journal, and completes `found`. `placement` is the present one, and
-/// `nodes` are the nodes of the cluster.
-pub fn record_first_members(
-    placement: &BTreeMap<ShardId, Vec<NodeId>>,
-    (incarnations, nodes): (&Incarnations, &[NodeId]),
+/// Records the first members of all shards, once for each data directory. Returns the records for
+/// the journal, and completes `found`.
+pub(super) fn record_first_members(
+    map: &ClusterMap,
+    (me, incarnations): (NodeId, &Incarnations),
     found: &mut BTreeMap<ShardId, ShardRecovery>,
 ) -> Vec<Record> {
-    // The first incarnation of all nodes creates the cluster. A node alone has no other source.
-    let is_first = incarnations.incarnation == Some(Incarnation::FIRST);
+    // The first incarnation of all founders creates the cluster. A node alone has no other source.
+    let founders: Vec<NodeId> = (1..).map(NodeId).take(map.founders.len()).collect();
+    let is_first = incarnations.incarnation == Some(Incarnation::FIRST) && founders.contains(&me);
     let joins_unasked = is_planted(Mutant::JoinsUnasked);
     let first_replicas = incarnations.first_replicas.filter(|_| is_first && !joins_unasked);
     let is_new = is_first && (found.is_empty() || first_replicas.is_some());
-    let is_alone = nodes.len() == 1;
-    let shards = u16::try_from(placement.len()).unwrap_or(u16::MAX);
-    let first_placement = first_replicas.map(|replicas| place(shards, nodes, replicas));
+    let is_alone = map.is_first() && founders.len() == 1;
     let mut records = Vec::new();
-    for (shard, position) in first_placement.as_ref().unwrap_or(placement) {
+    for (shard, position) in &place(map.shards(), &founders, first_replicas.unwrap_or(map.copies)) {
         let ShardRecovery { journal, image, .. } = found.entry(*shard).or_default();
         // The release without this record wrote a log only for its members.
         let has_log = journal.is_some();
@@ -55,18 +54,6 @@ pub fn record_first_members(
     records
 }
 
-/// Returns whether a data directory holds this replica of a shard.
-#[must_use]
-pub fn is_member(me: ReplicaId, found: &ShardRecovery) -> bool {
-    let log = found.journal.as_ref();
-    let members = match &found.image {
-        Some(image) => Some(members_of(&image.replicas)),
-        None => log.and_then(|log| log.conf_state.clone().or_else(|| log.first_members.clone())),
-    };
-    members
-        .is_some_and(|members| members.voters.iter().chain(&members.learners).any(|id| *id == me.0))
-}
-
 /// Returns the Raft ids of a shard's voters, as far as a replica knows.
 pub(crate) fn voters(found: &ShardRecovery) -> Vec<u64> {
     let log = found.journal.as_ref();
@@ -81,7 +68,7 @@ pub(super) fn members_of(replicas: &Replicas) -> ConfState {
 }
 
 /// Returns the initial members of a shard: the nodes that keep it, in their first incarnation.
-pub(super) fn first_members(position: &[NodeId]) -> ConfState {
+fn first_members(position: &[NodeId]) -> ConfState {
     let first = |node: &NodeId| ReplicaId::of(*node, Incarnation::FIRST).0;
     ConfState::from((position.iter().map(first).collect::<Vec<_>>(), Vec::new()))
 }
@@ -89,51 +76,60 @@ pub(super) fn first_members(position: &[NodeId]) -> ConfState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::map::Contact;
     use crate::store::{Recovered, StoreId};
 
     const SHARD: ShardId = ShardId(0);
     const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
-    fn placed(nodes: &[u16]) -> BTreeMap<ShardId, Vec<NodeId>> {
-        [(SHARD, nodes.iter().copied().map(NodeId).collect())].into()
+    fn map(shards: u16, copies: u16) -> ClusterMap {
+        ClusterMap::first(vec![Contact::default(); NODES.len()], shards, copies)
     }
 
-    /// Returns the recorded voters after a start with this placement in a cluster of three.
+    /// Returns the recorded voters after a start of this replica.
     fn start(
-        nodes: &[u16],
-        incarnation: u32,
+        map: &ClusterMap,
+        (node, incarnation): (u16, u32),
         found: &mut BTreeMap<ShardId, ShardRecovery>,
     ) -> Vec<u64> {
         let incarnations = Incarnations {
             incarnation: Some(Incarnation(incarnation)),
             ..Incarnations::new(StoreId(1))
         };
-        let records = record_first_members(&placed(nodes), (&incarnations, &NODES), found);
+        let records = record_first_members(map, (NodeId(node), &incarnations), found);
         let log = found[&SHARD].journal.clone().unwrap();
-        let members = log.first_members.unwrap();
+        let mut members = log.first_members.unwrap();
         assert!(records.iter().all(|record| record.first_members.as_ref() == Some(&members)));
+        members.voters.sort_unstable();
         members.voters
     }
 
     #[test]
     fn an_edited_number_of_replicas_changes_no_members() {
         let mut found = BTreeMap::new();
-        assert_eq!(start(&[1], 1, &mut found), [1], "the cluster is created with one replica");
-        assert_eq!(start(&[1, 2, 3], 1, &mut found), [1]);
-        assert!(is_member(ReplicaId(1), &found[&SHARD]));
-        assert!(!is_member(ReplicaId(2), &found[&SHARD]));
+        let created = start(&map(1, 1), (1, 1), &mut found);
+        assert_eq!(created.len(), 1);
+        assert_eq!(start(&map(1, 3), (1, 1), &mut found), created);
+    }
+
+    #[test]
+    fn an_added_node_is_no_first_member() {
+        let grown = ClusterMap { version: 2, founders: vec![String::new()], ..map(1, 3) };
+        assert_eq!(start(&grown, (2, 1), &mut BTreeMap::new()), []);
+        let after_loss = start(&grown, (1, 2), &mut BTreeMap::new());
+        assert_eq!(after_loss, [], "the only founder is not alone any more");
     }
 
     #[test]
     fn all_nodes_agree_on_the_first_members_after_an_edit() {
-        let edited = place(4, &NODES, 3);
+        let edited = map(4, 3);
         let voters = |first_replicas, mut found| {
             let incarnations = Incarnations {
                 incarnation: Some(Incarnation::FIRST),
                 first_replicas: Some(first_replicas),
                 ..Incarnations::new(StoreId(1))
             };
-            record_first_members(&edited, (&incarnations, &NODES), &mut found);
+            record_first_members(&edited, (NodeId(1), &incarnations), &mut found);
             let members = |found: &ShardRecovery| found.journal.clone()?.first_members;
             found.values().map(|shard| members(shard).unwrap().voters).collect::<Vec<_>>()
         };
@@ -151,8 +147,8 @@ mod tests {
     #[test]
     fn a_new_disk_of_an_old_node_is_no_member() {
         let mut found = BTreeMap::new();
-        assert_eq!(start(&[1, 2, 3], 2, &mut found), []);
-        assert_eq!(start(&[1, 2, 3], 2, &mut found), [], "the same after a restart");
+        assert_eq!(start(&map(1, 3), (1, 2), &mut found), []);
+        assert_eq!(start(&map(1, 3), (1, 2), &mut found), [], "the same after a restart");
     }
 
     #[test]
@@ -160,6 +156,6 @@ mod tests {
         let shard =
             ShardRecovery { journal: Some(Recovered::default()), ..ShardRecovery::default() };
         let mut found = [(SHARD, shard), (ShardId(1), ShardRecovery::default())].into();
-        assert_eq!(start(&[1, 2, 3], 1, &mut found), [1, 2, 3]);
+        assert_eq!(start(&map(1, 3), (1, 1), &mut found), [1, 2, 3]);
     }
 }

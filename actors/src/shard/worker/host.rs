@@ -80,6 +80,9 @@ pub trait Storage: Send + Sync {
 
     /// Discards the received parts.
     fn import_abort(&self, shard: ShardId);
+
+    /// Deletes the checkpoint of a shard.
+    fn discard(&self, shard: ShardId, reply: Reply<()>);
 }
 
 /// Storage of a node.
@@ -140,5 +143,9 @@ impl Storage for Disks {
 
     fn import_abort(&self, shard: ShardId) {
         self.checkpoints.import_abort(shard);
+    }
+
+    fn discard(&self, shard: ShardId, reply: Reply<()>) {
+        self.checkpoints.discard(shard, reply);
     }
 }

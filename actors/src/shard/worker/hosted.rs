@@ -8,6 +8,7 @@ use super::{Core, ShardStatus};
 use crate::ids::{Conversation, DeviceId, NodeId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::send_queue;
+use crate::map;
 use crate::message::Entry;
 use crate::packet::{Answer, Ask, LeaderRequest, Packet, Question, Tell};
 use crate::shard::leader::{Output, Read, ShardLeader};
@@ -22,8 +23,6 @@ use crate::user::rules as user;
 pub struct Hosted {
     pub(super) replica: Replica,
     pub(super) leader: ShardLeader,
-    /// The nodes that keep the shard. The first one is the preferred leader.
-    pub(super) placement: Vec<NodeId>,
     pub(super) role: Role,
     pub(super) storing: Storing,
     pub(super) transfers: BTreeMap<NodeId, Transfer>,
@@ -42,13 +41,12 @@ pub struct Hosted {
 impl Hosted {
     /// Creates a shard from its restored replica.
     #[must_use]
-    pub fn new(replica: Replica, leader: ShardLeader, placement: Vec<NodeId>) -> Self {
+    pub fn new(replica: Replica, leader: ShardLeader) -> Self {
         Self {
             role: replica.role(),
             storing: Storing::new(replica.state().applied().0),
             replica,
             leader,
-            placement,
             transfers: BTreeMap::new(),
             arrival: None,
             watchers: Watchers::default(),
@@ -194,6 +192,9 @@ impl Core {
         }
         if done.is_empty() {
             return;
+        }
+        if shard == map::SHARD {
+            self.offer_map();
         }
         let mut out = Vec::new();
         if done.role_changed {

@@ -5,7 +5,7 @@ use crate::ids::NodeId;
 
 impl Core {
     /// Transfers leadership of some shards. Normally only a shard's preferred node receives it, but
-    /// while this node drains any other node can.
+    /// while this node drains or the shard moves away, other nodes can.
     pub(super) fn move_leaders(&mut self) {
         const AT_ONCE: usize = 4;
         let peers = self.router.peers();
@@ -13,13 +13,13 @@ impl Core {
             let peer = peers.get(node);
             peer.is_some_and(|p| p.up && p.beat.as_ref().is_some_and(|beat| !beat.draining))
         };
-        let me = self.router.me();
+        let (me, map) = (self.router.me(), self.router.map());
         let mut moved = Vec::new();
         for hosted in self.shards.values_mut() {
-            let role = hosted.replica.role();
-            if moved.len() >= AT_ONCE
-                || !role.serves
-                || (!self.draining && hosted.placement[0] == me)
+            let placement = map.voters(hosted.shard());
+            let must_move = self.draining || !map.is_first() && !placement.contains(&me);
+            let is_preferred = placement.first() == Some(&me);
+            if moved.len() >= AT_ONCE || !hosted.replica.role().serves || is_preferred && !must_move
             {
                 continue;
             }
@@ -30,8 +30,12 @@ impl Core {
                     progress.is_some_and(|(matched, active)| active && matched + 64 >= last);
                 caught_up && hosted.replica.could_lead(*node)
             };
-            let nodes = hosted.placement.iter().copied().chain(hosted.replica.voting_nodes());
-            let nodes = nodes.take(if self.draining { usize::MAX } else { 1 });
+            let others = hosted.replica.voting_nodes().filter(|_| self.draining);
+            let nodes = placement.iter().copied().chain(others).take(if must_move {
+                usize::MAX
+            } else {
+                1
+            });
             let to = nodes.filter(|node| *node != me && willing(node)).find(caught_up);
             if let Some(to) = to {
                 tracing::debug!(shard = %hosted.shard(), node = %to, "transferring leadership");

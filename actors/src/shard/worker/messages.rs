@@ -83,6 +83,8 @@ pub enum Msg {
     Exported(ShardId, NodeId, u64, Result<Chunk, StoreError>),
     /// The result of one step of receiving a checkpoint, with the number of the transfer.
     Imported(ShardId, u64, Result<(), StoreError>),
+    /// The checkpoint of a shard that has moved away is deleted.
+    Discarded(ShardId),
     /// One tick of Raft's clock.
     Tick,
     /// Handles all shards that are due.

@@ -1,7 +1,8 @@
 //! Shard worker: drives its share of the shards: Raft, journal, state and clients.
 //!
 //! Owns      the replicas and leader state of its shards. Shard numbers are assigned to workers
-//!           modulo the number of workers.
+//!           modulo the number of workers. Each shard has a replica here, so that it can move to
+//!           this node. The replica is empty until then.
 //! Promises  queued work is handled in batches, each with one journal write and one send per peer.
 //! Never     blocks. Disks and links have threads of their own.
 //! Fails by  stopping the process. State since the last checkpoint is only in memory, and only a
@@ -33,6 +34,7 @@ mod joining;
 mod leading;
 mod levels;
 mod messages;
+mod opening;
 mod outlet;
 mod pacer;
 mod presence;
@@ -60,11 +62,10 @@ use pacer::{Flushes, Pacer};
 pub use actor::{Arguments, Worker};
 pub use children::Kind;
 pub(crate) use first_members::voters;
-pub use first_members::{is_member, record_first_members};
 pub use host::{Child, Disks, Host, Storage};
 pub use hosted::Hosted;
 pub use messages::{Msg, Push, Settings, ShardStatus};
-pub use storing::open;
+pub use opening::open;
 pub(crate) use storing::{
     HEAD_PREFIX, bad as bad_mailbox, newer_log, restore as restore_state, split as split_head,
 };
@@ -178,6 +179,7 @@ impl Core {
             Msg::ProfilesRead(from, session, read) => self.profiles_read(from, session, read),
             Msg::Exported(shard, node, number, chunk) => self.exported(shard, node, number, chunk),
             Msg::Imported(shard, number, done) => self.imported(shard, number, done)?,
+            Msg::Discarded(shard) => self.discarded(shard),
             Msg::Tick => self.tick(),
             Msg::Flush => {
                 self.flushes.came();
@@ -323,7 +325,7 @@ impl Core {
         // of step with that timeout.
         if self.ticks.is_multiple_of(7) {
             self.move_leaders();
-            self.change_members();
+            self.follow_map();
             self.raise_levels();
         }
     }
@@ -366,7 +368,13 @@ impl Core {
     }
 
     fn inspect(&self, reply: RpcReplyPort<Vec<ShardStatus>>) {
-        let status = self.shards.values().map(Hosted::status).collect();
+        let (me, map) = (self.router.me(), self.router.map());
+        let is_here = |hosted: &&Hosted| {
+            let votes = !hosted.replica.is_dormant()
+                && hosted.replica.voting_nodes().any(|node| node == me);
+            votes || map.keeps(me, hosted.shard())
+        };
+        let status = self.shards.values().filter(is_here).map(Hosted::status).collect();
         let _gone = reply.send(status);
     }
 }

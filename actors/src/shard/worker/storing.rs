@@ -8,25 +8,22 @@ use raft::eraftpb::ConfState;
 
 use super::children::Children;
 use super::cleaning;
-use super::first_members::{first_members, members_of};
 use super::hosted::Hosted;
 use super::runs::Entries;
-use super::{Core, Host, Msg, Settings, Storage};
+use super::{Core, Host, Msg, Storage};
 use crate::codec::BadBytes;
-use crate::ids::{NodeId, Number, ReplicaId, ShardId, UserId};
+use crate::ids::{Number, ShardId, UserId};
 use crate::level::UnknownLevel;
 use crate::mailbox::image::{self, Opening, Stored};
 use crate::mailbox::log::Sealed;
 use crate::mailbox::rules::Mailbox;
 use crate::mutant::{Mutant, is_planted};
-use crate::shard::leader::{For, ShardLeader};
-use crate::shard::raft_log::{LogPosition, RaftLog};
-use crate::shard::replica::Replica;
+use crate::shard::leader::For;
+use crate::shard::raft_log::LogPosition;
 use crate::shard::state::State as Agreed;
 use crate::store::StoreError;
 use crate::store::{Checkpoint, Replicas};
 use crate::store::{LogStart, Record};
-use crate::store::{ShardRecovery, Wholeness};
 
 /// Number of applied entries after which a checkpoint is written even if no mailbox changed, so
 /// that the log can be truncated.
@@ -69,6 +66,12 @@ impl Storing {
 
     pub(super) const fn is_running(&self) -> bool {
         self.running.is_some()
+    }
+
+    /// Returns whether a checkpoint on disk contains this entry. Requests one if not.
+    pub(super) const fn require(&mut self, index: u64) -> bool {
+        self.wanted |= self.durable < index;
+        self.durable >= index
     }
 
     pub(super) fn restart_at(&mut self, durable: u64) {
@@ -155,7 +158,7 @@ impl Core {
         let mailboxes: usize = self.shards.values().map(|hosted| hosted.bytes).sum();
         let total = mailboxes + self.runs.weight();
         let over = total.saturating_sub(self.memory_budget);
-        over.div_ceil(self.shards.len().max(1))
+        over.div_ceil(self.shards.values().filter(|hosted| hosted.bytes > 0).count().max(1))
     }
 
     /// Starts loading a mailbox that is only on disk.
@@ -361,50 +364,6 @@ pub(crate) fn restore(
     let head = join(&found.head, storage, shard)?;
     let at = (found.at.index, found.at.term);
     Agreed::restore(shard, shards, at, &head, mailboxes).map_err(|why| bad_head(shard, why))
-}
-
-/// Restores a shard of this node from disk.
-pub fn open(
-    shard: ShardId,
-    (me, position, shards): (ReplicaId, Vec<NodeId>, u16),
-    recovered: Option<ShardRecovery>,
-    storage: &dyn Storage,
-    settings: &Settings,
-) -> Result<Hosted, StoreError> {
-    let recovered = recovered.unwrap_or_default();
-    let mut state = restore(shard, shards, storage)?;
-    state.set_large(settings.large_group);
-    let log = recovered.journal.unwrap_or_default();
-    let start = LogPosition { index: log.start.index, term: log.start.term };
-    let whole = recovered.state == Wholeness::Whole;
-    // With a state, the members are those of its checkpoint, because the log is applied from there.
-    // Without a state, they are the newest members in the journal.
-    let image = recovered.image.filter(|_| whole);
-    let is_blank = image.is_none()
-        && log.conf_state.is_none()
-        && log.first_members.as_ref().is_some_and(|members| members.voters.is_empty());
-    let members = match &image {
-        Some(image) => Some(members_of(&image.replicas)),
-        None if whole => log.first_members,
-        None => log.conf_state.or(log.first_members),
-    };
-    let members = members.unwrap_or_else(|| first_members(&position));
-    let log = RaftLog::restore(log.hard_state, members, start, log.entries);
-    let mut replica = Replica::new(me, log, state, settings.pace);
-    if is_blank {
-        tracing::info!(%shard, "no record of this shard; waiting for a checkpoint from its leader");
-        replica.begin_blank();
-    } else if whole {
-        if let Some(image) = image {
-            let at = LogPosition { index: image.at.index, term: image.at.term };
-            replica.checkpointed(at, members_of(&image.replicas));
-        }
-    } else {
-        tracing::warn!(%shard, "state lost; requesting a checkpoint from the leader");
-        replica.lose_state();
-    }
-    let leader = ShardLeader::new(shards, settings.quota, settings.policy);
-    Ok(Hosted::new(replica, leader, position))
 }
 
 /// Reads the rest of a mailbox after its head, and sends the whole mailbox to the worker.

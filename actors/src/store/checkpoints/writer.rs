@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use super::collecting::{Collector, Moved};
-use super::layout::{self, IMAGE, VALUE_BYTES_MAX};
+use super::layout::{self, IMAGE, LIST, VALUE_BYTES_MAX};
 use super::opening::Found;
 use super::value_log::{self, ValueLog};
 use super::{
@@ -31,6 +31,7 @@ pub(super) enum Order {
     ImportChunk { shard: ShardId, pairs: Pairs, reply: Reply<()> },
     ImportFinish { shard: ShardId, image: ShardImage, reply: Reply<()> },
     ImportAbort { shard: ShardId },
+    Discard { shard: ShardId, reply: Reply<()> },
     List { shard: ShardId, checkpoint: (u32, LogStart), keys: Vec<Vec<u8>> },
     Close,
 }
@@ -40,7 +41,8 @@ impl Order {
         match self {
             Self::ImportBegin { reply, .. }
             | Self::ImportChunk { reply, .. }
-            | Self::ImportFinish { reply, .. } => reply(Err(StoreError::Stopped)),
+            | Self::ImportFinish { reply, .. }
+            | Self::Discard { reply, .. } => reply(Err(StoreError::Stopped)),
             Self::Write(..) | Self::ImportAbort { .. } | Self::List { .. } | Self::Close => {}
         }
     }
@@ -164,6 +166,10 @@ impl Writer {
             Order::ImportChunk { shard, pairs, reply } => reply(self.chunk(shard, &pairs)?),
             Order::ImportFinish { shard, image, reply } => reply(self.finish(shard, image)?),
             Order::ImportAbort { shard } => self.abort(shard),
+            Order::Discard { shard, reply } => {
+                self.discard(shard)?;
+                reply(Ok(()));
+            }
             Order::List { shard, checkpoint, keys } => self.store_list(shard, checkpoint, &keys)?,
             Order::Close => return Ok(Next::End),
         }
@@ -307,6 +313,21 @@ impl Writer {
     fn abort(&mut self, shard: ShardId) {
         let staged = self.staging.remove(&shard);
         self.trash.extend(staged.map(|generation| (shard, generation)));
+    }
+
+    /// Deletes the image and the key list. All other keys then are leftovers.
+    fn discard(&mut self, shard: ShardId) -> Result<(), StoreError> {
+        self.flush()?;
+        self.disk.images.write().unwrap_or_else(PoisonError::into_inner).remove(&shard);
+        let mut batch = sled::Batch::default();
+        batch.remove(&layout::prefix(shard, IMAGE));
+        for key in self.disk.db.scan_prefix(layout::prefix(shard, LIST)).keys() {
+            batch.remove(key.map_err(self.disk.failed())?);
+        }
+        self.disk.db.apply_batch(batch).map_err(self.disk.failed())?;
+        self.flush()?;
+        self.trash.extend(self.generations.remove(&shard).map(|generation| (shard, generation)));
+        Ok(())
     }
 
     fn remove_some(&mut self) -> Result<(), StoreError> {

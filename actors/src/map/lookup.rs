@@ -1,0 +1,49 @@
+//! Map lookup: a node without a link asks another node for the map.
+//!
+//! ```text
+//! request    sealed `Request`
+//! answer     sealed `Answer`
+//! ```
+//! A link needs the numbers of both nodes. A new node has none yet, and the number of a removed node
+//! is refused. So both ask outside the links (`cluster::Lookup`).
+
+use serde::{Deserialize, Serialize};
+
+use super::{ClusterMap, Contact};
+use crate::ids::{Incarnation, NodeId};
+
+/// Version of both formats.
+pub const VERSION: u8 = 1;
+
+/// Question for the map.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// Name of the cluster. Nodes of other clusters do not answer.
+    pub cluster: String,
+    /// Description of the asking node, if it waits to be added.
+    pub waiting: Option<Waiting>,
+}
+
+/// Node that waits to be added.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Waiting {
+    /// Name and addresses of the node.
+    pub contact: Contact,
+    /// Id of its empty data directory.
+    pub directory: u128,
+    /// Free space on its disk, in bytes.
+    pub free_bytes: Option<u64>,
+    /// Newest level that its program knows.
+    pub newest_level: u8,
+}
+
+/// Map of a node that takes part in the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Answer {
+    /// Number of the answering node.
+    pub node: NodeId,
+    /// Incarnation of the answering node. Exposes a node that was started with replaced data.
+    pub incarnation: Incarnation,
+    /// Map of the answering node.
+    pub map: ClusterMap,
+}

@@ -1,0 +1,342 @@
+//! Rules of the cluster map: plans for the requests of an operator, and the end of a change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::lookup::Waiting;
+use super::{ClusterMap, Contact, LEVEL, Member, Moves, Role};
+use crate::ids::NodeId;
+use crate::mutant::{Mutant, is_planted};
+use crate::placement::place;
+
+/// Maximum number of replicas of a shard.
+pub const COPIES_MAX: u16 = 7;
+
+/// Request of an operator.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Request {
+    /// Adds waiting nodes and removes others, in one move of the shards.
+    Nodes {
+        /// Names of the waiting nodes.
+        add: Vec<String>,
+        /// Names of the nodes to remove.
+        remove: Vec<String>,
+    },
+    /// Gives a node another name.
+    Rename {
+        /// Present name.
+        from: String,
+        /// New name.
+        to: String,
+    },
+    /// Sets the number of replicas of each shard.
+    Copies(u16),
+}
+
+/// State of the cluster, as the planning node knows it.
+#[derive(Debug, Clone, Default)]
+pub struct Situation {
+    /// Reachable nodes.
+    pub up: BTreeSet<NodeId>,
+    /// Nodes that wait to be added.
+    pub waiting: Vec<Waiting>,
+    /// Number of shards without a leader.
+    pub leaderless: usize,
+    /// Estimated size of one shard on disk, in bytes.
+    pub shard_bytes: u64,
+    /// Free disk space of the nodes that have reported it, in bytes.
+    pub free_bytes: BTreeMap<NodeId, u64>,
+}
+
+/// Result of a request, before anything has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Plan {
+    /// Next version of the map.
+    pub map: ClusterMap,
+    /// Number of shards that each node must receive. Lacks nodes that receive none.
+    pub receives: BTreeMap<NodeId, usize>,
+    /// Free disk space of the nodes, as far as it is known, in bytes.
+    pub free_bytes: BTreeMap<NodeId, u64>,
+}
+
+/// Reason why a request has no plan.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refused {
+    /// The request would change nothing.
+    #[error("the request changes nothing; `rookery nodes` shows the present state")]
+    Nothing,
+    /// No node has this name.
+    #[error("no node `{0}`; the nodes are {1}")]
+    Unknown(String, String),
+    /// Another node has this name, in the map or in its configuration.
+    #[error("the cluster already has a node `{0}`; choose another name")]
+    Taken(String),
+    /// No node with this name has asked to be added.
+    #[error(
+        "no node `{0}` waits to be added; start it with an empty data directory, and with a \
+         cluster.toml that has its own [[node]] section and that of a running node"
+    )]
+    NotWaiting(String),
+    /// The program of a waiting node lacks the level of the cluster.
+    #[error(
+        "node {0} does not allow level {LEVEL}; install this version, or raise cluster.level_max"
+    )]
+    Outdated(String),
+    /// Too few nodes would remain.
+    #[error(
+        "{nodes} of the nodes would remain, too few for {copies} copies of each shard; add a node \
+         first, or lower the number with `rookery nodes copies`"
+    )]
+    TooFewNodes {
+        /// Number of remaining nodes.
+        nodes: usize,
+        /// Number of copies.
+        copies: usize,
+    },
+    /// No node would remain.
+    #[error("the last node cannot be removed; add another node first")]
+    LastNode,
+    /// The number of copies is out of range, or above the number of nodes.
+    #[error(
+        "{copies} copies are not possible with {nodes} of the nodes; choose 1, or 3 to {COPIES_MAX} \
+         with at least as many nodes. Two copies would stop at the failure of either"
+    )]
+    Copies {
+        /// Number of nodes.
+        nodes: usize,
+        /// Requested number of copies.
+        copies: u16,
+    },
+    /// Another change has not ended.
+    #[error(
+        "another change is running; wait for it with `rookery nodes wait`. Until then, only joining \
+         nodes and nodes that are down can be removed or replaced"
+    )]
+    Changing,
+    /// A node that would stay is unreachable.
+    #[error("node {0} is down; start it first, or remove or replace it in the same command")]
+    Down(String),
+    /// Shards without a leader cannot move.
+    #[error(
+        "{0} of the shards have no leader, so they cannot move; `rookery status` names the cause"
+    )]
+    Leaderless(usize),
+    /// A node lacks the space for its shards.
+    #[error(
+        "node {node} needs about {needed_mib} MiB, but has only {free_mib} MiB; enlarge its disk"
+    )]
+    NoSpace {
+        /// Name of the node.
+        node: String,
+        /// Size of the shards that it would receive, in MiB.
+        needed_mib: u64,
+        /// Its free space, in MiB.
+        free_mib: u64,
+    },
+}
+
+impl Refused {
+    /// Returns whether the same request can succeed later.
+    #[must_use]
+    pub const fn is_temporary(&self) -> bool {
+        matches!(self, Self::NotWaiting(_) | Self::Changing | Self::Down(_) | Self::Leaderless(_))
+    }
+}
+
+/// Returns the plan for a request. Refuses a plan that cannot end.
+pub fn plan(map: &ClusterMap, request: &Request, situation: &Situation) -> Result<Plan, Refused> {
+    let mut next = map.clone();
+    match request {
+        Request::Nodes { add, remove } => {
+            let removed = self::remove(&mut next, remove, situation)?;
+            let repairs = |node: &NodeId| {
+                map.nodes[node].role == Role::Joining || !situation.up.contains(node)
+            };
+            if map.is_changing && (removed.is_empty() || !removed.iter().all(repairs)) {
+                return Err(Refused::Changing);
+            }
+            self::add(&mut next, add, situation)?;
+            check_remaining(map, &next)?;
+        }
+        _ if map.is_changing => return Err(Refused::Changing),
+        Request::Rename { from, to } => rename(&mut next, from, to, situation)?,
+        Request::Copies(copies) => set_copies(&mut next, *copies)?,
+    }
+    // The first version may have surplus replicas from an edited configuration.
+    if next == *map && !(map.is_first() && matches!(request, Request::Copies(_))) {
+        return Err(Refused::Nothing);
+    }
+    check_health(&next, situation)?;
+    arrange(map, &mut next);
+    (next.version, next.is_changing) = (map.version + 1, true);
+    measure(map, next, situation)
+}
+
+/// Returns the version that ends the running change, if nothing has to move any more. `moves` are the
+/// last reports of the reachable nodes.
+///
+/// All remaining nodes must have the present version. So no later leader moves a shard back.
+#[must_use]
+pub fn finished(map: &ClusterMap, moves: &BTreeMap<NodeId, Moves>) -> Option<ClusterMap> {
+    let report = |node: &NodeId| moves.get(node).filter(|moves| moves.version == map.version);
+    let is_done = |(node, member): (&NodeId, &Member)| match member.role {
+        Role::Member | Role::Joining => report(node).is_some(),
+        Role::Leaving => report(node).is_some_and(|moves| moves.is_empty),
+        Role::Lost => true,
+    };
+    let have_moved =
+        settled(map, moves) == map.placement.len() || is_planted(Mutant::EndsChangeEarly);
+    if !map.is_changing || !map.nodes.iter().all(is_done) || !have_moved {
+        return None;
+    }
+    let mut next = ClusterMap { version: map.version + 1, is_changing: false, ..map.clone() };
+    next.nodes.retain(|_, member| member.role.stays());
+    next.nodes.values_mut().for_each(|member| member.role = Role::Member);
+    Some(next)
+}
+
+/// Returns the number of shards that have exactly the replicas of the map.
+#[must_use]
+pub fn settled(map: &ClusterMap, moves: &BTreeMap<NodeId, Moves>) -> usize {
+    let current = moves.values().filter(|moves| moves.version == map.version);
+    current.flat_map(|moves| &moves.settled).collect::<BTreeSet<_>>().len()
+}
+
+/// Returns the map with the addresses that the nodes have reported. Keeps the version.
+#[must_use]
+pub fn with_contacts(map: &ClusterMap, reported: &BTreeMap<NodeId, Contact>) -> ClusterMap {
+    let mut next = map.clone();
+    for (node, member) in &mut next.nodes {
+        if let Some(contact) = reported.get(node) {
+            member.contact = contact.clone();
+        }
+    }
+    next
+}
+
+fn find(map: &ClusterMap, name: &str) -> Result<NodeId, Refused> {
+    map.find(name).ok_or_else(|| {
+        let names: Vec<&str> = map.nodes.values().map(|member| member.name.as_str()).collect();
+        Refused::Unknown(name.to_owned(), names.join(", "))
+    })
+}
+
+fn remove(
+    next: &mut ClusterMap,
+    names: &[String],
+    situation: &Situation,
+) -> Result<BTreeSet<NodeId>, Refused> {
+    let removed = names.iter().map(|name| find(next, name)).collect::<Result<BTreeSet<_>, _>>()?;
+    for (node, member) in next.nodes.iter_mut().filter(|(node, _)| removed.contains(node)) {
+        member.role = if situation.up.contains(node) { Role::Leaving } else { Role::Lost };
+    }
+    Ok(removed)
+}
+
+fn add(next: &mut ClusterMap, names: &[String], situation: &Situation) -> Result<(), Refused> {
+    for name in names.iter().collect::<BTreeSet<_>>() {
+        if next.find(name).is_some() {
+            return Err(Refused::Taken(name.clone()));
+        }
+        let waiting = situation.waiting.iter().find(|waiting| waiting.contact.name == *name);
+        let waiting = waiting.ok_or_else(|| Refused::NotWaiting(name.clone()))?;
+        if waiting.newest_level < LEVEL {
+            return Err(Refused::Outdated(name.clone()));
+        }
+        next.last = next.last.next();
+        let (name, contact) = (name.clone(), waiting.contact.clone());
+        let first_directory = Some(waiting.directory);
+        next.nodes
+            .insert(next.last, Member { name, contact, role: Role::Joining, first_directory });
+    }
+    Ok(())
+}
+
+fn rename(
+    next: &mut ClusterMap,
+    from: &str,
+    to: &str,
+    situation: &Situation,
+) -> Result<(), Refused> {
+    let node = find(next, from)?;
+    let is_waiting = situation.waiting.iter().any(|waiting| waiting.contact.name == to);
+    if is_waiting || next.others(node).any(|(_, other)| other.is_called(to)) {
+        return Err(Refused::Taken(to.to_owned()));
+    }
+    next.nodes.entry(node).and_modify(|member| to.clone_into(&mut member.name));
+    Ok(())
+}
+
+fn set_copies(next: &mut ClusterMap, copies: u16) -> Result<(), Refused> {
+    let nodes = next.nodes.len();
+    if !matches!(copies, 1 | 3..=COPIES_MAX) || usize::from(copies) > nodes {
+        return Err(Refused::Copies { nodes, copies });
+    }
+    next.copies = copies;
+    Ok(())
+}
+
+/// Returns the nodes with voting replicas from before the running change.
+fn established(map: &ClusterMap) -> Vec<NodeId> {
+    let members = map.nodes.iter().filter(|(_, member)| member.role == Role::Member);
+    members.map(|(node, _)| *node).filter(|node| map.standby != Some(*node)).collect()
+}
+
+fn staying(map: &ClusterMap) -> Vec<NodeId> {
+    map.nodes.keys().copied().filter(|node| map.stays(*node)).collect()
+}
+
+/// Refuses to lower the number of copies by the removal of nodes.
+fn check_remaining(map: &ClusterMap, next: &ClusterMap) -> Result<(), Refused> {
+    let (nodes, copies) = (staying(next).len(), established(map).len().min(map.replicas()));
+    match nodes {
+        0 => Err(Refused::LastNode),
+        _ if nodes < copies => Err(Refused::TooFewNodes { nodes, copies }),
+        _ => Ok(()),
+    }
+}
+
+fn check_health(next: &ClusterMap, situation: &Situation) -> Result<(), Refused> {
+    let is_down = |(node, member): &(&NodeId, &Member)| {
+        member.role == Role::Member && !situation.up.contains(node)
+    };
+    if let Some((_, member)) = next.nodes.iter().find(is_down) {
+        return Err(Refused::Down(member.name.clone()));
+    }
+    match situation.leaderless {
+        0 => Ok(()),
+        shards => Err(Refused::Leaderless(shards)),
+    }
+}
+
+/// Places the shards on the remaining nodes.
+fn arrange(map: &ClusterMap, next: &mut ClusterMap) {
+    let mut voters = staying(next);
+    let before = established(map);
+    next.standby = None;
+    if let ([one, other], [voter], 2..) = (&voters[..], &before[..], next.copies) {
+        let (voter, standby) = if other == voter { (*other, *one) } else { (*one, *other) };
+        (voters, next.standby) = (vec![voter], Some(standby));
+    }
+    if let Some(promoted) = map.standby.filter(|node| voters.contains(node)) {
+        next.nodes.entry(promoted).and_modify(|member| member.role = Role::Joining);
+    }
+    next.placement = place(map.shards(), &voters, next.copies);
+}
+
+/// Counts the shards that move, and refuses a plan that would fill a disk.
+fn measure(map: &ClusterMap, next: ClusterMap, situation: &Situation) -> Result<Plan, Refused> {
+    let (mut receives, mut free_bytes) = (BTreeMap::new(), situation.free_bytes.clone());
+    for (node, member) in &next.nodes {
+        let waiting = situation.waiting.iter().find(|waiting| waiting.contact == member.contact);
+        free_bytes.extend(waiting.and_then(|waiting| Some((*node, waiting.free_bytes?))));
+        let is_new = |shard: &&_| next.keeps(*node, **shard) && !map.keeps(*node, **shard);
+        let shards = next.placement.keys().filter(is_new).count();
+        let needed = situation.shard_bytes.saturating_mul(shards as u64);
+        if let Some(free) = free_bytes.get(node).filter(|free| **free < needed) {
+            let (node, needed_mib, free_mib) = (member.name.clone(), needed >> 20, free >> 20);
+            return Err(Refused::NoSpace { node, needed_mib, free_mib });
+        }
+        receives.extend((shards > 0).then_some((*node, shards)));
+    }
+    Ok(Plan { map: next, receives, free_bytes })
+}

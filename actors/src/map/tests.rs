@@ -1,0 +1,185 @@
+//! Tests of the plans.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+
+use super::lookup::Waiting;
+use super::rules::{Refused, Request, Situation, finished, plan};
+use super::*;
+
+const SHARDS: u16 = 16;
+
+fn contact(name: &str) -> Contact {
+    Contact { name: name.to_owned(), dial: format!("{name}:1"), ..Contact::default() }
+}
+
+/// Returns the names in a text: one for each letter.
+fn names(letters: &str) -> Vec<String> {
+    letters.chars().map(String::from).collect()
+}
+
+fn created(letters: &str) -> ClusterMap {
+    ClusterMap::first(names(letters).iter().map(|name| contact(name)).collect(), SHARDS, 3)
+}
+
+fn nodes(add: &str, remove: &str) -> Request {
+    Request::Nodes { add: names(add), remove: names(remove) }
+}
+
+/// Returns a situation in which all nodes but `down` are up, and all other letters wait.
+fn situation(map: &ClusterMap, down: &str) -> Situation {
+    let up = map.nodes.iter().filter(|(_, member)| !down.contains(&member.name));
+    let waits = |name: &String| Waiting {
+        contact: contact(name),
+        directory: 7,
+        free_bytes: Some(100 << 20),
+        newest_level: LEVEL,
+    };
+    let waiting =
+        names("abcdefg").iter().filter(|name| map.find(name).is_none()).map(waits).collect();
+    Situation { up: up.map(|(node, _)| *node).collect(), waiting, ..Situation::default() }
+}
+
+fn begin(map: &ClusterMap, request: &Request, down: &str) -> Result<ClusterMap, Refused> {
+    plan(map, request, &situation(map, down)).map(|plan| plan.map)
+}
+
+/// Returns the reports of all nodes that are not lost, after everything has moved.
+fn all_moved(map: &ClusterMap) -> BTreeMap<NodeId, Moves> {
+    let moves = |node: NodeId| {
+        let led = map.placement.iter().filter(|(_, voters)| voters[0] == node);
+        Moves {
+            version: map.version,
+            settled: led.map(|(shard, _)| *shard).collect(),
+            is_empty: true,
+        }
+    };
+    let up = map.nodes.iter().filter(|(_, member)| member.role != Role::Lost);
+    up.map(|(node, _)| (*node, moves(*node))).collect()
+}
+
+fn change(map: &ClusterMap, request: &Request) -> ClusterMap {
+    let changing = begin(map, request, "").unwrap();
+    finished(&changing, &all_moved(&changing)).unwrap()
+}
+
+#[test]
+fn a_cluster_grows_and_shrinks() {
+    let three = change(&created("a"), &nodes("bc", ""));
+    assert_eq!((three.version, three.replicas(), three.standby), (2, 3, None));
+    let five = change(&three, &nodes("de", ""));
+    assert_eq!((five.nodes.len(), five.replicas()), (5, 3));
+    let three = change(&five, &nodes("", "ab"));
+    let too_few = Refused::TooFewNodes { nodes: 1, copies: 3 };
+    assert_eq!(begin(&three, &nodes("", "cd"), ""), Err(too_few));
+    let one = change(&change(&three, &Request::Copies(1)), &nodes("", "cd"));
+    assert_eq!(one.voters(SHARD), [NodeId(5)]);
+    assert_eq!(begin(&one, &nodes("", "e"), ""), Err(Refused::LastNode));
+    assert_eq!(change(&one, &nodes("a", "")).find("a"), Some(NodeId(6)), "no number is used again");
+}
+
+#[test]
+fn the_second_node_gets_no_vote_until_there_is_a_third() {
+    let two = change(&created("a"), &nodes("b", ""));
+    assert_eq!((two.voters(SHARD), two.standby), (&[NodeId(1)][..], Some(NodeId(2))));
+    assert!(is_majority(&two.quorums(), |node| node == NodeId(1)));
+    let three = begin(&two, &nodes("c", ""), "").unwrap();
+    assert_eq!((three.replicas(), three.standby), (3, None));
+    assert!(is_majority(&three.quorums(), |node| node == NodeId(1)), "both new voters may fail");
+    assert_eq!(change(&two, &nodes("", "a")).voters(SHARD), [NodeId(2)]);
+    let renamed = change(&created("ab"), &Request::Rename { from: "a".into(), to: "x".into() });
+    assert_eq!((renamed.replicas(), renamed.standby), (2, None), "two founders keep their votes");
+}
+
+#[test]
+fn a_plan_that_cannot_end_is_refused() {
+    let map = created("abc");
+    assert_eq!(begin(&map, &nodes("d", ""), "b"), Err(Refused::Down("b".into())));
+    assert_eq!(begin(&map, &nodes("x", ""), ""), Err(Refused::NotWaiting("x".into())));
+    assert_eq!(begin(&map, &nodes("a", ""), ""), Err(Refused::Taken("a".into())));
+    assert_eq!(
+        begin(&map, &nodes("", "x"), ""),
+        Err(Refused::Unknown("x".into(), "a, b, c".into()))
+    );
+    for copies in [0, 2, 5] {
+        assert_eq!(
+            begin(&map, &Request::Copies(copies), ""),
+            Err(Refused::Copies { nodes: 3, copies })
+        );
+    }
+    let leaderless = Situation { leaderless: 2, ..situation(&map, "") };
+    assert_eq!(plan(&map, &nodes("d", ""), &leaderless), Err(Refused::Leaderless(2)));
+    let large = Situation { shard_bytes: 10 << 20, ..situation(&map, "c") };
+    let no_space = Refused::NoSpace { node: "d".into(), needed_mib: 160, free_mib: 100 };
+    assert_eq!(plan(&map, &nodes("d", "c"), &large), Err(no_space));
+}
+
+#[test]
+fn a_running_change_can_only_be_cancelled_or_repaired() {
+    let growing = begin(&created("a"), &nodes("bc", ""), "").unwrap();
+    for request in [nodes("d", ""), nodes("", "a"), Request::Copies(1)] {
+        assert_eq!(begin(&growing, &request, ""), Err(Refused::Changing));
+    }
+    let cancelled = begin(&growing, &nodes("", "bc"), "c").unwrap();
+    assert_eq!(cancelled.placement, created("a").placement);
+    assert_eq!(finished(&cancelled, &all_moved(&cancelled)).unwrap().nodes, created("a").nodes);
+    let shrinking = begin(&created("abcd"), &nodes("", "d"), "").unwrap();
+    let repaired = begin(&shrinking, &nodes("e", "b"), "b").unwrap();
+    assert_eq!(repaired.nodes[&NodeId(2)].role, Role::Lost);
+}
+
+#[test]
+fn a_change_ends_only_when_everything_has_moved() {
+    let map = begin(&created("abcd"), &nodes("", "d"), "").unwrap();
+    let without = |edit: fn(&mut Moves), node: u16| {
+        let mut moves = all_moved(&map);
+        edit(moves.get_mut(&NodeId(node)).unwrap());
+        finished(&map, &moves)
+    };
+    assert!(without(|_| (), 1).is_some());
+    assert_eq!(without(|moves| moves.settled.truncate(1), 1), None);
+    assert_eq!(without(|moves| moves.version -= 1, 2), None);
+    assert_eq!(without(|moves| moves.is_empty = false, 4), None);
+}
+
+#[test]
+fn a_renamed_node_is_found_by_both_names() {
+    let rename = |from: &str, to: &str| Request::Rename { from: from.into(), to: to.into() };
+    let map = change(&created("abc"), &rename("b", "berlin"));
+    assert_eq!((map.find("b"), map.find("berlin")), (Some(NodeId(2)), Some(NodeId(2))));
+    assert_eq!(map.placement, created("abc").placement);
+    assert_eq!(begin(&map, &rename("c", "b"), ""), Err(Refused::Taken("b".into())));
+    assert_eq!(begin(&map, &rename("b", "berlin"), ""), Err(Refused::Nothing));
+}
+
+fn request() -> impl Strategy<Value = Request> {
+    prop_oneof![
+        4 => ("[a-g]{0,2}", "[a-g]{0,2}").prop_map(|(add, remove)| nodes(&add, &remove)),
+        1 => (0_u16..8).prop_map(Request::Copies),
+    ]
+}
+
+proptest! {
+    #[test]
+    fn every_plan_places_all_shards_on_remaining_nodes_and_can_end(
+        founders in prop::sample::select(&["a", "ab", "abc", "abcde"][..]),
+        steps in prop::collection::vec((request(), "[a-g]?", any::<bool>()), 1..30),
+    ) {
+        let mut map = created(founders);
+        for (request, down, ends) in steps {
+            let Ok(next) = begin(&map, &request, &down) else { continue };
+            prop_assert!(next.version == map.version + 1 && next.last >= map.last);
+            prop_assert!(next.standby.is_none_or(|node| next.stays(node)));
+            for voters in next.placement.values() {
+                prop_assert!(!voters.is_empty() && voters.len() == next.replicas());
+                prop_assert!(voters.iter().all(|node| next.stays(*node) && next.standby != Some(*node)));
+            }
+            if !map.is_changing && !matches!(request, Request::Copies(_)) {
+                prop_assert!(next.replicas() >= map.replicas(), "only `copies` lowers the copies");
+            }
+            let ended = finished(&next, &all_moved(&next)).unwrap();
+            map = if ends { ended } else { next };
+        }
+    }
+}

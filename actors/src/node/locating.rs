@@ -1,0 +1,183 @@
+//! Locating: opens the data directory, and finds the number of this node and the cluster map.
+//!
+//! | data directory | number and map |
+//! |---|---|
+//! | has a map | come from the directory. The list of nodes in the configuration is ignored |
+//! | has data, but no map | come from the configuration, which must match the directory |
+//! | is empty | come from a running node. A node that its map lacks waits to be added. If no node answers, the cluster may be new, and the configuration counts |
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::{Options, StartError, text};
+use crate::cluster::Lookup;
+use crate::codec;
+use crate::ids::NodeId;
+use crate::map::ClusterMap;
+use crate::map::lookup::{self, Answer, Request, Waiting};
+use crate::store::{
+    self, Identity, LostJournal, MapStore, REPLICAS_TO_SPARE_ONE, Recovery, Store, Wanted,
+};
+
+/// Time for the first answer. Short, because the nodes of a new cluster all wait for it in vain.
+const FIRST_ANSWER_WITHIN: Duration = Duration::from_millis(300);
+/// Time for all later answers.
+pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// Time between two lookups.
+pub(super) const LOOK_UP_EVERY: Duration = Duration::from_secs(1);
+/// Number of lookups after which a waiting node repeats its log line.
+const LOG_EVERY: u64 = 300;
+
+/// Open data directory, with the place of its node in the cluster.
+pub(super) struct Located {
+    pub(super) me: NodeId,
+    pub(super) map: ClusterMap,
+    pub(super) store: Store,
+    pub(super) recovery: Recovery,
+}
+
+/// Opens the data directory. Waits until the node is added, if the cluster runs without it.
+pub(super) async fn locate(options: &Options) -> Result<Located, StartError> {
+    let stored = MapStore::of(&options.data).read()?;
+    if let Some((identity, map)) = Identity::read(&options.data)?.zip(stored) {
+        return reopen(options, identity, map).await;
+    }
+    let map = ClusterMap::first(options.members.clone(), options.shards, options.replicas);
+    let (store, recovery) = open(options, wanted(options, options.me, &map), &map).await?;
+    let mut located = Located { me: options.me, map, store, recovery };
+    if located.store.incarnations.is_unused()
+        && let Some((me, map)) = wait(options, &located).await?
+    {
+        located.store.renumber(&options.data, &wanted(options, me, &map))?;
+        MapStore::of(&options.data).keep(&map)?;
+        (located.me, located.map) = (me, map);
+    }
+    Ok(located)
+}
+
+/// Opens a data directory that has a map.
+async fn reopen(
+    options: &Options,
+    identity: Identity,
+    map: ClusterMap,
+) -> Result<Located, StartError> {
+    let (me, name) = (identity.is.node_id, &options.contact().name);
+    let member = map.nodes.get(&me).ok_or(StartError::Removed)?;
+    let node = if member.is_called(name) { identity.is.node.clone() } else { name.clone() };
+    let wanted = Wanted { node, members: identity.is.members.clone(), ..wanted(options, me, &map) };
+    identity.check(&options.data, &wanted)?;
+    let (store, recovery) = open(options, wanted, &map).await?;
+    Ok(Located { me, map, store, recovery })
+}
+
+fn wanted(options: &Options, me: NodeId, map: &ClusterMap) -> Wanted {
+    Wanted {
+        cluster: options.cluster.clone(),
+        node: options.contact().name.clone(),
+        node_id: me,
+        shards: options.shards,
+        members: map.founders.clone(),
+    }
+}
+
+/// Opens the data directory. A lost journal is an error only if the other nodes cannot restore it.
+async fn open(
+    options: &Options,
+    wanted: Wanted,
+    map: &ClusterMap,
+) -> Result<(Store, Recovery), StartError> {
+    let is_new = !options.data.join("node.id").exists();
+    let (data, mut store) = (options.data.clone(), options.store.clone());
+    if map.replicas() >= usize::from(REPLICAS_TO_SPARE_ONE) && !map.is_changing {
+        store.lost_journal = LostJournal::NewIncarnation;
+    }
+    let opened = tokio::task::spawn_blocking(move || Store::open(&data, &wanted, store)).await;
+    let opened = opened.map_err(text)??;
+    if is_new {
+        let directory = std::path::absolute(&options.data).unwrap_or_else(|_| options.data.clone());
+        tracing::warn!(
+            directory = %directory.display(),
+            "the data directory was empty: this node starts without data. If it had data before, \
+             stop it and correct `data` in the configuration"
+        );
+    }
+    Ok(opened)
+}
+
+/// Asks the other nodes until their map has this node. Returns `None` if the configuration counts.
+async fn wait(
+    options: &Options,
+    located: &Located,
+) -> Result<Option<(NodeId, ClusterMap)>, StartError> {
+    let mut addresses = dials(&located.map, options.me);
+    if addresses.is_empty() {
+        return Ok(None);
+    }
+    let (lookup, contact) = (Lookup::new(&options.cookie)?, options.contact());
+    let (mut has_cluster, mut request) =
+        (options.joins, Request { cluster: options.cluster.clone(), waiting: None });
+    for round in 0_u64.. {
+        let within = if has_cluster { ANSWER_WITHIN } else { FIRST_ANSWER_WITHIN };
+        let answers = ask_all(&lookup, &addresses, &request, within).await;
+        match answers.into_iter().map(|answer| answer.map).max_by_key(|map| map.version) {
+            None if !has_cluster => break,
+            None => {}
+            Some(map) if follows_configuration(&map, &contact.name) => break,
+            Some(map) if map.shards() != options.shards => {
+                return Err(StartError::Shards { own: options.shards, theirs: map.shards() });
+            }
+            Some(map) => match map.find(&contact.name) {
+                Some(me) => return Ok(Some((me, map))),
+                None => addresses.extend(dials(&map, NodeId(0))),
+            },
+        }
+        has_cluster = true;
+        if round % LOG_EVERY == 0 {
+            let name = &contact.name;
+            tracing::warn!(
+                "the cluster runs without this node: add it with `rookery nodes add {name}`"
+            );
+        }
+        let waiting = Waiting {
+            contact: contact.clone(),
+            directory: located.store.incarnations.directory.0,
+            free_bytes: store::free_bytes(&options.data),
+            newest_level: options.settings.levels.newest(),
+        };
+        if request.waiting.replace(waiting).is_some() {
+            sleep(LOOK_UP_EVERY).await;
+        }
+    }
+    Ok(None)
+}
+
+/// Returns whether a node with an empty data directory gets its number from the configuration.
+pub(super) fn follows_configuration(map: &ClusterMap, name: &str) -> bool {
+    map.is_first() && map.find(name).is_some()
+}
+
+fn dials(map: &ClusterMap, but: NodeId) -> BTreeSet<String> {
+    map.others(but).map(|(_, member)| member.contact.dial.clone()).collect()
+}
+
+/// Sends a request to all addresses at once. Returns the answers that arrive in time.
+pub(super) async fn ask_all(
+    lookup: &Lookup,
+    addresses: &BTreeSet<String>,
+    request: &Request,
+    within: Duration,
+) -> Vec<Answer> {
+    let mut asked = JoinSet::new();
+    for address in addresses {
+        let address = address.clone();
+        let (lookup, request) = (lookup.clone(), codec::seal(lookup::VERSION, request));
+        asked.spawn(async move {
+            let answer = timeout(within, lookup.ask(&address, &request)).await.ok()?.ok()?;
+            codec::open(lookup::VERSION, &answer).ok()
+        });
+    }
+    asked.join_all().await.into_iter().flatten().collect()
+}

@@ -1,0 +1,72 @@
+//! Opening: builds the replicas of a node from its disk.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::first_members::{members_of, record_first_members};
+use super::storing::restore;
+use super::{Hosted, Settings, Storage};
+use crate::ids::{NodeId, ReplicaId, ShardId};
+use crate::map::ClusterMap;
+use crate::shard::leader::ShardLeader;
+use crate::shard::raft_log::{LogPosition, RaftLog};
+use crate::shard::replica::Replica;
+use crate::shard::state::State;
+use crate::store::{Incarnations, ShardRecovery, StoreError, Wholeness};
+
+/// Builds a replica of every shard. `found` is the content of the disk. Blocks while it reads more.
+pub fn open(
+    map: &ClusterMap,
+    (node, incarnations): (NodeId, &Incarnations),
+    mut found: BTreeMap<ShardId, ShardRecovery>,
+    storage: &dyn Storage,
+    settings: &Settings,
+) -> Result<Vec<Hosted>, StoreError> {
+    let me = ReplicaId::of(node, incarnations.incarnation.unwrap_or_default());
+    // Later writes to the journal, such as votes, are on disk only after these.
+    storage.log(record_first_members(map, (node, incarnations), &mut found), Arc::new(|_| ()));
+    let mut all = Vec::new();
+    for shard in map.placement.keys().copied() {
+        let mut state = restore(shard, map.shards(), storage)?;
+        state.set_large(settings.large_group);
+        let replica = replica(me, state, found.remove(&shard).unwrap_or_default(), settings);
+        if replica.is_dormant() && map.keeps(node, shard) {
+            tracing::info!(%shard, "no record of this shard; waiting for a checkpoint from its leader");
+        }
+        let leader = ShardLeader::new(map.shards(), settings.quota, settings.policy);
+        all.push(Hosted::new(replica, leader));
+    }
+    Ok(all)
+}
+
+fn replica(me: ReplicaId, state: State, recovered: ShardRecovery, settings: &Settings) -> Replica {
+    let (shard, shards) = (state.shard(), state.shards);
+    let log = recovered.journal.unwrap_or_default();
+    let start = LogPosition { index: log.start.index, term: log.start.term };
+    let whole = recovered.state == Wholeness::Whole;
+    // With a state, the members are those of its checkpoint, because the log is applied from there.
+    // Without a state, they are the newest members in the journal.
+    let image = recovered.image.filter(|_| whole);
+    let is_blank = image.is_none()
+        && log.conf_state.is_none()
+        && log.first_members.as_ref().is_some_and(|members| members.voters.is_empty());
+    let members = match &image {
+        Some(image) => Some(members_of(&image.replicas)),
+        None if whole => log.first_members,
+        None => log.conf_state.or(log.first_members),
+    };
+    let log = RaftLog::restore(log.hard_state, members.unwrap_or_default(), start, log.entries);
+    let mut replica = Replica::new(me, log, state, settings.pace);
+    if is_blank {
+        replica.begin_blank();
+    } else if let Some(image) = image {
+        let at = LogPosition { index: image.at.index, term: image.at.term };
+        replica.checkpointed(at, members_of(&image.replicas));
+    } else if replica.members().voters.is_empty() {
+        replica.discard(State::new(shard, shards));
+    } else if !whole {
+        tracing::warn!(%shard, "state lost; requesting a checkpoint from the leader");
+        replica.lose_state();
+    }
+    replica
+}

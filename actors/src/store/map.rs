@@ -1,0 +1,61 @@
+//! Map file: the newest cluster map that this node knows.
+//!
+//! ```text
+//! map              sealed `ClusterMap`; missing while the map follows the configuration
+//! ```
+//! The file is replaced atomically, and flushed before the node acts on it.
+
+use std::path::{Path, PathBuf};
+
+use super::StoreError;
+use super::error::{io, replace};
+use crate::codec::{self, BadBytes};
+use crate::map::{ClusterMap, Contact};
+
+const FILE: &str = "map";
+const VERSION: u8 = 1;
+
+/// Storage of the cluster map.
+#[derive(Debug, Clone)]
+pub struct MapStore {
+    dir: PathBuf,
+}
+
+impl MapStore {
+    /// Returns the storage in a data directory.
+    #[must_use]
+    pub fn of(dir: &Path) -> Self {
+        Self { dir: dir.to_owned() }
+    }
+
+    /// Replaces the map durably and atomically. Blocks until it is on disk.
+    pub fn keep(&self, map: &ClusterMap) -> Result<(), StoreError> {
+        replace(&self.dir, FILE, &codec::seal(VERSION, map))
+    }
+
+    /// Reads the map. Returns `None` if the nodes of the cluster have never changed.
+    pub fn read(&self) -> Result<Option<ClusterMap>, StoreError> {
+        let file = self.dir.join(FILE);
+        let bytes = match std::fs::read(&file) {
+            Ok(bytes) => bytes,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(io("read", &file)(error)),
+        };
+        codec::open(VERSION, &bytes).map(Some).map_err(|error| match error {
+            BadBytes::Version { found, newest } if found > newest => {
+                StoreError::Newer { file, found: found.into(), newest: newest.into() }
+            }
+            _ => StoreError::IdentityDamaged { file, why: "the file is damaged" },
+        })
+    }
+}
+
+/// For fuzzing: decodes bytes as a map file. Returns whether it was valid.
+pub(super) fn fuzz(bytes: &[u8]) -> bool {
+    codec::open_anyway::<ClusterMap>(VERSION, bytes).is_some()
+}
+
+/// For fuzzing: returns a valid map file.
+pub(super) fn seed() -> Vec<u8> {
+    codec::seal(VERSION, &ClusterMap::first(vec![Contact::default(); 3], 4, 3))
+}

@@ -1,0 +1,221 @@
+//! Nodes: an operator lists the nodes of the cluster, and adds, removes or renames them.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actors::ids::NodeId;
+use actors::map::rules::{self, Plan, Refused, Request, Situation};
+use actors::map::{self, ClusterMap, Role};
+use actors::message::Refusal;
+use actors::router::Router as Cluster;
+use axum::extract::State;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use bytes::Bytes;
+
+use super::nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
+use crate::config;
+use crate::rest::{Code, Problem};
+
+/// Time for the commit of a new map.
+const COMMIT_WITHIN: Duration = Duration::from_secs(10);
+/// Time between two looks at the map after its commit.
+const POLL: Duration = Duration::from_millis(10);
+/// Rough speed of a new replica, in bytes per second, for the estimate in a plan.
+const COPIED_PER_SECOND: u64 = 20 << 20;
+/// Rough number of replicas that get or lose their vote in a second, for the same estimate.
+const MOVED_PER_SECOND: u64 = 8;
+
+struct Nodes {
+    cluster: Cluster,
+    /// Data directory of this node.
+    data: PathBuf,
+}
+
+/// Returns the calls about the nodes. They check no token: the caller adds this.
+pub fn nodes_routes(cluster: Cluster, data: PathBuf) -> Router {
+    Router::new()
+        .route("/admin/nodes", get(list).post(change))
+        .route("/admin/nodes/plan", post(plan))
+        .with_state(Arc::new(Nodes { cluster, data }))
+}
+
+/// `GET /admin/nodes`
+async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
+    let (map, situation) = (nodes.cluster.nodes(), nodes.cluster.situation());
+    let mut view = view(&map, &situation);
+    view.node = map.name(nodes.cluster.me());
+    if map.is_changing {
+        view.shards_in_place = rules::settled(&map, &nodes.cluster.moves());
+    }
+    let waiting = situation.waiting.into_iter().map(|waiting| MemberView {
+        name: waiting.contact.name,
+        state: MemberState::Waiting,
+        up: true,
+        dial: waiting.contact.dial,
+        admin_url: waiting.contact.admin_url,
+        free_bytes: waiting.free_bytes,
+        ..MemberView::default()
+    });
+    view.nodes.extend(waiting);
+    Json(view)
+}
+
+/// `POST /admin/nodes/plan`
+async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
+    Ok(Json(nodes.plan(&body).await?.1))
+}
+
+/// `POST /admin/nodes`
+async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
+    let (map, plan) = nodes.plan(&body).await?;
+    let version = map.version;
+    nodes.cluster.change_map(map, COMMIT_WITHIN).await.map_err(|refusal| match refusal {
+        Refusal::Conflict => outdated(),
+        Refusal::Upgrading => upgrading(),
+        _ => {
+            let detail = "no answer from the leader of shard 0; see with `rookery nodes` whether \
+                          the change has begun, and otherwise repeat it";
+            Problem::new(Code::Unavailable, detail)
+        }
+    })?;
+    // The next request to this node must see the change.
+    let adopted = async {
+        while nodes.cluster.map().version < version {
+            tokio::time::sleep(POLL).await;
+        }
+    };
+    let _committed_anyway = tokio::time::timeout(COMMIT_WITHIN, adopted).await;
+    Ok(Json(plan))
+}
+
+impl Nodes {
+    /// Returns the next map for the request in a body, and its description.
+    async fn plan(&self, body: &[u8]) -> Result<(ClusterMap, PlanView), Problem> {
+        let asked: NodesChange = serde_json::from_slice(body).map_err(|error| {
+            Problem::new(Code::BadRequest, format!("invalid request body: {error}"))
+        })?;
+        let map = self.cluster.nodes();
+        if asked.version.is_some_and(|version| version != map.version) {
+            return Err(outdated());
+        }
+        let levels = self.cluster.levels();
+        if map.nodes.keys().any(|node| !levels.may_know(*node, map::LEVEL)) {
+            return Err(upgrading());
+        }
+        let situation = self.situation(&map).await;
+        let plan = rules::plan(&map, &request(asked)?, &situation).map_err(refused)?;
+        let view = describe(&map, &plan, &situation);
+        Ok((plan.map, view))
+    }
+
+    /// Returns the state of the cluster. The shards of this node stand for the size of all.
+    async fn situation(&self, map: &ClusterMap) -> Situation {
+        let data = self.data.clone();
+        let measure =
+            move || (actors::store::checkpoint_bytes(&data), actors::store::free_bytes(&data));
+        let (bytes, free) = tokio::task::spawn_blocking(measure).await.unwrap_or((Ok(0), None));
+        let own_shards = map.shards_of(self.cluster.me()).max(1) as u64;
+        let reported = self.cluster.metrics().into_iter().filter_map(|(node, (_, values))| {
+            let (_, free) = values.iter().find(|(name, _)| name == "rookery_disk_free_bytes")?;
+            Some((node, *free as u64))
+        });
+        Situation {
+            shard_bytes: bytes.unwrap_or_default() / own_shards,
+            free_bytes: reported.chain(free.map(|free| (self.cluster.me(), free))).collect(),
+            ..self.cluster.situation()
+        }
+    }
+}
+
+fn request(asked: NodesChange) -> Result<Request, Problem> {
+    let NodesChange { add, remove, rename, copies, .. } = asked;
+    match (add.is_empty() && remove.is_empty(), rename, copies) {
+        (false, None, None) => Ok(Request::Nodes { add, remove }),
+        (true, Some((_, to)), None) if !config::is_name(&to) => {
+            Err(Problem::new(Code::BadRequest, format!("the new name {}", config::not_a_name(&to))))
+        }
+        (true, Some((from, to)), None) => Ok(Request::Rename { from, to }),
+        (true, None, Some(copies)) => Ok(Request::Copies(copies)),
+        _ => {
+            let detail = "invalid request body: send `add` and `remove`, or `rename`, or `copies`";
+            Err(Problem::new(Code::BadRequest, detail))
+        }
+    }
+}
+
+fn refused(refused: Refused) -> Problem {
+    let code = if refused.is_temporary() { Code::Conflict } else { Code::BadRequest };
+    Problem::new(code, refused.to_string())
+}
+
+fn outdated() -> Problem {
+    let detail = "the nodes have changed since this plan was made; look at `rookery nodes`, and \
+                  repeat the command if it is still needed";
+    Problem::new(Code::Conflict, detail)
+}
+
+fn upgrading() -> Problem {
+    let detail = format!(
+        "changes of the nodes need level {}; finish the upgrade of all nodes, and wait until \
+         `rookery status` shows this level",
+        map::LEVEL
+    );
+    Problem::new(Code::Conflict, detail)
+}
+
+fn view(map: &ClusterMap, situation: &Situation) -> NodesView {
+    let member = |(node, member): (&NodeId, &map::Member)| MemberView {
+        name: member.name.clone(),
+        state: match member.role {
+            Role::Member => MemberState::Member,
+            Role::Joining => MemberState::Joining,
+            Role::Leaving | Role::Lost => MemberState::Leaving,
+        },
+        up: situation.up.contains(node),
+        standby: map.standby == Some(*node),
+        dial: member.contact.dial.clone(),
+        admin_url: member.contact.admin_url.clone(),
+        shards: map.shards_of(*node),
+        ..MemberView::default()
+    };
+    NodesView {
+        node: String::new(),
+        version: map.version,
+        copies: map.replicas(),
+        changing: map.is_changing,
+        shards: map.placement.len(),
+        shards_in_place: map.placement.len(),
+        nodes: map.nodes.iter().map(member).collect(),
+    }
+}
+
+fn describe(before: &ClusterMap, plan: &Plan, situation: &Situation) -> PlanView {
+    let mut nodes = view(&plan.map, situation).nodes;
+    for (node, view) in plan.map.nodes.keys().zip(&mut nodes) {
+        view.up |= !before.nodes.contains_key(node);
+        view.receives = plan.receives.get(node).copied();
+        view.free_bytes = plan.free_bytes.get(node).copied();
+    }
+    let moves = plan.receives.values().sum::<usize>();
+    let bytes = situation.shard_bytes * moves as u64;
+    let is_down = |node: &NodeId| !situation.up.contains(node);
+    let voters = before.placement.values();
+    let down = voters.map(|voters| voters.iter().filter(|node| is_down(node)).count());
+    // A shard with 2 f + 1 voters survives f failures.
+    let survived = |copies: usize| copies.saturating_sub(1) / 2;
+    let least = survived(before.replicas().min(plan.map.replicas()));
+    PlanView {
+        version: before.version,
+        nodes,
+        copies_before: before.replicas(),
+        copies: plan.map.replicas(),
+        moves,
+        bytes,
+        seconds: 3 + (moves as u64).div_ceil(MOVED_PER_SECOND) + bytes / COPIED_PER_SECOND,
+        shards_short: down.clone().filter(|down| *down > 0).count(),
+        survives_meanwhile: least.saturating_sub(down.max().unwrap_or_default()),
+        survives: survived(plan.map.replicas()),
+    }
+}

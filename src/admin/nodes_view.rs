@@ -1,0 +1,104 @@
+//! View of the nodes: bodies of the requests to `/admin/nodes`, and of their answers.
+
+use serde::{Deserialize, Serialize};
+
+/// `GET /admin/nodes`
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodesView {
+    /// Name of the answering node.
+    pub node: String,
+    /// Version of the cluster map. 0 while the nodes are those of the configuration.
+    pub version: u64,
+    /// Number of voting replicas of each shard.
+    pub copies: usize,
+    /// Whether a change is running.
+    pub changing: bool,
+    /// Number of shards.
+    pub shards: usize,
+    /// Number of shards that are on the nodes of this version.
+    pub shards_in_place: usize,
+    /// Nodes of the cluster, and then the waiting ones.
+    pub nodes: Vec<MemberView>,
+}
+
+/// Node in a list or a plan.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberView {
+    /// Name of the node.
+    pub name: String,
+    /// Part of the node in the cluster.
+    pub state: MemberState,
+    /// Whether the node is reachable.
+    pub up: bool,
+    /// Whether the node copies all shards without a vote. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub standby: bool,
+    /// `host:port` for the links between nodes.
+    pub dial: String,
+    /// URL of the admin API.
+    pub admin_url: String,
+    /// Number of shards that the node keeps after the change.
+    pub shards: usize,
+    /// In a plan: number of shards that the node receives. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receives: Option<usize>,
+    /// Free disk space, in bytes. Omitted if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub free_bytes: Option<u64>,
+}
+
+/// Part of a node in the cluster.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberState {
+    /// The node belongs to the cluster.
+    #[default]
+    Member,
+    /// The node receives its first shards.
+    Joining,
+    /// The node's shards and files move to the others.
+    Leaving,
+    /// The node runs, and waits to be added.
+    Waiting,
+}
+
+/// Body of `POST /admin/nodes` and `POST /admin/nodes/plan`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct NodesChange {
+    /// Names of waiting nodes to add.
+    pub add: Vec<String>,
+    /// Names of nodes to remove.
+    pub remove: Vec<String>,
+    /// Present and new name of a node.
+    pub rename: Option<(String, String)>,
+    /// New number of replicas of each shard.
+    pub copies: Option<u16>,
+    /// Version from the plan. The request is refused if the map has another one.
+    pub version: Option<u64>,
+}
+
+/// Answer of `POST /admin/nodes` and `POST /admin/nodes/plan`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanView {
+    /// Version of the map for which the plan was made.
+    pub version: u64,
+    /// Nodes during the change.
+    pub nodes: Vec<MemberView>,
+    /// Number of voting replicas of each shard before the change.
+    pub copies_before: usize,
+    /// Number of voting replicas of each shard after the change.
+    pub copies: usize,
+    /// Number of new replicas.
+    pub moves: usize,
+    /// Estimated size of the new replicas, in bytes. Without photos and other files.
+    pub bytes: u64,
+    /// Estimated duration, in seconds.
+    pub seconds: u64,
+    /// Number of shards that lack a replica until the change ends, because its node is down.
+    pub shards_short: usize,
+    /// Number of further nodes that may fail during the change.
+    pub survives_meanwhile: usize,
+    /// Number of nodes that may fail after the change.
+    pub survives: usize,
+}

@@ -1,0 +1,210 @@
+//! `rookery nodes`: lists the nodes of a running cluster, and changes them after a plan.
+
+mod text;
+
+use std::io::{IsTerminal, Write};
+use std::time::Duration;
+
+use actors::clock;
+use clap::{Args, Subcommand};
+use hyper::Method;
+use rookery::admin::{MemberState, NodesChange, NodesView, PlanView};
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::admin::{AdminClient, AdminOptions, parse};
+use super::{Failure, Outcome, say};
+
+/// Time between two looks at a running change.
+const POLL: Duration = Duration::from_millis(300);
+/// Time without an answer of any node after which the command stops following a change.
+const SILENT_FOR: Duration = Duration::from_secs(30);
+
+/// Arguments of `rookery nodes`.
+#[derive(Args)]
+pub(crate) struct Options {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// Print the list, or the plan and the progress, as JSON: one object per line.
+    #[arg(long, global = true)]
+    json: bool,
+    #[command(flatten)]
+    admin: AdminOptions,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Add nodes that wait for it.
+    ///
+    /// First start each new node with an empty data directory. Its cluster.toml needs the same
+    /// settings, its own [[node]] section, and that of a running node. Add several nodes in one
+    /// command, so that the shards move only once.
+    #[command(after_help = "Example: rookery nodes add d e --config cluster.toml")]
+    Add {
+        /// Names of the waiting nodes.
+        #[arg(required = true)]
+        nodes: Vec<String>,
+        #[command(flatten)]
+        how: How,
+    },
+    /// Move the shards, files and clients of nodes to the others, and remove the nodes.
+    ///
+    /// A removed node stops by itself. Removing a joining node cancels its addition.
+    #[command(after_help = "Example: rookery nodes remove b --config cluster.toml")]
+    Remove {
+        /// Names of the nodes.
+        #[arg(required = true)]
+        nodes: Vec<String>,
+        #[command(flatten)]
+        how: How,
+    },
+    /// Add a waiting node and remove another one, which may be down, in one change.
+    #[command(after_help = "Example: rookery nodes replace c --by d --config cluster.toml")]
+    Replace {
+        /// Name of the node to remove.
+        node: String,
+        /// Name of the waiting node.
+        #[arg(long, value_name = "NODE")]
+        by: String,
+        #[command(flatten)]
+        how: How,
+    },
+    /// Give a node another name. The node starts under both until its cluster.toml has the new one.
+    #[command(after_help = "Example: rookery nodes rename b berlin --config cluster.toml")]
+    Rename {
+        /// Present name.
+        node: String,
+        /// New name.
+        name: String,
+        #[command(flatten)]
+        how: How,
+    },
+    /// Set the number of nodes that keep each shard. 3 copies survive one failed node, 5 survive two.
+    #[command(after_help = "Example: rookery nodes copies 5 --config cluster.toml")]
+    Copies {
+        /// Number of copies: 1, or 3 to 7.
+        copies: u16,
+        #[command(flatten)]
+        how: How,
+    },
+    /// Show the progress of the running change until it ends.
+    #[command(after_help = "Example: rookery nodes wait --config cluster.toml")]
+    Wait,
+}
+
+/// Options of all changes.
+#[derive(Args)]
+struct How {
+    /// Only print the plan.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation.
+    #[arg(long)]
+    yes: bool,
+    /// End as soon as the change has begun.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+/// Runs the command.
+pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
+    let client = AdminClient::connect(&admin).await?;
+    let none = NodesChange::default();
+    let (change, how) = match command {
+        None => return list(&client, json).await,
+        Some(Command::Wait) => return follow(client, 0, json).await,
+        Some(Command::Add { nodes, how }) => (NodesChange { add: nodes, ..none }, how),
+        Some(Command::Remove { nodes, how }) => (NodesChange { remove: nodes, ..none }, how),
+        Some(Command::Replace { node, by, how }) => {
+            (NodesChange { add: vec![by], remove: vec![node], ..none }, how)
+        }
+        Some(Command::Rename { node, name, how }) => {
+            (NodesChange { rename: Some((node, name)), ..none }, how)
+        }
+        Some(Command::Copies { copies, how }) => {
+            (NodesChange { copies: Some(copies), ..none }, how)
+        }
+    };
+    let plan = post(&client, "/admin/nodes/plan", &change).await?;
+    match json {
+        true => say(json!(plan)),
+        false => text::plan(&plan).into_iter().for_each(say),
+    }
+    if how.dry_run {
+        return Ok(());
+    }
+    if !how.yes {
+        confirm()?;
+    }
+    post(&client, "/admin/nodes", &NodesChange { version: Some(plan.version), ..change }).await?;
+    eprintln!(
+        "the change has begun, and continues without this command; `rookery nodes wait` follows it"
+    );
+    match how.no_wait {
+        true => Ok(()),
+        false => follow(client, plan.version + 1, json).await,
+    }
+}
+
+async fn view(client: &AdminClient) -> Result<NodesView, Failure> {
+    parse(client.call(Method::GET, "/admin/nodes", None).await?)
+}
+
+async fn post(client: &AdminClient, path: &str, change: &NodesChange) -> Result<PlanView, Failure> {
+    // A conflict ends by itself. Only for accounts does it have an exit code of its own.
+    let refused =
+        |refused: Failure| if refused.code == 4 { Failure::new(refused.message) } else { refused };
+    parse(client.call(Method::POST, path, Some(json!(change))).await.map_err(refused)?)
+}
+
+async fn list(client: &AdminClient, json: bool) -> Outcome {
+    let view = view(client).await?;
+    match json {
+        true => say(json!(view)),
+        false => text::list(&view).into_iter().for_each(say),
+    }
+    Ok(())
+}
+
+fn confirm() -> Outcome {
+    if !std::io::stdin().is_terminal() {
+        return Err(Failure::configuration("nothing changed: add --yes to carry out this plan"));
+    }
+    eprint!("Carry out this plan? [y/N] ");
+    let _shown = std::io::stderr().flush();
+    let mut answer = String::new();
+    match std::io::stdin().read_line(&mut answer) {
+        Ok(_) if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) => Ok(()),
+        _ => Err(Failure::new("nothing changed")),
+    }
+}
+
+/// Shows the progress until the map has this version and no running change. Asks the other nodes if
+/// the first one stops.
+async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
+    let (mut urls, mut shown, mut heard) = (Vec::new(), String::new(), clock::monotonic());
+    loop {
+        match view(&client).await {
+            Ok(view) => {
+                let line = if json { json!(view).to_string() } else { text::progress(&view) };
+                if view.version >= version && line != shown {
+                    say(&line);
+                }
+                if view.version >= version && !view.changing {
+                    return Ok(());
+                }
+                let members =
+                    view.nodes.into_iter().filter(|node| node.state != MemberState::Waiting);
+                urls =
+                    members.map(|node| node.admin_url).chain([client.url().to_owned()]).collect();
+                (shown, heard) = (line, clock::monotonic());
+            }
+            Err(failure) if urls.is_empty() || heard.elapsed() > SILENT_FOR => return Err(failure),
+            Err(_) => {
+                client = client.at(urls[0].clone());
+                urls.rotate_left(1);
+            }
+        }
+        sleep(POLL).await;
+    }
+}

@@ -1,0 +1,120 @@
+//! Text of `rookery nodes`: the list, a plan, and the progress of a change.
+
+use rookery::admin::{MemberState, MemberView, NodesView, PlanView};
+
+use crate::cli::check::plural;
+use crate::cli::status::align;
+
+/// Returns the table of the nodes, and the state of the cluster.
+pub(super) fn list(view: &NodesView) -> Vec<String> {
+    let row = |node: &MemberView| {
+        [node.name.clone(), state(node), node.shards.to_string(), node.dial.clone()]
+    };
+    let head = ["NODE", "STATE", "SHARDS", "ADDRESS"].map(str::to_owned);
+    let mut lines = align(&[vec![head], view.nodes.iter().map(row).collect()].concat());
+    lines.push(progress(view));
+    let waiting = names(view, |node| node.state == MemberState::Waiting);
+    if !waiting.is_empty() {
+        lines.push(format!("to add the waiting nodes: rookery nodes add {}", waiting.join(" ")));
+    }
+    lines
+}
+
+/// Returns the description of a plan.
+pub(super) fn plan(plan: &PlanView) -> Vec<String> {
+    let row = |node: &MemberView| {
+        let receives = node.receives.unwrap_or_default().to_string();
+        let free = node.free_bytes.map_or_else(|| "-".to_owned(), size);
+        [node.name.clone(), state(node), node.shards.to_string(), receives, free]
+    };
+    let head = ["NODE", "STATE", "SHARDS AFTER", "RECEIVES", "FREE DISK"].map(str::to_owned);
+    let mut lines = align(&[vec![head], plan.nodes.iter().map(row).collect()].concat());
+    lines.push(match plan.moves {
+        0 => "no shard is copied".to_owned(),
+        moves => {
+            let (replicas, bytes, time) =
+                (plural(moves, "replica"), size(plan.bytes), time(plan.seconds));
+            format!(
+                "{replicas} to copy: about {bytes} in {time}; photos and files move in addition"
+            )
+        }
+    });
+    if plan.copies != plan.copies_before {
+        lines.push(format!(
+            "copies of each shard: {} instead of {}",
+            plan.copies, plan.copies_before
+        ));
+    }
+    if plan.shards_short > 0 {
+        lines.push(format!(
+            "one copy is missing in {} until then",
+            plural(plan.shards_short, "shard")
+        ));
+    }
+    let (meanwhile, after) = (failures(plan.survives_meanwhile), failures(plan.survives));
+    lines.push(format!("the cluster survives {meanwhile} during the change, and {after} after it"));
+    if plan.copies == 1 && !plan.nodes.iter().any(|node| node.standby) {
+        lines.push(
+            "warning: each message is then on one disk only, and is lost with that disk".to_owned(),
+        );
+    }
+    lines
+}
+
+/// Returns one line about the running change, or about the cluster without one.
+pub(super) fn progress(view: &NodesView) -> String {
+    if !view.changing {
+        let nodes = plural(names(view, |node| node.state != MemberState::Waiting).len(), "node");
+        let copies = if view.copies == 1 { "copy" } else { "copies" };
+        return format!(
+            "{nodes} with {} {copies} of each shard; no change is running",
+            view.copies
+        );
+    }
+    let line = format!("{} of {} shards are in place", view.shards_in_place, view.shards);
+    let down = names(view, |node| !node.up && node.state != MemberState::Leaving);
+    let leaving = names(view, |node| node.state == MemberState::Leaving);
+    match (down.join(", "), leaving.join(", ")) {
+        (down, _) if !down.is_empty() => format!("{line}; no connection to {down} yet"),
+        (_, leaving) if !leaving.is_empty() && view.shards_in_place == view.shards => {
+            format!("{line}; waiting for the files and clients of {leaving}")
+        }
+        _ => line,
+    }
+}
+
+fn names(view: &NodesView, is_wanted: impl Fn(&MemberView) -> bool) -> Vec<&str> {
+    view.nodes.iter().filter(|node| is_wanted(node)).map(|node| node.name.as_str()).collect()
+}
+
+fn state(node: &MemberView) -> String {
+    let state = match node.state {
+        MemberState::Member => "member",
+        MemberState::Joining => "joining",
+        MemberState::Leaving => "leaving",
+        MemberState::Waiting => "waiting",
+    };
+    let standby = if node.standby { ", without a vote" } else { "" };
+    format!("{state}{standby}{}", if node.up { "" } else { ", down" })
+}
+
+fn failures(nodes: usize) -> String {
+    match nodes {
+        0 => "no failed node".to_owned(),
+        nodes => plural(nodes, "failed node"),
+    }
+}
+
+fn size(bytes: u64) -> String {
+    match bytes.div_ceil(1 << 20) {
+        mib @ ..10_240 => format!("{mib} MiB"),
+        mib => format!("{} GiB", mib >> 10),
+    }
+}
+
+fn time(seconds: u64) -> String {
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        _ => format!("{} min", seconds.div_ceil(60)),
+    }
+}

@@ -1,0 +1,71 @@
+//! Peers: the media services of the other nodes, according to the cluster map.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use actors::files::MediaKey;
+use actors::ids::NodeId;
+use actors::map::{ClusterMap, Member};
+
+use super::peer::{self, ClusterClock, NodeClient, Peer};
+
+/// Returns the cluster map with the newest addresses. The pointer changes with the content.
+pub type Nodes = Arc<dyn Fn() -> Arc<ClusterMap> + Send + Sync>;
+
+type All = Arc<BTreeMap<NodeId, Arc<Peer>>>;
+
+/// Other nodes that have a media service.
+pub(super) struct Peers {
+    me: NodeId,
+    nodes: Nodes,
+    key: MediaKey,
+    clock: ClusterClock,
+    client: NodeClient,
+    /// Peers of the map that was seen last.
+    known: Mutex<Option<(Arc<ClusterMap>, All)>>,
+}
+
+impl Peers {
+    pub(super) fn new((me, nodes): (NodeId, Nodes), key: MediaKey, clock: ClusterClock) -> Self {
+        Self { me, nodes, key, clock, client: peer::client(), known: Mutex::default() }
+    }
+
+    /// Returns the present peers, including those that leave.
+    pub(super) fn all(&self) -> All {
+        let map = (self.nodes)();
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = match &*known {
+            Some((seen, all)) if Arc::ptr_eq(seen, &map) => return Arc::clone(all),
+            known => known.clone(),
+        };
+        let peer = |(node, Member { contact, .. }): (NodeId, &Member)| {
+            // An unchanged peer keeps its status.
+            let same = before.as_ref().and_then(|(seen, all)| {
+                all.get(&node).filter(|_| seen.nodes[&node].contact == *contact).cloned()
+            });
+            let of = (node, contact.name.as_str(), contact.media.as_ref()?.dial.as_str());
+            let new =
+                || Peer::new(of, self.key.clone(), Arc::clone(&self.clock), self.client.clone());
+            Some((node, same.unwrap_or_else(new)))
+        };
+        let all: All = Arc::new(map.others(self.me).filter_map(peer).collect());
+        *known = Some((map, Arc::clone(&all)));
+        all
+    }
+
+    /// Returns one peer.
+    pub(super) fn get(&self, node: NodeId) -> Option<Arc<Peer>> {
+        self.all().get(&node).cloned()
+    }
+
+    /// Returns whether a node, which can be this one, may receive files.
+    pub(super) fn stays(&self, node: NodeId) -> bool {
+        (self.nodes)().stays(node)
+    }
+
+    /// Returns the number of nodes that may receive files, including this one.
+    pub(super) fn staying(&self) -> usize {
+        let map = (self.nodes)();
+        map.nodes.keys().filter(|node| map.stays(**node)).count()
+    }
+}

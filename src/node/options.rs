@@ -1,0 +1,85 @@
+//! Options: settings of the chat core, from the configuration.
+
+use std::sync::Arc;
+
+use actors::clock;
+use actors::cluster::Timing;
+use actors::ids::NodeId;
+use actors::level::KnownLevels;
+use actors::mailbox::rules::{LARGE_GROUP, Policy};
+use actors::node as chat;
+use actors::shard::leader::Quota;
+use actors::shard::replica::Pace;
+use actors::shard::worker::{self, Settings};
+use actors::store::{DiskTrust, Durability, StoreError, StoreOptions};
+use actors::user::rules::Limits as UserLimits;
+
+use super::facts;
+use crate::config::{self, Config};
+
+/// Returns the options of the chat core.
+pub(super) fn of(
+    config: &Config,
+    (me, own): (NodeId, &config::Node),
+    joins: bool,
+    (listener, push): (std::net::TcpListener, Option<worker::Push>),
+) -> chat::Options {
+    let mut store = StoreOptions::new(Arc::new(|error: StoreError| {
+        tracing::error!(%error, "disk failure: stopping the node at once");
+        std::process::exit(1);
+    }));
+    store.journal.durability = match config.storage.durability {
+        config::Durability::Disk => Durability::Disk,
+        config::Durability::Memory => Durability::Memory,
+    };
+    store.journal.wrote = Some(|took| {
+        metrics::histogram!("rookery_journal_write_seconds").record(took.as_secs_f64());
+    });
+    if config.storage.unsafe_disk {
+        store.disk = DiskTrust::Unsafe;
+    }
+    let window = u16::try_from(config.limits.window).unwrap_or(u16::MAX);
+    let settings = Settings {
+        pace: Pace {
+            election_ticks: config.raft.election_ticks as usize,
+            heartbeat_ticks: config.raft.heartbeat_ticks as usize,
+            ..Pace::default()
+        },
+        tick: config.raft.tick,
+        quota: Quota {
+            entries_max: u64::from(config.mailbox.entries_max),
+            bytes_max: config.mailbox.bytes_max,
+            erase_within: config.mailbox.erase_within,
+            ..Quota::default()
+        },
+        policy: Policy { expiry: config.mailbox.expiry, history: config.mailbox.history },
+        large_group: LARGE_GROUP,
+        limits: UserLimits { window, ..UserLimits::default() },
+        checkpoint_every: config.storage.checkpoint,
+        memory_budget: usize::try_from(config.storage.memory_budget).unwrap_or(usize::MAX),
+        clock: clock::system(),
+        levels: KnownLevels::new(config.cluster.level_max, []),
+        push,
+    };
+    chat::Options {
+        cluster: config.cluster.name.clone(),
+        me,
+        members: config.nodes.iter().map(config::Node::contact).collect(),
+        joins,
+        cookie: config.cluster.cookie.reveal().to_owned(),
+        encrypts: config.link.encrypted,
+        listener,
+        data: own.data.clone(),
+        shards: config.cluster.shards,
+        replicas: config.cluster.replicas,
+        workers: usize::from(config.process.lanes),
+        settings,
+        facts: facts::of(config),
+        store,
+        timing: Timing {
+            probe: config.link.probe,
+            suspect: config.link.suspect,
+            ..Timing::default()
+        },
+    }
+}
