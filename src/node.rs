@@ -109,7 +109,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     background.push(tokio::spawn(leaving::watch(
         node.router().clone(),
         Arc::clone(&draining),
-        files.media(),
+        own.data.clone(),
     )));
     let operators = files.operator_routes().merge(admin::drain_routes(&view, &draining));
     let operators = operators.merge(admin::nodes_routes(node.router().clone(), own.data.clone()));

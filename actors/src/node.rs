@@ -121,6 +121,8 @@ pub enum Health {
     /// The node has no data, and a running cluster does not know it by its number in the
     /// configuration. It must start again with [`Options::joins`].
     Misplaced,
+    /// The node has created a cluster alone, although it is the founder of a running one.
+    Duplicate,
 }
 
 impl Health {

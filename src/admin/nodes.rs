@@ -171,7 +171,8 @@ fn view(map: &ClusterMap, situation: &Situation) -> NodesView {
         state: match member.role {
             Role::Member => MemberState::Member,
             Role::Joining => MemberState::Joining,
-            Role::Leaving | Role::Lost => MemberState::Leaving,
+            Role::Leaving => MemberState::Leaving,
+            Role::Lost => MemberState::Lost,
         },
         up: situation.up.contains(node),
         standby: map.standby == Some(*node),

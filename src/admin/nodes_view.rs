@@ -58,6 +58,8 @@ pub enum MemberState {
     Joining,
     /// The node's shards and files move to the others.
     Leaving,
+    /// The node was down when it was removed. The others restore its shards and files.
+    Lost,
     /// The node runs, and waits to be added.
     Waiting,
 }
@@ -66,7 +68,7 @@ pub enum MemberState {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodesChange {
-    /// Names of waiting nodes to add.
+    /// Names of waiting nodes to add, or of leaving nodes that should stay.
     pub add: Vec<String>,
     /// Names of nodes to remove.
     pub remove: Vec<String>,

@@ -49,7 +49,8 @@ enum Command {
     },
     /// Move the shards, files and clients of nodes to the others, and remove the nodes.
     ///
-    /// A removed node stops by itself. Removing a joining node cancels its addition.
+    /// A removed node stops by itself. Removing a joining node cancels its addition, and adding
+    /// a leaving node cancels its removal.
     #[command(after_help = "Example: rookery nodes remove b --config cluster.toml")]
     Remove {
         /// Names of the nodes.
@@ -58,14 +59,17 @@ enum Command {
         #[command(flatten)]
         how: How,
     },
-    /// Add a waiting node and remove another one, which may be down, in one change.
+    /// Add waiting nodes and remove others, which may be down, in one change.
+    ///
+    /// To take a running replacement back, replace the joining node by the leaving one.
     #[command(after_help = "Example: rookery nodes replace c --by d --config cluster.toml")]
     Replace {
-        /// Name of the node to remove.
-        node: String,
-        /// Name of the waiting node.
-        #[arg(long, value_name = "NODE")]
-        by: String,
+        /// Names of the nodes to remove.
+        #[arg(required = true)]
+        nodes: Vec<String>,
+        /// Names of the waiting nodes.
+        #[arg(long, value_name = "NODE", required = true, num_args = 1..)]
+        by: Vec<String>,
         #[command(flatten)]
         how: How,
     },
@@ -115,8 +119,8 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
         Some(Command::Wait) => return follow(client, 0, json).await,
         Some(Command::Add { nodes, how }) => (NodesChange { add: nodes, ..none }, how),
         Some(Command::Remove { nodes, how }) => (NodesChange { remove: nodes, ..none }, how),
-        Some(Command::Replace { node, by, how }) => {
-            (NodesChange { add: vec![by], remove: vec![node], ..none }, how)
+        Some(Command::Replace { nodes, by, how }) => {
+            (NodesChange { add: by, remove: nodes, ..none }, how)
         }
         Some(Command::Rename { node, name, how }) => {
             (NodesChange { rename: Some((node, name)), ..none }, how)

@@ -230,12 +230,6 @@ impl Media {
         self.limits.has_transfers()
     }
 
-    /// Returns whether the disk of this node has files, apart from cached ones.
-    #[must_use]
-    pub fn has_files(&self) -> bool {
-        self.disk.totals().files > 0
-    }
-
     /// Returns the state of the files on all nodes.
     #[must_use]
     pub fn overview(&self) -> Overview {

@@ -65,7 +65,6 @@ impl Peers {
 
     /// Returns the number of nodes that may receive files, including this one.
     pub(super) fn staying(&self) -> usize {
-        let map = (self.nodes)();
-        map.nodes.keys().filter(|node| map.stays(**node)).count()
+        (self.nodes)().staying().len()
     }
 }

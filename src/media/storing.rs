@@ -199,11 +199,6 @@ impl Media {
 
     async fn finish(&self, upload: Ongoing) -> Result<Done, Problem> {
         let Ongoing { name, plan, stores, .. } = upload;
-        if stores.iter().filter_map(Store::node).any(|node| !self.peers.stays(node)) {
-            let detail =
-                "a node with this upload leaves the cluster; ask for the offset, and continue";
-            return Err(Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1)));
-        }
         let sha256 = match (plan.sha256, stores.first()) {
             (None, Some(store)) => store.hash(&name).await?,
             (sha256, _) => sha256.unwrap_or_default(),
@@ -215,6 +210,12 @@ impl Media {
             self.discard(&name).await;
         }
         let until = stored?.iter().map(|stored| stored.until).max().unwrap_or(until);
+        // A leaving node may have reported that it has no files.
+        if stores.iter().filter_map(Store::node).any(|node| !self.peers.stays(node)) {
+            let detail =
+                "a node with this upload leaves the cluster; ask for the offset, and continue";
+            return Err(Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1)));
+        }
         let done = Done { id, size: plan.length, until };
         self.finished.remember(name, done);
         Ok(done)

@@ -76,6 +76,16 @@ pub enum NodeError {
     /// the configuration. It must run again with [`Control::joins`](super::Control::joins).
     #[error("the cluster already runs; start the node again, so that it can be added")]
     Misplaced,
+    /// The only founder of a grown cluster has started without its data, and knows no other node.
+    #[error(
+        "other nodes know this one as part of their cluster, but it has created a new cluster in {}; \
+         add their [[node]] sections to the configuration, and start with an empty data directory",
+        data.display()
+    )]
+    Duplicate {
+        /// Data directory of the new cluster.
+        data: PathBuf,
+    },
 }
 
 impl NodeError {
@@ -86,6 +96,7 @@ impl NodeError {
             Health::Removed if had_left => return Ok(()),
             Health::Removed => StartError::Removed.into(),
             Health::Misplaced => Self::Misplaced,
+            Health::Duplicate => Self::Duplicate { data },
             Health::Superseded => Self::Superseded { data },
             Health::Outdated => Self::OlderCopy { data },
             Health::Newer(level) => Self::Newer { data, level },
@@ -111,7 +122,7 @@ impl NodeError {
         match self {
             Self::Unknown(_) | Self::Keys(_) | Self::Certificate(_) => 2,
             Self::Start(StartError::Shards { .. }) => 2,
-            Self::Start(StartError::Removed) => 3,
+            Self::Start(StartError::Removed) | Self::Duplicate { .. } => 3,
             Self::Start(StartError::Store(error)) => store_exit_code(error),
             Self::Newer { .. } | Self::Superseded { .. } | Self::OlderCopy { .. } => 3,
             _ => 1,

@@ -17,7 +17,8 @@ use crate::{ports, web};
 /// Prepares five machines. Few shards keep the moves short.
 fn machines() -> Cluster {
     let cluster = Cluster::prepared(5, "");
-    fs::write(cluster.config_file(), edited(&cluster, "cluster.shards = 8")).unwrap();
+    fs::write(cluster.config_file(), edited(&cluster, "cluster.shards = 8\nhttp.chat = true"))
+        .unwrap();
     cluster
 }
 
@@ -228,6 +229,17 @@ async fn a_second_node_is_a_copy_without_a_vote() {
     phone.send(&bob.conv(), "c1", "without b").await;
     phone.leave().await;
     start(&cluster, "b", "ab");
+
+    // Without its disk, the founder must not serve a second cluster.
+    cluster.kill9("a");
+    let aside = cluster.data("a").with_extension("aside");
+    fs::rename(cluster.data("a"), &aside).unwrap();
+    start(&cluster, "a", "a");
+    assert_eq!(cluster.exit("a").await.code(), Some(3));
+    fs::remove_dir_all(cluster.data("a")).unwrap();
+    fs::rename(&aside, cluster.data("a")).unwrap();
+    start(&cluster, "a", "a");
+
     begin(&cluster, "remove a").await;
     settles(&cluster, "b", "b").await;
     let mut phone = Socket::login(&cluster.url("b"), &bob.token, "phone").await;

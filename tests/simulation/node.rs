@@ -239,7 +239,7 @@ impl Node {
         let map = around.maps[self.index].clone().expect("only added machines start");
         self.router.adopt(Arc::clone(&map));
         // Simulated nodes have no files, and their clients leave when the node stops.
-        self.router.set_empty(true);
+        self.router.set_empty(Some(map.version));
         self.incarnations(around, |rules, out| rules.follow(&map, out));
     }
 

@@ -374,3 +374,20 @@ pub(super) fn names(dir: &Path) -> Result<Vec<String>, FilesError> {
     let names = items.map(|item| Ok(item?.file_name().to_string_lossy().into_owned()));
     names.collect::<std::io::Result<_>>().map_err(io("list", dir))
 }
+
+/// Returns whether a data directory has a stored file, also if the media service is off. Blocks.
+pub fn has_stored(data: &Path) -> std::io::Result<bool> {
+    let files = data.join("media").join("files");
+    if !files.try_exists()? {
+        return Ok(false);
+    }
+    for directory in std::fs::read_dir(files)? {
+        for file in std::fs::read_dir(directory?.path())? {
+            let file = file?.path();
+            if file.extension().is_none() && record_path(&file).try_exists()? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}

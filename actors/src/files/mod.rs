@@ -29,6 +29,7 @@ mod uploads;
 
 use serde::{Deserialize, Serialize};
 
+pub use copies::has_stored;
 pub use disk::{Disk, DiskOptions, Reader};
 pub use error::FilesError;
 pub use hashes::BLOCK_BYTES;

@@ -20,6 +20,8 @@ pub const VERSION: u8 = 1;
 pub struct Request {
     /// Name of the cluster. Nodes of other clusters do not answer.
     pub cluster: String,
+    /// Founders of the asking node's cluster, if its map has changed.
+    pub grown_from: Option<Vec<String>>,
     /// Description of the asking node, if it waits to be added.
     pub waiting: Option<Waiting>,
 }

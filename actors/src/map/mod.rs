@@ -52,6 +52,8 @@ pub struct ClusterMap {
     pub standby: Option<NodeId>,
     /// Whether shards or files may still have to move.
     pub is_changing: bool,
+    /// Number of voting replicas of each shard before the last change. 0 in version 0.
+    pub replicas_before: usize,
 }
 
 /// Node in the map.
@@ -155,6 +157,7 @@ impl ClusterMap {
             placement: place(shards, &ids, copies),
             standby: None,
             is_changing: false,
+            replicas_before: 0,
         }
     }
 
@@ -185,6 +188,12 @@ impl ClusterMap {
     #[must_use]
     pub fn stays(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(|member| member.role.stays())
+    }
+
+    /// Returns the nodes that are still there after the running change.
+    #[must_use]
+    pub fn staying(&self) -> Vec<NodeId> {
+        self.nodes.keys().copied().filter(|node| self.stays(*node)).collect()
     }
 
     /// Returns the number of shards.

@@ -16,7 +16,7 @@ pub const COPIES_MAX: u16 = 7;
 pub enum Request {
     /// Adds waiting nodes and removes others, in one move of the shards.
     Nodes {
-        /// Names of the waiting nodes.
+        /// Names of waiting nodes, or of leaving ones that should stay.
         add: Vec<String>,
         /// Names of the nodes to remove.
         remove: Vec<String>,
@@ -83,8 +83,8 @@ pub enum Refused {
     Outdated(String),
     /// Too few nodes would remain.
     #[error(
-        "{nodes} of the nodes would remain, too few for {copies} copies of each shard; add a node \
-         first, or lower the number with `rookery nodes copies`"
+        "{nodes} of the nodes would remain, too few for {copies} copies of each shard; use \
+         `rookery nodes replace`, or first lower the number with `rookery nodes copies`"
     )]
     TooFewNodes {
         /// Number of remaining nodes.
@@ -93,7 +93,7 @@ pub enum Refused {
         copies: usize,
     },
     /// No node would remain.
-    #[error("the last node cannot be removed; add another node first")]
+    #[error("the last node cannot be removed; use `rookery nodes replace`")]
     LastNode,
     /// The number of copies is out of range, or above the number of nodes.
     #[error(
@@ -148,10 +148,7 @@ pub fn plan(map: &ClusterMap, request: &Request, situation: &Situation) -> Resul
     match request {
         Request::Nodes { add, remove } => {
             let removed = self::remove(&mut next, remove, situation)?;
-            let repairs = |node: &NodeId| {
-                map.nodes[node].role == Role::Joining || !situation.up.contains(node)
-            };
-            if map.is_changing && (removed.is_empty() || !removed.iter().all(repairs)) {
+            if map.is_changing && !is_repair(map, &removed, situation) {
                 return Err(Refused::Changing);
             }
             self::add(&mut next, add, situation)?;
@@ -167,6 +164,7 @@ pub fn plan(map: &ClusterMap, request: &Request, situation: &Situation) -> Resul
     }
     check_health(&next, situation)?;
     arrange(map, &mut next);
+    next.replicas_before = replicas_before(map);
     (next.version, next.is_changing) = (map.version + 1, true);
     measure(map, next, situation)
 }
@@ -232,10 +230,23 @@ fn remove(
     Ok(removed)
 }
 
+/// Returns whether a request may replace the running change: it removes only nodes that join or are
+/// down, or it adds room for the files of a leaving node.
+fn is_repair(map: &ClusterMap, removed: &BTreeSet<NodeId>, situation: &Situation) -> bool {
+    let may_go =
+        |node: &NodeId| map.nodes[node].role == Role::Joining || !situation.up.contains(node);
+    let has_leaving = map.staying().len() < map.nodes.len();
+    removed.iter().all(may_go) && (has_leaving || !removed.is_empty())
+}
+
 fn add(next: &mut ClusterMap, names: &[String], situation: &Situation) -> Result<(), Refused> {
     for name in names.iter().collect::<BTreeSet<_>>() {
-        if next.find(name).is_some() {
-            return Err(Refused::Taken(name.clone()));
+        if let Some(member) = next.nodes.values_mut().find(|member| member.is_called(name)) {
+            if member.role.stays() {
+                return Err(Refused::Taken(name.clone()));
+            }
+            member.role = Role::Member;
+            continue;
         }
         let waiting = situation.waiting.iter().find(|waiting| waiting.contact.name == *name);
         let waiting = waiting.ok_or_else(|| Refused::NotWaiting(name.clone()))?;
@@ -275,19 +286,14 @@ fn set_copies(next: &mut ClusterMap, copies: u16) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Returns the nodes with voting replicas from before the running change.
-fn established(map: &ClusterMap) -> Vec<NodeId> {
-    let members = map.nodes.iter().filter(|(_, member)| member.role == Role::Member);
-    members.map(|(node, _)| *node).filter(|node| map.standby != Some(*node)).collect()
-}
-
-fn staying(map: &ClusterMap) -> Vec<NodeId> {
-    map.nodes.keys().copied().filter(|node| map.stays(*node)).collect()
+/// Returns the number of voting replicas that each shard had when no change was running.
+fn replicas_before(map: &ClusterMap) -> usize {
+    if map.is_changing { map.replicas_before } else { map.replicas() }
 }
 
 /// Refuses to lower the number of copies by the removal of nodes.
 fn check_remaining(map: &ClusterMap, next: &ClusterMap) -> Result<(), Refused> {
-    let (nodes, copies) = (staying(next).len(), established(map).len().min(map.replicas()));
+    let (nodes, copies) = (next.staying().len(), replicas_before(map).min(map.replicas()));
     match nodes {
         0 => Err(Refused::LastNode),
         _ if nodes < copies => Err(Refused::TooFewNodes { nodes, copies }),
@@ -310,11 +316,14 @@ fn check_health(next: &ClusterMap, situation: &Situation) -> Result<(), Refused>
 
 /// Places the shards on the remaining nodes.
 fn arrange(map: &ClusterMap, next: &mut ClusterMap) {
-    let mut voters = staying(next);
-    let before = established(map);
+    let mut voters = next.staying();
     next.standby = None;
-    if let ([one, other], [voter], 2..) = (&voters[..], &before[..], next.copies) {
-        let (voter, standby) = if other == voter { (*other, *one) } else { (*one, *other) };
+    if let ([one, other], 1, 2..) = (&voters[..], replicas_before(map), next.copies) {
+        let (voter, standby) = if map.standby == Some(*one) && map.stays(*other) {
+            (*other, *one)
+        } else {
+            (*one, *other)
+        };
         (voters, next.standby) = (vec![voter], Some(standby));
     }
     if let Some(promoted) = map.standby.filter(|node| voters.contains(node)) {

@@ -124,6 +124,12 @@ fn a_running_change_can_only_be_cancelled_or_repaired() {
     let cancelled = begin(&growing, &nodes("", "bc"), "c").unwrap();
     assert_eq!(cancelled.placement, created("a").placement);
     assert_eq!(finished(&cancelled, &all_moved(&cancelled)).unwrap().nodes, created("a").nodes);
+    let replacing = begin(&created("abc"), &nodes("d", "c"), "").unwrap();
+    let too_few = Refused::TooFewNodes { nodes: 2, copies: 3 };
+    assert_eq!(begin(&replacing, &nodes("", "d"), "d"), Err(too_few));
+    let undone = begin(&replacing, &nodes("c", "d"), "d").unwrap();
+    assert_eq!(finished(&undone, &all_moved(&undone)).unwrap().nodes, created("abc").nodes);
+    assert!(begin(&replacing, &nodes("e", ""), "").is_ok(), "the files of c may need more room");
     let shrinking = begin(&created("abcd"), &nodes("", "d"), "").unwrap();
     let repaired = begin(&shrinking, &nodes("e", "b"), "b").unwrap();
     assert_eq!(repaired.nodes[&NodeId(2)].role, Role::Lost);
@@ -175,8 +181,9 @@ proptest! {
                 prop_assert!(!voters.is_empty() && voters.len() == next.replicas());
                 prop_assert!(voters.iter().all(|node| next.stays(*node) && next.standby != Some(*node)));
             }
-            if !map.is_changing && !matches!(request, Request::Copies(_)) {
-                prop_assert!(next.replicas() >= map.replicas(), "only `copies` lowers the copies");
+            if !matches!(request, Request::Copies(_)) {
+                let least = map.replicas().min(next.replicas_before);
+                prop_assert!(next.replicas() >= least, "only `copies` lowers the copies");
             }
             let ended = finished(&next, &all_moved(&next)).unwrap();
             map = if ends { ended } else { next };

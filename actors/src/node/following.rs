@@ -64,16 +64,20 @@ impl Following {
 
     /// Asks the nodes without a link for their map. They may refuse the number of this node.
     async fn look_up(&self) -> Result<Health, StoreError> {
-        let request = Request { cluster: self.cluster.clone(), waiting: None };
         loop {
             tokio::time::sleep(LOOK_UP_EVERY).await;
+            if self.router.is_duplicate() {
+                return Ok(Health::Duplicate);
+            }
+            let own = self.router.map();
+            let grown_from = Some(own.founders.clone()).filter(|_| !own.is_first());
+            let request = Request { cluster: self.cluster.clone(), grown_from, waiting: None };
             let answers = ask_all(&self.lookup, &self.unlinked(), &request, ANSWER_WITHIN).await;
             if answers.is_empty() {
                 continue;
             }
             let store = self.incarnations.clone();
             let record = blocking(move || store.read()).await?;
-            let own = self.router.map();
             let is_misplaced = |answer: &Answer| !follows_configuration(&answer.map, &self.name);
             if own.is_first() && record.is_unused() && answers.iter().any(is_misplaced) {
                 return Ok(Health::Misplaced);
@@ -100,7 +104,9 @@ impl Following {
 fn is_trusted(answer: &Answer, own: &ClusterMap, record: &Incarnations) -> bool {
     let known = record.known.get(&answer.node);
     (&answer.map.founders, answer.map.shards()) == (&own.founders, own.shards())
-        && known.is_some_and(|known| known.incarnation <= answer.incarnation)
+        && known.map_or(own.nodes.contains_key(&answer.node), |known| {
+            known.incarnation <= answer.incarnation
+        })
 }
 
 async fn blocking<T: Send + 'static>(

@@ -16,8 +16,8 @@ use super::{Options, StartError, text};
 use crate::cluster::Lookup;
 use crate::codec;
 use crate::ids::NodeId;
-use crate::map::ClusterMap;
 use crate::map::lookup::{self, Answer, Request, Waiting};
+use crate::map::{ClusterMap, Member};
 use crate::store::{
     self, Identity, LostJournal, MapStore, REPLICAS_TO_SPARE_ONE, Recovery, Store, Wanted,
 };
@@ -69,6 +69,16 @@ async fn reopen(
     let node = if member.is_called(name) { identity.is.node.clone() } else { name.clone() };
     let wanted = Wanted { node, members: identity.is.members.clone(), ..wanted(options, me, &map) };
     identity.check(&options.data, &wanted)?;
+    let is_listed = |member: &&Member| options.members.iter().any(|it| member.is_called(&it.name));
+    let missing = map.nodes.values().filter(|member| member.role.stays() && !is_listed(member));
+    let missing: Vec<&str> = missing.map(|member| member.name.as_str()).collect();
+    if !missing.is_empty() {
+        tracing::warn!(
+            missing = missing.join(", "),
+            "the configuration lacks nodes of the cluster: add their [[node]] sections, so that this \
+             node finds them after the loss of its disk"
+        );
+    }
     let (store, recovery) = open(options, wanted, &map).await?;
     Ok(Located { me, map, store, recovery })
 }
@@ -117,8 +127,10 @@ async fn wait(
         return Ok(None);
     }
     let (lookup, contact) = (Lookup::new(&options.cookie)?, options.contact());
-    let (mut has_cluster, mut request) =
-        (options.joins, Request { cluster: options.cluster.clone(), waiting: None });
+    let (mut has_cluster, mut request) = (
+        options.joins,
+        Request { cluster: options.cluster.clone(), grown_from: None, waiting: None },
+    );
     for round in 0_u64.. {
         let within = if has_cluster { ANSWER_WITHIN } else { FIRST_ANSWER_WITHIN };
         let answers = ask_all(&lookup, &addresses, &request, within).await;
@@ -163,7 +175,8 @@ fn dials(map: &ClusterMap, but: NodeId) -> BTreeSet<String> {
     map.others(but).map(|(_, member)| member.contact.dial.clone()).collect()
 }
 
-/// Sends a request to all addresses at once. Returns the answers that arrive in time.
+/// Sends a request to all addresses at once. Returns the answers that arrive in time, and not
+/// long after the first one. The other requests continue, because they announce a waiting node.
 pub(super) async fn ask_all(
     lookup: &Lookup,
     addresses: &BTreeSet<String>,
@@ -179,5 +192,11 @@ pub(super) async fn ask_all(
             codec::open(lookup::VERSION, &answer).ok()
         });
     }
-    asked.join_all().await.into_iter().flatten().collect()
+    let (mut answers, mut wait) = (Vec::new(), within);
+    while let Ok(Some(answer)) = timeout(wait, asked.join_next()).await {
+        answers.extend(answer.ok().flatten());
+        wait = if answers.is_empty() { within } else { FIRST_ANSWER_WITHIN };
+    }
+    asked.detach_all();
+    answers
 }

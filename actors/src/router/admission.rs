@@ -187,6 +187,7 @@ impl Router {
 
     /// Handles the loss of a link.
     pub(super) fn dismiss(&self, node: NodeId) {
+        let _in_order = self.0.admitting.lock().unwrap_or_else(PoisonError::into_inner);
         let mut admission = self.admission();
         admission.peers.remove(&node);
         admission.own.levels.lost(node, self.running());
@@ -234,6 +235,7 @@ impl Router {
 
     /// Compares the facts of a node, and admits it if nothing speaks against it.
     fn review(&self, node: NodeId) {
+        let _in_order = self.0.admitting.lock().unwrap_or_else(PoisonError::into_inner);
         let (me, confirmed, was_admitted) = (self.me(), self.confirmed(), self.is_admitted(node));
         let mut admission = self.admission();
         let Some(Greeting { boot: Some(boot), facts: Some(facts), .. }) =

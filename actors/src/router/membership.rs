@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use super::Router;
 use crate::codec;
 use crate::facts::{self, Facts};
-use crate::ids::{NodeId, ReplicaId, ShardId};
+use crate::ids::{Incarnation, NodeId, ReplicaId, ShardId};
 use crate::incarnation;
 use crate::map::lookup::{self, Answer, Request, Waiting};
 use crate::map::rules::{self, Situation};
@@ -50,7 +50,10 @@ struct State {
     reported: Moves,
     /// Shards led here that have the replicas of a version, with that version.
     settled: BTreeMap<ShardId, u64>,
-    is_empty: bool,
+    /// Version of the map under which this node has handed over its files and clients.
+    empty_at: Option<u64>,
+    /// Whether this node has created a new cluster in the place of a founder of an existing one.
+    is_duplicate: bool,
     /// Waiting nodes by name, with the time of their last request.
     waiting: BTreeMap<String, (Waiting, Duration)>,
 }
@@ -68,7 +71,8 @@ impl Membership {
             moves: BTreeMap::new(),
             reported: Moves::default(),
             settled: BTreeMap::new(),
-            is_empty: false,
+            empty_at: None,
+            is_duplicate: false,
             waiting: BTreeMap::new(),
         };
         Self { state: Mutex::new(state), news: Notify::new() }
@@ -87,7 +91,7 @@ impl State {
         Moves {
             version,
             settled: settled.map(|(shard, _)| *shard).collect(),
-            is_empty: self.is_empty,
+            is_empty: self.empty_at == Some(version),
         }
     }
 
@@ -259,9 +263,16 @@ impl Router {
         }
     }
 
-    /// Sets whether this node leaves, and has handed over its files and clients.
-    pub fn set_empty(&self, is_empty: bool) {
-        self.membership().is_empty = is_empty;
+    /// Sets the version of the map under which this node has handed over its files and clients.
+    pub fn set_empty(&self, version: Option<u64>) {
+        self.membership().empty_at = version;
+    }
+
+    /// Returns whether a cluster that has grown from this node's name is looking for the node. This
+    /// node has then lost its data, and has created a second cluster alone.
+    #[must_use]
+    pub fn is_duplicate(&self) -> bool {
+        self.membership().is_duplicate
     }
 
     /// Returns the progress of this node and of all linked nodes.
@@ -314,6 +325,10 @@ impl Router {
         if request.cluster != state.cluster {
             return None;
         }
+        // A restored cluster has a later incarnation.
+        let is_new =
+            state.map.is_first() && state.map.nodes.len() == 1 && incarnation == Incarnation::FIRST;
+        state.is_duplicate |= is_new && request.grown_from.as_ref() == Some(&state.map.founders);
         if let Some(waiting) =
             request.waiting.filter(|it| state.nodes.find(&it.contact.name).is_none())
         {

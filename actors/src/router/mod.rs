@@ -88,6 +88,8 @@ struct Shared {
     standings: RwLock<BTreeMap<NodeId, Standing>>,
     membership: Membership,
     admission: Mutex<Admission>,
+    /// Held while a node is admitted or dismissed, so that all parts see these events in one order.
+    admitting: Mutex<()>,
     /// Index up to which this node has confirmed entries of each shard on its disk.
     confirmed: Vec<AtomicU64>,
     sessions: RwLock<HashMap<u64, Present>>,
@@ -143,6 +145,7 @@ impl Router {
             standings: RwLock::new(nodes.map(|node| (node, Standing::default())).collect()),
             membership: Membership::new(ClusterMap::first(contacts, shards, u16::MAX)),
             admission: Mutex::default(),
+            admitting: Mutex::default(),
             confirmed: (0..shards).map(|_| AtomicU64::new(0)).collect(),
             sessions: RwLock::default(),
             next_session: AtomicU64::new(1),

@@ -53,6 +53,9 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
     }
     let (meanwhile, after) = (failures(plan.survives_meanwhile), failures(plan.survives));
     lines.push(format!("the cluster survives {meanwhile} during the change, and {after} after it"));
+    if plan.nodes.iter().any(|node| node.state == MemberState::Lost) {
+        lines.push("warning: files without a copy on a running node are lost".to_owned());
+    }
     if plan.copies == 1 && !plan.nodes.iter().any(|node| node.standby) {
         lines.push(
             "warning: each message is then on one disk only, and is lost with that disk".to_owned(),
@@ -72,14 +75,21 @@ pub(super) fn progress(view: &NodesView) -> String {
         );
     }
     let line = format!("{} of {} shards are in place", view.shards_in_place, view.shards);
-    let down = names(view, |node| !node.up && node.state != MemberState::Leaving);
-    let leaving = names(view, |node| node.state == MemberState::Leaving);
-    match (down.join(", "), leaving.join(", ")) {
-        (down, _) if !down.is_empty() => format!("{line}; no connection to {down} yet"),
-        (_, leaving) if !leaving.is_empty() && view.shards_in_place == view.shards => {
-            format!("{line}; waiting for the files and clients of {leaving}")
-        }
-        _ => line,
+    let named = |is_wanted: fn(&MemberView) -> bool| {
+        Some(names(view, is_wanted).join(" ")).filter(|names| !names.is_empty())
+    };
+    if let Some(down) = named(|node| node.state == MemberState::Leaving && !node.up) {
+        format!(
+            "{line}; start {down} again, or continue without its files: rookery nodes remove {down}"
+        )
+    } else if let Some(down) = named(|node| node.state != MemberState::Lost && !node.up) {
+        format!("{line}; no connection to {down} yet")
+    } else if let Some(leaving) = named(|node| node.state == MemberState::Leaving)
+        .filter(|_| view.shards_in_place == view.shards)
+    {
+        format!("{line}; waiting for the files and clients of {leaving}")
+    } else {
+        line
     }
 }
 
@@ -91,7 +101,7 @@ fn state(node: &MemberView) -> String {
     let state = match node.state {
         MemberState::Member => "member",
         MemberState::Joining => "joining",
-        MemberState::Leaving => "leaving",
+        MemberState::Leaving | MemberState::Lost => "leaving",
         MemberState::Waiting => "waiting",
     };
     let standby = if node.standby { ", without a vote" } else { "" };

@@ -28,8 +28,8 @@ use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::map::ClusterMap;
 use crate::mutant::{Mutant, is_planted};
 
-/// Maximum number of entries that a learner may lack when it receives its vote.
-const CAUGHT_UP: u64 = 64;
+/// Maximum number of entries that a replica may lack when it receives its vote or the leadership.
+pub const CAUGHT_UP: u64 = 64;
 
 /// One membership change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 use super::Core;
 use crate::ids::NodeId;
+use crate::shard::replica::members::CAUGHT_UP;
 
 impl Core {
     /// Transfers leadership of some shards. Normally only a shard's preferred node receives it, but
@@ -27,7 +28,7 @@ impl Core {
             let caught_up = |node: &NodeId| {
                 let progress = hosted.replica.progress(*node);
                 let caught_up =
-                    progress.is_some_and(|(matched, active)| active && matched + 64 >= last);
+                    progress.is_some_and(|(matched, active)| active && matched + CAUGHT_UP >= last);
                 caught_up && hosted.replica.could_lead(*node)
             };
             let others = hosted.replica.voting_nodes().filter(|_| self.draining);
