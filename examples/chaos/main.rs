@@ -5,12 +5,14 @@
 //! cargo run --release --example chaos -- --minutes 10 --group-size 1000
 //! cargo run --release --example chaos -- --minutes 10 --users 20 --rate 20 --encrypted
 //! cargo run --release --example chaos -- --check chaos.jsonl
+//! cargo run --example chaos -- --minutes 10 --users 50 --rate 50 --upgrade
 //! ```
 //!
 //! The modules are those of the tests in `tests/chaos`. The first command also checks the history
 //! that it records. The second adds a large group; most of its members connect only after the last
 //! message. The third encrypts all messages, while devices join and leave. The fourth checks a recorded
-//! history. Other programs can record one in the same format.
+//! history. Other programs can record one in the same format. The fifth begins with an older version
+//! and upgrades it.
 
 #![allow(clippy::expect_used, reason = "a broken promise is a panic")]
 #![allow(clippy::print_stdout, reason = "a program for the command line")]
@@ -50,8 +52,10 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::Parser;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use rand::Rng;
 
+use nemesis::{FAULTS, Fault, KILLS};
 use run::Plan;
 
 /// Lets a cluster of real processes fail in many ways while hundreds of clients chat, and finds
@@ -84,6 +88,13 @@ struct Arguments {
     /// Encrypt all messages, and let devices join and leave during the run.
     #[arg(long)]
     encrypted: bool,
+    /// Kinds of fault, separated by commas [default: all except upgrade].
+    #[arg(long, value_delimiter = ',', value_parser = fault(), conflicts_with = "encrypted")]
+    faults: Vec<Fault>,
+    /// Add the fault upgrade. A release build then runs without faults for ten minutes, until the
+    /// level rises.
+    #[arg(long, conflicts_with = "encrypted")]
+    upgrade: bool,
     /// Directory for the nodes' data and logs. Its old contents are deleted.
     #[arg(long, default_value = "data/chaos")]
     data: PathBuf,
@@ -91,8 +102,50 @@ struct Arguments {
     #[arg(long)]
     rookery: Option<PathBuf>,
     /// Check this recorded history instead of running a cluster.
-    #[arg(long, conflicts_with_all = ["minutes", "seed", "nodes", "users", "rate", "group_size", "encrypted", "data", "rookery"])]
+    #[arg(long, conflicts_with_all = ["minutes", "seed", "nodes", "users", "rate", "group_size", "encrypted", "faults", "upgrade", "data", "rookery"])]
     check: Option<PathBuf>,
+}
+
+impl Arguments {
+    /// Returns the kinds of fault of the run.
+    fn faults(&self) -> Vec<Fault> {
+        if self.encrypted {
+            return KILLS.to_vec();
+        }
+        let is_wanted = |fault: &Fault| match fault {
+            Fault::Upgrade => self.upgrade || self.faults.contains(fault),
+            _ => self.faults.is_empty() || self.faults.contains(fault),
+        };
+        FAULTS.into_iter().filter(is_wanted).collect()
+    }
+
+    /// Returns the command line that repeats the run.
+    fn command(&self, seed: u64) -> String {
+        let Self { minutes, nodes, users, rate, group_size, .. } = self;
+        let profile = if cfg!(debug_assertions) { "" } else { " --release" };
+        let mut command = format!(
+            "cargo run{profile} --example chaos -- --minutes {minutes} --seed {seed} \
+             --nodes {nodes} --users {users} --rate {rate} --group-size {group_size}"
+        );
+        if self.encrypted {
+            command += " --encrypted";
+        }
+        if self.upgrade {
+            command += " --upgrade";
+        }
+        if !self.faults.is_empty() {
+            let names: Vec<&str> = self.faults.iter().map(|fault| fault.name()).collect();
+            command += &format!(" --faults {}", names.join(","));
+        }
+        command
+    }
+}
+
+/// Returns the parser for the name of a fault.
+fn fault() -> impl TypedValueParser<Value = Fault> {
+    let named = |name: String| FAULTS.into_iter().find(|fault| fault.name() == name);
+    let names = PossibleValuesParser::new(FAULTS.map(Fault::name));
+    names.map(move |name| named(name).expect("only names of faults are possible"))
 }
 
 fn main() -> ExitCode {
@@ -123,11 +176,7 @@ fn play(arguments: &Arguments) -> Result<judging::Judgement, String> {
     let dir = std::path::absolute(&arguments.data).map_err(|error| error.to_string())?;
     fresh(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
     let Arguments { minutes, nodes, users, rate, group_size, encrypted, .. } = arguments;
-    let option = if *encrypted { " --encrypted" } else { "" };
-    let command = format!(
-        "cargo run --release --example chaos -- --minutes {minutes} --seed {seed} --nodes {nodes} \
-         --users {users} --rate {rate} --group-size {group_size}{option}"
-    );
+    let command = arguments.command(seed);
     println!("{command}");
     let few = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     let plan = Plan {
@@ -141,6 +190,7 @@ fn play(arguments: &Arguments) -> Result<judging::Judgement, String> {
         rate: *rate,
         group_size: few(*group_size),
         lasts: Duration::from_secs_f64(minutes * 60.0),
+        faults: arguments.faults(),
         encrypted: *encrypted,
     };
     if let Some(beside) = arguments.report.parent() {

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use actors::level;
 use http_body_util::{BodyExt, Empty};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
@@ -28,6 +29,18 @@ const NAME: &str = "chaos";
 /// minutes on a busy machine.
 pub(crate) const WHOLE_WITHIN: Duration = Duration::from_secs(300);
 
+/// Time after an upgrade at which a debug build raises the level, in milliseconds.
+const STEADY_MS: &str = "3000";
+
+/// Version of the program that a node acts as.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Version {
+    /// Uses only the oldest level. A debug build also refuses data of other levels.
+    Older,
+    /// Uses all levels.
+    Newer,
+}
+
 /// Node processes of a run.
 pub(crate) struct Cluster {
     program: PathBuf,
@@ -40,6 +53,8 @@ struct Node {
     name: String,
     client: SocketAddr,
     admin: SocketAddr,
+    link: SocketAddr,
+    version: Version,
     data: PathBuf,
     process: Option<Child>,
 }
@@ -50,6 +65,7 @@ impl Cluster {
         program: &Path,
         dir: &Path,
         count: usize,
+        version: Version,
         seed: u64,
     ) -> Result<Self, String> {
         let ports = free_ports(3 * count).map_err(|error| format!("no free ports: {error}"))?;
@@ -62,37 +78,69 @@ impl Cluster {
             name: char::from(b'a' + u8::try_from(index).unwrap_or(0)).to_string(),
             client: address(0, index),
             admin: address(1, index),
+            link: links[index],
+            version,
             data: dir.join(format!("data-{index}")),
             process: None,
         };
         let nodes: Vec<Node> = (0..count).map(node).collect();
         let mut cluster = Self { program: program.to_owned(), dir: dir.to_owned(), nodes, proxy };
         for index in 0..count {
-            cluster.configure(index, &links).map_err(|error| error.to_string())?;
+            cluster.configure(index)?;
             cluster.launch(index)?;
         }
         Ok(cluster)
     }
 
     /// Writes the configuration file of a node. The node connects to the others through the proxy.
-    fn configure(&self, index: usize, links: &[SocketAddr]) -> std::io::Result<()> {
+    fn configure(&self, index: usize) -> Result<(), String> {
+        let level_max = match self.nodes[index].version {
+            Version::Older => format!("level_max = {}\n", level::OLDEST),
+            Version::Newer => String::new(),
+        };
         let mut text = format!(
-            "[cluster]\nname = \"{NAME}\"\ncookie = \"{COOKIE}\"\n\n\
+            "[cluster]\nname = \"{NAME}\"\ncookie = \"{COOKIE}\"\n{level_max}\n\
              [auth]\ntoken_secret = \"{SECRET}\"\n"
         );
         for (other, node) in self.nodes.iter().enumerate() {
-            let dial = if other == index { links[other] } else { self.proxy.dial(index, other) };
+            let dial = if other == index { node.link } else { self.proxy.dial(index, other) };
             text += &format!(
                 "\n[[node]]\nname = \"{}\"\nlisten = \"{}\"\nadmin_listen = \"{}\"\n\
                  cluster_listen = \"{}\"\ncluster_dial = \"{dial}\"\ndata = \"{}\"\n",
                 node.name,
                 node.client,
                 node.admin,
-                links[other],
+                node.link,
                 node.data.display(),
             );
         }
-        fs::write(self.config(index), text)
+        fs::write(self.config(index), text).map_err(|error| error.to_string())
+    }
+
+    /// Sets the version for the next starts of a node.
+    pub(crate) fn install(&mut self, index: usize, version: Version) -> Result<(), String> {
+        self.nodes[index].version = version;
+        self.configure(index)
+    }
+
+    /// Returns whether all nodes have the newer version.
+    pub(crate) fn is_upgraded(&self) -> bool {
+        self.members().iter().all(|index| self.nodes[*index].version == Version::Newer)
+    }
+
+    /// Returns the lowest level of all nodes, or `None` if a node reports none.
+    pub(crate) async fn level(&self) -> Option<u8> {
+        let mut lowest = u8::MAX;
+        for index in self.members() {
+            let view = get(self.nodes[index].admin, "/admin/cluster").await?;
+            lowest = lowest.min(u8::try_from(view["level"]["current"].as_u64()?).ok()?);
+        }
+        Some(lowest)
+    }
+
+    /// Returns the directory for an archive of the cluster.
+    pub(crate) fn archive(&self) -> PathBuf {
+        self.dir.join("archive")
     }
 
     /// Returns the path of a node's configuration file.
@@ -131,8 +179,9 @@ impl Cluster {
         self.nodes.iter().map(|node| (node.name.clone(), node.client.to_string())).collect()
     }
 
-    pub(crate) fn count(&self) -> usize {
-        self.nodes.len()
+    /// Returns the indexes of the nodes that form the cluster.
+    pub(crate) fn members(&self) -> Vec<usize> {
+        (0..self.nodes.len()).collect()
     }
 
     pub(crate) fn name(&self, index: usize) -> String {
@@ -168,6 +217,9 @@ impl Cluster {
     ) -> Result<(), String> {
         let node = &self.nodes[index];
         let log = self.dir.join(format!("{}.log", node.name));
+        if node.version == Version::Older {
+            command.env("ROOKERY_LEVEL_NEWEST", level::OLDEST.to_string());
+        }
         let start = || -> std::io::Result<Child> {
             let log = OpenOptions::new().create(true).append(true).open(log)?;
             command
@@ -176,6 +228,7 @@ impl Cluster {
                 .arg(config)
                 .args(["--name", &node.name, "--exit-with-stdin"])
                 .env("ROOKERY_CRASH_ON_SIGUSR1", "1")
+                .env("ROOKERY_LEVEL_STEADY_MS", STEADY_MS)
                 .env("ROOKERY_CLOCK_OFFSET_FILE", self.clock(index))
                 .stdin(Stdio::piped())
                 .stdout(log.try_clone()?)
@@ -220,11 +273,17 @@ impl Cluster {
         self.signal(index, Signal::USR1);
     }
 
-    /// Stops the node (SIGTERM) and returns its exit code. After 30 s, kills the node and returns
-    /// `None`.
-    pub(crate) async fn terminate(&mut self, index: usize) -> Option<i32> {
-        self.signal(index, Signal::TERM);
-        self.end(index).await
+    /// Stops these nodes at the same time (SIGTERM). Each must end with exit code 0.
+    pub(crate) async fn terminate(&mut self, indexes: &[usize]) -> Result<(), String> {
+        indexes.iter().for_each(|index| self.signal(*index, Signal::TERM));
+        for index in indexes {
+            let code = self.end(*index).await;
+            if code != Some(0) {
+                let name = self.name(*index);
+                return Err(format!("node {name} stopped with exit code {code:?} instead of 0"));
+            }
+        }
+        Ok(())
     }
 
     /// Waits until a node has ended by itself and returns its exit code. After 30 s, kills the node
@@ -243,7 +302,7 @@ impl Cluster {
 
     /// Starts all nodes that are not running, including those that ended by themselves.
     pub(crate) fn launch_missing(&mut self) -> Result<(), String> {
-        for index in 0..self.nodes.len() {
+        for index in self.members() {
             if !self.runs(index) {
                 self.launch(index)?;
             }
@@ -286,7 +345,7 @@ impl Cluster {
         /// Log entries that a replica may lag behind. A shard writes about this many in a few
         /// seconds of a busy run with 64 shards.
         const FAR_BEHIND: u64 = 100;
-        for index in 0..self.nodes.len() {
+        for index in self.members() {
             let name = self.name(index);
             if !self.runs(index) {
                 return Some(format!("node {name} is not running: read {name}.log"));
@@ -304,7 +363,7 @@ impl Cluster {
                         && replica["joining"] != true
                 };
                 let voting = replicas.iter().filter(|replica| near(replica)).count();
-                shard["leader"].is_string() && voting == self.nodes.len().min(3)
+                shard["leader"].is_string() && voting == self.members().len().min(3)
             };
             if let Some(shard) = shards.iter().find(|shard| !is_whole(shard)) {
                 return Some(format!("node {name} reports an unhealthy shard: {shard}"));

@@ -29,6 +29,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use checker::Counts;
+use nemesis::{FAULTS, KILLS};
 use run::Plan;
 
 /// Duration of the fault injection.
@@ -60,6 +61,7 @@ fn plan(name: &str) -> (TempDir, Plan) {
         // Ten more members than `users`: ten additional users are offline until the end.
         group_size: 110,
         lasts: LASTS,
+        faults: FAULTS.into_iter().filter(|fault| !fault.is_long()).collect(),
         encrypted: false,
     };
     (dir, plan)
@@ -102,6 +104,7 @@ async fn each_device_reads_each_encrypted_message_once_under_faults() {
         rate: 8,
         group_size: 4,
         lasts: Duration::from_secs(40),
+        faults: KILLS.to_vec(),
         encrypted: true,
         ..plan
     };

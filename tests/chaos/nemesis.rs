@@ -2,15 +2,18 @@
 //!
 //! Waits after each fault until the cluster is healthy, and records both moments in the history.
 
+#[path = "nemesis/maintenance.rs"]
+mod maintenance;
 #[path = "nemesis/operator.rs"]
 mod operator;
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::chance::Chance;
 use crate::cluster::Cluster;
@@ -19,6 +22,7 @@ use crate::history::What;
 use crate::proxy::LinkCondition;
 use crate::recorder::Recorder;
 use crate::resource_limits::Resource;
+use maintenance::upgrade;
 use operator::drain;
 
 /// Kind of fault.
@@ -68,10 +72,14 @@ pub(crate) enum Fault {
     WrongClock,
     /// Empties a running node as an operator does, and takes this back.
     Drain,
+    /// Restarts each node with a newer version, and lets the level rise. Happens once in a run.
+    Upgrade,
+    /// Stops all nodes, saves an archive, deletes all data, and restores it.
+    Restore,
 }
 
 /// All kinds of fault.
-pub(crate) const FAULTS: [Fault; 22] = [
+pub(crate) const FAULTS: [Fault; 24] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -94,7 +102,12 @@ pub(crate) const FAULTS: [Fault; 22] = [
     Fault::OldCopy,
     Fault::WrongClock,
     Fault::Drain,
+    Fault::Upgrade,
+    Fault::Restore,
 ];
+
+/// Number of short faults before each long one.
+const SHORT_BEFORE_LONG: usize = 3;
 
 /// Faults that end processes, for a run with encryption.
 pub(crate) const KILLS: [Fault; 4] =
@@ -125,7 +138,14 @@ impl Fault {
             Self::OldCopy => "old_copy",
             Self::WrongClock => "wrong_clock",
             Self::Drain => "drain",
+            Self::Upgrade => "upgrade",
+            Self::Restore => "restore",
         }
+    }
+
+    /// Returns whether the fault can take minutes.
+    pub(crate) const fn is_long(self) -> bool {
+        matches!(self, Self::Upgrade | Self::Restore)
     }
 }
 
@@ -139,7 +159,7 @@ pub(crate) struct Nemesis {
     /// Whether this system allows processes with few threads.
     pub(crate) limits_threads: bool,
     /// Kinds of fault in this run.
-    faults: &'static [Fault],
+    faults: Vec<Fault>,
     done: u32,
     order: Vec<Fault>,
 }
@@ -151,7 +171,7 @@ impl Nemesis {
         chance: Chance,
         small_disk: Option<SmallDisk>,
         limits_threads: bool,
-        faults: &'static [Fault],
+        faults: Vec<Fault>,
     ) -> Self {
         let (done, order) = (0, Vec::new());
         Self { recorder, storm, chance, small_disk, limits_threads, faults, done, order }
@@ -165,13 +185,12 @@ impl Nemesis {
         until: Instant,
     ) -> Result<u32, String> {
         while Instant::now() < until {
+            if !self.faults.iter().any(|fault| self.is_possible(*fault, cluster)) {
+                sleep_until(until).await;
+                break;
+            }
             let fault = self.next();
-            let is_possible = match fault {
-                Fault::FullDisk => self.small_disk.is_some(),
-                Fault::FewThreads => self.limits_threads,
-                _ => true,
-            };
-            if !is_possible {
+            if !self.is_possible(fault, cluster) {
                 continue;
             }
             self.done += 1;
@@ -181,12 +200,29 @@ impl Nemesis {
         Ok(self.done)
     }
 
+    fn is_possible(&self, fault: Fault, cluster: &Cluster) -> bool {
+        match fault {
+            Fault::FullDisk => self.small_disk.is_some(),
+            Fault::FewThreads => self.limits_threads,
+            Fault::Upgrade => !cluster.is_upgraded(),
+            _ => true,
+        }
+    }
+
+    /// Returns the next fault. The short faults come in random order. The long ones come early and
+    /// in their given order, so that a run of ten minutes has all of them.
     fn next(&mut self) -> Fault {
         if self.order.is_empty() {
-            self.order = self.faults.to_vec();
+            let long: Vec<Fault>;
+            (long, self.order) = self.faults.iter().partition(|fault| fault.is_long());
             for at in (1..self.order.len()).rev() {
                 let other = self.chance.below(at + 1);
                 self.order.swap(at, other);
+            }
+            let mut at = self.order.len();
+            for fault in long {
+                at = at.saturating_sub(SHORT_BEFORE_LONG);
+                self.order.insert(at, fault);
             }
         }
         self.order.pop().unwrap_or(Fault::KillOne)
@@ -197,19 +233,7 @@ impl Nemesis {
     }
 
     async fn strike(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), String> {
-        let (id, count) = (self.done, cluster.count());
-        let mut index = self.chance.below(count);
-        if fault == Fault::FullDisk {
-            index = count - 1;
-        }
-        let other = (index + 1 + self.chance.below(count - 1)) % count;
-        let hit: Vec<usize> = match fault {
-            Fault::KillMajority => (0..=count / 2).map(|next| (index + next) % count).collect(),
-            Fault::KillAll | Fault::Roll => (0..count).collect(),
-            Fault::Storm => Vec::new(),
-            Fault::CutOneWay => vec![index, other],
-            _ => vec![index],
-        };
+        let (id, hit) = (self.done, self.choose(cluster, fault));
         let span = self.span(800, 3_000);
         let nodes: Vec<String> = hit.iter().map(|index| cluster.name(*index)).collect();
         let detail = format!("{} {} for {} ms", fault.name(), nodes.join(" "), span.as_millis());
@@ -220,6 +244,23 @@ impl Nemesis {
         cluster.whole().await.map_err(|why| format!("after {detail}: {why}"))?;
         self.recorder.write(What::Whole { id });
         Ok(())
+    }
+
+    /// Returns the nodes that a fault hits.
+    fn choose(&mut self, cluster: &Cluster, fault: Fault) -> Vec<usize> {
+        let members = cluster.members();
+        let count = members.len();
+        let first = self.chance.below(count);
+        let distance = 1 + self.chance.below(count - 1);
+        let after = |distance: usize| members[(first + distance) % count];
+        match fault {
+            Fault::KillMajority => (0..=count / 2).map(after).collect(),
+            Fault::KillAll | Fault::Roll | Fault::Upgrade | Fault::Restore => members,
+            Fault::Storm => Vec::new(),
+            Fault::CutOneWay => vec![after(0), after(distance)],
+            Fault::FullDisk => vec![count - 1],
+            _ => vec![after(0)],
+        }
     }
 
     /// Injects one fault and ends it.
@@ -257,12 +298,7 @@ impl Nemesis {
             }
             Fault::Loss => self.condition(cluster, index, LinkCondition::Lossy(10), span).await,
             Fault::FullDisk => self.fill(cluster, span).await,
-            Fault::Corrupt => {
-                cluster.kill(&[index]);
-                let damaged = cluster.corrupt(index, &mut self.chance);
-                cluster.launch(index)?;
-                damaged.map(drop).ok_or_else(|| "no journal file to damage".to_owned())
-            }
+            Fault::Corrupt => self.corrupt(cluster, index),
             Fault::LoseDisk => {
                 cluster.kill(&[index]);
                 empty(cluster.data(index)).map_err(|error| error.to_string())?;
@@ -294,6 +330,8 @@ impl Nemesis {
             Fault::OldCopy => self.old_copy(cluster, index, span).await,
             Fault::WrongClock => self.wrong_clock(cluster, index, span).await,
             Fault::Drain => drain(cluster, index, span).await,
+            Fault::Upgrade => upgrade(cluster).await,
+            Fault::Restore => self.restore(cluster).await,
         }
     }
 
@@ -310,15 +348,16 @@ impl Nemesis {
         Ok(())
     }
 
+    fn corrupt(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), String> {
+        cluster.kill(&[index]);
+        let damaged = cluster.corrupt(index, &mut self.chance);
+        cluster.launch(index)?;
+        damaged.map(drop).ok_or_else(|| "no journal file to damage".to_owned())
+    }
+
     async fn roll(&self, cluster: &mut Cluster) -> Result<(), String> {
-        for index in 0..cluster.count() {
-            let code = cluster.terminate(index).await;
-            if code != Some(0) {
-                return Err(format!(
-                    "node {} stopped with exit code {code:?} instead of 0",
-                    cluster.name(index)
-                ));
-            }
+        for index in cluster.members() {
+            cluster.terminate(&[index]).await?;
             cluster.launch(index)?;
             cluster.whole().await?;
         }
@@ -335,6 +374,33 @@ impl Nemesis {
         sleep(Duration::from_millis(500)).await;
         cluster.launch_missing()
     }
+}
+
+/// Failure of an operator's command.
+struct CommandError {
+    /// Exit code, if the command has one.
+    code: Option<i32>,
+    /// Command line and error output.
+    text: String,
+}
+
+impl From<CommandError> for String {
+    fn from(error: CommandError) -> Self {
+        format!("exit code {:?} of {}", error.code, error.text)
+    }
+}
+
+/// Runs an operator's command, while the clients continue. The command is killed if the caller
+/// stops waiting.
+async fn run(command: Command) -> Result<(), CommandError> {
+    let line = format!("{command:?}");
+    let failed = |code, why: &str| CommandError { code, text: format!("{line}: {}", why.trim()) };
+    let output = tokio::process::Command::from(command).kill_on_drop(true).output().await;
+    let output = output.map_err(|error| failed(None, &error.to_string()))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(failed(output.status.code(), &String::from_utf8_lossy(&output.stderr)))
 }
 
 /// Removes the content of a directory, but not the directory.

@@ -10,11 +10,11 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::chance::{Chance, mix};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Version};
 use crate::disks::SmallDisk;
 use crate::encrypted::{self, Book, GUEST};
 use crate::history::What;
-use crate::nemesis::{FAULTS, KILLS, Nemesis};
+use crate::nemesis::{Fault, Nemesis};
 use crate::person::{NewGroup, Person, Phase, Shared, Tally, USUAL_GROUP, live};
 use crate::recorder::Recorder;
 use crate::resource_limits::Resource;
@@ -35,6 +35,8 @@ pub(crate) struct Plan {
     /// one group. They are offline between the beginning and the end of the run.
     pub(crate) group_size: usize,
     pub(crate) lasts: Duration,
+    /// Kinds of fault. With an upgrade among them, the nodes begin with the older version.
+    pub(crate) faults: Vec<Fault>,
     /// Whether the clients encrypt their messages. New devices then join during the run.
     pub(crate) encrypted: bool,
 }
@@ -69,10 +71,9 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
         Chance::new(chance.next()),
         small_disk,
         limits_threads,
-        if plan.encrypted { &KILLS } else { &FAULTS },
+        plan.faults.clone(),
     );
-    let mut cluster = Cluster::start(&plan.program, &plan.dir, plan.nodes, chance.next()).await?;
-    cluster.whole().await?;
+    let mut cluster = start(plan, chance.next()).await?;
     tell(format!("started {} nodes in {}", plan.nodes, plan.dir.display()));
 
     let (phase, phases) = watch::channel(Phase::Gather);
@@ -116,6 +117,15 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
     }
     recorder.flush().map_err(failed)?;
     ended
+}
+
+/// Starts the nodes and waits until the cluster is healthy.
+async fn start(plan: &Plan, seed: u64) -> Result<Cluster, String> {
+    let upgrades = plan.faults.contains(&Fault::Upgrade);
+    let version = if upgrades { Version::Older } else { Version::Newer };
+    let mut cluster = Cluster::start(&plan.program, &plan.dir, plan.nodes, version, seed).await?;
+    cluster.whole().await?;
+    Ok(cluster)
 }
 
 /// Returns the first line of the history. Guests are not in it, because they leave during the run.

@@ -174,10 +174,7 @@ pub(super) async fn drain(cluster: &Cluster, index: usize, span: Duration) -> Re
 async fn drained(cluster: &Cluster, index: usize, option: &str) -> Result<(), String> {
     let mut command = cluster.command();
     command.args(["drain", &cluster.name(index), option, "--config"]).arg(cluster.config(index));
-    let ended = tokio::task::spawn_blocking(move || command.output()).await;
-    let output = ended.map_err(|e| e.to_string())?.map_err(|e| e.to_string())?;
-    let error = || String::from_utf8_lossy(&output.stderr).into_owned();
-    if output.status.success() { Ok(()) } else { Err(error()) }
+    Ok(super::run(command).await?)
 }
 
 /// Copies a directory on a blocking thread, because the clients continue meanwhile.
