@@ -1,19 +1,22 @@
 # Three nodes in Kubernetes. Before you apply this file:
 #
 # 1. Build and push the image, and write its name below.
-# 2. Create the secret: kubectl create secret generic rookery --from-file=cluster.toml
-#    In cluster.toml, the nodes have the names of the pods:
+# 2. Copy kubernetes.toml to cluster.toml, and set its secrets and URLs.
+# 3. kubectl create secret generic rookery --from-file=cluster.toml
 #
-#      [[node]]
-#      name = "rookery-0"
-#      listen = "0.0.0.0:8080"
-#      admin_listen = "0.0.0.0:8180"
-#      cluster_listen = "0.0.0.0:8280"
-#      cluster_dial = "rookery-0.rookery:8280"
-#      url = "https://chat.example.org"
-#      data = "/data/node"
+# To add a node, append a [[node]] section for rookery-3 to cluster.toml. Then:
 #
-# The address of the cluster for browsers is that of your ingress for the service `rookery-clients`.
+#   kubectl create secret generic rookery --from-file=cluster.toml --dry-run=client -o yaml | kubectl replace -f -
+#   kubectl scale statefulset rookery --replicas 4
+#   kubectl exec -it rookery-0 -- rookery nodes add rookery-3 --config /etc/rookery/cluster.toml
+#
+# The new pod is not ready until it is added. Also change `replicas` below, or the next `kubectl apply` deletes the pod.
+#
+# To remove the last node:
+#
+#   kubectl exec -it rookery-0 -- rookery nodes remove rookery-3 --config /etc/rookery/cluster.toml
+#   kubectl scale statefulset rookery --replicas 3
+#   kubectl delete pvc data-rookery-3
 apiVersion: v1
 kind: Service
 metadata:
@@ -64,11 +67,22 @@ spec:
     spec:
       # At least 10 seconds more than process.drain_timeout_s
       terminationGracePeriodSeconds: 60
-      securityContext: {runAsUser: 10001, fsGroup: 10001, runAsNonRoot: true}
+      automountServiceAccountToken: false
+      securityContext:
+        runAsUser: 10001
+        runAsNonRoot: true
+        fsGroup: 10001
+        # With the default, each start would change the permissions of all stored files.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: node
           image: registry.example.org/rookery:latest
           args: ["$(POD)"]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
