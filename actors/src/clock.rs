@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use crate::ids::{Timestamp, millis};
 
@@ -54,4 +54,43 @@ pub fn wall() -> Timestamp {
 #[expect(clippy::disallowed_methods, reason = "the one reader of the clock")]
 pub fn monotonic() -> Instant {
     Instant::now()
+}
+
+/// Returns the time until the wall clock shows the next multiple of `every`.
+///
+/// Periodic timers use it to expire together, also with those of other nodes. After a pause, the
+/// processor's caches are cold, so one wake-up for several timers costs far less than one for each.
+#[must_use]
+pub fn until_multiple(every: Duration) -> Duration {
+    until_phase(every, Duration::ZERO)
+}
+
+/// Like `until_multiple`, but for the times `phase` before the multiples.
+#[must_use]
+#[expect(clippy::disallowed_methods, reason = "the one reader of the clock")]
+pub fn until_phase(every: Duration, phase: Duration) -> Duration {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    rest_of_period(since + phase, every)
+}
+
+/// Returns the time from `now` to a multiple of `every`: between 1/8 and 9/8 of `every`. A closer
+/// multiple is skipped, so that a timer that expires early does not expire twice.
+fn rest_of_period(now: Duration, every: Duration) -> Duration {
+    let passed = now.as_nanos().checked_rem(every.as_nanos()).unwrap_or_default();
+    let rest = every - Duration::from_nanos_u128(passed);
+    if rest < every / 8 { rest + every } else { rest }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_periodic_timer_expires_once_at_each_multiple() {
+        let ms = Duration::from_millis;
+        assert_eq!(rest_of_period(ms(7_000), ms(200)), ms(200));
+        assert_eq!(rest_of_period(ms(7_130), ms(200)), ms(70), "after a late timer");
+        assert_eq!(rest_of_period(ms(6_999), ms(200)), ms(201), "after an early timer");
+        assert_eq!(rest_of_period(ms(7_000), Duration::ZERO), Duration::ZERO);
+    }
 }

@@ -116,7 +116,8 @@ impl View {
             let has_started = self.observe_readiness(&own);
             *self.own.write().unwrap_or_else(PoisonError::into_inner) = own;
             self.report();
-            tokio::time::sleep(if has_started { EVERY } else { EVERY_AT_START }).await;
+            let every = if has_started { EVERY } else { EVERY_AT_START };
+            tokio::time::sleep(clock::until_multiple(every)).await;
         }
     }
 

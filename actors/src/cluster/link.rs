@@ -361,7 +361,8 @@ impl State {
             self.dial_if_due();
         }
         // A single timer, because an interval would deliver missed ticks in a burst.
-        self.myself.send_after(self.shared.timing.probe, || Msg::ProbeDue);
+        let wait = crate::clock::until_multiple(self.detector.interval(now));
+        self.myself.send_after(wait, || Msg::ProbeDue);
     }
 
     /// Ends all sessions of a silent peer, because `ractor_cluster` does not.

@@ -20,21 +20,20 @@ pub(super) struct Pulse {
     pub(super) head: Head,
 }
 
-/// Sends a frame to each peer that has received none for the time of two heartbeats. Runs until the
-/// links are gone.
+/// Sends a frame to each peer whose heartbeat is late. Runs until the links are gone.
 pub(super) async fn run(links: Weak<Shared>) {
     while let Some(shared) = links.upgrade() {
         beat(&shared);
         let every = shared.timing.probe;
         drop(shared);
-        tokio::time::sleep(every).await;
+        tokio::time::sleep(crate::clock::until_multiple(every)).await;
     }
 }
 
 fn beat(shared: &Arc<Shared>) {
-    let now = shared.now();
+    let (now, late) = (shared.now(), shared.timing.probe * 5 / 4);
     for buffer in shared.peers.values() {
-        let Some(Pulse { wire, to, head }) = buffer.late_pulse(now, shared.timing.probe * 2) else {
+        let Some(Pulse { wire, to, head }) = buffer.late_pulse(now, late) else {
             continue;
         };
         if let Some(wire) = wire.upgrade() {

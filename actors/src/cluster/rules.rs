@@ -92,7 +92,14 @@ impl Detector {
         self.heard.is_some_and(|heard| now.saturating_sub(heard) < self.probe * 2)
     }
 
-    /// Checks the peer. Must be called every `probe`.
+    /// Returns the time between two checks. It is shorter for a silent peer, so that the timeout is
+    /// noticed soon.
+    #[must_use]
+    pub fn interval(&self, now: Duration) -> Duration {
+        if self.heard.is_none() || self.is_lively(now) { self.probe } else { self.probe / 2 }
+    }
+
+    /// Checks the peer. Must be called every `interval`.
     pub fn look(&mut self, now: Duration) -> Health {
         let late = now.saturating_sub(self.looked) > self.probe * 2;
         self.looked = now;

@@ -29,6 +29,17 @@ fn detector() -> Detector {
 }
 
 #[test]
+fn a_silent_peer_is_checked_twice_as_often() {
+    let (mut detector, probe) = (detector(), Timing::default().probe);
+    assert_eq!(detector.interval(probe * 9), probe, "without a session");
+    detector.opened(probe * 10);
+    assert_eq!(detector.interval(probe * 11), probe);
+    assert_eq!(detector.interval(probe * 12), probe / 2);
+    detector.heard(probe * 12);
+    assert_eq!(detector.interval(probe * 13), probe);
+}
+
+#[test]
 fn a_peer_silent_for_600_ms_is_suspect() {
     let mut detector = detector();
     detector.opened(ms(0));

@@ -9,6 +9,7 @@ use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, Supervisio
 use rand::Rng;
 
 use super::children::Kind;
+use super::ticker::{Phase, Ticker};
 use super::{Child, Core, Disks, Host, Hosted, Msg, Settings};
 use crate::clock;
 use crate::mailbox::{self, Mailbox};
@@ -44,6 +45,7 @@ pub struct Arguments {
 pub struct State {
     core: Core,
     actors: Arc<Actors>,
+    ticker: Ticker,
     failures: Restarts,
 }
 
@@ -59,12 +61,12 @@ impl Actor for Worker {
     ) -> Result<State, ActorProcessingErr> {
         let Arguments { shards, disks, router, settings, workers } = arguments;
         let actors = Arc::new(Actors::start(&myself).await?);
-        start_ticking(myself, settings.tick);
+        let ticker = Ticker::start(settings.tick, move || drop(myself.cast(Msg::Tick)));
         let host = Arc::clone(&actors);
         let mut core = Core::new(host, Arc::new(disks), router, settings, workers);
         core.handle(Msg::Host(shards))?;
         let failures = Restarts::new(SUPERVISOR_FAILURES_MAX, FAILURES_WINDOW);
-        Ok(State { core, actors, failures })
+        Ok(State { core, actors, ticker, failures })
     }
 
     async fn handle(
@@ -73,7 +75,12 @@ impl Actor for Worker {
         message: Msg,
         state: &mut State,
     ) -> Result<(), ActorProcessingErr> {
-        state.core.handle(message)
+        let checks_leaders = matches!(message, Msg::Tick | Msg::LinkLost(_));
+        state.core.handle(message)?;
+        if checks_leaders {
+            state.ticker.set(if state.core.reaches_leaders() { Phase::Common } else { Phase::Own });
+        }
+        Ok(())
     }
 
     async fn handle_supervisor_evt(
@@ -107,20 +114,6 @@ impl State {
         self.core.all_gone(kind);
         Ok(())
     }
-}
-
-/// Sends `Tick` messages until the worker has stopped. Late ticks are not repeated.
-fn start_ticking(worker: ActorRef<Msg>, every: Duration) {
-    tokio::spawn(async move {
-        let mut interval = tokio::time::interval(every);
-        interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        loop {
-            interval.tick().await;
-            if worker.cast(Msg::Tick).is_err() {
-                return;
-            }
-        }
-    });
 }
 
 /// The worker's address, and the supervisors of its child actors.

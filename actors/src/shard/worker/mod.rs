@@ -40,6 +40,7 @@ pub(crate) mod profiles;
 pub(crate) mod runs;
 mod signals;
 mod storing;
+mod ticker;
 pub(crate) mod transfer;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -210,6 +211,11 @@ impl Core {
     /// Returns this node's replica of a shard, for simulations.
     pub fn replica_mut(&mut self, shard: ShardId) -> Option<&mut Replica> {
         self.shards.get_mut(&shard).map(|hosted| &mut hosted.replica)
+    }
+
+    /// Returns whether each shard has a leader on a reachable node.
+    fn reaches_leaders(&self) -> bool {
+        self.replicas().all(|replica| replica.role().leader.is_some_and(|at| self.router.is_up(at)))
     }
 
     /// Returns the time since the worker's start.
