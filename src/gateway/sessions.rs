@@ -16,7 +16,7 @@ use super::in_flight::Bucket;
 use super::pressure::Pressure;
 
 /// Interval between two checks of all connections.
-const SWEEP: Duration = Duration::from_millis(250);
+const SWEEP: Duration = Duration::from_millis(200);
 
 /// Messages of the actor `Sessions`.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ impl Actor for Sessions {
             Msg::SweepDue => {
                 registry.sweep();
                 // An interval timer would send missed ticks in a burst.
-                myself.send_after(SWEEP, || Msg::SweepDue);
+                myself.send_after(clock::until_multiple(SWEEP), || Msg::SweepDue);
             }
         }
         Ok(())
@@ -77,6 +77,8 @@ pub struct ConnectionRegistry {
     pub(super) pressure: Arc<Pressure>,
     crashed: AtomicU64,
     sockets: Mutex<BTreeMap<SessionId, Arc<Pulse>>>,
+    /// Time before which no timer of a connection expires, in milliseconds since `started`.
+    first_due_ms: Arc<AtomicU64>,
     users: Mutex<BTreeMap<UserId, usize>>,
     /// Rate limiter for new connections.
     coming: Mutex<Bucket>,
@@ -89,13 +91,26 @@ pub struct ConnectionRegistry {
 pub(super) struct Pulse {
     /// Time of the next check, in milliseconds since the start of the gateway.
     due_ms: AtomicU64,
+    /// See `ConnectionRegistry::first_due_ms`.
+    first_due_ms: Arc<AtomicU64>,
     notify: Notify,
 }
 
 impl Pulse {
     /// Sets the time of the next check, counted from the start of the gateway.
     pub(super) fn set_due(&self, due: Duration) {
-        self.due_ms.store(millis(due), Ordering::Relaxed);
+        // In this order, a check of all timers sees either the new time or the lowered first one.
+        self.due_ms.store(millis(due), Ordering::SeqCst);
+        self.first_due_ms.fetch_min(millis(due), Ordering::SeqCst);
+    }
+
+    /// Wakes the connection if its time has come. Returns that time.
+    fn trigger(&self, now_ms: u64) -> u64 {
+        let due_ms = self.due_ms.load(Ordering::SeqCst);
+        if due_ms <= now_ms {
+            self.notify.notify_one();
+        }
+        due_ms
     }
 
     /// Waits for the next check.
@@ -194,6 +209,7 @@ impl ConnectionRegistry {
             pressure: Arc::default(),
             crashed: AtomicU64::new(0),
             sockets: Mutex::default(),
+            first_due_ms: Arc::default(),
             users: Mutex::default(),
             coming: Mutex::default(),
             unauthenticated: Mutex::default(),
@@ -311,7 +327,8 @@ impl ConnectionRegistry {
 
     /// Adds a connection.
     pub(super) fn enter(&self, id: SessionId) -> Arc<Pulse> {
-        let pulse = Arc::new(Pulse { due_ms: AtomicU64::new(u64::MAX), notify: Notify::new() });
+        let (due_ms, first_due_ms) = (AtomicU64::new(u64::MAX), Arc::clone(&self.first_due_ms));
+        let pulse = Arc::new(Pulse { due_ms, first_due_ms, notify: Notify::new() });
         metrics::counter!("rookery_sockets_opened_total").increment(1);
         lock(&self.sockets).insert(id, Arc::clone(&pulse));
         pulse
@@ -330,10 +347,10 @@ impl ConnectionRegistry {
     pub fn sweep(&self) {
         let now_ms = millis(clock::monotonic().saturating_duration_since(self.started));
         let sockets = lock(&self.sockets);
-        for pulse in sockets.values() {
-            if pulse.due_ms.load(Ordering::Relaxed) <= now_ms {
-                pulse.notify.notify_one();
-            }
+        if self.first_due_ms.load(Ordering::SeqCst) <= now_ms {
+            self.first_due_ms.store(u64::MAX, Ordering::SeqCst);
+            let first = sockets.values().map(|pulse| pulse.trigger(now_ms)).min();
+            self.first_due_ms.fetch_min(first.unwrap_or(u64::MAX), Ordering::SeqCst);
         }
         let number = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         metrics::gauge!("rookery_sessions").set(number(sockets.len()));

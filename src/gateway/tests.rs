@@ -488,6 +488,19 @@ async fn the_actor_nudges_sockets_also_after_a_restart() {
     }
 }
 
+#[test]
+fn a_timer_that_is_set_earlier_expires_at_the_next_check() {
+    use futures_util::FutureExt as _;
+    let registry = ConnectionRegistry::new(clock::monotonic());
+    let pulse = registry.enter(SessionId { node: NodeId(1), boot: BootId(1), count: 1 });
+    pulse.set_due(Duration::from_secs(3_600));
+    registry.sweep();
+    assert!(pulse.check_due().now_or_never().is_none());
+    pulse.set_due(Duration::ZERO);
+    registry.sweep();
+    assert!(pulse.check_due().now_or_never().is_some());
+}
+
 #[tokio::test]
 async fn buffers_shrink_without_losing_a_byte() {
     let node = node(|limits| limits.burst_over = Duration::ZERO);
