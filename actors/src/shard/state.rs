@@ -175,7 +175,7 @@ impl State {
     }
 
     /// All users with a mailbox, in order.
-    pub fn users(&self) -> impl Iterator<Item = &UserId> {
+    pub fn users(&self) -> impl ExactSizeIterator<Item = &UserId> {
         self.slots.keys()
     }
 

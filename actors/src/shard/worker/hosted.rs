@@ -76,7 +76,7 @@ impl Hosted {
             applied: state.applied().0,
             last: self.replica.last_index(),
             progress: progress.collect(),
-            mailboxes: state.users().count(),
+            mailboxes: state.users().len(),
             state_bytes: self.bytes,
             outbox_bytes: state.outbox().weight(),
             expiry_clock: state.now().cautious,
@@ -107,7 +107,7 @@ impl Core {
         }
         let mut out = Vec::new();
         hosted.leader.ask(&mut hosted.replica, ask, (now, wall), self.host.random(), &mut out);
-        self.touch(shard);
+        self.touch_if_due(shard);
         self.carry_out(shard, out);
     }
 
@@ -121,7 +121,7 @@ impl Core {
                     let Some(hosted) = self.shards.get_mut(&to) else { continue };
                     let mut out = Vec::new();
                     hosted.leader.envelopes(&mut hosted.replica, from, first, envelopes, &mut out);
-                    self.touch(to);
+                    self.touch_if_due(to);
                     self.carry_out(to, out);
                 }
                 Packet::EnvelopesTaken { from, to, upto } => {
@@ -435,7 +435,7 @@ impl Core {
                 send_queue::Output::Idle { handled } => self.children.passivate(user, handled),
             }
         }
-        self.touch(shard);
+        self.touch_if_due(shard);
     }
 
     /// Carries out the outputs of a connected user's actor. Outputs from an earlier term are
@@ -470,7 +470,7 @@ impl Core {
                 user::Output::Empty { handled } => self.children.left(user, handled),
             }
         }
-        self.touch(shard);
+        self.touch_if_due(shard);
         self.carry_out(shard, out);
     }
 }

@@ -94,6 +94,8 @@ pub struct Core {
     shards: BTreeMap<ShardId, Hosted>,
     due: BTreeSet<ShardId>,
     flushes: Flushes,
+    /// Whether a flush is running. It also sends the packets that are added meanwhile.
+    is_flushing: bool,
     /// Shards with deferred commands, and the rate limit for proposing those.
     deferred: BTreeSet<ShardId>,
     defer_long: Pacer,
@@ -143,6 +145,7 @@ impl Core {
             shards: BTreeMap::new(),
             due: BTreeSet::new(),
             flushes: Flushes::new(Pacer::new(FLUSH.0, FLUSH.1)),
+            is_flushing: false,
             deferred: BTreeSet::new(),
             defer_long: Pacer::new(DEFER.0, DEFER.1),
             is_urgent: false,
@@ -234,7 +237,23 @@ impl Core {
         self.schedule();
     }
 
+    /// Like `touch`, but without a flush if the shard has no work. Most acknowledgements cause none.
+    fn touch_if_due(&mut self, shard: ShardId) {
+        let Some(Hosted { replica, .. }) = self.shards.get(&shard) else { return };
+        if replica.has_steps() {
+            self.due.insert(shard);
+        } else if replica.has_deferred() {
+            self.defer_proposal(shard, replica.is_urgent());
+        }
+        self.schedule();
+    }
+
+    /// Requests a flush if there is work for it. An empty flush would use up the rate limit, and so
+    /// delay the next message.
     fn schedule(&mut self) {
+        if self.is_flushing || self.due.is_empty() && self.outlet.is_empty() {
+            return;
+        }
         match self.flushes.paced(self.now()) {
             Some(Duration::ZERO) => {
                 self.host.send(Msg::Flush);
@@ -253,6 +272,7 @@ impl Core {
     }
 
     fn flush(&mut self) {
+        self.is_flushing = true;
         let mut records = Vec::new();
         for shard in std::mem::take(&mut self.due) {
             self.advance(shard, &mut records);
@@ -278,6 +298,8 @@ impl Core {
         if self.outlet.is_waiting() && self.flushes.later() {
             self.host.send_after(BUSY_LINK_AGAIN, || Msg::FlushDue);
         }
+        self.is_flushing = false;
+        self.schedule();
     }
 
     fn defer_proposal(&mut self, shard: ShardId, is_urgent: bool) {

@@ -141,6 +141,11 @@ impl Outlet {
         lost
     }
 
+    /// Whether no packets were added since the last flush.
+    pub(super) fn is_empty(&self) -> bool {
+        self.loads.is_empty()
+    }
+
     /// Whether packets are queued because a link is busy.
     pub(super) fn is_waiting(&self) -> bool {
         self.backlogs.values().any(|backlog| !backlog.is_empty())
