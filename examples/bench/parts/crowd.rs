@@ -61,10 +61,10 @@ pub(crate) async fn idle(stage: &Stage) -> anyhow::Result<Found> {
     if !stage.quick {
         add(2, "RSS per offline user, three nodes".to_owned(), "KiB", None);
     }
-    let goal = Some(Goal::AtMost(1.5));
+    let goal = Some(Goal::AtMost(1.0));
     add(3, "idle cluster, 64 shards, three nodes".to_owned(), "% of a core", goal);
     // The goal applies to 10,000 users.
-    let goal = (beating == 10_000).then_some(Goal::AtMost(8.0));
+    let goal = (beating == 10_000).then_some(Goal::AtMost(6.0));
     let what = format!("heartbeats of {} idle users, three nodes", short(beating as f64));
     add(4, what, "% of a core", goal);
     let (rss, pss) = (rss.medians(), pss.medians());

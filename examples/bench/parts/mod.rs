@@ -4,6 +4,7 @@ mod compare;
 mod crowd;
 mod events;
 mod failures;
+mod file_floors;
 mod floors;
 mod media;
 mod talk;
