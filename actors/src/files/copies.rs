@@ -381,8 +381,8 @@ pub fn has_stored(data: &Path) -> std::io::Result<bool> {
     if !files.try_exists()? {
         return Ok(false);
     }
-    for directory in std::fs::read_dir(files)? {
-        for file in std::fs::read_dir(directory?.path())? {
+    for directory in fs::read_dir(files)? {
+        for file in fs::read_dir(directory?.path())? {
             let file = file?.path();
             if file.extension().is_none() && record_path(&file).try_exists()? {
                 return Ok(true);
