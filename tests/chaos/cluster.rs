@@ -17,6 +17,7 @@ use hyper_util::rt::TokioExecutor;
 use rand::Rng;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use tokio::sync::watch;
 
 use crate::chance::Chance;
 use crate::proxy::Proxy;
@@ -28,6 +29,9 @@ const NAME: &str = "chaos";
 /// Timeout for the cluster to become healthy. An empty disk is filled shard by shard, which takes
 /// minutes on a busy machine.
 pub(crate) const WHOLE_WITHIN: Duration = Duration::from_secs(300);
+
+/// Number of machines that are outside of the cluster at its start, and can join it.
+const SPARES: usize = 2;
 
 /// Time after an upgrade at which a debug build raises the level, in milliseconds.
 const STEADY_MS: &str = "3000";
@@ -45,7 +49,12 @@ pub(crate) enum Version {
 pub(crate) struct Cluster {
     program: PathBuf,
     dir: PathBuf,
+    /// Members and spares.
     nodes: Vec<Node>,
+    /// Indexes of the members, in the order in which they joined.
+    members: watch::Sender<Vec<usize>>,
+    /// Whether a node has joined or left.
+    has_changed: bool,
     pub(crate) proxy: Proxy,
 }
 
@@ -54,21 +63,23 @@ struct Node {
     client: SocketAddr,
     admin: SocketAddr,
     link: SocketAddr,
+    media: SocketAddr,
     version: Version,
     data: PathBuf,
     process: Option<Child>,
 }
 
 impl Cluster {
-    /// Writes the configuration of all nodes below `dir` and starts them.
+    /// Writes the configuration of `size` nodes below `dir` and starts them.
     pub(crate) async fn start(
         program: &Path,
         dir: &Path,
-        count: usize,
+        size: usize,
         version: Version,
         seed: u64,
     ) -> Result<Self, String> {
-        let ports = free_ports(3 * count).map_err(|error| format!("no free ports: {error}"))?;
+        let count = size + SPARES;
+        let ports = free_ports(4 * count).map_err(|error| format!("no free ports: {error}"))?;
         let address = |row: usize, index: usize| {
             SocketAddr::from((Ipv4Addr::LOCALHOST, ports[row * count + index]))
         };
@@ -79,20 +90,24 @@ impl Cluster {
             client: address(0, index),
             admin: address(1, index),
             link: links[index],
+            media: address(3, index),
             version,
             data: dir.join(format!("data-{index}")),
             process: None,
         };
         let nodes: Vec<Node> = (0..count).map(node).collect();
-        let mut cluster = Self { program: program.to_owned(), dir: dir.to_owned(), nodes, proxy };
-        for index in 0..count {
+        let (program, dir) = (program.to_owned(), dir.to_owned());
+        let members = watch::Sender::new((0..size).collect());
+        let mut cluster = Self { program, dir, nodes, members, has_changed: false, proxy };
+        for index in 0..size {
             cluster.configure(index)?;
             cluster.launch(index)?;
         }
         Ok(cluster)
     }
 
-    /// Writes the configuration file of a node. The node connects to the others through the proxy.
+    /// Writes the configuration file of a node, with the members and the node itself. The node
+    /// connects to the others through the proxy.
     fn configure(&self, index: usize) -> Result<(), String> {
         let level_max = match self.nodes[index].version {
             Version::Older => format!("level_max = {}\n", level::OLDEST),
@@ -102,15 +117,19 @@ impl Cluster {
             "[cluster]\nname = \"{NAME}\"\ncookie = \"{COOKIE}\"\n{level_max}\n\
              [auth]\ntoken_secret = \"{SECRET}\"\n"
         );
-        for (other, node) in self.nodes.iter().enumerate() {
-            let dial = if other == index { node.link } else { self.proxy.dial(index, other) };
+        let members = self.members();
+        let spare = Some(index).filter(|index| !members.contains(index));
+        for other in members.into_iter().chain(spare) {
+            let (node, dial) = (&self.nodes[other], self.proxy.dial(index, other));
             text += &format!(
                 "\n[[node]]\nname = \"{}\"\nlisten = \"{}\"\nadmin_listen = \"{}\"\n\
-                 cluster_listen = \"{}\"\ncluster_dial = \"{dial}\"\ndata = \"{}\"\n",
+                 cluster_listen = \"{}\"\ncluster_dial = \"{dial}\"\nmedia_listen = \"{}\"\n\
+                 data = \"{}\"\n",
                 node.name,
                 node.client,
                 node.admin,
                 node.link,
+                node.media,
                 node.data.display(),
             );
         }
@@ -174,14 +193,48 @@ impl Cluster {
         tokens.issue(&user, Duration::from_secs(86_400)).expect("valid lifetime").token
     }
 
-    /// Returns the name and the client address of each node.
+    /// Returns the name and the client address of each member and spare.
     pub(crate) fn nodes(&self) -> Vec<(String, String)> {
         self.nodes.iter().map(|node| (node.name.clone(), node.client.to_string())).collect()
     }
 
     /// Returns the indexes of the nodes that form the cluster.
     pub(crate) fn members(&self) -> Vec<usize> {
-        (0..self.nodes.len()).collect()
+        self.members.borrow().clone()
+    }
+
+    /// Returns a receiver of the current members.
+    pub(crate) fn watch_members(&self) -> watch::Receiver<Vec<usize>> {
+        self.members.subscribe()
+    }
+
+    /// Records the members after a change, and updates their configuration files. No node restarts.
+    pub(crate) fn set_members(&mut self, members: Vec<usize>) -> Result<(), String> {
+        self.members.send_replace(members);
+        self.has_changed = true;
+        self.members().into_iter().try_for_each(|index| self.configure(index))
+    }
+
+    /// Returns whether a node has joined or left.
+    pub(crate) fn has_changed(&self) -> bool {
+        self.has_changed
+    }
+
+    /// Returns the indexes of the nodes that can join the cluster.
+    pub(crate) fn spares(&self) -> Vec<usize> {
+        let members = self.members();
+        (0..self.nodes.len()).filter(|index| !members.contains(index)).collect()
+    }
+
+    /// Returns the index of the node that was the last member at the start.
+    pub(crate) fn last_original(&self) -> usize {
+        self.nodes.len() - SPARES - 1
+    }
+
+    /// Starts a spare, which then waits to be added.
+    pub(crate) fn launch_spare(&mut self, index: usize) -> Result<(), String> {
+        self.install(index, Version::Newer)?;
+        self.launch(index)
     }
 
     pub(crate) fn name(&self, index: usize) -> String {
@@ -300,7 +353,7 @@ impl Cluster {
         None
     }
 
-    /// Starts all nodes that are not running, including those that ended by themselves.
+    /// Starts all members that are not running, including those that ended by themselves.
     pub(crate) fn launch_missing(&mut self) -> Result<(), String> {
         for index in self.members() {
             if !self.runs(index) {

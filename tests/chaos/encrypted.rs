@@ -156,8 +156,12 @@ async fn rest(person: &Person, shared: &Shared, until: Phase) {
 }
 
 fn options(person: &Person, shared: &Shared, observer: Observer, chance: &mut Chance) -> Options {
-    let mut urls: Vec<String> =
-        shared.nodes.iter().map(|(_, address)| format!("http://{address}")).collect();
+    let mut urls: Vec<String> = shared
+        .members
+        .borrow()
+        .iter()
+        .map(|at| format!("http://{}", shared.nodes[*at].1))
+        .collect();
     let first = chance.below(urls.len());
     urls.rotate_left(first);
     let token = Credential::Token(person.token.clone());

@@ -4,6 +4,8 @@
 
 #[path = "nemesis/maintenance.rs"]
 mod maintenance;
+#[path = "nemesis/membership.rs"]
+mod membership;
 #[path = "nemesis/operator.rs"]
 mod operator;
 
@@ -23,6 +25,7 @@ use crate::proxy::LinkCondition;
 use crate::recorder::Recorder;
 use crate::resource_limits::Resource;
 use maintenance::upgrade;
+use membership::Change;
 use operator::drain;
 
 /// Kind of fault.
@@ -76,10 +79,16 @@ pub(crate) enum Fault {
     Upgrade,
     /// Stops all nodes, saves an archive, deletes all data, and restores it.
     Restore,
+    /// Adds a node to the cluster.
+    Join,
+    /// Removes a node from the cluster.
+    Leave,
+    /// Adds a node and removes another one in one change.
+    Replace,
 }
 
 /// All kinds of fault.
-pub(crate) const FAULTS: [Fault; 24] = [
+pub(crate) const FAULTS: [Fault; 27] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -103,8 +112,14 @@ pub(crate) const FAULTS: [Fault; 24] = [
     Fault::WrongClock,
     Fault::Drain,
     Fault::Upgrade,
+    Fault::Join,
     Fault::Restore,
+    Fault::Replace,
+    Fault::Leave,
 ];
+
+/// Number of nodes that store each shard. The cluster never has fewer members.
+const COPIES: usize = 3;
 
 /// Number of short faults before each long one.
 const SHORT_BEFORE_LONG: usize = 3;
@@ -140,12 +155,15 @@ impl Fault {
             Self::Drain => "drain",
             Self::Upgrade => "upgrade",
             Self::Restore => "restore",
+            Self::Join => "join",
+            Self::Leave => "leave",
+            Self::Replace => "replace",
         }
     }
 
     /// Returns whether the fault can take minutes.
     pub(crate) const fn is_long(self) -> bool {
-        matches!(self, Self::Upgrade | Self::Restore)
+        matches!(self, Self::Upgrade | Self::Restore | Self::Join | Self::Leave | Self::Replace)
     }
 }
 
@@ -154,7 +172,7 @@ pub(crate) struct Nemesis {
     pub(crate) recorder: Recorder,
     pub(crate) storm: watch::Sender<u64>,
     pub(crate) chance: Chance,
-    /// Small file system for the data of the last node, if available.
+    /// Small file system for the data of the last original node, if available.
     pub(crate) small_disk: Option<SmallDisk>,
     /// Whether this system allows processes with few threads.
     pub(crate) limits_threads: bool,
@@ -201,10 +219,15 @@ impl Nemesis {
     }
 
     fn is_possible(&self, fault: Fault, cluster: &Cluster) -> bool {
+        let members = cluster.members();
         match fault {
-            Fault::FullDisk => self.small_disk.is_some(),
+            Fault::FullDisk => {
+                self.small_disk.is_some() && members.contains(&cluster.last_original())
+            }
             Fault::FewThreads => self.limits_threads,
             Fault::Upgrade => !cluster.is_upgraded(),
+            Fault::Join | Fault::Replace => cluster.is_upgraded() && !cluster.spares().is_empty(),
+            Fault::Leave => cluster.is_upgraded() && members.len() > COPIES,
             _ => true,
         }
     }
@@ -253,12 +276,16 @@ impl Nemesis {
         let first = self.chance.below(count);
         let distance = 1 + self.chance.below(count - 1);
         let after = |distance: usize| members[(first + distance) % count];
+        let spares = cluster.spares();
+        let mut spare = || spares[self.chance.below(spares.len())];
         match fault {
             Fault::KillMajority => (0..=count / 2).map(after).collect(),
             Fault::KillAll | Fault::Roll | Fault::Upgrade | Fault::Restore => members,
             Fault::Storm => Vec::new(),
             Fault::CutOneWay => vec![after(0), after(distance)],
-            Fault::FullDisk => vec![count - 1],
+            Fault::FullDisk => vec![cluster.last_original()],
+            Fault::Join => vec![spare()],
+            Fault::Replace => vec![after(0), spare()],
             _ => vec![after(0)],
         }
     }
@@ -305,10 +332,7 @@ impl Nemesis {
                 cluster.launch(index)
             }
             Fault::CrashActors => {
-                for _ in 0..50 {
-                    cluster.crash_actors(index);
-                    sleep(span / 50).await;
-                }
+                crash_actors(cluster, index, span).await;
                 Ok(())
             }
             Fault::Storm => {
@@ -332,6 +356,11 @@ impl Nemesis {
             Fault::Drain => drain(cluster, index, span).await,
             Fault::Upgrade => upgrade(cluster).await,
             Fault::Restore => self.restore(cluster).await,
+            Fault::Join => self.change(cluster, Change::Join(index), span).await,
+            Fault::Leave => self.change(cluster, Change::Leave(index), span).await,
+            Fault::Replace => {
+                self.change(cluster, Change::Replace { old: index, new: hit[1] }, span).await
+            }
         }
     }
 
@@ -376,6 +405,13 @@ impl Nemesis {
     }
 }
 
+async fn crash_actors(cluster: &Cluster, index: usize, span: Duration) {
+    for _ in 0..50 {
+        cluster.crash_actors(index);
+        sleep(span / 50).await;
+    }
+}
+
 /// Failure of an operator's command.
 struct CommandError {
     /// Exit code, if the command has one.
@@ -390,15 +426,15 @@ impl From<CommandError> for String {
     }
 }
 
-/// Runs an operator's command, while the clients continue. The command is killed if the caller
-/// stops waiting.
-async fn run(command: Command) -> Result<(), CommandError> {
+/// Runs an operator's command, while the clients continue, and returns its output. The command is
+/// killed if the caller stops waiting.
+async fn run(command: Command) -> Result<Vec<u8>, CommandError> {
     let line = format!("{command:?}");
     let failed = |code, why: &str| CommandError { code, text: format!("{line}: {}", why.trim()) };
     let output = tokio::process::Command::from(command).kill_on_drop(true).output().await;
     let output = output.map_err(|error| failed(None, &error.to_string()))?;
     if output.status.success() {
-        return Ok(());
+        return Ok(output.stdout);
     }
     Err(failed(output.status.code(), &String::from_utf8_lossy(&output.stderr)))
 }

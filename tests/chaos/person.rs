@@ -72,6 +72,8 @@ pub(crate) struct Shared {
     pub(crate) tally: Arc<Tally>,
     /// Name and address of each node.
     pub(crate) nodes: Arc<Vec<(String, String)>>,
+    /// Indexes in `nodes` of the current members of the cluster.
+    pub(crate) members: watch::Receiver<Vec<usize>>,
     /// Limit for returning users that connect at the same time.
     pub(crate) reconnect_limit: Arc<Semaphore>,
 }
@@ -80,6 +82,13 @@ impl Shared {
     /// Creates the limit for returning users.
     pub(crate) fn reconnect_limit() -> Arc<Semaphore> {
         Arc::new(Semaphore::new(AWAY_AT_ONCE))
+    }
+
+    /// Returns the member that a device tries after this node.
+    fn member_after(&self, node: usize) -> usize {
+        let members = self.members.borrow();
+        let next = members.iter().position(|member| *member == node).map_or(0, |at| at + 1);
+        members[next % members.len()]
     }
 }
 
@@ -141,7 +150,7 @@ struct Device {
 pub(crate) async fn live(person: Person, shared: Shared, seed: u64) {
     let now = Instant::now();
     let mut chance = Chance::new(seed);
-    let node = chance.below(shared.nodes.len());
+    let node = chance.below(shared.members.borrow().len());
     let leaves = person.device == "phone";
     let clubs = Clubs::new(&person.user, &person.new_groups, leaves, &mut chance);
     let mut device = Device {
@@ -174,7 +183,7 @@ pub(crate) async fn live(person: Person, shared: Shared, seed: u64) {
             device.shared.recorder.write(What::Closed { user, device: device_name, code });
             device.person.done.store(false, Ordering::SeqCst);
         }
-        device.node = (device.node + 1) % device.shared.nodes.len();
+        device.node = device.shared.member_after(device.node);
         let pause = Duration::from_millis(device.chance.between(50, 500));
         tokio::time::sleep(pause).await;
     }

@@ -53,10 +53,17 @@ impl Proxy {
             let back = ways[&(to, from)].subscribe();
             tokio::spawn(accept(listener, targets[to], there, back, seed));
         }
+        let closed = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let address = closed.local_addr()?;
+        dials.extend(indexes.map(|index| ((index, index), address)));
+        tokio::spawn(async move { while closed.accept().await.is_ok() {} });
         Ok(Self { ways, dials })
     }
 
     /// Returns the address at which `from` connects to `to`.
+    ///
+    /// The address from a node to itself closes all connections. The node reports this address to
+    /// the others, which could otherwise bypass a cut link.
     pub(crate) fn dial(&self, from: usize, to: usize) -> SocketAddr {
         self.dials[&(from, to)]
     }

@@ -83,6 +83,7 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
         storm: storms,
         tally: Arc::new(Tally::default()),
         nodes: Arc::new(cluster.nodes()),
+        members: cluster.watch_members(),
         reconnect_limit: Shared::reconnect_limit(),
     };
     let people = people(plan, &mut chance);

@@ -20,7 +20,8 @@ const HARMLESS: [&str; 4] = [
     "[raft]\nelection_ticks = 40\n\n[link]\nsuspect_ms = 2000\n\n[auth]",
 ];
 
-/// Settings with which a node must not take part: original and replacement.
+/// Settings with which a node must not take part: original and replacement. The first and the last
+/// one have no effect after a node has joined or left.
 const SEPARATING: [(&str, &str); 5] = [
     ("\n\n[auth]", "\nreplicas = 1\n\n[auth]"),
     ("\n\n[auth]", "\nshards = 32\n\n[auth]"),
@@ -91,7 +92,9 @@ impl Nemesis {
         index: usize,
         span: Duration,
     ) -> Result<(), String> {
-        let (from, to) = SEPARATING[self.chance.below(SEPARATING.len())];
+        let [_, always @ .., _] = &SEPARATING;
+        let separating: &[_] = if cluster.has_changed() { always } else { &SEPARATING };
+        let (from, to) = separating[self.chance.below(separating.len())];
         let file = cluster.edited(index, from, to)?;
         cluster.kill(&[index]);
         cluster.launch_by(cluster.command(), index, &file)?;
@@ -174,7 +177,8 @@ pub(super) async fn drain(cluster: &Cluster, index: usize, span: Duration) -> Re
 async fn drained(cluster: &Cluster, index: usize, option: &str) -> Result<(), String> {
     let mut command = cluster.command();
     command.args(["drain", &cluster.name(index), option, "--config"]).arg(cluster.config(index));
-    Ok(super::run(command).await?)
+    super::run(command).await?;
+    Ok(())
 }
 
 /// Copies a directory on a blocking thread, because the clients continue meanwhile.
