@@ -4,7 +4,9 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use crate::chat::Chat;
-use crate::harness::{Cluster, ROOKERY, scratch};
+use crate::harness::{Cluster, ROOKERY, copy_directory, scratch};
+use crate::socket::Socket;
+use crate::traffic::Traffic;
 
 /// Saves these data directories to `to`. Returns the exit code, and the output with the errors.
 fn archive(data: &[&Path], to: &Path) -> (Option<i32>, String) {
@@ -82,6 +84,45 @@ async fn one_stopped_node_is_a_backup_of_a_running_cluster() {
     chat.serves_all().await;
     chat.store(5, 10).await;
     chat.serves_all().await;
+}
+
+#[tokio::test]
+async fn copies_of_five_nodes_in_turn_are_a_backup_of_a_running_cluster() {
+    let dir = scratch();
+    let mut chat = Chat::start(Cluster::start(5).await).await;
+    let saved = dir.path().join("saved");
+    let mut command = Command::new(ROOKERY);
+    command.arg("archive").arg("--to").arg(&saved);
+    let (alice, bob) = (chat.cluster.user("alice").await, chat.cluster.user("bob").await);
+    let traffic = Traffic::start(&alice, &chat.cluster.urls(), &bob, &chat.cluster.urls());
+    for name in chat.cluster.names() {
+        traffic.goes_on(10).await;
+        chat.cluster.terminate(&name).await;
+        copy_directory(&chat.cluster.data(&name), &dir.path().join(&name));
+        command.arg("--data").arg(dir.path().join(&name));
+        chat.cluster.start_node(&name);
+        chat.cluster.node_ready(&name).await;
+    }
+    traffic.finish().await;
+    let (code, text) = run(command.arg("--incomplete"));
+    assert_eq!(code, Some(0), "{text}");
+
+    let next = Cluster::prepared(1, "");
+    let (code, text) = next.run(&["restore", "--from", saved.to_str().unwrap(), "--name", "a"]);
+    assert_eq!(code, Some(0), "{text}");
+    next.start_all();
+    chat = chat.moved_to(next);
+    chat.serves_all().await;
+    // The copies for the sender must flow again between the two shards.
+    let mut socket = Socket::login(&chat.cluster.first_url(), &alice.token, "tablet").await;
+    socket.send(&bob.conv(), "after", "after the restore").await;
+    loop {
+        let sent = socket.event("sent").await;
+        socket.ack(sent["n"].as_u64().unwrap()).await;
+        if sent["d"]["cid"] == "after" {
+            break;
+        }
+    }
 }
 
 #[tokio::test]

@@ -76,6 +76,12 @@ pub enum ArchiveError {
         .0.len()
     )]
     Incomplete(Vec<ShardId>),
+    /// The directories were copied while other nodes ran.
+    #[error(
+        "the data directories are from different moments, so messages after the first of them may be \
+         missing; add --incomplete to save them, or stop all nodes first"
+    )]
+    Moments,
     /// The configuration has another number of shards.
     #[error(
         "the archive has {archive} shards; set `cluster.shards` to this number, not to {wanted}"

@@ -33,6 +33,17 @@ struct Source {
     replica: Option<ReplicaId>,
 }
 
+/// Progress of the envelopes between a shard and another one.
+#[derive(Clone, Copy)]
+struct Mark {
+    /// Last envelope that the shard has applied from the other one.
+    received: u64,
+    /// Oldest envelope that the shard still has for the other one.
+    first: u64,
+    /// Number after its newest envelope for the other one.
+    end: u64,
+}
+
 impl Source {
     fn open(dir: &Path, options: &StoreOptions) -> Result<Self, ArchiveError> {
         let identity = Identity::read(dir)?.ok_or_else(|| ArchiveError::NoData(dir.to_owned()))?;
@@ -92,26 +103,24 @@ pub fn save(
     }
     let Some(first) = sources.first() else { return Err(ArchiveError::NoData(to.to_owned())) };
     let is = first.store.identity.is.clone();
-    let lacking: Vec<ShardId> =
-        (0..is.shards).map(ShardId).filter(|shard| !has_majority(&sources, *shard)).collect();
+    let all = || (0..is.shards).map(ShardId);
+    let mut lacking: Vec<ShardId> = all().filter(|shard| !has_majority(&sources, *shard)).collect();
     if !lacking.is_empty() && !incomplete {
         return Err(ArchiveError::Incomplete(lacking));
     }
+    let marks: Vec<Vec<Mark>> =
+        all().map(|shard| marks(&sources, (shard, is.shards))).collect::<Result<_, _>>()?;
+    lacking = all().filter(|shard| lacking.contains(shard) || is_behind(&marks, *shard)).collect();
+    if !lacking.is_empty() && !incomplete {
+        return Err(ArchiveError::Moments);
+    }
     create_empty(to)?;
-    let all = || (0..is.shards).map(ShardId);
-    // The shards of a whole cluster agree with each other.
-    let marks = match lacking.is_empty() {
-        true => Vec::new(),
-        false => {
-            all().map(|shard| marks(&sources, (shard, is.shards))).collect::<Result<_, _>>()?
-        }
-    };
     let mut saved = Vec::new();
     for shard in all() {
         let best = best(&sources, shard);
         let mut state = state_of(best, (shard, is.shards))?;
         for (other, marks) in all().zip(&marks).filter(|(other, _)| *other != shard) {
-            let (received, first) = marks[usize::from(shard.0)];
+            let Mark { received, first, .. } = marks[usize::from(shard.0)];
             state.mend(other, received, first);
         }
         saved.push(Saved { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
@@ -166,14 +175,23 @@ fn best(sources: &[Source], shard: ShardId) -> Option<&Source> {
     replicas.max_by_key(|(end, _)| *end).map(|(_, source)| source)
 }
 
-/// Returns, for each shard, the last envelope that a shard has applied from it, and the oldest one
-/// that it still has for it.
-fn marks(
-    sources: &[Source],
-    (shard, shards): (ShardId, u16),
-) -> Result<Vec<(u64, u64)>, ArchiveError> {
+/// Returns whether another shard knows of envelopes that this one has neither sent nor applied.
+/// The shards of a cluster that has stopped as a whole agree with each other.
+fn is_behind(marks: &[Vec<Mark>], shard: ShardId) -> bool {
+    let at = usize::from(shard.0);
+    marks[at]
+        .iter()
+        .zip(marks)
+        .any(|(own, theirs)| theirs[at].received >= own.end || theirs[at].first > own.received + 1)
+}
+
+/// Returns the marks of one shard about each shard.
+fn marks(sources: &[Source], (shard, shards): (ShardId, u16)) -> Result<Vec<Mark>, ArchiveError> {
     let state = state_of(best(sources, shard), (shard, shards))?;
-    let marks = |other: ShardId| (state.received(other), state.outbox().range(other).0);
+    let marks = |other: ShardId| {
+        let (first, end) = state.outbox().range(other);
+        Mark { received: state.received(other), first, end }
+    };
     Ok((0..shards).map(ShardId).map(marks).collect())
 }
 
