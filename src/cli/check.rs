@@ -4,6 +4,7 @@ use std::path::Path;
 
 use rookery::auth::Tokens;
 use rookery::config::Config;
+use serde_json::json;
 
 use super::{Failure, Outcome, say};
 
@@ -13,7 +14,7 @@ pub(crate) fn load(path: &Path) -> Result<Config, Failure> {
 }
 
 /// Prints warnings and a summary of the configuration, or fails with its errors.
-pub(crate) fn run(path: &Path) -> Outcome {
+pub(crate) fn run(path: &Path, json: bool) -> Outcome {
     let config = load(path)?;
     // Reads the key file of the issuer, as the start of a node does.
     if let Err(refused) = Tokens::of(&config) {
@@ -23,6 +24,11 @@ pub(crate) fn run(path: &Path) -> Outcome {
         eprintln!("warning: {warning}");
     }
     let names: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
+    if json {
+        let warnings: Vec<String> = config.warnings.iter().map(ToString::to_string).collect();
+        say(json!({"cluster": config.cluster.name, "nodes": names, "warnings": warnings}));
+        return Ok(());
+    }
     say(format_args!(
         "{}: valid configuration of cluster `{}` with {}: {}",
         path.display(),

@@ -114,6 +114,9 @@ enum Command {
     Check {
         /// Configuration file.
         config: PathBuf,
+        /// Print the result as JSON.
+        #[arg(long)]
+        json: bool,
     },
     /// Put back data that a node has set aside as damaged.
     ///
@@ -160,7 +163,8 @@ enum Command {
     /// List the nodes of a running cluster, or add, remove, replace and rename them.
     ///
     /// Each change prints its plan first, and asks for confirmation. The cluster serves its users
-    /// meanwhile. Exits with 2 if a plan is refused, and with 1 if it may succeed later.
+    /// meanwhile. Exits with 2 if a plan is refused, and with 1 if it may succeed later. Without
+    /// --config, set --url and the environment variable ROOKERY_ADMIN_TOKEN.
     #[command(after_help = "Examples:\n  \
         rookery nodes --config cluster.toml\n  \
         rookery nodes add d e --config cluster.toml --dry-run")]
@@ -265,6 +269,9 @@ struct RestoreData {
     /// Name of the data to put back, as in the list, such as journal.damaged-1 [default: the
     /// newest].
     data: Option<String>,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Args)]
@@ -299,6 +306,9 @@ struct Token {
     /// Lifetime of the token in days, 1 to 3650.
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=3650))]
     days: u32,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
 }
 
 /// Runs the command given by the arguments of the process.
@@ -306,9 +316,9 @@ pub(crate) fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Dev(dev) => run_dev(dev),
         Command::Node(node) => node::run(&node.config, &node.name, node.exit_with_stdin),
-        Command::Check { config } => check::run(&config),
-        Command::RestoreData(RestoreData { config, name, list, data }) => {
-            restore_data::run(&config, &name, data.as_deref(), list)
+        Command::Check { config, json } => check::run(&config, json),
+        Command::RestoreData(RestoreData { config, name, list, data, json }) => {
+            restore_data::run(&config, &name, data.as_deref(), (list, json))
         }
         Command::Archive(options) => archive::save(&options),
         Command::Restore(options) => archive::restore(&options),
@@ -316,7 +326,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Drain(options) => block_on(drain::run(options)),
         Command::Nodes(options) => block_on(nodes::run(options)),
         Command::Explain(options) => block_on(explain::run(options)),
-        Command::Token(token) => token::run(&token.config, &token.user, token.days),
+        Command::Token(token) => token::run(&token.config, &token.user, token.days, token.json),
         Command::User(user) => block_on(user::run(user)),
         Command::Manual { to } => manual::run(&to),
     };

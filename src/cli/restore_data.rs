@@ -2,18 +2,30 @@
 
 use std::path::Path;
 
-use actors::store::{Aside, StoreError, data_set_aside, restore_data};
+use actors::store::{Aside, Restored, StoreError, data_set_aside, restore_data};
+use serde_json::{Value, json};
 
 use super::{Failure, Outcome, check, say};
 
 /// Lists the data that a node has set aside, and puts the newest back, or the one with this name.
-pub(crate) fn run(config: &Path, node: &str, data: Option<&str>, list: bool) -> Outcome {
+pub(crate) fn run(
+    config: &Path,
+    node: &str,
+    data: Option<&str>,
+    (list, json): (bool, bool),
+) -> Outcome {
     let config = check::load(config)?;
     let (_, own) = config.node(node).map_err(|error| Failure::configuration(error.to_string()))?;
     let failed = |error: StoreError| {
         Failure::with_code(rookery::node::store_exit_code(&error), error.to_string())
     };
     let found = data_set_aside(&own.data).map_err(failed)?;
+    if json {
+        let restored =
+            (!list).then(|| restore_data(&own.data, data)).transpose().map_err(failed)?;
+        say(report(&found, restored));
+        return Ok(());
+    }
     match found.is_empty() {
         true => say(format_args!("no data was set aside in {}", own.data.display())),
         false => say(format_args!("set aside in {}, with the last change:", own.data.display())),
@@ -29,6 +41,20 @@ pub(crate) fn run(config: &Path, node: &str, data: Option<&str>, list: bool) -> 
     }
     say(format_args!("start the node {node} again"));
     Ok(())
+}
+
+/// Returns the data that was set aside, and the result of putting some back.
+fn report(found: &[Aside], restored: Option<Restored>) -> Value {
+    let describe = |aside: &Aside| {
+        let written = httpdate::fmt_http_date(aside.written);
+        json!({"parts": aside.parts, "bytes": aside.bytes, "written": written})
+    };
+    let restored = restored.map(|Restored { data, replaced }| {
+        let replaced: Vec<String> =
+            replaced.iter().map(|path| path.display().to_string()).collect();
+        json!({"parts": data.parts, "set_aside_instead": replaced})
+    });
+    json!({"set_aside": found.iter().map(describe).collect::<Vec<_>>(), "restored": restored})
 }
 
 /// Describes data that was set aside: names, time of the last change, and size.

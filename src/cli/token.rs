@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use actors::ids::UserId;
 use rookery::auth::Tokens;
+use serde_json::json;
 
 use super::{Failure, Outcome, check, say};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Prints a token that is signed with the `auth.token_secret` of a configuration.
-pub(crate) fn run(config: &Path, user: &str, days: u32) -> Outcome {
+pub(crate) fn run(config: &Path, user: &str, days: u32, json: bool) -> Outcome {
     let config = check::load(config)?;
     if !config.auth.own_tokens {
         let what = "the cluster would refuse the token, because auth.own_tokens is false; get one from the issuer in [auth.issuer]";
@@ -22,6 +23,9 @@ pub(crate) fn run(config: &Path, user: &str, days: u32) -> Outcome {
     let issued = tokens
         .issue_by_operator(&user, DAY * days)
         .map_err(|error| Failure::new(error.to_string()))?;
-    say(issued.token);
+    match json {
+        true => say(json!({"user": user.as_str(), "token": issued.token})),
+        false => say(issued.token),
+    }
     Ok(())
 }

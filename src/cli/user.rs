@@ -24,6 +24,9 @@ pub(crate) struct User {
     admin: AdminOptions,
     #[command(subcommand)]
     command: UserCommand,
+    /// Print the result as JSON. Lists have one object per line.
+    #[arg(long, global = true)]
+    json: bool,
 }
 
 #[derive(Subcommand)]
@@ -43,18 +46,12 @@ enum UserCommand {
     #[command(
         after_help = "Example: rookery user list --json | jq -r 'select(.state == \"locked\").user'"
     )]
-    List {
-        /// Print a JSON object for each user, one per line.
-        #[arg(long)]
-        json: bool,
-    },
+    List,
     /// Show one user.
+    #[command(after_help = "Example: rookery user show alice")]
     Show {
         /// Name of the user.
         user: String,
-        /// Print the answer as JSON.
-        #[arg(long)]
-        json: bool,
     },
     /// Set a new password, and log the user out on all devices.
     #[command(after_help = "Example: rookery user password alice --generate")]
@@ -67,16 +64,19 @@ enum UserCommand {
     /// Lock an account: log the user out everywhere and refuse new logins.
     ///
     /// Messages for the user are still stored.
+    #[command(after_help = "Example: rookery user lock alice")]
     Lock {
         /// Name of the user.
         user: String,
     },
     /// Permit logins to a locked account again.
+    #[command(after_help = "Example: rookery user unlock alice")]
     Unlock {
         /// Name of the user.
         user: String,
     },
     /// Log a user out on all devices.
+    #[command(after_help = "Example: rookery user logout alice")]
     Logout {
         /// Name of the user.
         user: String,
@@ -84,6 +84,7 @@ enum UserCommand {
     /// Delete an account with its messages. This cannot be undone.
     ///
     /// Messages that the user has sent stay with their recipients. The name stays reserved.
+    #[command(after_help = "Example: rookery user delete alice")]
     Delete {
         /// Name of the user.
         user: String,
@@ -105,21 +106,21 @@ enum UserCommand {
 /// Runs a command about accounts.
 pub(crate) async fn run(user: User) -> Outcome {
     let client = AdminClient::connect(&user.admin).await?;
-    execute(&client, user.command).await
+    execute(&client, user.command, user.json).await
 }
 
-async fn execute(client: &AdminClient, command: UserCommand) -> Outcome {
+async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outcome {
+    let done = |user: &str, what: &str| report(json, (user, what), None);
     match command {
         UserCommand::Add { user, password } => {
             valid(&user)?;
             let NewPassword { password, is_generated } = password.read(&user)?;
             let body = json!({"user": user, "password": password});
             client.call(Method::POST, "/admin/users", Some(body)).await?;
-            eprintln!("user {user} added");
-            show_once(&password, is_generated);
+            report(json, (&user, "added"), is_generated.then_some(&password));
         }
-        UserCommand::List { json } => list(client, json).await?,
-        UserCommand::Show { user, json } => {
+        UserCommand::List => list(client, json).await?,
+        UserCommand::Show { user } => {
             let shown = client.call(Method::GET, &path_of(&user)?, None).await?;
             if json { say(shown) } else { describe(&parse(shown)?) }
         }
@@ -127,13 +128,12 @@ async fn execute(client: &AdminClient, command: UserCommand) -> Outcome {
             let path = format!("{}/password", path_of(&user)?);
             let NewPassword { password, is_generated } = password.read(&user)?;
             client.call(Method::PUT, &path, Some(json!({"password": password}))).await?;
-            eprintln!("new password of user {user} set");
-            show_once(&password, is_generated);
+            report(json, (&user, "has a new password"), is_generated.then_some(&password));
         }
-        UserCommand::Lock { user } => change(client, &user, "lock", "locked").await?,
-        UserCommand::Unlock { user } => change(client, &user, "unlock", "unlocked").await?,
+        UserCommand::Lock { user } => change(client, &user, ("lock", "locked"), json).await?,
+        UserCommand::Unlock { user } => change(client, &user, ("unlock", "unlocked"), json).await?,
         UserCommand::Logout { user } => {
-            change(client, &user, "logout", "logged out on all devices").await?;
+            change(client, &user, ("logout", "logged out on all devices"), json).await?;
         }
         UserCommand::Delete { user, yes } => {
             let path = path_of(&user)?;
@@ -142,26 +142,34 @@ async fn execute(client: &AdminClient, command: UserCommand) -> Outcome {
                 confirm(&user)?;
             }
             client.call(Method::DELETE, &path, None).await?;
-            eprintln!("user {user} deleted");
+            done(&user, "deleted");
         }
         UserCommand::Devices { user, remove: None } => {
             let account: Account = parse(client.call(Method::GET, &path_of(&user)?, None).await?)?;
-            devices(&account.devices).into_iter().for_each(say);
+            match json {
+                true => account.devices.iter().for_each(|device| say(json!(device))),
+                false => devices(&account.devices).into_iter().for_each(say),
+            }
         }
         UserCommand::Devices { user, remove: Some(device) } => {
             let device = DeviceId::parse(&device)
                 .map_err(|error| Failure::configuration(error.to_string()))?;
             let path = format!("{}/devices/{device}", path_of(&user)?);
             client.call(Method::DELETE, &path, None).await?;
-            eprintln!("device {device} of user {user} removed");
+            done(&user, &format!("no longer has device {device}"));
         }
     }
     Ok(())
 }
 
-async fn change(client: &AdminClient, user: &str, action: &str, done: &str) -> Outcome {
+async fn change(
+    client: &AdminClient,
+    user: &str,
+    (action, done): (&str, &str),
+    json: bool,
+) -> Outcome {
     client.call(Method::POST, &format!("{}/{action}", path_of(user)?), None).await?;
-    eprintln!("user {user} {done}");
+    report(json, (user, done), None);
     Ok(())
 }
 
@@ -174,8 +182,13 @@ fn valid(user: &str) -> Result<UserId, Failure> {
     UserId::parse(user).map_err(|error| Failure::configuration(error.to_string()))
 }
 
-fn show_once(password: &str, is_generated: bool) {
-    if is_generated {
+/// Reports a change of an account, with the password if it was generated.
+fn report(json: bool, (user, done): (&str, &str), password: Option<&String>) {
+    if json {
+        return say(json!({"user": user, "done": done, "password": password}));
+    }
+    eprintln!("user {user} {done}");
+    if let Some(password) = password {
         eprintln!("password, shown only once:");
         say(password);
     }
