@@ -11,8 +11,6 @@
 #   kubectl exec -it rookery-0 -- rookery nodes add rookery-3 --config /etc/rookery/cluster.toml
 #
 # The new pod is not ready until it is added. Also change `replicas` below, or the next `kubectl apply` deletes the pod.
-# Before the first `nodes add` of a cluster, the old pods refuse to restart with the longer list of nodes. If one restarts
-# between these commands, put the earlier secret back until the new node is added.
 #
 # To remove the last node:
 #

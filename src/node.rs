@@ -145,7 +145,7 @@ async fn failure(node: &chat::Node, own: &config::Node) -> Result<(), NodeError>
     let mut health = node.health();
     let health =
         health.wait_for(|health| *health != Health::Well).await.map_or(Health::Failed, |it| *it);
-    NodeError::after(health, own.data.clone(), node.router().is_draining())
+    NodeError::after(health, own.data.clone())
 }
 
 fn rest(config: &Config, router: &Router, tokens: &Arc<Tokens>) -> Rest {

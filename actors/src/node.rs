@@ -116,7 +116,9 @@ pub enum Health {
     Outdated,
     /// Only a newer program can read the data of this node.
     Newer(UnknownLevel),
-    /// An operator has removed this node from the cluster.
+    /// The node has handed over its data, and has left the cluster.
+    Left,
+    /// An operator has removed this node while it was unreachable.
     Removed,
     /// The node has no data, and a running cluster does not know it by its number in the
     /// configuration. It must start again with [`Options::joins`].

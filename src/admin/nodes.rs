@@ -201,7 +201,8 @@ fn describe(before: &ClusterMap, plan: &Plan, situation: &Situation) -> PlanView
     }
     let moves = plan.receives.values().sum::<usize>();
     let bytes = situation.shard_bytes * moves as u64;
-    let is_down = |node: &NodeId| !situation.up.contains(node);
+    let has_joined = |node: &NodeId| before.nodes[node].role != Role::Joining;
+    let is_down = |node: &NodeId| has_joined(node) && !situation.up.contains(node);
     let voters = before.placement.values();
     let down = voters.map(|voters| voters.iter().filter(|node| is_down(node)).count());
     // A shard with 2 f + 1 voters survives f failures.

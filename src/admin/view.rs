@@ -17,6 +17,9 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
     /// All shards, ordered by number.
     pub shards: Vec<ShardView>,
+    /// Whether nodes are being added or removed. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub changing: bool,
     /// Level of the stored data. Omitted by earlier versions and while it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<LevelView>,
@@ -173,7 +176,7 @@ pub struct ReplicaView {
     pub applied: Option<u64>,
     /// Number of log entries that the replica lags behind the leader; `None` if unknown.
     pub behind: Option<u64>,
-    /// Whether the replica is still copying data, to a new node or a new disk. It does not vote yet.
+    /// Whether the replica is still copying data after its disk was lost. It does not vote yet.
     /// Omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joining: bool,

@@ -34,6 +34,9 @@ pub(crate) struct Options {
 
 #[derive(Subcommand)]
 enum Command {
+    /// List the nodes, as without a command.
+    #[command(after_help = "Example: rookery nodes list --json --config cluster.toml")]
+    List,
     /// Add nodes that wait for it.
     ///
     /// First start each new node with an empty data directory. Its cluster.toml needs the same
@@ -73,7 +76,7 @@ enum Command {
         #[command(flatten)]
         how: How,
     },
-    /// Give a node another name. The node starts under both until its cluster.toml has the new one.
+    /// Give a node another name. Its [[node]] section may keep the old one.
     #[command(after_help = "Example: rookery nodes rename b berlin --config cluster.toml")]
     Rename {
         /// Present name.
@@ -103,7 +106,7 @@ struct How {
     #[arg(long)]
     dry_run: bool,
     /// Do not ask for confirmation.
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
     /// End as soon as the change has begun.
     #[arg(long)]
@@ -115,7 +118,7 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
     let client = AdminClient::connect(&admin).await?;
     let none = NodesChange::default();
     let (change, how) = match command {
-        None => return list(&client, json).await,
+        None | Some(Command::List) => return list(&client, json).await,
         Some(Command::Wait) => return follow(client, 0, json).await,
         Some(Command::Add { nodes, how }) => (NodesChange { add: nodes, ..none }, how),
         Some(Command::Remove { nodes, how }) => (NodesChange { remove: nodes, ..none }, how),
@@ -179,7 +182,7 @@ fn confirm() -> Outcome {
     let mut answer = String::new();
     match std::io::stdin().read_line(&mut answer) {
         Ok(_) if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) => Ok(()),
-        _ => Err(Failure::new("nothing changed")),
+        _ => Err(Failure::new("cancelled: nothing changed")),
     }
 }
 

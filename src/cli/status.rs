@@ -225,6 +225,9 @@ fn table(view: &ClusterView, url: &str) -> Vec<String> {
     if !without.is_empty() {
         lines.push(format!("no photos and files through: {} (see its log)", without.join(", ")));
     }
+    if view.changing {
+        lines.push("a change of the nodes is running: `rookery nodes wait` follows it".to_owned());
+    }
     lines.extend(view.level.as_ref().map(|level| level_line(view, level)));
     lines
 }

@@ -89,11 +89,15 @@ pub enum NodeError {
 }
 
 impl NodeError {
-    /// Returns the result of a node whose health has changed. `had_left` tells whether the node was
-    /// leaving the cluster.
-    pub(super) fn after(health: Health, data: PathBuf, had_left: bool) -> Result<(), Self> {
+    /// Returns the result of a node whose health has changed.
+    pub(super) fn after(health: Health, data: PathBuf) -> Result<(), Self> {
         Err(match health {
-            Health::Removed if had_left => return Ok(()),
+            Health::Left => {
+                tracing::info!(
+                    "node has left the cluster: disable its service, and delete its data"
+                );
+                return Ok(());
+            }
             Health::Removed => StartError::Removed.into(),
             Health::Misplaced => Self::Misplaced,
             Health::Duplicate => Self::Duplicate { data },

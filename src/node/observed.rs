@@ -294,8 +294,9 @@ impl View {
     ) -> ShardView {
         let leader = self.leader(shard);
         let health = health.get(&shard).filter(|_| leader.is_some());
-        // During a move, and after an edit of `cluster.replicas`, a shard has further replicas.
-        let placed = map.voters(shard);
+        // After an edit of `cluster.replicas`, a shard can have more replicas than configured. While
+        // a shard moves, only its present voters count: their successors are not missing.
+        let placed = if map.is_changing && health.is_some() { &[] } else { map.voters(shard) };
         let voting =
             health.into_iter().flat_map(|health| health.replicas.iter().map(|(node, _)| node));
         let nodes = placed.iter().chain(voting.filter(|node| !placed.contains(node)));
@@ -346,6 +347,7 @@ impl Observed for View {
             node: self.name(self.me),
             nodes: map.nodes.iter().map(|(id, node)| self.node(*id, node)).collect(),
             shards: map.placement.keys().map(|shard| self.shard(&map, *shard, &health)).collect(),
+            changing: map.is_changing,
             level: self.level(),
             problems: self.problems(),
             missing: Vec::new(),

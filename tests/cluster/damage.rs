@@ -68,9 +68,9 @@ async fn expect_messages(cluster: &Cluster, bob: &crate::harness::User, count: u
 
 #[tokio::test]
 async fn the_data_of_another_cluster_is_refused_and_not_changed() {
-    let theirs = Cluster::start(1).await;
-    theirs.kill9("a");
-    let ours = Cluster::prepared(2, "");
+    let theirs = Cluster::start(2).await;
+    theirs.kill9_all();
+    let ours = Cluster::prepared(1, "");
     copy_directory(&theirs.data("a"), &ours.data("a"));
     let before: Vec<u64> =
         files(&ours.data("a")).iter().map(|path| path.metadata().unwrap().len()).collect();

@@ -30,7 +30,10 @@ fn file(cluster: &Cluster, nodes: &str) -> PathBuf {
         |name: char| all.iter().find(|node| node["name"].as_str() == Some(&name.to_string()));
     config["node"] = nodes.chars().filter_map(section).cloned().collect::<Vec<_>>().into();
     let file = cluster.config_file().with_file_name(format!("{nodes}.toml"));
-    fs::write(&file, config.to_string()).unwrap();
+    // Another node may be reading the file.
+    if !file.exists() {
+        fs::write(&file, config.to_string()).unwrap();
+    }
     file
 }
 
@@ -93,6 +96,8 @@ async fn a_cluster_grows_from_one_node_to_five_and_shrinks_to_another_one() {
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     traffic.goes_on(50).await;
 
+    // The sections of the new nodes may be appended before they are added.
+    restart(&cluster, "a", "abc");
     start(&cluster, "b", "ba");
     start(&cluster, "c", "abc");
     begin(&cluster, "add b c").await;

@@ -64,16 +64,17 @@ pub enum Refused {
     /// The request would change nothing.
     #[error("the request changes nothing; `rookery nodes` shows the present state")]
     Nothing,
-    /// No node has this name.
-    #[error("no node `{0}`; the nodes are {1}")]
+    /// No node of the cluster has this name.
+    #[error("the cluster has no node `{0}`; its nodes are {1}")]
     Unknown(String, String),
     /// Another node has this name, in the map or in its configuration.
-    #[error("the cluster already has a node `{0}`; choose another name")]
+    #[error("`{0}` is already the name of a node of the cluster")]
     Taken(String),
     /// No node with this name has asked to be added.
     #[error(
-        "no node `{0}` waits to be added; start it with an empty data directory, and with a \
-         cluster.toml that has its own [[node]] section and that of a running node"
+        "no node `{0}` waits to be added; `rookery nodes` lists the waiting ones. A new node needs \
+         an empty data directory, the same cluster.name and cluster.cookie, and the [[node]] \
+         section of a running node"
     )]
     NotWaiting(String),
     /// The program of a waiting node lacks the level of the cluster.
@@ -83,7 +84,7 @@ pub enum Refused {
     Outdated(String),
     /// Too few nodes would remain.
     #[error(
-        "{nodes} of the nodes would remain, too few for {copies} copies of each shard; use \
+        "{copies} copies of each shard need {copies} nodes, but the cluster would have {nodes}; use \
          `rookery nodes replace`, or first lower the number with `rookery nodes copies`"
     )]
     TooFewNodes {
@@ -95,12 +96,12 @@ pub enum Refused {
     /// No node would remain.
     #[error("the last node cannot be removed; use `rookery nodes replace`")]
     LastNode,
-    /// The number of copies is out of range, or above the number of nodes.
-    #[error(
-        "{copies} copies are not possible with {nodes} of the nodes; choose 1, or 3 to {COPIES_MAX} \
-         with at least as many nodes. Two copies would stop at the failure of either"
-    )]
-    Copies {
+    /// The number of copies is out of range.
+    #[error("choose 1 copy, or 3 to {COPIES_MAX}; two copies would stop at the failure of either")]
+    Copies,
+    /// The number of copies is above that of the nodes.
+    #[error("{copies} copies need {copies} nodes, but the cluster has {nodes}; add nodes first")]
+    TooManyCopies {
         /// Number of nodes.
         nodes: usize,
         /// Requested number of copies.
@@ -113,7 +114,9 @@ pub enum Refused {
     )]
     Changing,
     /// A node that would stay is unreachable.
-    #[error("node {0} is down; start it first, or remove or replace it in the same command")]
+    #[error(
+        "node {0} is down; start it, or first run `rookery nodes replace {0} --by NEW` or `remove {0}`"
+    )]
     Down(String),
     /// Shards without a leader cannot move.
     #[error(
@@ -279,8 +282,11 @@ fn rename(
 
 fn set_copies(next: &mut ClusterMap, copies: u16) -> Result<(), Refused> {
     let nodes = next.nodes.len();
-    if !matches!(copies, 1 | 3..=COPIES_MAX) || usize::from(copies) > nodes {
-        return Err(Refused::Copies { nodes, copies });
+    if !matches!(copies, 1 | 3..=COPIES_MAX) {
+        return Err(Refused::Copies);
+    }
+    if usize::from(copies) > nodes {
+        return Err(Refused::TooManyCopies { nodes, copies });
     }
     next.copies = copies;
     Ok(())

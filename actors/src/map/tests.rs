@@ -102,12 +102,11 @@ fn a_plan_that_cannot_end_is_refused() {
         begin(&map, &nodes("", "x"), ""),
         Err(Refused::Unknown("x".into(), "a, b, c".into()))
     );
-    for copies in [0, 2, 5] {
-        assert_eq!(
-            begin(&map, &Request::Copies(copies), ""),
-            Err(Refused::Copies { nodes: 3, copies })
-        );
+    for copies in [0, 2, 8] {
+        assert_eq!(begin(&map, &Request::Copies(copies), ""), Err(Refused::Copies));
     }
+    let too_many = Refused::TooManyCopies { nodes: 3, copies: 5 };
+    assert_eq!(begin(&map, &Request::Copies(5), ""), Err(too_many));
     let leaderless = Situation { leaderless: 2, ..situation(&map, "") };
     assert_eq!(plan(&map, &nodes("d", ""), &leaderless), Err(Refused::Leaderless(2)));
     let large = Situation { shard_bytes: 10 << 20, ..situation(&map, "c") };

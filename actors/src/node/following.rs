@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::Health;
-use super::locating::{ANSWER_WITHIN, LOOK_UP_EVERY, ask_all, follows_configuration};
+use super::locating::{ANSWER_WITHIN, LOOK_UP_EVERY, ask_all};
 use crate::cluster::Lookup;
 use crate::map::lookup::{Answer, Request};
-use crate::map::{ClusterMap, Contact};
+use crate::map::{ClusterMap, Contact, Role};
 use crate::router::Router;
 use crate::store::{IncarnationStore, Incarnations, MapStore, StoreError};
 
@@ -53,11 +53,13 @@ impl Following {
             let names: Vec<&str> = map.nodes.values().map(|member| member.name.as_str()).collect();
             let (version, changing) = (map.version, map.is_changing);
             tracing::info!(version, changing, nodes = names.join(", "), "cluster map adopted");
-            let is_removed = !map.nodes.contains_key(&self.router.me());
+            let (me, before) = (self.router.me(), self.router.map());
+            let is_removed = !map.nodes.contains_key(&me);
             self.router.adopt(map);
             if is_removed {
                 tokio::time::sleep(REMOVED_FOR).await;
-                return Ok(Health::Removed);
+                let has_left = before.nodes.get(&me).is_some_and(|own| own.role == Role::Leaving);
+                return Ok(if has_left { Health::Left } else { Health::Removed });
             }
         }
     }
@@ -78,8 +80,8 @@ impl Following {
             }
             let store = self.incarnations.clone();
             let record = blocking(move || store.read()).await?;
-            let is_misplaced = |answer: &Answer| !follows_configuration(&answer.map, &self.name);
-            if own.is_first() && record.is_unused() && answers.iter().any(is_misplaced) {
+            let misplaces = |answer: &Answer| is_misplaced(&own, &answer.map, &self.name);
+            if own.is_first() && record.is_unused() && answers.iter().any(misplaces) {
                 return Ok(Health::Misplaced);
             }
             for answer in answers.into_iter().filter(|answer| is_trusted(answer, &own, &record)) {
@@ -98,6 +100,13 @@ impl Following {
         }
         addresses
     }
+}
+
+/// Returns whether a start that knew the map `theirs` would give an empty node another place.
+fn is_misplaced(own: &ClusterMap, theirs: &ClusterMap, name: &str) -> bool {
+    let has_appended =
+        own.founders != theirs.founders && own.founders.starts_with(&theirs.founders);
+    !theirs.is_first() || theirs.find(name).is_none() || has_appended
 }
 
 /// Returns whether an answer is from this cluster, and not from the one before a restore.

@@ -3,7 +3,7 @@
 //! | data directory | number and map |
 //! |---|---|
 //! | has a map | come from the directory. The list of nodes in the configuration is ignored |
-//! | has data, but no map | come from the configuration, which must match the directory |
+//! | has data, but no map | come from the configuration, which must match the directory. Appended sections do not count |
 //! | is empty | come from a running node. A node that its map lacks waits to be added. If no node answers, the cluster may be new, and the configuration counts |
 
 use std::collections::BTreeSet;
@@ -41,21 +41,39 @@ pub(super) struct Located {
 
 /// Opens the data directory. Waits until the node is added, if the cluster runs without it.
 pub(super) async fn locate(options: &Options) -> Result<Located, StartError> {
-    let stored = MapStore::of(&options.data).read()?;
-    if let Some((identity, map)) = Identity::read(&options.data)?.zip(stored) {
+    let identity = Identity::read(&options.data)?;
+    if let Some((identity, map)) = identity.clone().zip(MapStore::of(&options.data).read()?) {
         return reopen(options, identity, map).await;
     }
-    let map = ClusterMap::first(options.members.clone(), options.shards, options.replicas);
+    let used = identity.filter(|_| !store::is_unused(&options.data));
+    let map = first_map(options, used.as_ref().map_or(&[], |identity| &identity.is.members));
     let (store, recovery) = open(options, wanted(options, options.me, &map), &map).await?;
     let mut located = Located { me: options.me, map, store, recovery };
     if located.store.incarnations.is_unused()
         && let Some((me, map)) = wait(options, &located).await?
     {
         located.store.renumber(&options.data, &wanted(options, me, &map))?;
-        MapStore::of(&options.data).keep(&map)?;
+        if !map.is_first() {
+            MapStore::of(&options.data).keep(&map)?;
+        }
         (located.me, located.map) = (me, map);
     }
     Ok(located)
+}
+
+/// Returns the map of the configuration. Leaves out sections that were appended after those of the
+/// `founders`, if this node is one of them.
+fn first_map(options: &Options, founders: &[String]) -> ClusterMap {
+    let names: Vec<String> = options.members.iter().map(|member| member.name.clone()).collect();
+    let is_founder = names.starts_with(founders) && founders.contains(&options.contact().name);
+    let count = if is_founder { founders.len() } else { names.len() };
+    if count < names.len() {
+        let appended = names[count..].join(" ");
+        tracing::warn!(
+            "the cluster lacks nodes of the configuration: run `rookery nodes add {appended}`"
+        );
+    }
+    ClusterMap::first(options.members[..count].to_vec(), options.shards, options.replicas)
 }
 
 /// Opens a data directory that has a map.
@@ -117,7 +135,7 @@ async fn open(
     Ok(opened)
 }
 
-/// Asks the other nodes until their map has this node. Returns `None` if the configuration counts.
+/// Asks the other nodes until their map has this node. Returns `None` if none answers.
 async fn wait(
     options: &Options,
     located: &Located,
@@ -137,7 +155,9 @@ async fn wait(
         match answers.into_iter().map(|answer| answer.map).max_by_key(|map| map.version) {
             None if !has_cluster => break,
             None => {}
-            Some(map) if follows_configuration(&map, &contact.name) => break,
+            Some(map) if map.is_first() && map.find(&contact.name).is_some() => {
+                return Ok(Some((options.me, first_map(options, &map.founders))));
+            }
             Some(map) if map.shards() != options.shards => {
                 return Err(StartError::Shards { own: options.shards, theirs: map.shards() });
             }
@@ -164,11 +184,6 @@ async fn wait(
         }
     }
     Ok(None)
-}
-
-/// Returns whether a node with an empty data directory gets its number from the configuration.
-pub(super) fn follows_configuration(map: &ClusterMap, name: &str) -> bool {
-    map.is_first() && map.find(name).is_some()
 }
 
 fn dials(map: &ClusterMap, but: NodeId) -> BTreeSet<String> {

@@ -353,6 +353,12 @@ pub fn recover(
     shards
 }
 
+/// Returns whether a data directory exists, but has never taken part in a cluster.
+#[must_use]
+pub fn is_unused(dir: &Path) -> bool {
+    IncarnationStore::of(dir).is_unused()
+}
+
 /// Returns the size of all checkpoints in a data directory, in bytes. Blocks.
 pub fn checkpoint_bytes(dir: &Path) -> std::io::Result<u64> {
     size::size(&dir.join("state")).map(|size| size.bytes)

@@ -53,7 +53,7 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
     }
     let (meanwhile, after) = (failures(plan.survives_meanwhile), failures(plan.survives));
     lines.push(format!("the cluster survives {meanwhile} during the change, and {after} after it"));
-    if plan.nodes.iter().any(|node| node.state == MemberState::Lost) {
+    if plan.shards_short > 0 {
         lines.push("warning: files without a copy on a running node are lost".to_owned());
     }
     if plan.copies == 1 && !plan.nodes.iter().any(|node| node.standby) {
@@ -83,7 +83,7 @@ pub(super) fn progress(view: &NodesView) -> String {
             "{line}; start {down} again, or continue without its files: rookery nodes remove {down}"
         )
     } else if let Some(down) = named(|node| node.state != MemberState::Lost && !node.up) {
-        format!("{line}; no connection to {down} yet")
+        format!("{line}; waiting for a connection to {down}")
     } else if let Some(leaving) = named(|node| node.state == MemberState::Leaving)
         .filter(|_| view.shards_in_place == view.shards)
     {

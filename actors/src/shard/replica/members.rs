@@ -136,6 +136,12 @@ impl Replica {
         self.members().voters.iter().map(|id| ReplicaId(*id).node())
     }
 
+    /// Returns whether this replica votes, as far as it knows.
+    #[must_use]
+    pub fn votes(&self) -> bool {
+        !self.is_dormant && self.members().voters.contains(&self.raft.raft.id)
+    }
+
     /// Returns the id of a node's newest replica among the members.
     fn id_of(&self, node: NodeId) -> Option<u64> {
         let members = self.members();

@@ -218,9 +218,10 @@ impl Core {
         self.shards.get_mut(&shard).map(|hosted| &mut hosted.replica)
     }
 
-    /// Returns whether each shard has a leader on a reachable node.
+    /// Returns whether each shard with a vote on this node has a leader on a reachable node.
     fn reaches_leaders(&self) -> bool {
-        self.replicas().all(|replica| replica.role().leader.is_some_and(|at| self.router.is_up(at)))
+        let mut voting = self.replicas().filter(|replica| replica.votes());
+        voting.all(|replica| replica.role().leader.is_some_and(|at| self.router.is_up(at)))
     }
 
     /// Returns the time since the worker's start.
@@ -397,11 +398,7 @@ impl Core {
 
     fn inspect(&self, reply: RpcReplyPort<Vec<ShardStatus>>) {
         let (me, map) = (self.router.me(), self.router.map());
-        let is_here = |hosted: &&Hosted| {
-            let votes = !hosted.replica.is_dormant()
-                && hosted.replica.voting_nodes().any(|node| node == me);
-            votes || map.keeps(me, hosted.shard())
-        };
+        let is_here = |hosted: &&Hosted| hosted.replica.votes() || map.keeps(me, hosted.shard());
         let status = self.shards.values().filter(is_here).map(Hosted::status).collect();
         let _gone = reply.send(status);
     }

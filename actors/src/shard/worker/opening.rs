@@ -41,7 +41,9 @@ pub fn open(
 
 fn replica(me: ReplicaId, state: State, recovered: ShardRecovery, settings: &Settings) -> Replica {
     let (shard, shards) = (state.shard(), state.shards);
-    let log = recovered.journal.unwrap_or_default();
+    let mut log = recovered.journal.unwrap_or_default();
+    // The journal writes the commit index late. All truncated entries were committed.
+    log.hard_state.commit = log.hard_state.commit.max(log.start.index);
     let start = LogPosition { index: log.start.index, term: log.start.term };
     let whole = recovered.state == Wholeness::Whole;
     // With a state, the members are those of its checkpoint, because the log is applied from there.

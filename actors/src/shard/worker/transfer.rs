@@ -134,6 +134,11 @@ impl Core {
             let metadata = message.get_snapshot().get_metadata();
             let (index, term) = (metadata.index, metadata.term);
             let Some(hosted) = self.shards.get_mut(&shard) else { return };
+            if !self.router.is_up(node) {
+                // A restarted node would drop the first piece. Raft asks again when it answers.
+                hosted.replica.snapshot_sent(node, false);
+                continue;
+            }
             tracing::info!(%shard, %node, index, "sending a checkpoint");
             self.transfers += 1;
             let transfer = Transfer {
