@@ -46,8 +46,6 @@ struct State {
     maps: BTreeMap<NodeId, Arc<ClusterMap>>,
     /// Last report of each linked node.
     moves: BTreeMap<NodeId, Moves>,
-    /// Last report that this node has sent.
-    reported: Moves,
     /// Shards led here that have the replicas of a version, with that version.
     settled: BTreeMap<ShardId, u64>,
     /// Version of the map under which this node has handed over its files and clients.
@@ -69,7 +67,6 @@ impl Membership {
             offered: None,
             maps: BTreeMap::new(),
             moves: BTreeMap::new(),
-            reported: Moves::default(),
             settled: BTreeMap::new(),
             empty_at: None,
             is_duplicate: false,
@@ -188,15 +185,11 @@ impl Router {
         }
     }
 
-    /// Adds the facts about the membership for a new link.
-    pub(super) fn with_membership(&self, mut facts: Facts) -> Facts {
-        let state = self.membership();
-        if let Some(contact) = state.contacts.get(&self.me()) {
-            facts = facts.with(facts::CONTACT, contact);
-        }
-        match state.map.is_changing {
-            true => facts.with(facts::MOVES, &state.own_moves()),
-            false => facts,
+    /// Adds the addresses of this node to the facts for a new link.
+    pub(super) fn with_contact(&self, facts: Facts) -> Facts {
+        match self.membership().contacts.get(&self.me()) {
+            Some(contact) => facts.with(facts::CONTACT, contact),
+            None => facts,
         }
     }
 
@@ -233,16 +226,14 @@ impl Router {
         state.moves.remove(&node);
     }
 
-    /// Sends the progress of this node to the others, if it has changed.
+    /// Sends the progress of this node to the others, while a change runs.
     pub(super) fn report_moves(&self) {
-        let mut state = self.membership();
-        let moves = state.own_moves();
-        if !state.map.is_changing || state.reported == moves {
-            return;
+        let state = self.membership();
+        if state.map.is_changing {
+            let facts = Facts::default().with(facts::MOVES, &state.own_moves());
+            drop(state);
+            self.tell_facts(&facts);
         }
-        state.reported = moves.clone();
-        drop(state);
-        self.tell_facts(&Facts::default().with(facts::MOVES, &moves));
     }
 
     /// Returns the Raft id of a node's replicas, if the node is ready for the shards of this version.
