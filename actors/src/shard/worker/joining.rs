@@ -113,6 +113,14 @@ impl Core {
     /// replicas is a member. Each keeps its vote and the end of its log, in case the shard returns.
     fn discard_moved(&mut self, map: &ClusterMap) {
         let me = self.router.me();
+        // The sender of an unfinished checkpoint has given up.
+        let is_abandoned = |hosted: &&Hosted| {
+            let is_unfinished = hosted.arrival.as_ref().is_some_and(|arrival| !arrival.is_handed());
+            is_unfinished && !hosted.replica.is_installing() && !map.keeps(me, hosted.shard())
+        };
+        let abandoned: Vec<ShardId> =
+            self.shards.values().filter(is_abandoned).map(Hosted::shard).collect();
+        abandoned.into_iter().for_each(|shard| self.drop_arrival(shard));
         for (shard, hosted) in self.shards.iter_mut().filter(|(shard, _)| !map.keeps(me, **shard)) {
             let replica = &hosted.replica;
             let is_busy = hosted.storing.is_running()
