@@ -105,11 +105,13 @@ fn reply(replica: &Replica, node: NodeId, fetch: Fetch, entries: &[Entry], out: 
     let Fetch { from: to, ticket, group, last, .. } = fetch;
     let mut messages: Vec<Entry> =
         entries.iter().filter(|entry| entry.n.0 <= last.0).cloned().collect();
-    let known = replica.state().mailbox(&UserId::of_group(&group));
+    let owner = UserId::of_group(&group);
+    let known = replica.state().mailbox(&owner);
     if let Some(known) = known {
         known.hide_erased(&mut messages);
     }
-    let gone = match replica.role().serves {
+    // The mailbox can leave memory while a run is read. Its messages are still there.
+    let gone = match replica.role().serves && replica.state().cold(&owner).is_none() {
         true => known.map_or(last, |known| Seq(known.log().low().0)),
         false => Seq(0),
     };
