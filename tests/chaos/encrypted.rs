@@ -50,7 +50,7 @@ pub(crate) struct Book {
     digits: Mutex<HashMap<String, String>>,
     /// Removed devices, as `USER/DEVICE`.
     removed: Mutex<HashSet<String>>,
-    /// Missing conditions of the unfinished devices, by `USER/DEVICE`.
+    /// Missing conditions of the unfinished devices, by `USER/DEVICE`, and of unfinished requests.
     waiting: Mutex<BTreeMap<String, String>>,
 }
 
@@ -66,6 +66,22 @@ impl Book {
         let unfinished = waiting.iter().filter(|(_, what)| !what.is_empty());
         let lines = unfinished.map(|(name, what)| format!("{name} waits for {what}"));
         lines.collect::<Vec<_>>().join("; ")
+    }
+
+    /// Repeats a request until it succeeds. Faults of the cluster can last longer than its own
+    /// retries. Meanwhile, `step` is among the missing conditions, with its last error.
+    async fn insist<T, F>(&self, step: String, request: impl Fn() -> F)
+    where
+        F: Future<Output = Result<T, Fault>>,
+    {
+        locked(&self.waiting).insert(step.clone(), "a reply".to_owned());
+        // The answer to an earlier attempt can be lost.
+        while let Some(fault) = request().await.err().filter(|fault| fault.code != "not_found") {
+            assert!(fault.retry || fault.code == "encryption", "{step}: {fault}");
+            locked(&self.waiting).insert(step.clone(), format!("another attempt after `{fault}`"));
+            sleep(Duration::from_secs(1)).await;
+        }
+        locked(&self.waiting).remove(&step);
     }
 }
 
@@ -97,6 +113,8 @@ struct Device {
     asking: JoinSet<(String, Value)>,
     /// Approvals and removals of other devices.
     serving: JoinSet<()>,
+    /// Other devices that have asked for approval.
+    requested: HashSet<String>,
     is_connected: bool,
     is_approved: bool,
     count: u64,
@@ -134,6 +152,7 @@ pub(crate) async fn live(person: Person, shared: Shared, seed: u64, book: Arc<Bo
         sending: JoinSet::new(),
         asking: JoinSet::new(),
         serving: JoinSet::new(),
+        requested: HashSet::new(),
         is_connected,
         is_approved: false,
         count: 0,
@@ -381,6 +400,10 @@ impl Device {
 
     /// Approves a new device. Removes a guest after some time.
     fn approve(&mut self, device: String) {
+        // A guest that sees its removal before its logout asks again, with new keys and digits.
+        if !self.requested.insert(device.clone()) {
+            return;
+        }
         let (encryption, client) = (self.encryption.clone(), self.client.clone());
         let (book, name) = (Arc::clone(&self.book), format!("{}/{device}", self.person.user));
         let stays = book.lasts / 4;
@@ -393,12 +416,15 @@ impl Device {
                 assert!(Instant::now() < until, "{name} shows no digits");
                 sleep(Duration::from_millis(100)).await;
             };
-            insist(|| encryption.approve(&device, &digits)).await;
+            book.insist(format!("the approval of {name}"), || encryption.approve(&device, &digits))
+                .await;
             if device == GUEST {
                 sleep(stays).await;
-                insist(|| encryption.remove_device(&device)).await;
-                locked(&book.removed).insert(name);
-                insist(|| client.remove_device(&device)).await;
+                book.insist(format!("the removal of {name}"), || encryption.remove_device(&device))
+                    .await;
+                locked(&book.removed).insert(name.clone());
+                book.insist(format!("the logout of {name}"), || client.remove_device(&device))
+                    .await;
             }
         });
     }
@@ -474,18 +500,6 @@ impl Device {
             }
             Err(fault) => panic!("{}: {cid} was not sent: {fault}", self.name()),
         }
-    }
-}
-
-/// Repeats a request until it succeeds. Faults of the cluster can last longer than its own retries.
-async fn insist<T, F: Future<Output = Result<T, Fault>>>(request: impl Fn() -> F) {
-    while let Err(fault) = request().await {
-        // The answer to an earlier attempt can be lost.
-        if fault.code == "not_found" {
-            return;
-        }
-        assert!(fault.retry || fault.code == "encryption", "{fault}");
-        sleep(Duration::from_secs(1)).await;
     }
 }
 
