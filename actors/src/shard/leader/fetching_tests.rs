@@ -415,8 +415,8 @@ fn an_overdue_chat_list_omits_missing_messages() {
     assert!(bench.pass(AGES).is_empty());
 }
 
-#[test]
-fn an_unreadable_run_does_not_block_other_requests() {
+/// Returns a replica of a group with its older messages on disk, and a request for two of them.
+fn group_on_disk() -> (Bench, Fetch) {
     let mut bench = Bench::new();
     let (club, ann) = (group("club"), user("ann"));
     let owner = UserId::of_group(&club);
@@ -435,7 +435,27 @@ fn an_unreadable_run_does_not_block_other_requests() {
     }
     let (_, _, saved) = bench.replica.state_mut().checkpoint();
     bench.replica.state_mut().checkpointed(&saved);
-    let fetch = Fetch { from: ShardId(0), ticket: 1, group: club, first: Seq(2), last: Seq(3) };
+    (bench, Fetch { from: ShardId(0), ticket: 1, group: club, first: Seq(2), last: Seq(3) })
+}
+
+#[test]
+fn a_group_that_leaves_memory_during_a_read_has_no_deleted_messages() {
+    let (mut bench, fetch) = group_on_disk();
+    let mut out = Vec::new();
+    bench.leader.fetch(&bench.replica, NodeId(1), fetch, &mut out);
+    let Some(Output::LoadRun(owner, _, For::GroupMessages(ticket))) = out.pop() else {
+        panic!("the run is not read");
+    };
+    bench.replica.state_mut().evict(usize::MAX, |_| false);
+    assert!(bench.replica.state().cold(&owner).is_some());
+    bench.leader.read_group_messages(&bench.replica, ticket, &posts("club", 2..=2), &mut out);
+    let Some(Output::Fetched(_, fetched)) = out.pop() else { panic!("there is no reply") };
+    assert_eq!((fetched.messages.len(), fetched.gone), (1, Seq(0)));
+}
+
+#[test]
+fn an_unreadable_run_does_not_block_other_requests() {
+    let (mut bench, fetch) = group_on_disk();
     for at in 0..=SERVING_MAX {
         let mut out = Vec::new();
         bench.leader.fetch(&bench.replica, NodeId(1), fetch.clone(), &mut out);
