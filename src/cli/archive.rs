@@ -89,7 +89,8 @@ pub(crate) fn save(options: &Archive) -> Outcome {
             DiskTrust::Unsafe
         }
     };
-    let saved = archive::save(data, to, *incomplete, disk, &mut show("saving"));
+    let (mut read, mut written) = (show("reading"), show("saving"));
+    let saved = archive::save(data, to, *incomplete, disk, (&mut read, &mut written));
     let (Contents { cluster, saved, .. }, lacking) = saved.map_err(|error| failed(&error))?;
     let mailboxes: usize = saved.iter().map(|shard| shard.mailboxes).sum();
     let lacking: Vec<String> = lacking.iter().map(ToString::to_string).collect();

@@ -66,14 +66,15 @@ impl Source {
 
 /// Saves a stopped cluster to `to`, from the data directories of its nodes.
 ///
-/// With `incomplete`, shards are saved from whatever is left of them. Returns the contents, and the
-/// shards of which confirmed messages may be missing.
+/// With `incomplete`, shards are saved from whatever is left of them. All shards are read and
+/// compared before the first one is written. Returns the contents, and the shards of which confirmed
+/// messages may be missing.
 pub fn save(
     dirs: &[PathBuf],
     to: &Path,
     incomplete: bool,
     disk: DiskTrust,
-    progress: Progress<'_>,
+    (read, written): (Progress<'_>, Progress<'_>),
 ) -> Result<(Contents, Vec<ShardId>), ArchiveError> {
     let options = options(disk);
     // The same directory can have several names.
@@ -108,8 +109,11 @@ pub fn save(
     if !lacking.is_empty() && !incomplete {
         return Err(ArchiveError::Incomplete(lacking));
     }
-    let marks: Vec<Vec<Mark>> =
-        all().map(|shard| marks(&sources, (shard, is.shards))).collect::<Result<_, _>>()?;
+    let mut marks = Vec::new();
+    for shard in all() {
+        marks.push(marks_of(&sources, (shard, is.shards))?);
+        read(marks.len(), usize::from(is.shards));
+    }
     lacking = all().filter(|shard| lacking.contains(shard) || is_behind(&marks, *shard)).collect();
     if !lacking.is_empty() && !incomplete {
         return Err(ArchiveError::Moments);
@@ -124,7 +128,7 @@ pub fn save(
             state.mend(other, received, first);
         }
         saved.push(Saved { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
-        progress(usize::from(shard.0) + 1, usize::from(is.shards));
+        written(saved.len(), usize::from(is.shards));
     }
     let incarnations = sources.iter().flat_map(|source| {
         let record = &source.store.incarnations;
@@ -186,7 +190,10 @@ fn is_behind(marks: &[Vec<Mark>], shard: ShardId) -> bool {
 }
 
 /// Returns the marks of one shard about each shard.
-fn marks(sources: &[Source], (shard, shards): (ShardId, u16)) -> Result<Vec<Mark>, ArchiveError> {
+fn marks_of(
+    sources: &[Source],
+    (shard, shards): (ShardId, u16),
+) -> Result<Vec<Mark>, ArchiveError> {
     let state = state_of(best(sources, shard), (shard, shards))?;
     let marks = |other: ShardId| {
         let (first, end) = state.outbox().range(other);
@@ -297,4 +304,28 @@ pub(super) fn wait<T: Send + 'static>(ask: impl FnOnce(Reply<T>)) -> Result<T, S
     // The receiver waits below.
     ask(Box::new(move |result| drop(answer.send(result))));
     answered.recv().unwrap_or(Err(StoreError::Stopped))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns which of two shards are behind. The first has the envelopes `first..end` for the
+    /// second, which has applied `received`.
+    fn behind(first: u64, end: u64, received: u64) -> [bool; 2] {
+        let unused = Mark { received: 0, first: 1, end: 1 };
+        let sender = vec![unused, Mark { first, end, ..unused }];
+        let receiver = vec![Mark { received, ..unused }, unused];
+        let marks = [sender, receiver];
+        [0, 1].map(|shard| is_behind(&marks, ShardId(shard)))
+    }
+
+    #[test]
+    fn shards_from_different_moments_disagree_about_their_envelopes() {
+        for received in 4..8 {
+            assert_eq!(behind(5, 8, received), [false, false], "{received} received");
+        }
+        assert_eq!(behind(5, 8, 8), [true, false], "envelope 8 was sent later");
+        assert_eq!(behind(5, 8, 3), [false, true], "envelope 4 was applied later");
+    }
 }
