@@ -128,7 +128,7 @@ impl View {
     fn observe_readiness(&self, own: &[ShardStatus]) -> bool {
         let health = self.health();
         let seen = |(shard, nodes): (&ShardId, &Vec<NodeId>)| {
-            let is_led = self.leader(*shard).is_some();
+            let is_led = self.router.serving_leader(*shard).is_some();
             let reachable = nodes.iter().filter(|node| self.router.is_up(**node)).count();
             let lost_link =
                 self.router.leader(*shard).is_some_and(|(_, leader)| !self.router.is_up(leader));
@@ -186,12 +186,6 @@ impl View {
         self.router.map().name(node)
     }
 
-    /// Returns term and leader of a shard; `None` if the last known leader is unreachable or no
-    /// longer leads it.
-    fn leader(&self, shard: ShardId) -> Option<(u64, NodeId)> {
-        self.router.leader(shard).filter(|leader| self.router.still_serves(shard, *leader))
-    }
-
     fn node(&self, id: NodeId, node: &Member) -> NodeView {
         let mut view = NodeView {
             name: node.name.clone(),
@@ -206,7 +200,7 @@ impl View {
             metrics: None,
         };
         let leads = (0..self.router.shards())
-            .filter(|shard| self.leader(ShardId(*shard)).is_some_and(|l| l.1 == id));
+            .filter(|shard| self.router.serving_leader(ShardId(*shard)).is_some_and(|l| l.1 == id));
         view.leads = u32::try_from(leads.count()).unwrap_or(u32::MAX);
         if id == self.me {
             let draining = self.router.is_draining();
@@ -292,7 +286,7 @@ impl View {
         shard: ShardId,
         health: &BTreeMap<ShardId, ShardHealth>,
     ) -> ShardView {
-        let leader = self.leader(shard);
+        let leader = self.router.serving_leader(shard);
         let health = health.get(&shard).filter(|_| leader.is_some());
         // After an edit of `cluster.replicas`, a shard can have more replicas than configured. While
         // a shard moves, only its present voters count: their successors are not missing.
@@ -326,7 +320,8 @@ impl View {
         let mut all = BTreeMap::new();
         let mut take = |node: NodeId, health: Vec<ShardHealth>| {
             for shard in health {
-                if self.leader(shard.shard).is_some_and(|(_, leader)| leader == node) {
+                if self.router.serving_leader(shard.shard).is_some_and(|(_, leader)| leader == node)
+                {
                     all.insert(shard.shard, shard);
                 }
             }

@@ -150,8 +150,8 @@ impl Rules {
     }
 
     /// Sets the number of replicas of each shard, if not all nodes have one.
-    #[must_use]
-    pub const fn with_replicas(mut self, replicas: usize) -> Self {
+    #[cfg(test)]
+    pub(super) const fn with_replicas(mut self, replicas: usize) -> Self {
         self.replicas = replicas;
         self
     }

@@ -93,25 +93,26 @@ impl Router {
         read(&self.0.clocks).agreed(self.0.clock.wall(), self.running())
     }
 
-    /// Returns whether a node leads a shard in this term and serves requests for it, by its last
-    /// heartbeat.
+    /// Returns the last known leader of a shard with its term, if it is reachable and, by its last
+    /// heartbeat, still serves requests.
     #[must_use]
-    pub fn still_serves(&self, shard: ShardId, (term, node): (u64, NodeId)) -> bool {
-        if node == self.0.me {
-            return self.0.serving[usize::from(shard.0)].load(Ordering::Acquire);
-        }
-        let peers = read(&self.0.peers);
-        let beat = peers.get(&node).filter(|peer| peer.up).and_then(|peer| peer.beat.as_ref());
-        beat.is_some_and(|beat| beat.leads.contains(&(shard, term)))
+    pub fn serving_leader(&self, shard: ShardId) -> Option<(u64, NodeId)> {
+        let (term, node) = self.leader(shard)?;
+        let serves = if node == self.0.me {
+            self.0.serving[usize::from(shard.0)].load(Ordering::Acquire)
+        } else {
+            let peers = read(&self.0.peers);
+            let beat = peers.get(&node).filter(|peer| peer.up).and_then(|peer| peer.beat.as_ref());
+            beat.is_some_and(|beat| beat.leads.contains(&(shard, term)))
+        };
+        serves.then_some((term, node))
     }
 
     /// Returns whether every shard has a leader on another node than this one.
     #[must_use]
     pub fn can_spare(&self, node: NodeId) -> bool {
-        (0..self.0.shards).map(ShardId).all(|shard| {
-            let leader = self.leader(shard).filter(|(_, leader)| *leader != node);
-            leader.is_some_and(|leader| self.still_serves(shard, leader))
-        })
+        let mut leaders = (0..self.0.shards).map(|shard| self.serving_leader(ShardId(shard)));
+        leaders.all(|leader| leader.is_some_and(|(_, leader)| leader != node))
     }
 
     /// Returns the content of the next heartbeat.
@@ -178,16 +179,16 @@ mod tests {
     fn every_heartbeat_lists_the_led_shards() {
         let (router, shard) = (router(1), ShardId(2));
         router.serves(shard, 5, true);
-        assert!(router.still_serves(shard, (5, NodeId(1))));
+        assert_eq!(router.serving_leader(shard), Some((5, NodeId(1))));
         router.serves(shard, 5, false);
         assert_eq!(router.leader(shard), Some((5, NodeId(1))), "no other leader is known");
-        assert!(!router.still_serves(shard, (5, NodeId(1))));
+        assert_eq!(router.serving_leader(shard), None);
         router.record_heartbeat(NodeId(2), beat(0, &[(shard, 6)]));
-        assert!(!router.still_serves(shard, (6, NodeId(2))), "the node is unreachable");
+        assert_eq!(router.serving_leader(shard), None, "the node is unreachable");
         router.link(NodeId(2), true);
-        assert!(router.still_serves(shard, (6, NodeId(2))));
+        assert_eq!(router.serving_leader(shard), Some((6, NodeId(2))));
         router.record_heartbeat(NodeId(2), beat(0, &[]));
-        assert!(!router.still_serves(shard, (6, NodeId(2))));
+        assert_eq!(router.serving_leader(shard), None);
     }
 
     #[test]

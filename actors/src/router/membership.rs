@@ -293,10 +293,8 @@ impl Router {
         let (map, now) = (self.map(), self.running());
         let up: BTreeSet<NodeId> =
             map.nodes.keys().copied().filter(|node| self.replica(*node).is_some()).collect();
-        let is_led = |shard: &ShardId| {
-            self.leader(*shard).is_some_and(|leader| self.still_serves(*shard, leader))
-        };
-        let leaderless = map.placement.keys().filter(|shard| !is_led(shard)).count();
+        let leaders = map.placement.keys().map(|shard| self.serving_leader(*shard));
+        let leaderless = leaders.filter(Option::is_none).count();
         let mut state = self.membership();
         state.waiting.retain(|_, (_, at)| now.saturating_sub(*at) < WAITING_FOR);
         let waiting = state.waiting.values().map(|(waiting, _)| waiting.clone()).collect();
