@@ -105,8 +105,15 @@ impl Nodes {
             return Err(upgrading());
         }
         let situation = self.situation(&map).await;
-        let plan = rules::plan(&map, &request(asked)?, &situation).map_err(refused)?;
+        let plan = rules::plan(&map, &request(asked.clone())?, &situation).map_err(refused)?;
         let view = describe(&map, &plan, &situation);
+        if let Some(name) = asked.lost.and_then(|lost| view.lost().find(|it| !lost.contains(it))) {
+            let detail = format!(
+                "node {name} has gone down since this plan was made; start it, or repeat the \
+                 command to get a plan without it"
+            );
+            return Err(Problem::new(Code::Conflict, detail));
+        }
         Ok((plan.map, view))
     }
 

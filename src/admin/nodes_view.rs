@@ -78,6 +78,8 @@ pub struct NodesChange {
     pub copies: Option<u16>,
     /// Version from the plan. The request is refused if the map has another one.
     pub version: Option<u64>,
+    /// Lost nodes of the plan. The request is refused if it would lose another one.
+    pub lost: Option<Vec<String>>,
 }
 
 /// Answer of `POST /admin/nodes` and `POST /admin/nodes/plan`.
@@ -103,4 +105,11 @@ pub struct PlanView {
     pub survives_meanwhile: usize,
     /// Number of nodes that may fail after the change.
     pub survives: usize,
+}
+
+impl PlanView {
+    /// Returns the names of the nodes that are removed without waiting for their data.
+    pub fn lost(&self) -> impl Iterator<Item = &String> {
+        self.nodes.iter().filter(|node| node.state == MemberState::Lost).map(|node| &node.name)
+    }
 }

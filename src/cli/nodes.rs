@@ -143,7 +143,8 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
     if !how.yes {
         confirm()?;
     }
-    post(&client, "/admin/nodes", &NodesChange { version: Some(plan.version), ..change }).await?;
+    let (version, lost) = (Some(plan.version), Some(plan.lost().cloned().collect()));
+    post(&client, "/admin/nodes", &NodesChange { version, lost, ..change }).await?;
     eprintln!(
         "the change has begun, and continues without this command; `rookery nodes wait` follows it"
     );

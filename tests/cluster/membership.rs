@@ -1,10 +1,12 @@
 //! Promise: nodes are added, removed, replaced, renamed and moved while the cluster serves its users.
 
+use std::cell::Cell;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use serde_json::Value;
+use hyper::Method;
+use serde_json::{Value, json};
 use toml::Table;
 
 use crate::config_edit::edited;
@@ -63,12 +65,27 @@ async fn nodes(cluster: &Cluster, words: &str) -> (Option<i32>, String) {
 
 /// Begins a change. Repeats the command while it may succeed later.
 async fn begin(cluster: &Cluster, words: &str) {
+    let has_failed = Cell::new(false);
     eventually(&format!("`nodes {words}` should begin"), || async {
         let (code, text) = nodes(cluster, &format!("{words} --yes --no-wait")).await;
-        assert!(matches!(code, Some(0 | 1)), "{words}: {text}");
-        (code == Some(0)).then_some(())
+        // An attempt without an answer can have made the change. The next one is then refused.
+        let has_begun = code == Some(0) || (code == Some(2) && has_failed.get());
+        assert!(has_begun || code == Some(1), "{words}: {text}");
+        has_failed.set(true);
+        has_begun.then_some(())
     })
     .await;
+}
+
+/// Repeats a command until it ends with this exit code and text. On a busy machine, a temporary
+/// refusal can come first. Returns the whole output.
+async fn refused(cluster: &Cluster, words: &str, code: i32, says: &str) -> String {
+    eventually(&format!("`nodes {words}` should say `{says}`"), || async {
+        let (actual, text) = nodes(cluster, words).await;
+        assert_ne!(actual, Some(0), "{words}: {text}");
+        (actual == Some(code) && text.contains(says)).then_some(text)
+    })
+    .await
 }
 
 /// Waits until a node has exactly these members, and no change is running.
@@ -121,8 +138,7 @@ async fn a_cluster_grows_from_one_node_to_five_and_shrinks_to_another_one() {
     }
     traffic.goes_on(50).await;
 
-    let (code, text) = nodes(&cluster, "remove c d --yes").await;
-    assert!(code == Some(2) && text.contains("rookery nodes copies"), "{text}");
+    refused(&cluster, "remove c d --yes", 2, "rookery nodes copies").await;
     begin(&cluster, "copies 1").await;
     restart(&cluster, "e", "e");
     settles(&cluster, "e", "c d e").await;
@@ -149,15 +165,20 @@ async fn a_dead_node_is_replaced_and_refused_when_it_returns() {
         nodes(&cluster, "").await.1.contains("rookery nodes add d").then_some(())
     })
     .await;
-    let (code, text) = nodes(&cluster, "add d --yes").await;
-    assert!(code == Some(1) && text.contains("node c is down"), "{text}");
-    let plan = eventually("all shards should have leaders", || async {
-        let (code, text) = nodes(&cluster, "replace c --by d").await;
-        (code == Some(2)).then_some(text)
-    });
-    let plan = plan.await;
-    assert!(plan.contains("8 replicas to copy") && plan.contains("add --yes"), "{plan}");
+    refused(&cluster, "add d --dry-run", 1, "node c is down").await;
+    let plan = refused(&cluster, "replace c --by d", 2, "add --yes").await;
+    assert!(plan.contains("8 replicas to copy"), "{plan}");
     assert!(plan.contains("survives no failed node during the change"), "{plan}");
+    // A plan from the time when the node was up promised to wait for its files.
+    let url = format!("{}/admin/nodes", cluster.admin_url("a"));
+    let (token, earlier) =
+        (cluster.admin_token(), json!({"add": ["d"], "remove": ["c"], "lost": []}));
+    eventually("the earlier plan should be refused", || async {
+        let answer = web::call(Method::POST, &url, Some(&token), Some(&earlier)).await.unwrap();
+        assert_eq!(answer.status, 409, "{}", answer.text);
+        answer.text.contains("node c has gone down").then_some(())
+    })
+    .await;
     begin(&cluster, "replace c --by d").await;
     settles(&cluster, "d", "a b d").await;
     cluster.node_ready("d").await;
@@ -189,8 +210,7 @@ async fn a_dead_node_is_replaced_and_refused_when_it_returns() {
 #[tokio::test]
 async fn a_node_gets_another_name_and_another_address() {
     let (cluster, ..) = create("abc").await;
-    let (code, text) = nodes(&cluster, "rename b Berlin --yes").await;
-    assert!(code == Some(2) && text.contains("characters of a-z"), "{text}");
+    refused(&cluster, "rename b Berlin --yes", 2, "characters of a-z").await;
     begin(&cluster, "rename b berlin").await;
     let (code, text) = nodes(&cluster, "wait").await;
     assert!(code == Some(0) && text.contains("no change is running"), "{text}");
@@ -223,6 +243,8 @@ async fn a_second_node_is_a_copy_without_a_vote() {
     })
     .await;
     start(&cluster, "a", "a");
+    // Before, the command would ask node b, which counts itself as a member.
+    cluster.node_ready("a").await;
     begin(&cluster, "add b").await;
     settles(&cluster, "a", "a b").await;
     assert!(nodes(&cluster, "").await.1.contains("without a vote"));
