@@ -37,6 +37,12 @@ fn check(from: &str, to: &str, key: &str, says: &str) {
 }
 
 #[test]
+fn the_configuration_for_kubernetes_is_valid() {
+    let text = include_str!("../../packaging/kubernetes.toml");
+    assert_eq!(Config::parse("kubernetes.toml", text).unwrap().nodes.len(), 3);
+}
+
+#[test]
 fn the_committed_example_shows_exactly_the_defaults() {
     let config = Config::parse("cluster.toml", EXAMPLE).unwrap();
     let short = "[cluster]\nname='example'\ncookie='0123456789abcdef'\n[[node]]\nname='a'\n\
