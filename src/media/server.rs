@@ -78,6 +78,7 @@ impl Server {
         let listening = self.stage.subscribe();
         runtime.spawn(rest::serve(listener, media.router(), settings, listening));
         runtime.spawn(Arc::clone(media).measure());
+        runtime.spawn(Arc::clone(media).retry_silent());
         runtime.spawn(Arc::clone(media).clean_bucket());
         runtime.spawn(repair.run());
     }

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use http_body_util::Full;
 use hyper::{Method, Request};
+use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
@@ -226,6 +227,22 @@ async fn a_clock_that_is_months_ahead_deletes_no_file() {
     fs::remove_dir_all(cluster.data(&node).join("media")).unwrap();
     start(&cluster, &node, &[&clock]);
     are_copied(&cluster, &id, &file, 2).await;
+}
+
+#[tokio::test]
+async fn the_status_shows_the_return_of_a_node_without_an_upload_or_a_repair() {
+    let cluster = cluster_with_repair(&["ROOKERY_FILES_REPAIR_MS=600000"]).await;
+    let alice = cluster.user("alice").await;
+    let without = || async { cluster.view("a").await["files"]["without"].clone() };
+    cluster.kill9("c");
+    eventually("an upload should miss node c", || async {
+        upload_at_last(&cluster.media_url("a"), &alice, &File::new(1_000)).await;
+        (without().await == json!(["c"])).then_some(())
+    })
+    .await;
+    cluster.start_node("c");
+    eventually("node c should be back", || async { without().await[0].is_null().then_some(()) })
+        .await;
 }
 
 #[tokio::test]
