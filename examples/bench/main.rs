@@ -39,8 +39,8 @@ use self::report::{Page, Section};
 
 /// Measures speed and memory use of clusters that it starts itself, and writes a report.
 ///
-/// One of --all and --only is required. All parts take about a quarter of an hour, with --quick
-/// three minutes.
+/// One of --all and --only is required. All parts take up to twenty minutes, with --quick
+/// four minutes.
 #[derive(Parser)]
 #[command(group = clap::ArgGroup::new("parts").required(true))]
 struct Arguments {

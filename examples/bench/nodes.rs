@@ -15,6 +15,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use rand::Rng;
 use rookery::admin::ClusterView;
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
@@ -22,6 +23,7 @@ use crate::Stage;
 
 pub(crate) const SECRET: &str = "bench-only-bench-only-bench-only-bench-only";
 pub(crate) const NAME: &str = "bench";
+const CONFIG: &str = "cluster.toml";
 /// Maximum time until a new cluster serves requests.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum wait for an even distribution of leaders. After it, the measurement starts anyway.
@@ -62,21 +64,20 @@ impl Nodes {
             let (client, admin) = (ports[3 * index], ports[3 * index + 1]);
             nodes.push(Node { name, client, admin, process: None });
         }
-        let config = dir.path().join("cluster.toml");
-        fs::write(&config, settings(&nodes, &ports, dir.path())?)?;
+        fs::write(dir.path().join(CONFIG), settings(&nodes, &ports, dir.path())?)?;
         let mut cluster = Self { nodes, dir };
         for index in 0..count {
-            cluster.launch(stage, &config, index)?;
+            cluster.launch(stage, index)?;
         }
         cluster.ready().await?;
         Ok(cluster)
     }
 
-    fn launch(&mut self, stage: &Stage, config: &Path, index: usize) -> anyhow::Result<()> {
+    fn launch(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
         let node = &mut self.nodes[index];
         let log = fs::File::create(self.dir.path().join(format!("{}.log", node.name)))?;
         let mut command = Command::new(&stage.rookery);
-        command.arg("node").arg("--config").arg(config);
+        command.arg("node").arg("--config").arg(self.dir.path().join(CONFIG));
         // Standard input closes when this program ends for any reason. The node then ends too.
         command.args(["--name", &node.name, "--exit-with-stdin"]).stdin(Stdio::piped());
         command.stdout(log.try_clone()?).stderr(log).process_group(0).kill_on_drop(true);
@@ -187,6 +188,19 @@ impl Nodes {
             process.start_kill()?;
         }
         Ok(())
+    }
+
+    /// Stops a node with SIGTERM, starts it again, and waits until the cluster is ready.
+    pub(crate) async fn restart(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
+        let mut process = self.nodes[index].process.take().context("the node is not running")?;
+        // `wait` would close standard input, which also stops the node.
+        let _input = process.stdin.take();
+        let pid = process.id().and_then(|id| Pid::from_raw(id.cast_signed()));
+        kill_process(pid.context("the node has ended")?, Signal::TERM)?;
+        let status = process.wait().await?;
+        anyhow::ensure!(status.success(), "the node ended ({status}): {}", self.last_words());
+        self.launch(stage, index)?;
+        self.ready().await
     }
 
     pub(crate) fn pids(&self) -> impl Iterator<Item = u32> {

@@ -1,8 +1,10 @@
-//! Failures: a reconnect storm, and the loss of a node.
+//! Failures: a reconnect storm, the loss of a node, and a rolling restart.
+
+use actors::clock;
 
 use crate::Stage;
 use crate::figures::{Chart, Columns, Figure, Found, Goal, Scale, Series, short};
-use crate::generator::{Generator, number, report};
+use crate::generator::{Generator, number, report, sum};
 use crate::nodes::Nodes;
 
 /// Number of clients in the reconnect storm.
@@ -11,6 +13,8 @@ const STORM: u64 = 10_000;
 const PARALLEL: u32 = 128;
 /// Messages per second while a node fails.
 const RATE: u32 = 2_000;
+/// Duration of the load during a rolling restart, in seconds.
+const RESTART_SECONDS: u64 = 40;
 
 pub(crate) async fn storm(stage: &Stage) -> anyhow::Result<Found> {
     let mut found = Found::default();
@@ -100,4 +104,45 @@ pub(crate) async fn failover(stage: &Stage) -> anyhow::Result<Found> {
         series: vec![Series { name: "any client".to_owned(), points }],
     });
     Ok(found)
+}
+
+pub(crate) async fn restart(stage: &Stage) -> anyhow::Result<Found> {
+    let mut columns = Columns::default();
+    for run in 0..stage.runs {
+        stage.say(&format!("run {}: 50 × 8, SIGTERM for each node", run + 1));
+        let mut nodes = Nodes::start(stage, 3).await?;
+        let arguments = format!("--pairs 50 --outstanding 8 --seconds {RESTART_SECONDS}");
+        let mut generator = Generator::start(stage, &nodes, &arguments)?;
+        generator.until("measuring").await?;
+        let begin = clock::monotonic();
+        for index in 0..3 {
+            nodes.restart(stage, index).await?;
+        }
+        let took = begin.elapsed();
+        anyhow::ensure!(
+            took.as_secs() < RESTART_SECONDS,
+            "the restarts took {} s, longer than the load; stop other programs",
+            took.as_secs()
+        );
+        let report = generator.finish().await?;
+        columns.push(&[
+            number(&report, "/longest_gap_ms/p99"),
+            sum(&report, "/put_off"),
+            sum(&report, "/errors") - number(&report, "/errors/goaway"),
+            took.as_secs_f64(),
+            number(&report, "/delivered_per_s"),
+        ]);
+    }
+    let rows = [
+        ("longest time without a check mark, 99 % of the clients", "ms", Some(1_000.0)),
+        ("messages refused temporarily", "", Some(0.0)),
+        ("failed messages, and connections that ended without `goaway`", "", Some(0.0)),
+        ("time for all three nodes", "s", None),
+        ("messages delivered", "/s", None),
+    ];
+    let figures = rows.into_iter().enumerate().map(|(at, (what, unit, most))| {
+        let figure = Figure::new(format!("rolling restart: {what}"), unit, columns.take(at));
+        Figure { goal: most.map(Goal::AtMost), ..figure }
+    });
+    Ok(Found { figures: figures.collect(), ..Found::default() })
 }

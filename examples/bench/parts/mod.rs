@@ -39,6 +39,8 @@ pub(crate) enum Part {
     Storm,
     /// Loss of a node under load.
     Failover,
+    /// Restart of all nodes in turn, at full load.
+    Restart,
     /// The same load on ejabberd, if it is installed.
     Compare,
     /// Uploads and downloads, compared with nginx, and messages beside uploads.
@@ -49,7 +51,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// All parts, in the order of measurement.
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Throughput,
         Self::Latency,
         Self::Offline,
@@ -59,6 +61,7 @@ impl Part {
         Self::Idle,
         Self::Storm,
         Self::Failover,
+        Self::Restart,
         Self::Compare,
         Self::Media,
         Self::Floors,
@@ -79,6 +82,7 @@ impl Part {
             Self::Idle => "Idle users",
             Self::Storm => "Logins and reconnect storm",
             Self::Failover => "Loss of a node",
+            Self::Restart => "Rolling restart",
             Self::Compare => "Comparison with ejabberd",
             Self::Media => "Files",
             Self::Floors => "Limits of this machine",
@@ -86,6 +90,7 @@ impl Part {
     }
 
     /// Returns the description for the report.
+    #[expect(clippy::too_many_lines, reason = "one text for each part")]
     pub(crate) fn what(self) -> &'static str {
         match self {
             Self::Throughput => {
@@ -140,6 +145,11 @@ impl Part {
                  fixed rate to three nodes. Each figure is the longest time that a sender\n\
                  waited between two check marks."
             }
+            Self::Restart => {
+                "Each of three nodes gets SIGTERM and starts again, while 50 senders keep 8\n\
+                 messages unanswered each. The next node stops when all are ready and lead shards.\n\
+                 A node asks its clients to move with `goaway`. No other connection should end."
+            }
             Self::Compare => {
                 "The same load, 50 pairs × 8, with XMPP over WebSocket (RFC 7395) and receipts\n\
                  (XEP-0184). Messages are addressed to a user, not to a resource. One ejabberd\n\
@@ -170,6 +180,7 @@ impl Part {
             Self::Idle => crowd::idle(stage).await,
             Self::Storm => failures::storm(stage).await,
             Self::Failover => failures::failover(stage).await,
+            Self::Restart => failures::restart(stage).await,
             Self::Compare => compare::compare(stage).await,
             Self::Media => media::media(stage).await,
             Self::Floors => floors::floors(stage).await,
