@@ -54,7 +54,7 @@ pub enum ArchiveError {
     #[error("{} is not empty; move its content away, or choose another directory", .0.display())]
     NotEmpty(PathBuf),
     /// A directory has no data of a node.
-    #[error("{} is no data directory of a node", .0.display())]
+    #[error("{} is no data directory of a node; use the `data` of its [[node]] section", .0.display())]
     NoData(PathBuf),
     /// Root would leave files that the node cannot read.
     #[error(
