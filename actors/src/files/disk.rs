@@ -17,7 +17,6 @@ use super::threads::{Areas, Threads};
 use super::uploads::Uploads;
 use super::{FileId, FilesError, Plan, Progress, Stored, Totals, UploadName};
 use crate::ids::Timestamp;
-use crate::store::free_bytes;
 
 /// Directory of the cache, in the directory `media`.
 const CACHE: &str = "edge";
@@ -280,7 +279,7 @@ impl Disk {
     /// Returns the free space of the disk, in bytes. Returns 0 if the system does not report it.
     #[must_use]
     pub fn free(&self) -> u64 {
-        free_bytes(&self.media).unwrap_or(0)
+        free_space(&self.media)
     }
 
     /// Returns the totals of all files. After a start, they are complete when `digests` has
@@ -305,6 +304,11 @@ impl Reader {
         let read = move || file.lock().unwrap_or_else(PoisonError::into_inner).read(from, length);
         self.threads.read(read).await
     }
+}
+
+/// Returns the free space of the disk with this directory, in bytes, or 0 if it is unknown.
+pub(super) fn free_space(dir: &Path) -> u64 {
+    rustix::fs::statvfs(dir).map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 fn create_directories(media: &Path) -> Result<(), FilesError> {

@@ -22,6 +22,7 @@ use bytes::Bytes;
 
 use super::cleaning::is_abandoned;
 use super::copies::{Copies, record_path};
+use super::disk::free_space;
 use super::error::io;
 use super::hashes::Hashes;
 use super::id::{FileId, UploadName};
@@ -31,7 +32,6 @@ use super::threads::Job;
 use super::{FilesError, Progress};
 use crate::clock;
 use crate::ids::Timestamp;
-use crate::store::free_bytes;
 
 /// Bytes of one flush. Larger flushes would delay the small ones of the journal.
 const FLUSH_BYTES: u64 = 8 * 1024 * 1024;
@@ -143,7 +143,7 @@ impl Uploads {
             let begun = upload.begin_flush(&flushers, &faults);
             self.checked(name, begun)?;
             // Uploads that started at the same time can need more space than there was for each.
-            if free_bytes(&self.dir).unwrap_or(0) < self.reserve {
+            if free_space(&self.dir) < self.reserve {
                 return Err(FilesError::Full { dir: self.dir.clone() });
             }
         }
