@@ -108,6 +108,7 @@ pub(crate) async fn failover(stage: &Stage) -> anyhow::Result<Found> {
 
 pub(crate) async fn restart(stage: &Stage) -> anyhow::Result<Found> {
     let mut columns = Columns::default();
+    let (mut refused, mut failed) = (0.0, 0.0);
     for run in 0..stage.runs {
         stage.say(&format!("run {}: 50 × 8, SIGTERM for each node", run + 1));
         let mut nodes = Nodes::start(stage, 3).await?;
@@ -125,24 +126,21 @@ pub(crate) async fn restart(stage: &Stage) -> anyhow::Result<Found> {
             took.as_secs()
         );
         let report = generator.finish().await?;
-        columns.push(&[
-            number(&report, "/longest_gap_ms/p99"),
-            sum(&report, "/put_off"),
-            sum(&report, "/errors") - number(&report, "/errors/goaway"),
-            took.as_secs_f64(),
-            number(&report, "/delivered_per_s"),
-        ]);
+        refused += sum(&report, "/put_off");
+        failed += sum(&report, "/errors") - number(&report, "/errors/goaway");
+        let gap = number(&report, "/longest_gap_ms/p99");
+        columns.push(&[gap, took.as_secs_f64(), number(&report, "/delivered_per_s")]);
     }
-    let rows = [
-        ("longest time without a check mark, 99 % of the clients", "ms", Some(1_000.0)),
-        ("messages refused temporarily", "", Some(0.0)),
-        ("failed messages, and connections that ended without `goaway`", "", Some(0.0)),
-        ("time for all three nodes", "s", None),
-        ("messages delivered", "/s", None),
+    let figure = |what, unit, values| Figure::new(format!("rolling restart: {what}"), unit, values);
+    // A median would hide the failures of single runs.
+    let total = |what, count| figure(what, "in all runs", vec![count]).goal(Goal::AtMost(0.0));
+    let figures = vec![
+        figure("longest time without a check mark, 99 % of the senders", "ms", columns.take(0))
+            .goal(Goal::AtMost(1_000.0)),
+        total("messages refused temporarily", refused),
+        total("failed messages, and connections that ended without `goaway`", failed),
+        figure("time for all three nodes", "s", columns.take(1)),
+        figure("messages delivered", "/s", columns.take(2)),
     ];
-    let figures = rows.into_iter().enumerate().map(|(at, (what, unit, most))| {
-        let figure = Figure::new(format!("rolling restart: {what}"), unit, columns.take(at));
-        Figure { goal: most.map(Goal::AtMost), ..figure }
-    });
-    Ok(Found { figures: figures.collect(), ..Found::default() })
+    Ok(Found { figures, ..Found::default() })
 }
