@@ -110,7 +110,7 @@ impl Nodes {
         if let Some(name) = asked.lost.and_then(|lost| view.lost().find(|it| !lost.contains(it))) {
             let detail = format!(
                 "node {name} has gone down since this plan was made; start it, or repeat the \
-                 command to get a plan without it"
+                 command to remove it without its files"
             );
             return Err(Problem::new(Code::Conflict, detail));
         }

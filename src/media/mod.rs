@@ -64,8 +64,8 @@ pub use server::{Listener, Server};
 
 /// Time between two updates of the metrics.
 const MEASURE_EVERY: Duration = Duration::from_secs(10);
-/// Time between two looks for nodes that did not answer.
-const RETRY_EVERY: Duration = Duration::from_secs(2);
+/// Time between two status requests to a node that does not answer.
+const RETRY_EVERY: Duration = Duration::from_secs(3);
 /// Time between two searches for expired files in the bucket.
 const CLEAN_EVERY: Duration = Duration::from_secs(3_600);
 /// Time for which a file is kept beyond the longest life of a message that refers to it.

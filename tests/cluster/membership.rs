@@ -65,13 +65,13 @@ async fn nodes(cluster: &Cluster, words: &str) -> (Option<i32>, String) {
 
 /// Begins a change. Repeats the command while it may succeed later.
 async fn begin(cluster: &Cluster, words: &str) {
-    let has_failed = Cell::new(false);
+    let may_have_begun = Cell::new(false);
     eventually(&format!("`nodes {words}` should begin"), || async {
-        let (code, text) = nodes(cluster, &format!("{words} --yes --no-wait")).await;
-        // An attempt without an answer can have made the change. The next one is then refused.
-        let has_begun = code == Some(0) || (code == Some(2) && has_failed.get());
+        let (code, text) = nodes(cluster, &format!("{words} --yes --no-wait --json")).await;
+        // An attempt that fails after its plan can have made the change. Later ones are refused.
+        let has_begun = code == Some(0) || (code == Some(2) && may_have_begun.get());
         assert!(has_begun || code == Some(1), "{words}: {text}");
-        has_failed.set(true);
+        may_have_begun.set(may_have_begun.get() || text.contains(r#""copies_before""#));
         has_begun.then_some(())
     })
     .await;
@@ -243,7 +243,7 @@ async fn a_second_node_is_a_copy_without_a_vote() {
     })
     .await;
     start(&cluster, "a", "a");
-    // Before, the command would ask node b, which counts itself as a member.
+    // Until node a is ready, the command asks node b, which counts itself as a member.
     cluster.node_ready("a").await;
     begin(&cluster, "add b").await;
     settles(&cluster, "a", "a b").await;

@@ -74,7 +74,7 @@ pub fn save(
     to: &Path,
     incomplete: bool,
     disk: DiskTrust,
-    (read, written): (Progress<'_>, Progress<'_>),
+    (on_read, on_written): (Progress<'_>, Progress<'_>),
 ) -> Result<(Contents, Vec<ShardId>), ArchiveError> {
     let options = options(disk);
     // The same directory can have several names.
@@ -112,7 +112,7 @@ pub fn save(
     let mut marks = Vec::new();
     for shard in all() {
         marks.push(marks_of(&sources, (shard, is.shards))?);
-        read(marks.len(), usize::from(is.shards));
+        on_read(marks.len(), usize::from(is.shards));
     }
     lacking = all().filter(|shard| lacking.contains(shard) || is_behind(&marks, *shard)).collect();
     if !lacking.is_empty() && !incomplete {
@@ -128,7 +128,7 @@ pub fn save(
             state.mend(other, received, first);
         }
         saved.push(Saved { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
-        written(saved.len(), usize::from(is.shards));
+        on_written(saved.len(), usize::from(is.shards));
     }
     let incarnations = sources.iter().flat_map(|source| {
         let record = &source.store.incarnations;
