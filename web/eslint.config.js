@@ -10,6 +10,10 @@ export default [
     languageOptions: { globals: { ...globals.browser, ...globals.node } },
     rules: {
       "no-empty": ["error", { allowEmptyCatch: true }],
+      "no-restricted-syntax": ["error", {
+        selector: "CallExpression[callee.property.name='waitForFunction'] > :function[async=true]",
+        message: "`waitForFunction` takes any promise as true and does not wait. Use `until` with `page.evaluate`.",
+      }],
       // `{ at, ...others }` is the plain way to leave one property out.
       "no-unused-vars": ["error", { ignoreRestSiblings: true }],
     },

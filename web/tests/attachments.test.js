@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { browserTest, messages, say, talkTo } from "./browser.js";
+import { until } from "./until.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -64,7 +65,7 @@ browserTest("photos that are sent together arrive as one album, and open in the 
 
 /** Waits until the device keeps this number of opened files. @param {Page} page @param {number} count */
 async function keeps(page, count) {
-  await page.waitForFunction(async (wanted) => {
+  await until(() => page.evaluate(async (wanted) => {
     const name = (await indexedDB.databases()).find((each) => each.name?.endsWith(" files"))?.name;
     if (!name) return false;
     /** @param {IDBRequest} request @returns {Promise<any>} */
@@ -77,7 +78,7 @@ async function keeps(page, count) {
     const keys = await result(db.transaction("rows").objectStore("rows").getAllKeys());
     db.close();
     return keys.filter((/** @type {string[]} */ [table]) => table === "opened").length === wanted;
-  }, count, { polling: 200 });
+  }, count), 60);
 }
 
 browserTest("a photo that is deleted for everyone leaves the device of its reader", async (visit) => {

@@ -5,6 +5,7 @@ import { after, test } from "node:test";
 import { chromium } from "playwright-core";
 import { skip as noCluster, start } from "../client/tests/cluster.js";
 import { program, QUIET } from "./program.js";
+import { until } from "./until.js";
 
 /** @import { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core" */
 
@@ -132,6 +133,8 @@ export class Visit {
 export function browserTest(name, run, { nodes = 1, allowed, settings } = {}) {
   test(name, { skip, timeout: 400_000 }, async () => {
     cluster ??= await start(nodes, settings);
+    // An earlier test can have failed while the nodes were stopped.
+    await cluster.up();
     browser ??= await chromium.launch({ executablePath: program, args: [...QUIET, ...MICROPHONE] });
     const visit = new Visit(cluster, allowed);
     try {
@@ -169,6 +172,9 @@ export async function talkTo(page, user) {
   await page.getByRole("list", { name: "People" }).getByRole("button", { name: user }).click();
   await page.getByRole("textbox", { name: "Message" }).waitFor();
 }
+
+/** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
+export const installed = (page) => until(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"), 60);
 
 /** Rows of the open conversation. @param {Page} page */
 export const messages = (page) => page.getByRole("log").getByRole("listitem");

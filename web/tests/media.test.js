@@ -1,7 +1,7 @@
 // Browser tests of files: pictures and films before they are sent, players, and uploads that outlive their page.
 
 import assert from "node:assert/strict";
-import { browserTest } from "./browser.js";
+import { browserTest, installed } from "./browser.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Chat, Message, PreparedFile } from "../client/rookery.js" */
@@ -82,8 +82,7 @@ browserTest("a film has a size, a length and a thumbnail, and an animated pictur
 
 browserTest("a player begins in the middle without the rest of the file", async (visit) => {
   const page = await visit.join("Ann");
-  // The service worker serves pages that are opened after its installation.
-  await page.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
+  await installed(page);
   await page.reload();
   await page.getByRole("heading", { name: "Chats" }).waitFor();
   await library(page);

@@ -1,7 +1,7 @@
 // Tests of the chat while nodes are stopped or killed.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, talkTo, UNREACHABLE } from "./browser.js";
+import { browserTest, installed, messages, say, talkTo, UNREACHABLE } from "./browser.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -17,7 +17,7 @@ browserTest("without any node, the app opens, and its messages are sent once in 
   await talkTo(ann, visit.user("bob"));
   await say(ann, "Ann writes 1.");
   await messages(ann).getByRole("img", { name: TICK }).waitFor();
-  await ann.waitForFunction(async () => (await navigator.serviceWorker.getRegistration())?.active);
+  await installed(ann);
 
   await visit.cluster.down();
   await say(ann, "Ann writes 2.", "Ann writes 3.");

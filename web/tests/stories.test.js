@@ -1,7 +1,7 @@
 // Browser tests of stories: who gets them, who has seen them, answers, and their end.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, talkTo, UNREACHABLE } from "./browser.js";
+import { browserTest, installed, messages, say, talkTo, UNREACHABLE } from "./browser.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -99,7 +99,7 @@ browserTest("a photo in a story can be seen for a day, and then leaves the devic
   await bob.reload();
   await bob.getByRole("heading", { name: "Chats" }).waitFor();
   // From the second visit on, the page needs no connection.
-  await ann.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
+  await installed(ann);
   await ann.reload();
   await ann.getByRole("button", { name: "New conversation" }).click();
   await ann.getByRole("button", { name: "New story" }).click();

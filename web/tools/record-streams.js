@@ -6,7 +6,8 @@ import { digitsOf, nextEntry, safetyNumber, sign } from "../parts/seal/chain.js"
 import { fromBase64, hashOf, toBase64 } from "../parts/seal/encoding.js";
 import { EARLIER, MISSING } from "../parts/seal/missing.js";
 import { Vault } from "../parts/seal/vault.js";
-import { Device, Node, enrol, until } from "../parts/tests/people.js";
+import { Device, Node, enrol } from "../parts/tests/people.js";
+import { until } from "../tests/until.js";
 
 /** @import { Conv } from "../client/rookery.js" */
 

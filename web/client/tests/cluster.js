@@ -75,8 +75,9 @@ export async function start(nodes, settings = "") {
       child.once("exit", () => reject(new Error(`the cluster has not started: ${text}`)));
     });
   };
+  const isRunning = () => child.exitCode === null && child.signalCode === null;
   const end = async () => {
-    if (child.exitCode !== null) return;
+    if (!isRunning()) return;
     const ended = new Promise((resolve) => child.once("exit", resolve));
     child.kill("SIGINT");
     const late = setTimeout(() => {
@@ -89,7 +90,7 @@ export async function start(nodes, settings = "") {
 
   // `dev` writes the configuration first. The cluster then starts again with one more setting.
   child = spawn(program, options, { stdio: "ignore" });
-  while (!existsSync(config) && child.exitCode === null) await pause(5);
+  while (!existsSync(config) && isRunning()) await pause(5);
   await end();
   await appendFile(config, `chat_files = ${JSON.stringify(pages)}\n${settings}`);
   await run();
@@ -108,7 +109,10 @@ export async function start(nodes, settings = "") {
     },
     /** Stops all nodes until `up`. */
     down: end,
-    up: run,
+    /** Starts the nodes if they are stopped. */
+    async up() {
+      if (!isRunning()) await run();
+    },
     async stop() {
       await end();
       await rm(data, { recursive: true });

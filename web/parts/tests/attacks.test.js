@@ -6,7 +6,8 @@ import { createKeys, nextEntry, sign } from "../seal/chain.js";
 import { Directory } from "../seal/directory.js";
 import { createPackage } from "../seal/mls.js";
 import { Vault } from "../seal/vault.js";
-import { Device, Node, until } from "./people.js";
+import { until } from "../../tests/until.js";
+import { Device, Node } from "./people.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { Keys } from "../seal/chain.js" */

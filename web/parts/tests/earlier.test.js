@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Device, Node, until } from "./people.js";
+import { until } from "../../tests/until.js";
+import { Device, Node } from "./people.js";
 
 /** @import { TestContext } from "node:test" */
 

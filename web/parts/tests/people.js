@@ -5,6 +5,7 @@ import { Data } from "../../client/data.js";
 import { Nodes } from "../../client/http.js";
 import { live } from "../../client/live.js";
 import { memoryStore } from "../../client/rookery.js";
+import { until } from "../../tests/until.js";
 import { createKeys, nextEntry, sign } from "../seal/chain.js";
 import { createPackage } from "../seal/mls.js";
 import { openSeal } from "../seal/seal.js";
@@ -12,16 +13,6 @@ import { openSeal } from "../seal/seal.js";
 /** @import { Conv } from "../../client/rookery.js" */
 /** @typedef {{ kind: string, body: string }} Content */
 /** @typedef {Content & { from: string, to: Conv, cid?: string, mid: string, at: number }} Sent */
-
-/** Waits for a condition. @template T @param {() => T | Promise<T>} look @returns {Promise<NonNullable<T>>} */
-export async function until(look, seconds = 20) {
-  for (const end = Date.now() + seconds * 1_000; Date.now() < end;) {
-    const found = await look();
-    if (found) return found;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  throw new Error(`not within ${seconds} s: ${look}`);
-}
 
 /**
  * Returns the device chain and the key packages of a user, as clients on these devices would make them.
