@@ -1,5 +1,6 @@
 //! Finding: chooses the storage nodes of a file, and finds the nodes that have it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use actors::files::{FileId, Stored, rules};
@@ -8,6 +9,7 @@ use futures_util::future::join_all;
 
 use super::Media;
 use super::failed::blocked;
+use super::peer::FRESH;
 use super::store::Store;
 use crate::rest::{Code, Problem};
 
@@ -60,6 +62,17 @@ impl Media {
     /// Asks the other nodes for their status, if the last answers are old.
     async fn refresh(&self) {
         join_all(self.peers.all().values().map(|peer| peer.refresh())).await;
+    }
+
+    /// Asks nodes again that did not answer, so that the overview soon shows their return. Never
+    /// returns.
+    pub(super) async fn retry_silent(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(FRESH).await;
+            let peers = self.peers.all();
+            let silent = peers.values().filter(|peer| peer.is_silent());
+            join_all(silent.map(|peer| peer.refresh())).await;
+        }
     }
 
     /// Returns all other nodes with a media service, in the rank order of this prefix.

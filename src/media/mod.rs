@@ -64,8 +64,6 @@ pub use server::{Listener, Server};
 
 /// Time between two updates of the metrics.
 const MEASURE_EVERY: Duration = Duration::from_secs(10);
-/// Time between two status requests to a node that does not answer.
-const RETRY_EVERY: Duration = Duration::from_secs(3);
 /// Time between two searches for expired files in the bucket.
 const CLEAN_EVERY: Duration = Duration::from_secs(3_600);
 /// Time for which a file is kept beyond the longest life of a message that refers to it.
@@ -241,17 +239,6 @@ impl Media {
         Overview {
             single_copies: self.repair.single_copies() + others.sum::<u64>(),
             silent: peers.filter(|peer| peer.is_silent()).map(|peer| peer.id).collect(),
-        }
-    }
-
-    /// Asks nodes again that did not answer, so that the overview soon shows their return. Never
-    /// returns.
-    async fn retry_silent(self: Arc<Self>) {
-        loop {
-            tokio::time::sleep(RETRY_EVERY).await;
-            let peers = self.peers.all();
-            let silent = peers.values().filter(|peer| peer.is_silent());
-            futures_util::future::join_all(silent.map(|peer| peer.refresh())).await;
         }
     }
 

@@ -25,7 +25,7 @@ use super::signature::{self, Signed};
 /// Header with the signature of a request between nodes.
 pub(super) const SIGNATURE: HeaderName = HeaderName::from_static("node-signature");
 /// Time for which the status of another node is used.
-const FRESH: Duration = Duration::from_secs(3);
+pub(super) const FRESH: Duration = Duration::from_secs(3);
 /// Time for the answer to a status request. A busy node can need seconds.
 const STATUS_WITHIN: Duration = Duration::from_secs(3);
 /// Time for the answer to a request without much work.
