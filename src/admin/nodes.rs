@@ -93,7 +93,7 @@ async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<Pla
 impl Nodes {
     /// Returns the next map for the request in a body, and its description.
     async fn plan(&self, body: &[u8]) -> Result<(ClusterMap, PlanView), Problem> {
-        let asked: NodesChange = serde_json::from_slice(body).map_err(|error| {
+        let mut asked: NodesChange = serde_json::from_slice(body).map_err(|error| {
             Problem::new(Code::BadRequest, format!("invalid request body: {error}"))
         })?;
         let map = self.cluster.nodes();
@@ -105,9 +105,10 @@ impl Nodes {
             return Err(upgrading());
         }
         let situation = self.situation(&map).await;
-        let plan = rules::plan(&map, &request(asked.clone())?, &situation).map_err(refused)?;
+        let lost = asked.lost.take();
+        let plan = rules::plan(&map, &request(asked)?, &situation).map_err(refused)?;
         let view = describe(&map, &plan, &situation);
-        if let Some(name) = asked.lost.and_then(|lost| view.lost().find(|it| !lost.contains(it))) {
+        if let Some(name) = lost.and_then(|lost| view.lost().find(|it| !lost.contains(it))) {
             let detail = format!(
                 "node {name} has gone down since this plan was made; start it, or repeat the \
                  command to remove it without its files"
