@@ -4,10 +4,14 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use clap::CommandFactory;
+use clap::{Command, CommandFactory};
 use clap_complete::{Shell, generate_to};
+use clap_mangen::Man;
 
 use super::{Arguments, Failure, Outcome};
+
+/// Footer of each page.
+const SOURCE: &str = concat!("rookery ", env!("CARGO_PKG_VERSION"));
 
 /// Shells with the folder for their completions.
 const SHELLS: [(Shell, &str); 3] = [
@@ -25,7 +29,9 @@ fn write(share: &Path) -> io::Result<()> {
     let manual = share.join("man/man1");
     fs::create_dir_all(&manual)?;
     let mut command = Arguments::command();
-    clap_mangen::generate_to(command.clone(), &manual)?;
+    let mut documented = command.clone().disable_help_subcommand(true);
+    documented.build();
+    write_pages(&documented, &manual)?;
     for (shell, folder) in SHELLS {
         let folder = share.join(folder);
         fs::create_dir_all(&folder)?;
@@ -34,6 +40,13 @@ fn write(share: &Path) -> io::Result<()> {
     // The name that bash looks for.
     let bash = share.join(SHELLS[0].1);
     fs::rename(bash.join("rookery.bash"), bash.join("rookery"))
+}
+
+/// Writes the pages of a command and its subcommands, each with the version of the program.
+fn write_pages(command: &Command, manual: &Path) -> io::Result<()> {
+    Man::new(command.clone()).source(SOURCE).generate_to(manual)?;
+    let mut shown = command.get_subcommands().filter(|command| !command.is_hide_set());
+    shown.try_for_each(|command| write_pages(command, manual))
 }
 
 #[cfg(test)]
@@ -46,6 +59,7 @@ mod tests {
         write(share.path()).unwrap();
         let read = |path: &str| fs::read_to_string(share.path().join(path)).unwrap();
         assert!(read("man/man1/rookery-user-add.1").contains("Create an account"));
+        assert!(read("man/man1/rookery-user-add.1").contains(env!("CARGO_PKG_VERSION")));
         assert!(read("man/man1/rookery.1").contains("rookery\\-drain(1)"));
         assert!(!share.path().join("man/man1/rookery-manual.1").exists());
         for file in ["bash-completion/completions/rookery", "zsh/vendor-completions/_rookery"] {
