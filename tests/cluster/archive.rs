@@ -67,8 +67,10 @@ async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
 async fn one_stopped_node_is_a_backup_of_a_running_cluster() {
     let dir = scratch();
     let mut chat = Chat::start(Cluster::start(3).await).await;
-    chat.cluster.terminate("c").await;
     let (saved, data) = (dir.path().join("saved"), chat.cluster.data("c"));
+    let (code, text) = archive(&[&data], &saved);
+    assert!(code != Some(0) && text.contains("stop the node first"), "{text}");
+    chat.cluster.terminate("c").await;
     let mut command = Command::new(ROOKERY);
     command.args(["archive", "--incomplete", "--data"]).arg(&data).arg("--to").arg(&saved);
     let (code, text) = run(&mut command);
