@@ -166,6 +166,7 @@ async fn a_node_that_claims_the_number_of_another_does_not_disturb_it() {
     cluster.kill9("a");
     cluster.start_node("a");
     traffic.goes_on(20).await;
+    says(&cluster, "b", r#"link down node=1 name="a""#).await;
     cluster.kill9("c");
     cluster.start_node("c");
     cluster.ready().await;

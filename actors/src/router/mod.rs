@@ -434,12 +434,12 @@ impl LinksInbound for Router {
     }
 
     fn up(&self, peer: NodeId, boot: BootId) {
-        tracing::info!(node = %peer, "link up");
+        tracing::info!(node = %peer, name = self.map().name(peer), "link up");
         self.greet(peer, boot);
     }
 
     fn down(&self, peer: NodeId) {
-        tracing::warn!(node = %peer, "link down");
+        tracing::warn!(node = %peer, name = self.map().name(peer), "link down");
         // The incarnation is rejected at once, because the next link can belong to another data
         // directory of the node.
         self.accept(peer, None);
