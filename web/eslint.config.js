@@ -12,7 +12,7 @@ export default [
       "no-empty": ["error", { allowEmptyCatch: true }],
       "no-restricted-syntax": ["error", {
         selector: "CallExpression[callee.property.name='waitForFunction'] > :function[async=true]",
-        message: "`waitForFunction` takes any promise as true and does not wait. Use `until` with `page.evaluate`.",
+        message: "`waitForFunction` takes any promise as true and does not wait. Use `eventually` with `page.evaluate`.",
       }],
       // `{ at, ...others }` is the plain way to leave one property out.
       "no-unused-vars": ["error", { ignoreRestSiblings: true }],

@@ -1,8 +1,7 @@
 // Browser tests of photos, voice messages, files and profile pictures.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, talkTo } from "./browser.js";
-import { until } from "./until.js";
+import { browserTest, keeps, messages, say, talkTo } from "./browser.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -54,6 +53,7 @@ browserTest("photos that are sent together arrive as one album, and open in the 
   await bob.keyboard.press("Escape");
 
   // Pictures that were seen come from this device.
+  await keeps(bob, "opened", 2);
   let loaded = 0;
   bob.on("request", (request) => {
     if (/\/v1\/media\/\w{32}/.test(request.url())) loaded += 1;
@@ -63,24 +63,6 @@ browserTest("photos that are sent together arrive as one album, and open in the 
   assert.equal(loaded, 0);
 });
 
-/** Waits until the device keeps this number of opened files. @param {Page} page @param {number} count */
-async function keeps(page, count) {
-  await until(() => page.evaluate(async (wanted) => {
-    const name = (await indexedDB.databases()).find((each) => each.name?.endsWith(" files"))?.name;
-    if (!name) return false;
-    /** @param {IDBRequest} request @returns {Promise<any>} */
-    const result = (request) => new Promise((resolve, reject) => {
-      request.onsuccess = () => resolve(request.result);
-      request.onerror = () => reject(request.error);
-    });
-    /** @type {IDBDatabase} */
-    const db = await result(indexedDB.open(name));
-    const keys = await result(db.transaction("rows").objectStore("rows").getAllKeys());
-    db.close();
-    return keys.filter((/** @type {string[]} */ [table]) => table === "opened").length === wanted;
-  }, count), 60);
-}
-
 browserTest("a photo that is deleted for everyone leaves the device of its reader", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   await talkTo(ann, visit.user("bob"));
@@ -88,13 +70,13 @@ browserTest("a photo that is deleted for everyone leaves the device of its reade
   await dialog.getByRole("button", { name: "Send", exact: true }).click();
   await bob.getByRole("link", { name: /Ann/ }).filter({ hasText: "Photo" }).click();
   await messages(bob).locator("media-picture.loaded").waitFor();
-  await keeps(bob, 1);
+  await keeps(bob, "opened", 1);
   await messages(ann).getByRole("img", { name: /^(Sent|Delivered|Read)$/ }).waitFor();
   await messages(ann).last().click({ button: "right" });
   await ann.getByRole("menuitem", { name: "Delete for everyone" }).click();
   await ann.getByRole("button", { name: "Delete", exact: true }).click();
   await messages(bob).getByText("This message was deleted").waitFor();
-  await keeps(bob, 0);
+  await keeps(bob, "opened", 0);
 });
 
 browserTest("a voice message is recorded and played", async (visit) => {
@@ -102,7 +84,7 @@ browserTest("a voice message is recorded and played", async (visit) => {
   await talkTo(ann, visit.user("bob"));
   await ann.getByRole("button", { name: "Record a voice message" }).click();
   const recorder = ann.getByRole("group", { name: "Voice message" });
-  await recorder.getByText("0:02").waitFor();
+  await recorder.getByText(/0:0[2-9]/).waitFor();
   await recorder.getByRole("button", { name: "Pause" }).click();
   await recorder.getByRole("button", { name: "Listen" }).click();
   await recorder.getByRole("button", { name: "Stop listening" }).waitFor();

@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { chromium } from "playwright-core";
 import { skip as noCluster, start } from "../client/tests/cluster.js";
 import { program, QUIET } from "./program.js";
-import { until } from "./until.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core" */
 
@@ -156,12 +156,17 @@ export function browserTest(name, run, { nodes = 1, allowed, settings } = {}) {
 /** Explanation that a new device shows, if the chat encrypts. @param {Page} page */
 export const approval = (page) => page.getByRole("dialog", { name: "Approve this device" });
 
-/** Signs in with an existing account. The approval of the device is postponed. @param {Page} page @param {string} user */
-export async function signIn(page, user) {
-  await page.addLocatorHandler(approval(page), (dialog) => dialog.getByRole("button", { name: "Later" }).click());
+/** Submits the sign-in form. @param {Page} page @param {string} user */
+export async function enterPassword(page, user) {
   await page.getByLabel("User name").fill(user);
   await page.getByLabel("Password", { exact: true }).fill("correct horse");
   await page.keyboard.press("Enter");
+}
+
+/** Signs in with an existing account. The approval of the device is postponed. @param {Page} page @param {string} user */
+export async function signIn(page, user) {
+  await page.addLocatorHandler(approval(page), (dialog) => dialog.getByRole("button", { name: "Later" }).click());
+  await enterPassword(page, user);
   await page.getByRole("heading", { name: "Chats" }).waitFor();
 }
 
@@ -174,7 +179,26 @@ export async function talkTo(page, user) {
 }
 
 /** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
-export const installed = (page) => until(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"), 60);
+export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"));
+
+/** Returns the rows of a table in the databases of a page, each as JSON. @param {Page} page @param {string} table */
+export const stored = (page, table) => page.evaluate(async (wanted) => {
+  /** @param {IDBRequest} request @returns {Promise<any>} */
+  const result = (request) => new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
+  const rows = [];
+  for (const { name = "" } of await indexedDB.databases()) {
+    const db = await result(indexedDB.open(name));
+    rows.push(...await result(db.transaction("rows").objectStore("rows").getAll(IDBKeyRange.bound([wanted], [wanted, []]))));
+    db.close();
+  }
+  return rows.map((row) => JSON.stringify(row));
+}, table);
+
+/** Waits until a table has this number of rows. @param {Page} page @param {string} table @param {number} rows */
+export const keeps = (page, table, rows) => eventually(async () => (await stored(page, table)).length === rows);
 
 /** Rows of the open conversation. @param {Page} page */
 export const messages = (page) => page.getByRole("log").getByRole("listitem");

@@ -6,7 +6,8 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { approval, browserTest, messages, say, signIn, talkTo } from "./browser.js";
+import { approval, browserTest, enterPassword, messages, say, signIn, talkTo } from "./browser.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "./browser.js" */
@@ -60,10 +61,13 @@ encryptedTest("two people chat encrypted, and no node has stored a word", async 
   const [mine, theirs] = await Promise.all([ann, bob].map((page) => page.getByRole("group", { name: "Safety number" }).innerText()));
   assert.match(mine?.replace(/\s/g, "") ?? "", /^\d{60}$/);
   assert.equal(mine, theirs);
-  await ann.getByRole("checkbox", { name: "I have compared it" }).check();
-  await ann.keyboard.press("Escape");
-  await ann.getByRole("button", { name: /^Encryption/ }).click();
-  assert.ok(await ann.getByRole("checkbox", { name: "I have compared it" }).isChecked());
+  const compared = ann.getByRole("checkbox", { name: "I have compared it" });
+  await compared.check();
+  await eventually(async () => {
+    await ann.keyboard.press("Escape");
+    await ann.getByRole("button", { name: /^Encryption/ }).click();
+    return compared.isChecked();
+  });
 
   assert.equal(await filesWith("wolpertinger"), 0);
 }, { nodes: 3 });
@@ -72,9 +76,8 @@ encryptedTest("two people chat encrypted, and no node has stored a word", async 
 async function newDevice(visit, user) {
   const page = await (await visit.profile()).newPage();
   await page.goto(visit.url);
-  await signIn(page, user);
+  await enterPassword(page, user);
   const explanation = approval(page);
-  await page.removeLocatorHandler(explanation);
   const digits = await explanation.getByRole("group", { name: "Digits of this device" }).innerText();
   await explanation.getByRole("button", { name: "Later" }).click();
   return { page, digits };

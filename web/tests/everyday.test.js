@@ -108,6 +108,8 @@ browserTest("the last list is visible before any data is read, but not after log
   await page.getByRole("button", { name: "New conversation" }).click();
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "Buy milk");
+  // Unsent messages would need another confirmation to log out.
+  await messages(page).getByRole("img", { name: /^(Sent|Delivered|Read)$/ }).waitFor();
   const row = page.locator("talk-row").filter({ hasText: "Buy milk" });
   await row.waitFor();
   // Without this file, the page reads no data.

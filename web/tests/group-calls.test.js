@@ -3,6 +3,7 @@
 import { open as openChat } from "../client/tests/cluster.js";
 import { browserTest, messages } from "./browser.js";
 import { call, flows, group, press, tile } from "./call-pages.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -53,7 +54,12 @@ browserTest("the seventh person cannot join", async (visit) => {
     await bob.getByRole("link", { name: "Lake" }).waitFor();
     // A call with six people, as one of their devices announces it.
     const people = Object.fromEntries(["a", "b", "c", "d", "e", "f"].map((leg) => [leg, visit.user("ann")]));
-    await ann.signal(conv, JSON.stringify({ call: "1", leg: "a", n: 1, type: "ring", video: false, people }));
+    // Callers repeat the ring, because only connected pages get it.
+    let n = 0;
+    await eventually(async () => {
+      await ann.signal(conv, JSON.stringify({ call: "1", leg: "a", n: ++n, type: "ring", video: false, people }));
+      return call(bob).waitFor({ timeout: 3_000 }).then(() => true, () => false);
+    });
     await press(bob, "Accept");
     await bob.getByText("This call is full. At most 6 people can take part.").waitFor();
     await call(bob).waitFor({ state: "detached" });

@@ -1,7 +1,8 @@
 // Browser tests of files: pictures and films before they are sent, players, and uploads that outlive their page.
 
 import assert from "node:assert/strict";
-import { browserTest, installed } from "./browser.js";
+import { browserTest, installed, keeps, stored } from "./browser.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Chat, Message, PreparedFile } from "../client/rookery.js" */
@@ -113,8 +114,8 @@ browserTest("a player begins in the middle without the rest of the file", async 
     await player.play();
     await new Promise((resolve) => { player.ontimeupdate = () => player.currentTime > 40.2 && resolve(undefined); });
     player.pause();
-    const part = await (await fetch(url, { headers: { range: "bytes=3000001-3000100" } })).arrayBuffer();
-    const expected = await sound.slice(3_000_001, 3_000_101).arrayBuffer();
+    const part = await (await fetch(url, { headers: { range: "bytes=1000001-1000100" } })).arrayBuffer();
+    const expected = await sound.slice(1_000_001, 1_000_101).arrayBuffer();
     return { url, duration: player.duration, isEqual: `${new Uint8Array(part)}` === `${new Uint8Array(expected)}` };
   });
   assert.match(result.url, /^\/chat\/film\//);
@@ -144,8 +145,8 @@ browserTest("an upload continues after its tab was closed, and another tab can d
     talk.sendFile(new File(parts, "film.bin"), { quality: "original" }).catch(() => {});
     await new Promise((resolve) => talk.messages.subscribe(({ length }) => length && resolve(undefined)));
   }, visit.user("bob"));
-  // The content is stored when a reload can find it.
-  await second.waitForTimeout(500);
+  await keeps(second, "written", 1);
+  await eventually(async () => (await stored(second, "outbox")).some((row) => row.includes("film.bin")));
   for (const tab of [ann, ...tabs]) await tab.close();
   await context.unroute("**/v1/uploads");
   const later = await context.newPage();

@@ -1,7 +1,8 @@
 // Tests of the chat while nodes are stopped or killed.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, messages, say, talkTo, UNREACHABLE } from "./browser.js";
+import { browserTest, installed, messages, say, stored, talkTo, UNREACHABLE } from "./browser.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -10,6 +11,12 @@ const TICK = /^(Sent|Delivered|Read)$/;
 /** Returns the numbered texts of the open conversation in their order. @param {Page} page */
 async function numbered(page) {
   return (await messages(page).allTextContents()).flatMap((text) => text.match(/\b(Ann|Bob) writes \d+\./g) ?? []);
+}
+
+/** Closes a page as soon as it has stored an unsent text. @param {Page} page @param {string} text */
+async function closeAfter(page, text) {
+  await eventually(async () => (await stored(page, "outbox")).some((row) => row.includes(text)));
+  await page.close();
 }
 
 browserTest("without any node, the app opens, and its messages are sent once in order later", async (visit) => {
@@ -22,13 +29,13 @@ browserTest("without any node, the app opens, and its messages are sent once in 
   await visit.cluster.down();
   await say(ann, "Ann writes 2.", "Ann writes 3.");
   await messages(ann).filter({ hasText: "writes 3." }).getByRole("img", { name: "Waiting for the connection" }).waitFor();
-  await ann.close();
+  await closeAfter(ann, "writes 3.");
   const again = await ann.context().newPage();
   await again.goto(`${visit.url}/chat/`);
   await again.getByRole("link", { name: /Bob/ }).click();
   await messages(again).filter({ hasText: "writes 3." }).waitFor();
   await say(again, "Ann writes 4.");
-  await again.close();
+  await closeAfter(again, "writes 4.");
 
   await visit.cluster.up();
   const last = await ann.context().newPage();

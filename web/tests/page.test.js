@@ -22,11 +22,11 @@ browserTest("the page of the README works as it is printed", async (visit) => {
   const tabs = [];
   for (const users of [`${ann},${bob}`, `${bob},${ann}`]) {
     const tab = await context.newPage();
-    await tab.goto(`${pathToFileURL(file)}#${users}`);
+    // The page connects when its user has an account.
+    await Promise.all([tab.waitForEvent("websocket"), tab.goto(`${pathToFileURL(file)}#${users}`)]);
     tabs.push(tab);
   }
   const [mine, theirs] = /** @type {[import("playwright-core").Page, import("playwright-core").Page]} */ (tabs);
-  await new Promise((resolve) => setTimeout(resolve, 2_000));
   await mine.getByRole("textbox", { name: "Message" }).fill("hello");
   await mine.keyboard.press("Enter");
   await theirs.getByText(`${ann}: hello (received)`).waitFor();

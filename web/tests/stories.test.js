@@ -1,7 +1,8 @@
 // Browser tests of stories: who gets them, who has seen them, answers, and their end.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, messages, say, talkTo, UNREACHABLE } from "./browser.js";
+import { browserTest, installed, keeps, messages, say, talkTo, UNREACHABLE } from "./browser.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -85,7 +86,7 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
   await ann.getByRole("dialog", { name: "Delete this story?" }).getByRole("button", { name: "Delete" }).click();
   await storyOf(bob, /Ann/).waitFor({ state: "detached" });
   await storyOf(ann, "Your story").waitFor({ state: "detached" });
-  assert.equal(await isStored(bob, "At the lake"), false);
+  await eventually(async () => !await isStored(bob, "At the lake"));
   // A story leaves no trace in the conversation.
   await bob.getByRole("link", { name: /Ann/ }).click();
   await messages(bob).filter({ hasText: "Is it warm?" }).getByRole("button", { name: /Story.*Not available/ }).waitFor();
@@ -136,21 +137,8 @@ browserTest("a photo in a story can be seen for a day, and then leaves the devic
   await bob.clock.fastForward("02:00");
   await viewer.waitFor({ state: "detached" });
   assert.equal(await bob.getByRole("list", { name: "Stories" }).count(), 0);
-  await assert.doesNotReject(async () => {
-    for (let attempt = 0; await isStored(bob, "Swimming season"); attempt++) {
-      assert.ok(attempt < 50, "the story is still stored");
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
-  });
-  const files = await bob.evaluate(async () => {
-    const { name = "" } = (await indexedDB.databases()).find(({ name: each }) => each?.endsWith(" files")) ?? {};
-    const db = await new Promise((resolve) => { indexedDB.open(name).onsuccess = ({ target }) => resolve(/** @type {any} */ (target).result); });
-    const keys = await new Promise((resolve) => {
-      db.transaction("rows").objectStore("rows").getAllKeys().onsuccess = (/** @type {any} */ { target }) => resolve(target.result);
-    });
-    return keys.filter((/** @type {string[]} */ [table]) => table === "opened");
-  });
-  assert.deepEqual(files, []);
+  await eventually(async () => !await isStored(bob, "Swimming season"));
+  await keeps(bob, "opened", 0);
 }, { allowed: UNREACHABLE });
 
 browserTest("a story that ended while its reader was away leaves no trace", async (visit) => {

@@ -1,9 +1,8 @@
 // Tests of several tabs and several devices of one user.
 
-import assert from "node:assert/strict";
-import { setTimeout as pause } from "node:timers/promises";
 import { isLive, open } from "../client/tests/cluster.js";
 import { browserTest, messages, say, signIn, talkTo } from "./browser.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -21,15 +20,10 @@ browserTest("the tabs of a user share one socket, and another tab takes over", a
     tabs.push(tab);
   }
   /** Waits until exactly one tab has a socket, and returns it. */
-  const leader = async () => {
-    const deadline = Date.now() + 30_000;
-    for (;;) {
-      const leaders = tabs.filter((tab) => visit.sockets.get(tab)?.size);
-      if (leaders[0] && leaders.length === 1) return leaders[0];
-      assert(Date.now() < deadline, `${leaders.length} tabs have a socket`);
-      await pause(20);
-    }
-  };
+  const leader = () => eventually(() => {
+    const leaders = tabs.filter((tab) => visit.sockets.get(tab)?.size);
+    return leaders.length === 1 ? leaders[0] : undefined;
+  });
   const leave = async (/** @type {Page} */ tab, /** @type {() => unknown} */ end) => {
     tabs.splice(tabs.indexOf(tab), 1);
     await end();

@@ -91,7 +91,7 @@ test("an upload finishes through another node after `kill -9`, in bounded memory
     onProgress: (sent, total) => {
       if (killed || sent < total / 2) return;
       killed = true;
-      cluster.kill(first);
+      process.kill(/** @type {number} */ (pids[0]), "SIGKILL");
     },
   });
   assert.equal(broken.id, undefined, "the upload ended before its node was killed");

@@ -7,7 +7,7 @@ import { fromBase64, hashOf, toBase64 } from "../parts/seal/encoding.js";
 import { EARLIER, MISSING } from "../parts/seal/missing.js";
 import { Vault } from "../parts/seal/vault.js";
 import { Device, Node, enrol } from "../parts/tests/people.js";
-import { until } from "../tests/until.js";
+import { eventually } from "../tests/eventually.js";
 
 /** @import { Conv } from "../client/rookery.js" */
 
@@ -27,7 +27,7 @@ async function keysOf(device) {
 /** Adds a device, which `old` approves. @param {Device} old @param {string} name */
 async function join(old, name) {
   const device = await new Device(old.node, old.user, name).is("waiting");
-  await until(async () => {
+  await eventually(async () => {
     await old.receive();
     return old.seal.requests.value.length;
   });
@@ -149,7 +149,7 @@ async function missing() {
   const { mid } = node.messages[node.messages.length - 1];
   const tablet = await join(bob, "tablet");
   // The invitations for one and for both devices of bob, and the answer.
-  await until(async () => {
+  await eventually(async () => {
     for (const device of [ann, bob, tablet]) await device.receive();
     return node.messages.filter(({ from, kind }) => from === "ann" && kind === ".mls").length === 3;
   });

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { eventually } from "../../tests/eventually.js";
 import WebSocket from "ws";
 import { memoryStore } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
@@ -228,11 +229,11 @@ test("a notification comes only for unread messages of conversations that are no
   b.on("message", ({ body }) => heard.push(body));
   const talk = a.talk(`u:${bob}`);
   await talk.send("1");
-  await new Promise((resolve) => { const end = b.on("message", () => resolve(end())); });
+  await eventually(() => heard.includes("1"));
   await b.talk(`u:${ann}`).set({ mutedUntil: Date.now() + 60_000 });
   await talk.send("2");
   await talk.send({ body: "3", mentions: [bob] });
-  await new Promise((resolve) => { const end = b.on("message", () => resolve(end())); });
+  await eventually(() => heard.includes("3"));
   assert.deepEqual(heard, ["1", "3"]);
 });
 

@@ -6,7 +6,7 @@ import { createKeys, nextEntry, sign } from "../seal/chain.js";
 import { Directory } from "../seal/directory.js";
 import { createPackage } from "../seal/mls.js";
 import { Vault } from "../seal/vault.js";
-import { until } from "../../tests/until.js";
+import { eventually } from "../../tests/eventually.js";
 import { Device, Node } from "./people.js";
 
 /** @import { TestContext } from "node:test" */
@@ -95,10 +95,10 @@ test("another chain is reported, and stops messages to a user whose number was c
   };
   await replace();
   assert.equal((await write(ann, "hello")).kind, "mls");
-  await until(() => state.value.newKeys.includes("bob"));
+  await eventually(() => state.value.newKeys.includes("bob"));
   assert.notEqual((await ann.seal.contact("bob"))?.number, number);
   await ann.seal.verify("bob");
-  await until(() => !state.value.newKeys.length);
+  await eventually(() => !state.value.newKeys.length);
   await replace();
   await assert.rejects(write(ann, "secret"), /keys of bob are new/);
   await ann.seal.verify("bob", false);
@@ -121,11 +121,11 @@ test("a changed request of a new device does not spoil the device chain", async 
   const { node, ann } = await setUp(t);
   const laptop = await new Device(node, "ann", "laptop").is("waiting");
   t.after(() => laptop.stop());
-  const request = await until(() => node.messages.find(({ kind }) => kind === ".device"));
+  const request = await eventually(() => node.messages.find(({ kind }) => kind === ".device"));
   const [, signature] = /^sign laptop (\S+)/m.exec(request.body) ?? [];
   request.body = request.body.replace(signature, `${"A".repeat(86)}==`);
   await ann.receive();
-  await until(() => ann.seal.requests.value.length);
+  await eventually(() => ann.seal.requests.value.length);
   await assert.rejects(ann.seal.approve("laptop", laptop.seal.device.value.digits ?? ""), /wrong signature/);
   assert.equal(node.chains.get("ann")?.length, 1);
 });
@@ -139,6 +139,6 @@ test("a device with the password alone cannot read along", async (t) => {
   await new Promise((resolve) => setTimeout(resolve, 500));
   assert.deepEqual(again.seal.device.value, { state: "waiting" }, "the phone asks the user first");
   await again.seal.verify("ann", false);
-  await until(() => again.seal.device.value.digits);
+  await eventually(() => again.seal.device.value.digits);
   [spy, again].forEach((device) => device.stop());
 });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { isLive, open, until } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
 import { browserTest } from "../../tests/browser.js";
+import { eventually } from "../../tests/eventually.js";
 import { seal as bundle } from "../../tools/parts.js";
 import { openSeal } from "../seal/seal.js";
 
@@ -67,7 +68,7 @@ browserTest("tabs share their keys, and signing out deletes them", async (visit)
     const databases = () => third.evaluate(async () => (await indexedDB.databases()).length);
     assert.equal(await databases(), 2);
     await third.evaluate(() => /** @type {any} */ (window).chat.signOut());
-    while (await databases()) await new Promise((resolve) => setTimeout(resolve, 20));
+    await eventually(async () => !await databases());
 
     // No device is left that could approve this one.
     await third.evaluate((given) => /** @type {any} */ (window).chat.signIn(given), login);

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
+import { eventually } from "../../tests/eventually.js";
 import { openSeal } from "../seal/seal.js";
 
 /** @import { Message, Seal } from "../../client/rookery.js" */
@@ -78,10 +79,7 @@ test("a chat is encrypted from the first message on, and a new device joins it",
   const last = toBob.messages.value.at(-1);
   assert.equal(last?.body, "Congratulations");
   await toBob.erase(last);
-  for (let attempt = 0; (await copies()).includes(true); attempt++) {
-    assert.ok(attempt < 60, `a copy of an erased message remains: ${await copies()}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+  await eventually(async () => !(await copies()).includes(true));
 
   const group = await a.chat.createGroup("Lake", [bob]);
   await group.send("All of you");

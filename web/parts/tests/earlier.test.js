@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { until } from "../../tests/until.js";
+import { eventually } from "../../tests/eventually.js";
 import { Device, Node } from "./people.js";
 
 /** @import { TestContext } from "node:test" */
@@ -29,7 +29,7 @@ async function setUp(t) {
   /** Adds a device that another one approves. @param {Device} old @param {string} name */
   const join = async (old, name) => {
     const device = await enter(old.user, name).is("waiting");
-    await until(async () => {
+    await eventually(async () => {
       await old.receive();
       return old.seal.requests.value.length;
     });
@@ -40,7 +40,7 @@ async function setUp(t) {
 }
 
 /** Returns the content of a message, as soon as a device can read it. @param {Device} device @param {any} message @param {() => Promise<void>} receive */
-const readable = (device, message, receive) => until(async () => {
+const readable = (device, message, receive) => eventually(async () => {
   await receive();
   return device.seal.open(message).catch(() => undefined);
 });
@@ -64,7 +64,7 @@ test("a new device gets the stored messages of another one, also those that no n
     { table: "messages", key: ["u:bob", "01HV0000020000000000000011"], row: gone },
   ]);
   const laptop = await join(phone, "laptop");
-  await until(async () => {
+  await eventually(async () => {
     await receive();
     return laptop.seal.earlier.value.state === "done";
   });
@@ -87,7 +87,7 @@ test("a message that no device of the user can read comes again from its sender"
   const message = tablet.messages.at(-1);
   await assert.rejects(tablet.seal.open(/** @type {any} */ (message)), /no key/);
   // Somebody with Bob's password could have done this. Ann agrees with the new keys first.
-  await until(async () => {
+  await eventually(async () => {
     await receive();
     // The invitation, and the question.
     return node.messages.filter(({ from, to, kind }) => from === "bob" && to === "u:ann" && kind === ".mls").length === 2;
@@ -115,7 +115,7 @@ test("a member whose device was missing gets a message of the group, a later mem
   await assert.rejects(eve.seal.open(/** @type {any} */ (message)), /no key/);
   assert.deepEqual(await readable(dan, message, receive), { kind: "text", body: "hello club" });
   // Eve has asked, too.
-  await until(async () => {
+  await eventually(async () => {
     await receive();
     return node.messages.some(({ from, kind }) => from === "eve" && kind === ".mls");
   });

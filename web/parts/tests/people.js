@@ -5,7 +5,7 @@ import { Data } from "../../client/data.js";
 import { Nodes } from "../../client/http.js";
 import { live } from "../../client/live.js";
 import { memoryStore } from "../../client/rookery.js";
-import { until } from "../../tests/until.js";
+import { eventually } from "../../tests/eventually.js";
 import { createKeys, nextEntry, sign } from "../seal/chain.js";
 import { createPackage } from "../seal/mls.js";
 import { openSeal } from "../seal/seal.js";
@@ -202,7 +202,7 @@ export class Device {
 
   /** Waits for a state of this device. @param {string} state */
   async is(state) {
-    await until(() => this.seal.device.value.state === state);
+    await eventually(() => this.seal.device.value.state === state);
     return this;
   }
 

@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { until } from "../../tests/until.js";
+import { eventually } from "../../tests/eventually.js";
 import { Device, Node } from "./people.js";
 
 /** @import { TestContext } from "node:test" */
 
 /** Waits for the request of a new device. @param {Device} device */
-const asked = (device) => until(async () => {
+const asked = (device) => eventually(async () => {
   await device.receive();
   return device.seal.requests.value.length;
 });
@@ -53,7 +53,7 @@ test("two users with two devices each read everything, and the node reads nothin
   assert.deepEqual(await annToo.receive(), ["yes, gladly"]);
   assert.doesNotMatch(JSON.stringify([...node.messages, ...node.packages]), /the lake|a towel|yes, gladly/);
   assert.equal(ann.seal.state("u:bob").value.state, "checking");
-  await until(() => ann.seal.state("u:bob").value.state === "encrypted");
+  await eventually(() => ann.seal.state("u:bob").value.state === "encrypted");
 });
 
 test("all members of a group read it, and a removed member reads nothing new", async (t) => {
@@ -139,7 +139,7 @@ test("the only device of a user can sign out and in again, and contacts are told
   assert.deepEqual(await ann.receive(), ["two"]);
   const state = ann.seal.state("u:bob");
   const end = state.subscribe(() => {});
-  await until(() => state.value.newKeys.includes("bob"));
+  await eventually(() => state.value.newKeys.includes("bob"));
   end();
   await ann.send("u:bob", "three");
   assert.equal((await again.receive()).at(-1), "three");
@@ -152,7 +152,7 @@ test("a removed device can be approved again", async (t) => {
   await ann.seal.remove("laptop");
   laptop.stop();
   const back = await enter("ann", "laptop", laptop.store).is("waiting");
-  await until(async () => {
+  await eventually(async () => {
     await ann.receive();
     await ann.seal.approve("laptop", back.seal.device.value.digits ?? "").catch(() => {});
     return back.seal.device.value.state === "active";
@@ -165,7 +165,7 @@ test("without keys of the other user, messages stay unencrypted, but never after
   const { node, enter } = await setUp(t);
   const ann = await enter("ann", "phone").is("active");
   assert.deepEqual(await ann.send("u:bob", "plain"), { kind: "text", body: "plain" });
-  await until(() => ann.seal.state("u:bob").value.state === "open");
+  await eventually(() => ann.seal.state("u:bob").value.state === "open");
   await enter("dan", "phone").is("active");
   node.groups.set("g:club", ["ann", "dan"]);
   assert.equal((await ann.send("g:club", "sealed")).kind, "mls");
