@@ -13,6 +13,9 @@ use super::peer::FRESH;
 use super::store::Store;
 use crate::rest::{Code, Problem};
 
+/// Time between two status requests to a node that does not answer. `refresh` skips earlier ones.
+const RETRY_EVERY: Duration = FRESH;
+
 /// Stored file, and the nodes that can serve it, the best one first.
 #[derive(Clone)]
 pub(super) struct Found {
@@ -68,7 +71,7 @@ impl Media {
     /// returns.
     pub(super) async fn retry_silent(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(FRESH).await;
+            tokio::time::sleep(RETRY_EVERY).await;
             let peers = self.peers.all();
             let silent = peers.values().filter(|peer| peer.is_silent());
             join_all(silent.map(|peer| peer.refresh())).await;
