@@ -102,6 +102,9 @@ fn level_max(module: &str) -> Level {
     let library = module.split("::").next().unwrap_or(module);
     if OWN.contains(&library) {
         Level::TRACE
+    } else if module.starts_with("ractor_cluster::node") {
+        // It warns whenever a connection ends, also at normal starts. The links report real problems.
+        Level::ERROR
     } else if TALKATIVE.contains(&library) {
         Level::WARN
     } else {
@@ -136,7 +139,8 @@ mod tests {
         assert_eq!(level_max("rookery"), Level::TRACE);
         assert_eq!(level_max("tungstenite::protocol"), Level::INFO);
         assert_eq!(level_max("sled"), Level::INFO);
-        assert_eq!(level_max("ractor_cluster::node"), Level::WARN);
+        assert_eq!(level_max("ractor_cluster::net"), Level::WARN);
+        assert_eq!(level_max("ractor_cluster::node"), Level::ERROR);
         assert!(level_max("actors") > level_max("sled") && Level::DEBUG > Level::INFO);
     }
 }

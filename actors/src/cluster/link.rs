@@ -226,7 +226,6 @@ impl State {
         match self.handshake.up() {
             Some(boot) if !self.buffer.is_up() => {
                 self.buffer.open(boot);
-                tracing::debug!(node = %self.buffer.node, "peer connected");
                 self.shared.inbound.up(self.buffer.node, boot);
             }
             Some(_) => {}
@@ -347,7 +346,6 @@ impl State {
 
     fn go_down(&mut self) {
         if self.buffer.close() {
-            tracing::debug!(node = %self.buffer.node, "peer disconnected");
             self.shared.inbound.down(self.buffer.node);
         }
     }
