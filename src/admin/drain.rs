@@ -47,7 +47,7 @@ async fn begin(
     let is_forced = query.is_some_and(|query| query.split('&').any(|option| option == "anyway"));
     if let Some((reason, remedy)) = needed(&view, &view.node).filter(|_| !is_forced || !can_move) {
         let detail = match can_move {
-            true => format!("{reason}: {remedy}. The option `anyway` drains it nevertheless"),
+            true => format!("{reason}: {remedy}. `drain --anyway` drains it nevertheless"),
             false => format!("no other node accepts the clients of node {}: {remedy}", view.node),
         };
         return Err(Problem::new(Code::Conflict, detail));

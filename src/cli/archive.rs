@@ -106,6 +106,7 @@ pub(crate) fn save(options: &Archive) -> Outcome {
         },
         to.display()
     ));
+    say("photos and files are not included: copy the folder `media` of each data directory");
     if !lacking.is_empty() {
         say(format_args!("confirmed messages may be missing in the shards {}", lacking.join(" ")));
     }

@@ -100,7 +100,8 @@ pub(crate) async fn first_answer(urls: &[&str], token: Option<&str>) -> Result<A
     }
     let tried = tried.concat();
     Err(Failure::new(format!(
-        "no node answers; start a cluster with `rookery dev`, or set --url to the `admin_listen` address of a node{tried}"
+        "no node answers; start the nodes, or `rookery dev` for a trial, or set --url to the \
+         `admin_listen` address of a running node{tried}"
     )))
 }
 

@@ -69,7 +69,7 @@ async fn one_stopped_node_is_a_backup_of_a_running_cluster() {
     let mut chat = Chat::start(Cluster::start(3).await).await;
     let (saved, data) = (dir.path().join("saved"), chat.cluster.data("c"));
     let (code, text) = archive(&[&data], &saved);
-    assert!(code != Some(0) && text.contains("stop the node first"), "{text}");
+    assert!(code != Some(0) && text.contains("is locked: a node or an archive"), "{text}");
     chat.cluster.terminate("c").await;
     let mut command = Command::new(ROOKERY);
     command.args(["archive", "--incomplete", "--data"]).arg(&data).arg("--to").arg(&saved);

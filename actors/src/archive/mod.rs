@@ -72,7 +72,7 @@ pub enum ArchiveError {
     /// missing.
     #[error(
         "confirmed messages of {} shards may be missing, because most of their replicas are in other \
-         data directories; add these",
+         data directories; add a --data for each present node, or add --incomplete to save what is left",
         .0.len()
     )]
     Incomplete(Vec<ShardId>),

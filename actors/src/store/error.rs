@@ -15,8 +15,8 @@ use crate::level::UnknownLevel;
 pub enum StoreError {
     /// Another process uses this directory. Stop it first, or configure another directory.
     #[error(
-        "{} is locked: a running node uses this data directory; stop the node first, or choose \
-         another directory",
+        "{} is locked: a node or an archive command uses this data directory; stop it first, or \
+         choose another directory",
         file.display()
     )]
     Locked {
