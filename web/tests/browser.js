@@ -179,7 +179,7 @@ export async function talkTo(page, user) {
 }
 
 /** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
-export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"));
+export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"), 60);
 
 /** Returns the rows of a table in the databases of a page, each as JSON. @param {Page} page @param {string} table */
 export const stored = (page, table) => page.evaluate(async (wanted) => {
@@ -198,7 +198,7 @@ export const stored = (page, table) => page.evaluate(async (wanted) => {
 }, table);
 
 /** Waits until a table has this number of rows. @param {Page} page @param {string} table @param {number} rows */
-export const keeps = (page, table, rows) => eventually(async () => (await stored(page, table)).length === rows);
+export const keeps = (page, table, rows, seconds = 60) => eventually(async () => (await stored(page, table)).length === rows, seconds);
 
 /** Rows of the open conversation. @param {Page} page */
 export const messages = (page) => page.getByRole("log").getByRole("listitem");

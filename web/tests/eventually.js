@@ -1,7 +1,7 @@
 // Waiting: repeats a check until it succeeds. The check may be asynchronous.
 
 /** Waits for a condition. @template T @param {() => T | Promise<T>} look @returns {Promise<NonNullable<T>>} */
-export async function eventually(look, seconds = 60) {
+export async function eventually(look, seconds = 20) {
   for (const end = Date.now() + seconds * 1_000; Date.now() < end;) {
     const found = await look();
     if (found) return found;

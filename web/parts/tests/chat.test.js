@@ -79,7 +79,7 @@ test("a chat is encrypted from the first message on, and a new device joins it",
   const last = toBob.messages.value.at(-1);
   assert.equal(last?.body, "Congratulations");
   await toBob.erase(last);
-  await eventually(async () => !(await copies()).includes(true));
+  await eventually(async () => !(await copies()).includes(true), 3);
 
   const group = await a.chat.createGroup("Lake", [bob]);
   await group.send("All of you");
