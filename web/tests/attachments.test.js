@@ -1,7 +1,7 @@
 // Browser tests of photos, voice messages, files and profile pictures.
 
 import assert from "node:assert/strict";
-import { browserTest, keeps, messages, say, talkTo } from "./browser.js";
+import { browserTest, keeps, messages, say, talkTo, TICK } from "./browser.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -71,7 +71,7 @@ browserTest("a photo that is deleted for everyone leaves the device of its reade
   await bob.getByRole("link", { name: /Ann/ }).filter({ hasText: "Photo" }).click();
   await messages(bob).locator("media-picture.loaded").waitFor();
   await keeps(bob, "opened", 1);
-  await messages(ann).getByRole("img", { name: /^(Sent|Delivered|Read)$/ }).waitFor();
+  await messages(ann).getByRole("img", { name: TICK }).waitFor();
   await messages(ann).last().click({ button: "right" });
   await ann.getByRole("menuitem", { name: "Delete for everyone" }).click();
   await ann.getByRole("button", { name: "Delete", exact: true }).click();

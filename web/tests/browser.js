@@ -24,6 +24,9 @@ const REFUSED = /responded with a status of 4\d\d .*\/v1\//;
 /** Errors of the browser about nodes that were stopped on purpose. */
 export const UNREACHABLE = /ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE|ERR_INCOMPLETE_CHUNKED|ERR_INTERNET_DISCONNECTED|WebSocket connection to .* failed/;
 
+/** Names of the check marks of a message that a node has stored. */
+export const TICK = /^(Sent|Delivered|Read)$/;
+
 /** @type {Browser | undefined} */
 let browser;
 /** @type {Awaited<ReturnType<typeof start>> | undefined} */
@@ -114,9 +117,7 @@ export class Visit {
   async register(page, name) {
     await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
     await page.getByLabel("Your name").fill(name);
-    await page.getByLabel("User name").fill(this.user(name.toLowerCase()));
-    await page.getByLabel("Password", { exact: true }).fill("correct horse");
-    await page.keyboard.press("Enter");
+    await enterPassword(page, this.user(name.toLowerCase()));
     await page.getByRole("heading", { name: "Chats" }).waitFor();
     return page;
   }
@@ -181,21 +182,25 @@ export async function talkTo(page, user) {
 /** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
 export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"), 60);
 
-/** Returns the rows of a table in the databases of a page, each as JSON. @param {Page} page @param {string} table */
-export const stored = (page, table) => page.evaluate(async (wanted) => {
+/** Returns the rows of one table, or of all, in the databases of a page, each as JSON. @param {Page} page @param {string} [table] */
+const stored = (page, table) => page.evaluate(async (wanted) => {
   /** @param {IDBRequest} request @returns {Promise<any>} */
   const result = (request) => new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error);
   });
+  const range = wanted ? IDBKeyRange.bound([wanted], [wanted, []]) : undefined;
   const rows = [];
   for (const { name = "" } of await indexedDB.databases()) {
     const db = await result(indexedDB.open(name));
-    rows.push(...await result(db.transaction("rows").objectStore("rows").getAll(IDBKeyRange.bound([wanted], [wanted, []]))));
+    for (const store of db.objectStoreNames) rows.push(...await result(db.transaction(store).objectStore(store).getAll(range)));
     db.close();
   }
   return rows.map((row) => JSON.stringify(row));
 }, table);
+
+/** Returns whether a text is in one table, or in any. @param {Page} page @param {string} text @param {string} [table] */
+export const isStored = async (page, text, table) => (await stored(page, table)).some((row) => row.includes(text));
 
 /** Waits until a table has this number of rows. @param {Page} page @param {string} table @param {number} rows */
 export const keeps = (page, table, rows, seconds = 60) => eventually(async () => (await stored(page, table)).length === rows, seconds);

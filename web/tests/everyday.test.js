@@ -1,7 +1,7 @@
 // Browser tests of details that people meet every day.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, signIn, talkTo } from "./browser.js";
+import { browserTest, messages, say, signIn, talkTo, TICK } from "./browser.js";
 
 browserTest("a link to a person leads to the conversation, also after creating an account", async (visit) => {
   await visit.join("Ann");
@@ -109,7 +109,7 @@ browserTest("the last list is visible before any data is read, but not after log
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "Buy milk");
   // Unsent messages would need another confirmation to log out.
-  await messages(page).getByRole("img", { name: /^(Sent|Delivered|Read)$/ }).waitFor();
+  await messages(page).getByRole("img", { name: TICK }).waitFor();
   const row = page.locator("talk-row").filter({ hasText: "Buy milk" });
   await row.waitFor();
   // Without this file, the page reads no data.

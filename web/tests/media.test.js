@@ -1,7 +1,7 @@
 // Browser tests of files: pictures and films before they are sent, players, and uploads that outlive their page.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, keeps, stored } from "./browser.js";
+import { browserTest, installed, isStored, keeps } from "./browser.js";
 import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -146,7 +146,7 @@ browserTest("an upload continues after its tab was closed, and another tab can d
     await new Promise((resolve) => talk.messages.subscribe(({ length }) => length && resolve(undefined)));
   }, visit.user("bob"));
   await keeps(second, "written", 1);
-  await eventually(async () => (await stored(second, "outbox")).some((row) => row.includes("film.bin")));
+  await eventually(() => isStored(second, "film.bin", "outbox"));
   for (const tab of [ann, ...tabs]) await tab.close();
   await context.unroute("**/v1/uploads");
   const later = await context.newPage();

@@ -1,12 +1,10 @@
 // Tests of the chat while nodes are stopped or killed.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, messages, say, stored, talkTo, UNREACHABLE } from "./browser.js";
+import { browserTest, installed, isStored, messages, say, talkTo, TICK, UNREACHABLE } from "./browser.js";
 import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
-
-const TICK = /^(Sent|Delivered|Read)$/;
 
 /** Returns the numbered texts of the open conversation in their order. @param {Page} page */
 async function numbered(page) {
@@ -15,7 +13,7 @@ async function numbered(page) {
 
 /** Closes a page as soon as it has stored an unsent text. @param {Page} page @param {string} text */
 async function closeAfter(page, text) {
-  await eventually(async () => (await stored(page, "outbox")).some((row) => row.includes(text)));
+  await eventually(() => isStored(page, text, "outbox"));
   await page.close();
 }
 

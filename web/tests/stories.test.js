@@ -1,7 +1,7 @@
 // Browser tests of stories: who gets them, who has seen them, answers, and their end.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, keeps, messages, say, talkTo, UNREACHABLE } from "./browser.js";
+import { browserTest, installed, isStored, keeps, messages, say, talkTo, UNREACHABLE } from "./browser.js";
 import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -25,23 +25,6 @@ async function tell(page, text, only) {
 
 /** Button of a person in the line of stories. @param {Page} page @param {string | RegExp} name */
 const storyOf = (page, name) => page.getByRole("list", { name: "Stories" }).getByRole("button", { name });
-
-/** Returns whether a text is in any database of the browser. @param {Page} page @param {string} text */
-const isStored = (page, text) => page.evaluate(async (wanted) => {
-  const result = (/** @type {IDBRequest} */ request) => new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error);
-  });
-  for (const { name = "" } of await indexedDB.databases()) {
-    const db = await result(indexedDB.open(name));
-    for (const table of db.objectStoreNames) {
-      const rows = await result(db.transaction(table).objectStore(table).getAll());
-      if (JSON.stringify(rows).includes(wanted)) return true;
-    }
-    db.close();
-  }
-  return false;
-}, text);
 
 /** Three people of whom Ann has written to both others. @param {import("./browser.js").Visit} visit */
 async function friends(visit) {

@@ -1,7 +1,7 @@
 // Tests of several tabs and several devices of one user.
 
 import { isLive, open } from "../client/tests/cluster.js";
-import { browserTest, messages, say, signIn, talkTo } from "./browser.js";
+import { browserTest, messages, say, signIn, talkTo, TICK } from "./browser.js";
 import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -64,7 +64,7 @@ browserTest("the ninth device is told to log out another one, and then connects"
     await ninth.getByRole("button", { name: "New conversation" }).click();
     await ninth.getByRole("button", { name: "Notes to yourself" }).click();
     await say(ninth, "Connected");
-    await messages(ninth).getByRole("img", { name: /^(Sent|Delivered|Read)$/ }).waitFor();
+    await messages(ninth).getByRole("img", { name: TICK }).waitFor();
   } finally {
     for (const chat of others) await chat.close();
   }
