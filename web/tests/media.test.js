@@ -1,6 +1,7 @@
 // Browser tests of files: pictures and films before they are sent, players, and uploads that outlive their page.
 
 import assert from "node:assert/strict";
+import { storedRange } from "../client/media/format.js";
 import { browserTest, installed, isStored, keeps } from "./browser.js";
 import { eventually } from "./eventually.js";
 
@@ -87,13 +88,20 @@ browserTest("a player begins in the middle without the rest of the file", async 
   await page.reload();
   await page.getByRole("heading", { name: "Chats" }).waitFor();
   await library(page);
-  /** @type {string[]} */
-  const ranges = [];
-  page.on("request", (request) => ranges.push(request.headers().range ?? ""));
-  const result = await page.evaluate(async () => {
+  // Noise of 60 seconds in 16 bits.
+  const rate = 44_100, size = rate * 2 * 60;
+  // Seconds 20 to 35 never arrive. A player reaches second 40 only if it skips them.
+  const withheld = storedRange(size, rate * 2 * 20, rate * 2 * 35);
+  let isWithheld = false;
+  await page.route("**/v1/media/*", async (route) => {
+    const headers = route.request().headers();
+    const from = Number(/^bytes=(\d+)-/.exec(headers.range ?? "")?.[1] ?? Infinity);
+    if (from >= withheld.to) return route.continue();
+    isWithheld = true;
+    if (from < withheld.from) await route.continue({ headers: { ...headers, range: `bytes=${from}-${withheld.from - 1}` } });
+  });
+  const result = await page.evaluate(async ({ rate, size }) => {
     const { chat } = /** @type {Added} */ (/** @type {unknown} */ (globalThis));
-    // Noise of 60 seconds in 16 bits.
-    const rate = 44_100, size = rate * 2 * 60;
     const head = new DataView(new ArrayBuffer(44));
     const texts = /** @type {[number, string][]} */ ([[0, "RIFF"], [8, "WAVEfmt "], [36, "data"]]);
     for (const [at, text] of texts) for (const [i, letter] of [...text].entries()) head.setUint8(at + i, letter.charCodeAt(0));
@@ -111,16 +119,19 @@ browserTest("a player begins in the middle without the rest of the file", async 
       player.onerror = () => reject(new Error(player.error?.message));
     });
     player.currentTime = 40;
-    await player.play();
-    await new Promise((resolve) => { player.ontimeupdate = () => player.currentTime > 40.2 && resolve(undefined); });
+    await new Promise((resolve, reject) => {
+      player.ontimeupdate = () => player.currentTime > 40.2 && resolve(undefined);
+      player.play().catch(reject);
+      setTimeout(() => reject(new Error("the player did not play at second 40 within a minute")), 60_000);
+    });
     player.pause();
     const part = await (await fetch(url, { headers: { range: "bytes=1000001-1000100" } })).arrayBuffer();
     const expected = await sound.slice(1_000_001, 1_000_101).arrayBuffer();
     return { url, duration: player.duration, isEqual: `${new Uint8Array(part)}` === `${new Uint8Array(expected)}` };
-  });
+  }, { rate, size });
   assert.match(result.url, /^\/chat\/film\//);
   assert.deepEqual([result.duration, result.isEqual], [60, true]);
-  assert.ok(ranges.some((range) => /^bytes=3\d{6}-/.test(range)), `${ranges}`);
+  assert.ok(isWithheld, "no bytes were withheld from the player");
 });
 
 browserTest("an upload continues after its tab was closed, and another tab can do it", async (visit) => {
