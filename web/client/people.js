@@ -16,7 +16,7 @@ export class People {
   #chat;
   /** @type {Map<string, Live<Person>>} */
   #people = new Map();
-  /** Users whose profiles are being loaded. @type {Set<string>} */
+  /** Users whose profiles are being loaded. After a failure, a user stays here until `watchAll`. @type {Set<string>} */
   #loading = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
@@ -50,28 +50,32 @@ export class People {
   }
 
   /** @param {string} user @param {boolean} isWatched */
-  #use(user, isWatched) {
+  async #use(user, isWatched) {
+    const chat = this.#chat;
     if (isWatched) this.#watch(user);
     if (this.#loading.has(user)) return;
     this.#loading.add(user);
-    this.#load(user, isWatched).finally(() => this.#loading.delete(user));
-  }
-
-  /** @param {string} user @param {boolean} isWatched */
-  async #load(user, isWatched) {
-    const chat = this.#chat;
     await chat.ready;
     const known = chat.tables.people.get(user);
-    if (known && !(isWatched && known.at < Date.now() - PROFILE_FOR)) return;
-    const { name, about, avatar } = (await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => known)) ?? {};
-    await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, at: Date.now() } }]);
+    if (!known || (isWatched && known.at < Date.now() - PROFILE_FOR)) {
+      const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {});
+      if (!loaded) return;
+      const { name, about, avatar } = loaded;
+      await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, at: Date.now() } }]);
+    }
+    this.#loading.delete(user);
   }
 
-  /** Watches all people with a subscriber, on a new connection and from time to time. */
+  /** Watches all people with a subscriber, on a new connection and from time to time. Loads their missing profiles. */
   watchAll() {
     this.stop();
     this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
-    for (const [user, person] of this.#people) if (person.isWatched) this.#watch(user);
+    this.#loading.clear();
+    for (const [user, person] of this.#people) {
+      if (!person.isWatched) continue;
+      this.#watch(user);
+      this.#use(user, false);
+    }
   }
 
   stop() {

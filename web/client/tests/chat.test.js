@@ -222,6 +222,32 @@ test("typing, presence and profiles of others are visible", { skip }, async () =
   await until(person, ({ online, lastSeen }) => !online && lastSeen);
 });
 
+test("a profile that could not be loaded is loaded on the next connection", { skip }, async (t) => {
+  const { users: [ann, bob], chats: [, b] } = await people("ann", "bob");
+  await b.profile({ name: "Bob B." });
+  /** @type {WebSocket[]} */
+  const sockets = [];
+  class Kept extends WebSocket {
+    /** @param {string} address @param {string[]} protocols */
+    constructor(address, protocols) {
+      super(address, protocols);
+      sockets.push(this);
+    }
+  }
+  const a = enter(ann, { WebSocket: /** @type {any} */ (Kept) });
+  await isLive(a);
+  const refusal = { code: "unavailable", retry: true, retry_after_ms: 60_000 };
+  const refusing = t.mock.method(globalThis, "fetch", async () => Response.json(refusal, { status: 503 }));
+  const person = a.person(bob);
+  t.after(person.subscribe(() => {}));
+  await until(person, ({ online }) => online && refusing.mock.callCount());
+  assert.equal(person.value.name, undefined);
+
+  refusing.mock.restore();
+  sockets.at(-1)?.terminate();
+  await until(person, ({ name }) => name === "Bob B.");
+});
+
 test("a notification comes only for unread messages of conversations that are not muted", { skip }, async () => {
   const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
   /** @type {string[]} */
