@@ -21,8 +21,13 @@ if (skip && process.env.CI) throw new Error(skip);
 /** The API refuses a request, for example because a user does not exist. Browsers report this as an error of the page. */
 const REFUSED = /responded with a status of 4\d\d .*\/v1\//;
 
-/** Errors of the browser about nodes that were stopped on purpose. */
-export const UNREACHABLE = /ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE|ERR_INCOMPLETE_CHUNKED|ERR_INTERNET_DISCONNECTED|WebSocket connection to .* failed/;
+/** Errors of the browser about nodes that were stopped on purpose. While nodes start or take over, they answer 503. */
+export const UNREACHABLE = new RegExp([
+  "ERR_(CONNECTION_|SOCKET_NOT_CONNECTED|INTERNET_DISCONNECTED)",
+  "ERR_(EMPTY_RESPONSE|INCOMPLETE_CHUNKED|CONTENT_LENGTH_MISMATCH)",
+  "WebSocket connection to .* failed",
+  "responded with a status of 503 ",
+].join("|"));
 
 /** Names of the check marks of a message that a node has stored. */
 export const TICK = /^(Sent|Delivered|Read)$/;
