@@ -79,8 +79,11 @@ encryptedTest("a node that replaces the fingerprint of a session description pre
     await intercept(bob, change);
     await ann.getByRole("button", { name: "Voice call", exact: true }).click();
     await press(bob, "Accept");
-    for (const page of [ann, bob]) await call(page).getByText("The call was not secure and has ended").waitFor();
-    for (const page of [ann, bob]) await press(page, "Close");
+    // Each notice closes by itself after a few seconds, so neither page waits for the other.
+    await Promise.all([ann, bob].map(async (page) => {
+      await call(page).getByText("The call was not secure and has ended").waitFor();
+      await press(page, "Close");
+    }));
     await messages(ann).getByText("Voice call, not connected").first().waitFor();
   }
 });
