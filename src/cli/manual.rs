@@ -44,7 +44,10 @@ fn write(share: &Path) -> io::Result<()> {
 
 /// Writes the pages of a command and its subcommands, each with the version of the program.
 fn write_pages(command: &Command, manual: &Path) -> io::Result<()> {
-    Man::new(command.clone()).source(SOURCE).generate_to(manual)?;
+    // The synopsis of `Man` lists options without their values. The usage of `--help` is right.
+    let usage = command.clone().render_usage().to_string();
+    let page = command.clone().override_usage(usage.trim_start_matches("Usage:").to_owned());
+    Man::new(page).source(SOURCE).generate_to(manual)?;
     let mut shown = command.get_subcommands().filter(|command| !command.is_hide_set());
     shown.try_for_each(|command| write_pages(command, manual))
 }
@@ -61,6 +64,7 @@ mod tests {
         assert!(read("man/man1/rookery-user-add.1").contains("Create an account"));
         assert!(read("man/man1/rookery-user-add.1").contains(env!("CARGO_PKG_VERSION")));
         assert!(read("man/man1/rookery.1").contains("rookery\\-drain(1)"));
+        assert!(read("man/man1/rookery-nodes-replace.1").contains(r"<NODES>... \-\-by <NODE>..."));
         assert!(!share.path().join("man/man1/rookery-manual.1").exists());
         for file in ["bash-completion/completions/rookery", "zsh/vendor-completions/_rookery"] {
             assert!(read(file).contains("safe-to-stop"), "{file}");

@@ -65,7 +65,11 @@ enum Command {
     /// Add waiting nodes and remove others, which may be down, in one change.
     ///
     /// To take a running replacement back, replace the joining node by the leaving one.
-    #[command(after_help = "Example: rookery nodes replace c --by d --config cluster.toml")]
+    #[command(
+        // The generated usage has `--by` first, where it would take all names.
+        override_usage = "rookery nodes replace [OPTIONS] <NODES>... --by <NODE>...",
+        after_help = "Example: rookery nodes replace c --by d --config cluster.toml"
+    )]
     Replace {
         /// Names of the nodes to remove.
         #[arg(required = true)]
