@@ -191,13 +191,32 @@ fn confirm() -> Outcome {
     }
 }
 
+/// Highest number of shards in place under one version of the map. Only leaders report their
+/// shards, so a shard is missing in the count while it changes its leader.
+#[derive(Default)]
+struct Furthest {
+    version: u64,
+    shards: usize,
+}
+
+impl Furthest {
+    /// Takes a reported count, and returns the count to show.
+    fn update(&mut self, version: u64, shards: usize) -> usize {
+        let before = if version == self.version { self.shards } else { 0 };
+        *self = Self { version, shards: shards.max(before) };
+        self.shards
+    }
+}
+
 /// Shows the progress until the map has this version and no running change. Asks the other nodes if
 /// the first one stops.
 async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
     let (mut urls, mut shown, mut heard) = (Vec::new(), String::new(), clock::monotonic());
+    let mut furthest = Furthest::default();
     loop {
         match view(&client).await {
-            Ok(view) => {
+            Ok(mut view) => {
+                view.shards_in_place = furthest.update(view.version, view.shards_in_place);
                 let line = if json { json!(view).to_string() } else { text::progress(&view) };
                 if view.version >= version && line != shown {
                     say(&line);
@@ -218,5 +237,18 @@ async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
             }
         }
         sleep(POLL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_goes_back_only_when_another_change_begins() {
+        let mut furthest = Furthest::default();
+        let reported = [(2, 3), (2, 8), (2, 6), (2, 9), (3, 1), (3, 0)];
+        let shown = reported.map(|(version, shards)| furthest.update(version, shards));
+        assert_eq!(shown, [3, 8, 8, 9, 1, 1]);
     }
 }
