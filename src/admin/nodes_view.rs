@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// `GET /admin/nodes`
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodesView {
     /// Name of the answering node.
     pub node: String,

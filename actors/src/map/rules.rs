@@ -120,7 +120,8 @@ pub enum Refused {
     Down(String),
     /// Shards without a leader cannot move.
     #[error(
-        "{0} of the shards have no leader, so they cannot move; `rookery status` names the cause"
+        "{0} of the shards have no leader, so they cannot move; try again in a few seconds, or look \
+         for the cause with `rookery status`"
     )]
     Leaderless(usize),
     /// A node lacks the space for its shards.

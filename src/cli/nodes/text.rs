@@ -13,9 +13,15 @@ pub(super) fn list(view: &NodesView) -> Vec<String> {
     let head = ["NODE", "STATE", "SHARDS", "ADDRESS"].map(str::to_owned);
     let mut lines = align(&[vec![head], view.nodes.iter().map(row).collect()].concat());
     lines.push(progress(view));
-    let waiting = names(view, |node| node.state == MemberState::Waiting);
+    let waiting = names(view, |node| node.state == MemberState::Waiting).join(" ");
     if !waiting.is_empty() {
-        lines.push(format!("to add the waiting nodes: rookery nodes add {}", waiting.join(" ")));
+        lines.push(format!("to add the waiting nodes: rookery nodes add {waiting}"));
+        let down = names(view, |node| node.state == MemberState::Member && !node.up).join(" ");
+        if !down.is_empty() {
+            lines.push(format!(
+                "first start {down}, or replace what is lost: rookery nodes replace {down} --by {waiting}"
+            ));
+        }
     }
     lines
 }
@@ -54,7 +60,7 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
     let (meanwhile, after) = (failures(plan.survives_meanwhile), failures(plan.survives));
     lines.push(format!("the cluster survives {meanwhile} during the change, and {after} after it"));
     if plan.shards_short > 0 {
-        lines.push("warning: files without a copy on a running node are lost".to_owned());
+        lines.push("warning: if a file has no copy on a running node, it is lost".to_owned());
     }
     if plan.copies == 1 && !plan.nodes.iter().any(|node| node.standby) {
         lines.push(
@@ -126,5 +132,30 @@ fn time(seconds: u64) -> String {
     match seconds {
         ..120 => format!("{seconds} s"),
         _ => format!("{} min", seconds.div_ceil(60)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_list_offers_a_replacement_only_for_a_member_that_is_down() {
+        let node = |name: &str, state, up| MemberView {
+            name: name.to_owned(),
+            state,
+            up,
+            ..MemberView::default()
+        };
+        let advice = |is_up| {
+            let nodes = vec![
+                node("a", MemberState::Member, true),
+                node("b", MemberState::Member, is_up),
+                node("c", MemberState::Waiting, true),
+            ];
+            list(&NodesView { nodes, ..NodesView::default() }).pop().unwrap()
+        };
+        assert!(advice(true).ends_with("rookery nodes add c"));
+        assert!(advice(false).ends_with("rookery nodes replace b --by c"));
     }
 }
