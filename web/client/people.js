@@ -16,8 +16,8 @@ export class People {
   #chat;
   /** @type {Map<string, Live<Person>>} */
   #people = new Map();
-  /** Users whose profiles are being loaded. After a failure, a user stays here until `watchAll`. @type {Set<string>} */
-  #loading = new Set();
+  /** Users whose profiles were asked for without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
+  #asked = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #hasBlocked = false;
@@ -53,8 +53,8 @@ export class People {
   async #use(user, isWatched) {
     const chat = this.#chat;
     if (isWatched) this.#watch(user);
-    if (this.#loading.has(user)) return;
-    this.#loading.add(user);
+    if (this.#asked.has(user)) return;
+    this.#asked.add(user);
     await chat.ready;
     const known = chat.tables.people.get(user);
     if (!known || (isWatched && known.at < Date.now() - PROFILE_FOR)) {
@@ -63,14 +63,14 @@ export class People {
       const { name, about, avatar } = loaded;
       await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, at: Date.now() } }]);
     }
-    this.#loading.delete(user);
+    this.#asked.delete(user);
   }
 
   /** Watches all people with a subscriber, on a new connection and from time to time. Loads their missing profiles. */
   watchAll() {
     this.stop();
     this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
-    this.#loading.clear();
+    this.#asked.clear();
     for (const [user, person] of this.#people) {
       if (!person.isWatched) continue;
       this.#watch(user);
