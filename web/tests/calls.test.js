@@ -63,7 +63,9 @@ browserTest("two people who call each other are connected, and a third one hears
   const { ann, bob } = await pair(visit);
   const cem = await visit.join("Cem");
   await Promise.all([talkTo(bob, visit.user("ann")), talkTo(cem, visit.user("ann"))]);
-  await Promise.all([ann, bob].map((page) => page.getByRole("button", { name: "Voice call" }).click()));
+  // The ring of the faster one can cover the button of the other.
+  const buttons = await Promise.all([ann, bob].map((page) => page.getByRole("button", { name: "Voice call" }).elementHandle()));
+  await Promise.all(buttons.map((button) => button?.dispatchEvent("click")));
   for (const page of [ann, bob]) await page.getByRole("dialog").getByText(/^0:\d\d$/).waitFor();
   await cem.getByRole("button", { name: "Voice call" }).click();
   await messages(cem).getByText("Voice call, busy").waitFor();

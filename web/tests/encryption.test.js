@@ -125,11 +125,20 @@ encryptedTest("a new device gets the earlier messages after its approval", async
   await bob.getByRole("button", { name: "Approve", exact: true }).click();
   await bob.getByRole("alert").filter({ hasText: "not the digits" }).waitFor();
   await field.fill(digits);
+  // One notice can replace the other between two looks at the page.
+  const shown = await phone.evaluateHandle(() => {
+    /** @type {string[]} */
+    const texts = [];
+    new MutationObserver((changes) => texts.push(...changes.flatMap(({ addedNodes }) => [...addedNodes].map((node) => node.textContent ?? ""))))
+      .observe(document.body, { childList: true, subtree: true });
+    return texts;
+  });
   await bob.getByRole("button", { name: "Approve", exact: true }).click();
-  await phone.getByText("This device is approved.").waitFor();
 
   // The page is not reloaded.
-  await phone.getByText("Your earlier messages are here.").waitFor();
+  for (const notice of ["This device is approved.", "Your earlier messages are here."]) {
+    await eventually(() => shown.evaluate((texts, wanted) => texts.some((text) => text.includes(wanted)), notice), 60);
+  }
   await messages(phone).filter({ hasText: "Before the approval" }).filter({ hasText: "👍" }).waitFor();
   await messages(phone).filter({ hasText: "A second one" }).waitFor();
   await phone.getByRole("button", { name: "Try again" }).click();

@@ -92,12 +92,12 @@ browserTest("a player begins in the middle without the rest of the file", async 
   const rate = 44_100, size = rate * 2 * 60;
   // Seconds 20 to 35 never arrive. A player reaches second 40 only if it skips them.
   const withheld = storedRange(size, rate * 2 * 20, rate * 2 * 35);
-  let isWithheld = false;
+  let isRouted = false;
   await page.route("**/v1/media/*", async (route) => {
     const headers = route.request().headers();
     const from = Number(/^bytes=(\d+)-/.exec(headers.range ?? "")?.[1] ?? Infinity);
     if (from >= withheld.to) return route.continue();
-    isWithheld = true;
+    isRouted = true;
     if (from < withheld.from) await route.continue({ headers: { ...headers, range: `bytes=${from}-${withheld.from - 1}` } });
   });
   const result = await page.evaluate(async ({ rate, size }) => {
@@ -131,7 +131,7 @@ browserTest("a player begins in the middle without the rest of the file", async 
   }, { rate, size });
   assert.match(result.url, /^\/chat\/film\//);
   assert.deepEqual([result.duration, result.isEqual], [60, true]);
-  assert.ok(isWithheld, "no bytes were withheld from the player");
+  assert.ok(isRouted, "the requests of the player have bypassed the route");
 });
 
 browserTest("an upload continues after its tab was closed, and another tab can do it", async (visit) => {

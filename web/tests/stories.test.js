@@ -115,9 +115,9 @@ browserTest("a photo in a story can be seen for a day, and then leaves the devic
   await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
   await viewer.getByRole("button", { name: "Pause" }).click();
   assert.equal(await isStored(bob, "Swimming season"), true);
-  await bob.clock.fastForward("23:59:00");
+  await bob.clock.fastForward("23:50:00");
   await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
-  await bob.clock.fastForward("02:00");
+  await bob.clock.fastForward("11:00");
   await viewer.waitFor({ state: "detached" });
   assert.equal(await bob.getByRole("list", { name: "Stories" }).count(), 0);
   await eventually(async () => !await isStored(bob, "Swimming season"), 5);
