@@ -2,6 +2,7 @@
 //! moves once.
 
 use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -143,8 +144,8 @@ async fn a_rolling_restart_loses_no_request_and_moves_each_client_once() {
 }
 
 /// Connects again and again until `stop`. Returns whether the port was open, without repetitions.
-/// Panics if an open port does not answer.
-async fn knock(address: String, stop: Arc<AtomicBool>) -> Vec<bool> {
+/// Returns `None` after a reset before the port has closed. Panics after any other missing answer.
+async fn knock(address: String, stop: Arc<AtomicBool>) -> Option<Vec<bool>> {
     let mut phases = Vec::new();
     while !stop.load(Ordering::SeqCst) {
         let stream = TcpStream::connect(&address).await;
@@ -158,30 +159,43 @@ async fn knock(address: String, stop: Arc<AtomicBool>) -> Vec<bool> {
                 stream.read_to_string(&mut answer).await
             };
             let read = timeout(PATIENCE, asked).await;
+            let is_reset = |error: &io::Error| {
+                matches!(error.kind(), ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)
+            };
+            if matches!(&read, Ok(Err(error)) if is_reset(error)) && phases == [true] {
+                return None;
+            }
             assert!(answer.starts_with("HTTP/1.1 200 "), "{phases:?} {read:?}: {answer:?}");
         }
         sleep(Duration::from_millis(5)).await;
     }
-    phases
+    Some(phases)
 }
 
 #[tokio::test]
 async fn an_open_port_answers_while_a_node_stops_and_starts() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.user("alice").await;
-    let stop = Arc::new(AtomicBool::new(false));
-    let address = cluster.url("b").replace("http://", "");
-    let knocking = tokio::spawn(knock(address, Arc::clone(&stop)));
-    // This client does not leave, so the node waits for it.
-    let mut late = Socket::login(&cluster.url("b"), &alice.token, "phone").await;
-    let (status, code) = tokio::join!(cluster.terminate("b"), late.expect_close());
-    assert_eq!((status.code(), code), (Some(0), 4001));
-    // The port is closed for some attempts.
-    sleep(Duration::from_millis(100)).await;
-    cluster.start_node("b");
-    cluster.node_ready("b").await;
-    stop.store(true, Ordering::SeqCst);
-    assert_eq!(knocking.await.expect("an open port answers"), [true, false, true]);
+    // The kernel resets a connection that arrives between the last accept and the closing of the
+    // port. That is rare. A port that stays open without accepting causes a reset in every round.
+    for _round in 0..3 {
+        let stop = Arc::new(AtomicBool::new(false));
+        let address = cluster.url("b").replace("http://", "");
+        let knocking = tokio::spawn(knock(address, Arc::clone(&stop)));
+        // This client does not leave, so the node waits for it.
+        let mut late = Socket::login(&cluster.url("b"), &alice.token, "phone").await;
+        let (status, code) = tokio::join!(cluster.terminate("b"), late.expect_close());
+        assert_eq!((status.code(), code), (Some(0), 4001));
+        // The port is closed for some attempts.
+        sleep(Duration::from_millis(100)).await;
+        cluster.start_node("b");
+        cluster.node_ready("b").await;
+        stop.store(true, Ordering::SeqCst);
+        if let Some(phases) = knocking.await.expect("an open port answers") {
+            return assert_eq!(phases, [true, false, true]);
+        }
+    }
+    panic!("the stopping node has reset a connection in each of three rounds");
 }
 
 #[tokio::test]
