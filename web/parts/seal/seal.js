@@ -82,6 +82,10 @@ class Encryption {
   constructor(chat, store) {
     this.#chat = chat;
     this.#store = store;
+    /** @type {Promise<unknown>} */
+    let previous = Promise.resolve();
+    // Only its confirmation gives the copy of an own message an id, so the erasure must not overtake it.
+    const inOrder = (/** @type {() => Promise<unknown>} */ task) => (previous = previous.then(task).catch(() => {}));
     this.#ends = [
       chat.me.subscribe((me) => this.#follow(me)),
       chat.link.subscribe(({ state }) => {
@@ -90,8 +94,8 @@ class Encryption {
         if (state === "signed-out") this.#signedOut();
       }),
       // Only one tab gets these events.
-      chat.on("confirmed", (message) => this.open(message).catch(() => {})),
-      chat.on("erased", (mid) => this.#ready().then(({ vault }) => forgetContent(vault, mid)).catch(() => {})),
+      chat.on("confirmed", (message) => inOrder(() => this.open(message))),
+      chat.on("erased", (mid) => inOrder(async () => forgetContent((await this.#ready()).vault, mid))),
     ];
   }
 

@@ -151,6 +151,8 @@ export class Device {
   data = new Data(memoryStore());
   /** Encrypted bodies that this device has sent. */
   #own = new Set();
+  /** Listeners for the events of the chat. @type {Record<string, (value: any) => unknown>} */
+  hearers = {};
 
   /** @param {Node} node @param {string} user @param {string} device @param {import("../../client/rookery.js").Store} [store] */
   constructor(node, user, device, store = memoryStore()) {
@@ -167,7 +169,11 @@ export class Device {
     const chat = {
       me: this.me, link: this.link, name: "test", options: { store: main }, data: this.data, ready: Promise.resolve(),
       nodes, session: { get: async () => `${user}/${device}` },
-      on: () => () => {}, talk: () => ({ changes: node.groups.size }),
+      on: (/** @type {string} */ event, /** @type {(value: any) => unknown} */ hear) => {
+        this.hearers[event] = hear;
+        return () => {};
+      },
+      talk: () => ({ changes: node.groups.size }),
       call: this.call,
     };
     this.seal = openSeal(chat, store);

@@ -56,6 +56,18 @@ test("two users with two devices each read everything, and the node reads nothin
   await eventually(() => ann.seal.state("u:bob").value.state === "encrypted");
 });
 
+test("the author keeps no copy of a message that is erased directly after its confirmation", async (t) => {
+  const { enter } = await setUp(t);
+  const [ann] = await Promise.all([enter("ann", "phone").is("active"), enter("bob", "phone").is("active")]);
+  const hasCopy = async () => JSON.stringify(await ann.store.read("contents", { from: "", to: "\uffff" })).includes("a secret");
+  await ann.send("u:bob", "a secret");
+  assert.equal(await hasCopy(), true);
+  const message = ann.messages.at(-1);
+  // Both events can arrive in one part of the log.
+  await Promise.all([ann.hearers.confirmed?.(message), ann.hearers.erased?.(message?.mid)]);
+  assert.equal(await hasCopy(), false);
+});
+
 test("all members of a group read it, and a removed member reads nothing new", async (t) => {
   const { node, enter } = await setUp(t);
   const [ann, bob, eve] = await Promise.all(["ann", "bob", "eve"].map((name) => enter(name, "phone").is("active")));
