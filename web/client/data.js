@@ -48,6 +48,8 @@ export class Data {
    */
   tables = { talks: new Map(), outbox: new Map(), people: new Map(), drafts: new Map(), floors: new Map(), self: new Map() };
   #chat;
+  /** Whether rows have changed since `load` began. */
+  #hasChanged = false;
 
   /**
    * @param {Store} [store] Missing while no user is signed in.
@@ -74,12 +76,15 @@ export class Data {
     return this.tables.self.get("position");
   }
 
-  /** Reads the tables that are held in memory. */
+  /** Reads the tables that are held in memory. @returns {Promise<void>} */
   async load() {
     const tables = /** @type {Record<string, Map<string, any>>} */ (this.tables);
+    this.#hasChanged = false;
     await Promise.all(Object.keys(tables).map(async (table) => {
       tables[table] = new Map(/** @type {[string, any][]} */ (await this.store?.read(table, { from: "", to: "\uffff" })));
     }));
+    // The rows that were read can lack these changes.
+    if (this.#hasChanged) return this.load();
   }
 
   /** Shows all rows, and writes all or none. @param {Change[]} changes */
@@ -97,6 +102,7 @@ export class Data {
 
   /** @param {Change[]} changes */
   apply(changes) {
+    this.#hasChanged = true;
     for (const { table, key, row } of changes) {
       const rows = /** @type {Map<any, any> | undefined} */ (this.tables[/** @type {"talks"} */ (table)]);
       if (row === undefined) rows?.delete(key);

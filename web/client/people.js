@@ -16,7 +16,7 @@ export class People {
   #chat;
   /** @type {Map<string, Live<Person>>} */
   #people = new Map();
-  /** Users whose profiles were asked for without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
+  /** Users whose profiles were asked for without an answer so far. `watch` allows another attempt. @type {Set<string>} */
   #asked = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
@@ -52,7 +52,9 @@ export class People {
   /** @param {string} user @param {boolean} isWatched */
   async #use(user, isWatched) {
     const chat = this.#chat;
-    if (isWatched) this.#watch(user);
+    if (isWatched && chat.link.value.state === "live") {
+      chat.ask("watch", { users: [user] }).then(({ presence }) => this.#present(presence[0]), () => {});
+    }
     if (this.#asked.has(user)) return;
     this.#asked.add(user);
     await chat.ready;
@@ -66,26 +68,16 @@ export class People {
     this.#asked.delete(user);
   }
 
-  /** Watches all people with a subscriber, on a new connection and from time to time. Loads their missing profiles. */
-  watchAll() {
+  /** Watches all people with a subscriber, on a new connection and from time to time. Renews their old profiles. */
+  watch() {
     this.stop();
-    this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
+    this.#timer = setTimeout(() => this.watch(), WATCH_EVERY);
     this.#asked.clear();
-    for (const [user, person] of this.#people) {
-      if (!person.isWatched) continue;
-      this.#watch(user);
-      this.#use(user, false);
-    }
+    for (const [user, person] of this.#people) if (person.isWatched) this.#use(user, true);
   }
 
   stop() {
     clearTimeout(this.#timer);
-  }
-
-  /** @param {string} user */
-  #watch(user) {
-    if (this.#chat.link.value.state !== "live") return;
-    this.#chat.ask("watch", { users: [user] }).then(({ presence }) => this.#present(presence[0]), () => {});
   }
 
   /** @param {{ user: string, online: boolean, last_seen_ms?: number | null }} presence */
@@ -100,7 +92,7 @@ export class People {
   }
 
   /** Handles an event without a number. @param {Frame} frame */
-  signalled(frame, { ev, d } = frame) {
+  hear(frame, { ev, d } = frame) {
     if (ev === "signal") this.#chat.emit(ev, d);
     else if (ev === "typing") this.#chat.talk(d.conv).typed(d.from, d.on);
     else if (ev === "presence") this.#present(d);

@@ -1,0 +1,12 @@
+// Tests of the tables that are held in memory.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Data } from "../data.js";
+import { memoryStore } from "../rookery.js";
+
+test("a message that is written while a tab loads its tables stays in the outbox", async () => {
+  const data = new Data(memoryStore());
+  await Promise.all([data.load(), data.commit([{ table: "outbox", key: "1", row: { body: "hello" } }])]);
+  assert.deepEqual([...data.tables.outbox.keys()], ["1"]);
+});
