@@ -1,7 +1,7 @@
 // Actions that are rare in a conversation: account, groups, polls, settings and refused messages. Loaded when one of them
 // is used first. This part imports no module of the core: bundlers would then split the core into several files.
 
-/** @import { Chat, Conversation, GroupTalk, Message, Profile, Refusal, Settings, Talk } from "./rookery.js" */
+/** @import { Chat, Conversation, GroupTalk, Message, Ops, Profile, Refusal, Settings, Talk } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Change } from "./data.js" */
 /** @import { History } from "./history.js" */
@@ -95,6 +95,9 @@ export async function signal(chat, ...[to, body, { urgent } = {}]) {
 
 // Groups
 
+/** Sends a request about a group. @param {talks.GroupTalk} talk @param {keyof Ops} op @param {object} d @returns {Promise<any>} */
+const ask = ({ chat, conv }, op, d) => chat.insist(op, /** @type {any} */ ({ group: conv, ...d }));
+
 /** @param {Client} chat @param {string} title @param {readonly string[]} members @returns {Promise<GroupTalk>} */
 export async function createGroup(chat, title, members) {
   const { group } = await chat.insist("group.create", { title, members: [...members], cid: chat.newCid() });
@@ -109,27 +112,27 @@ export async function joinGroup(chat, secret) {
 
 /** @param {talks.GroupTalk} talk @param {string[]} users */
 export async function add(talk, ...users) {
-  await talk.ask("group.add", { users });
+  await ask(talk, "group.add", { users });
 }
 
 /** @param {talks.GroupTalk} talk @param {string[]} users */
 export async function remove(talk, ...users) {
-  await talk.ask("group.remove", { users });
+  await ask(talk, "group.remove", { users });
 }
 
 /** @param {talks.GroupTalk} talk @param {string} user @param {"admin" | "member"} role */
 export async function role(talk, user, role) {
-  await talk.ask("group.role", { user, role });
+  await ask(talk, "group.role", { user, role });
 }
 
 /** @param {talks.GroupTalk} talk @param {Parameters<GroupTalk["update"]>[0]} changes */
 export async function update(talk, changes) {
-  await talk.ask("group.update", changes);
+  await ask(talk, "group.update", changes);
 }
 
 /** @param {talks.GroupTalk} talk @returns {ReturnType<GroupTalk["link"]>} */
 export async function link(talk, on = true) {
-  const link = await talk.ask("group.link", { on });
+  const link = await ask(talk, "group.link", { on });
   // No event tells of links.
   talk.group.set({ ...talk.group.value, link: on });
   return on ? link : undefined;
@@ -137,7 +140,7 @@ export async function link(talk, on = true) {
 
 /** @param {talks.GroupTalk} talk */
 export async function leave(talk) {
-  await talk.ask("group.leave", {});
+  await ask(talk, "group.leave", {});
 }
 
 /**
@@ -154,7 +157,7 @@ export async function load(talk) {
   let next = chat.tables.people.get(conv);
   if (next) group.set(next);
   try {
-    next = await talk.ask("group.info", {});
+    next = await ask(talk, "group.info", {});
     const me = next.members.find((/** @type {{ user: string }} */ { user }) => user === chat.user);
     next = { ...next, myRole: me?.role ?? "gone" };
   } catch (error) {

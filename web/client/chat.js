@@ -207,11 +207,11 @@ export class Client extends withActions(Object,
       this.data.apply(changes);
       for (const { table, row } of changes) if (table === "outbox" && row) this.leader?.submit(row);
     }
-    if (frame) this.people.hear(frame);
+    if (frame) this.people.signalled(frame);
     if (link) {
       this.#linkNotice = notice;
       this.link.set({ ...link, refusal: link.refusal && new Refusal(link.refusal) });
-      if (link.state === "live") this.people.watch();
+      if (link.state === "live") this.people.watchAll();
     }
     if (isNew && this.leader) this.post(this.#linkNotice);
     if (isReload) this.#reopen();

@@ -16,7 +16,7 @@ export class People {
   #chat;
   /** @type {Map<string, Live<Person>>} */
   #people = new Map();
-  /** Users whose profiles were asked for without an answer so far. `watch` allows another attempt. @type {Set<string>} */
+  /** Users whose profiles were asked for without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
   #asked = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
@@ -36,7 +36,10 @@ export class People {
   person = (user) => {
     let person = this.#people.get(user);
     if (!person) {
-      person = live(/** @type {Person} */ ({ user, online: false }), (isWatched) => this.#use(user, isWatched));
+      person = live(/** @type {Person} */ ({ user, online: false }), (isWatched) => {
+        if (isWatched) this.#watch(user);
+        this.#load(user, isWatched ? PROFILE_FOR : Infinity);
+      });
       this.#people.set(user, person);
       this.show(user);
     }
@@ -46,20 +49,17 @@ export class People {
   /** Shows changes of a person. @param {string} user @param {Partial<Person>} [presence] */
   show(user, presence) {
     const person = this.#people.get(user);
-    if (person) person.set({ ...person.peek(), ...this.#chat.tables.people.get(user), ...presence });
+    person?.set({ ...person.peek(), ...this.#chat.tables.people.get(user), ...presence });
   }
 
-  /** @param {string} user @param {boolean} isWatched */
-  async #use(user, isWatched) {
+  /** Loads a profile that is missing, or older than `maxAge`. @param {string} user */
+  async #load(user, maxAge = Infinity) {
     const chat = this.#chat;
-    if (isWatched && chat.link.value.state === "live") {
-      chat.ask("watch", { users: [user] }).then(({ presence }) => this.#present(presence[0]), () => {});
-    }
     if (this.#asked.has(user)) return;
     this.#asked.add(user);
     await chat.ready;
     const known = chat.tables.people.get(user);
-    if (!known || (isWatched && known.at < Date.now() - PROFILE_FOR)) {
+    if (!known || known.at < Date.now() - maxAge) {
       const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {});
       if (!loaded) return;
       const { name, about, avatar } = loaded;
@@ -68,12 +68,22 @@ export class People {
     this.#asked.delete(user);
   }
 
-  /** Watches all people with a subscriber, on a new connection and from time to time. Renews their old profiles. */
-  watch() {
+  /** Watches all people with a subscriber, on a new connection and from time to time. Loads their missing profiles. */
+  watchAll() {
     this.stop();
-    this.#timer = setTimeout(() => this.watch(), WATCH_EVERY);
+    this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
     this.#asked.clear();
-    for (const [user, person] of this.#people) if (person.isWatched) this.#use(user, true);
+    for (const [user, person] of this.#people) {
+      if (!person.isWatched) continue;
+      this.#watch(user);
+      this.#load(user);
+    }
+  }
+
+  /** @param {string} user */
+  #watch(user) {
+    if (this.#chat.link.value.state !== "live") return;
+    this.#chat.ask("watch", { users: [user] }).then(({ presence }) => this.#present(presence[0]), () => {});
   }
 
   stop() {
@@ -92,7 +102,8 @@ export class People {
   }
 
   /** Handles an event without a number. @param {Frame} frame */
-  hear(frame, { ev, d } = frame) {
+  signalled(frame) {
+    const { ev, d } = frame;
     if (ev === "signal") this.#chat.emit(ev, d);
     else if (ev === "typing") this.#chat.talk(d.conv).typed(d.from, d.on);
     else if (ev === "presence") this.#present(d);

@@ -6,7 +6,7 @@ import { UNSENT, isBefore, isSilent, isStarred, letterOf, stateOf } from "./kind
 import { live, withActions } from "./live.js";
 
 /** @import * as rookery from "./rookery.js" */
-/** @import { Conv, Draft, Group, Message, Ops } from "./rookery.js" */
+/** @import { Conv, Draft, Group, Message } from "./rookery.js" */
 /** @import { Live } from "./live.js" */
 /** @import { Change, OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
@@ -260,10 +260,5 @@ export class GroupTalk extends withActions(Talk, "load", "add", "remove", "role"
     if (!changes.some(({ row }) => row?.change && row.conv === this.conv)) return;
     this.changes++;
     if (this.group.isWatched) this.load();
-  }
-
-  /** @template {keyof Ops} Op @param {Op} op @param {object} d @returns {Promise<any>} */
-  ask(op, d) {
-    return this.chat.insist(op, /** @type {any} */ ({ group: this.conv, ...d }));
   }
 }
