@@ -9,15 +9,15 @@ const folder = fileURLToPath(new URL("../client/", import.meta.url));
 /** Returns the size of a module and its imports in bytes, without what `import()` loads. @param {string} name */
 export async function sizeOf(name) {
   const { outputFiles, metafile } = await build({
-    entryPoints: [folder + name], absWorkingDir: "/", outdir: "/", splitting: true, metafile: true,
+    entryPoints: [name], absWorkingDir: folder, outdir: "built", splitting: true, metafile: true,
     bundle: true, minify: true, format: "esm", target: "es2022", write: false,
   });
-  const loaded = new Set([name]);
+  const loaded = new Set([`built/${name}`]);
   // The set grows while it is read.
   for (const file of loaded) {
     for (const { kind, path } of metafile.outputs[file].imports) if (kind === "import-statement") loaded.add(path);
   }
-  const texts = outputFiles.filter(({ path }) => loaded.has(path.slice(1))).map(({ text }) => text);
+  const texts = outputFiles.filter(({ path }) => loaded.has(path.slice(folder.length))).map(({ text }) => text);
   return gzipSync(texts.join(""), { level: 9 }).length;
 }
 
