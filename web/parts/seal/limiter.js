@@ -1,5 +1,17 @@
 // Limiter: runs many tasks, but only some at once.
 
+/** Returns a function that runs tasks one after another, in the order of the calls. */
+export function queue() {
+  /** @type {Promise<unknown>} */
+  let previous = Promise.resolve();
+  /** @template T @param {() => Promise<T>} task @returns {Promise<T>} */
+  return (task) => {
+    const result = previous.then(task);
+    previous = result.catch(() => {});
+    return result;
+  };
+}
+
 /** Returns a function that runs a task as soon as fewer than `limit` others run. @param {number} limit */
 export function limiter(limit) {
   let free = limit;

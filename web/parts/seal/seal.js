@@ -9,6 +9,7 @@ import { Directory } from "./directory.js";
 import { EarlierMessages } from "./earlier.js";
 import { expire } from "./expiry.js";
 import { Invitations } from "./invitations.js";
+import { queue } from "./limiter.js";
 import { Readers } from "./readers.js";
 import { Receiving } from "./receiving.js";
 import { Sending } from "./sending.js";
@@ -82,10 +83,8 @@ class Encryption {
   constructor(chat, store) {
     this.#chat = chat;
     this.#store = store;
-    /** @type {Promise<unknown>} */
-    let previous = Promise.resolve();
     // Only its confirmation gives the copy of an own message an id, so the erasure must not overtake it.
-    const inOrder = (/** @type {() => Promise<unknown>} */ task) => (previous = previous.then(task).catch(() => {}));
+    const inOrder = queue();
     this.#ends = [
       chat.me.subscribe((me) => this.#follow(me)),
       chat.link.subscribe(({ state }) => {

@@ -1,5 +1,7 @@
 // Vault: the stored keys of this device, which all tabs share.
 
+import { queue } from "./limiter.js";
+
 /** @import { Key, Store } from "../../client/rookery.js" */
 /** @typedef {{ table: string, key: Key, row?: unknown }} Change */
 
@@ -14,7 +16,7 @@ export class Vault {
   /** @type {BroadcastChannel | undefined} */
   #channel;
   /** Order of the tasks, if there is only this tab. */
-  #previous = Promise.resolve();
+  #inOrder = queue();
 
   /**
    * @param {Store} store
@@ -69,9 +71,7 @@ export class Vault {
    */
   locked(task) {
     if (this.#name && globalThis.navigator?.locks) return /** @type {Promise<any>} */ (navigator.locks.request(this.#name, task));
-    const result = this.#previous.then(task);
-    this.#previous = result.then(() => {}, () => {});
-    return result;
+    return this.#inOrder(task);
   }
 
   /**
