@@ -83,7 +83,7 @@ pub struct NodesChange {
 }
 
 /// Answer of `POST /admin/nodes` and `POST /admin/nodes/plan`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanView {
     /// Version of the map for which the plan was made.
     pub version: u64,

@@ -50,6 +50,13 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
             "copies of each shard: {} instead of {}",
             plan.copies, plan.copies_before
         ));
+        if plan.copies.is_multiple_of(2) {
+            let (copies, fewer) = (plan.copies, plan.copies - 1);
+            lines.push(format!(
+                "warning: {copies} copies survive no more failed nodes than {fewer}, because each \
+                 write needs a majority"
+            ));
+        }
     }
     if plan.shards_short > 0 {
         lines.push(format!(
@@ -157,5 +164,16 @@ mod tests {
         };
         assert!(advice(true).ends_with("rookery nodes add c"));
         assert!(advice(false).ends_with("rookery nodes replace b --by c"));
+    }
+
+    #[test]
+    fn a_plan_warns_of_a_change_to_an_even_number_of_copies() {
+        let warns = |copies_before, copies| {
+            let lines = plan(&PlanView { copies_before, copies, ..PlanView::default() });
+            lines.iter().any(|line| line.contains("no more failed nodes than 3"))
+        };
+        assert!(warns(3, 4));
+        assert!(!warns(3, 5));
+        assert!(!warns(4, 4));
     }
 }
