@@ -324,9 +324,10 @@ impl State {
             self.stranger_logged = Some(now);
             tracing::error!(
                 node = session.peer_name.as_ref().map(|name| name.name.as_str()),
-                "rejected a connection with the correct cookie from a node that is no member. If it \
-                 was removed or replaced, leave it stopped. Otherwise use the same cluster.name and \
-                 the same [[node]] sections in the same order on all nodes"
+                "rejected a connection with the correct cookie from a node that is no member, or has \
+                 the same number as this node. If it was removed or replaced, leave it stopped. \
+                 Otherwise use the same cluster.name and the same [[node]] sections in the same \
+                 order on all nodes"
             );
         }
     }
