@@ -89,7 +89,7 @@ export class Visit {
         socket.on("close", () => open.delete(socket));
       });
     });
-    context.on("weberror", (error) => this.faults.push(`uncaught: ${error.error().stack}`));
+    context.on("weberror", (error) => this.faults.push(`uncaught: ${error.error().stack || error.error().message}`));
     context.on("console", (message) => {
       const text = `${message.text()} ${message.location().url}`;
       if (message.type() === "error" && !REFUSED.test(text) && !this.allowed?.test(text)) this.faults.push(text);
@@ -124,9 +124,20 @@ export class Visit {
     await page.getByLabel("Your name").fill(name);
     await enterPassword(page, this.user(name.toLowerCase()));
     await page.getByRole("heading", { name: "Chats" }).waitFor();
+    await eventually(() => isSetUp(page), 60);
     return page;
   }
 }
+
+/** Whether the node has the name and the keys of a new account. The chat shows its list before that. @param {Page} page */
+const isSetUp = (page) => page.evaluate(async (folder) => {
+  const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
+  const running = (await import(`${folder}encryption.js`)).encryption.value;
+  if (running !== null && running?.device.value.state !== "active") return false;
+  // Once this module is loaded, the device announces its keys in the conversations that it has then.
+  await import(`${folder}announce.js`);
+  return !!(await chat.call("GET /v1/profile", {})).name;
+}, "/chat/");
 
 /**
  * Defines a test with a cluster. All tests of a file share the cluster and the browser.

@@ -42,7 +42,7 @@ encryptedTest("a group with more than 64 devices is encrypted, and its invitatio
   await say(bob, "I have a cold");
   await messages(ann).filter({ hasText: "I have a cold" }).waitFor();
   const { messages: stored } = await call("GET /v1/groups/{group}/messages", { group });
-  // The silent messages are not counted: a device that gets its keys after the creation of the group announces them there.
+  // Devices also send silent messages on their own, so these are not counted.
   assert.equal(stored.filter(({ kind }) => kind === "mls").length, 2);
   assert.match(stored.find(({ kind }) => kind === ".mls")?.body?.slice(0, 50) ?? "", /^file:\w+ /);
 });
