@@ -146,7 +146,8 @@ browserTest("others see a new profile picture", async (visit) => {
   await talkTo(bob, visit.user("ann"));
   const face = bob.locator("talk-view .face img");
   await face.waitFor();
-  const color = await face.evaluate((/** @type {HTMLImageElement} */ image) => {
+  const color = await face.evaluate(async (/** @type {HTMLImageElement} */ image) => {
+    await image.decode();
     const context = /** @type {CanvasRenderingContext2D} */ (document.createElement("canvas").getContext("2d"));
     context.drawImage(image, 0, 0, 9, 9);
     return [...context.getImageData(4, 4, 1, 1).data];
