@@ -184,9 +184,8 @@ setTimeout(async () => {
   void encryption();
   await install();
   // With these in memory, the first menu opens at once.
-  await Promise.all([import("./message-menu.js"), import("./compose-menu.js"), import("./emoji-picker.js"),
+  await Promise.allSettled([import("./message-menu.js"), import("./compose-menu.js"), import("./emoji-picker.js"),
     import("./voice-recorder.js")]);
   // Deletes the opened files of erased messages, even if the user opens no other file.
-  const { filesOf } = await import("../client/media/files.js");
-  chat.me.subscribe((me) => { if (me) filesOf(chat); });
+  import("../client/media/files.js").then(({ filesOf }) => chat.me.subscribe((me) => { if (me) filesOf(chat); }), () => {});
 });

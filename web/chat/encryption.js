@@ -59,7 +59,8 @@ async function start(chat) {
     const device = chat.me.value?.device ?? "";
     if (state === "active" && localStorage.getItem(ANNOUNCED) !== device) {
       localStorage.setItem(ANNOUNCED, device);
-      void import("./announce.js").then(({ announce }) => announce(chat, running));
+      // Without the module, the next start of the page tries again.
+      void import("./announce.js").then(({ announce }) => announce(chat, running), () => localStorage.removeItem(ANNOUNCED));
     }
   });
   return running;

@@ -21,16 +21,12 @@ const folder = await mkdtemp(join(tmpdir(), "rookery-encryption-"));
 process.env.TMPDIR = folder;
 after(() => rm(folder, { recursive: true, force: true }));
 
-/** Opens a conversation, and waits until both users have keys. @param {Page} page @param {string} user */
+/** Opens a conversation, and returns its note about the encryption. @param {Page} page @param {string} user */
 async function encryptedTalk(page, user) {
   await talkTo(page, user);
-  for (let attempt = 0; ; attempt++) {
-    const note = page.getByRole("button", { name: /^Messages are (not )?end-to-end encrypted$/ });
-    if (!/not/.test(await note.innerText())) return note;
-    assert.ok(attempt < 20, "the conversation is not encrypted");
-    await new Promise((resolve) => setTimeout(resolve, 500));
-    await page.reload();
-  }
+  const note = page.getByRole("button", { name: "Messages are end-to-end encrypted" });
+  await note.waitFor();
+  return note;
 }
 
 /** Counts the files of all nodes that contain a text. @param {string} text */
@@ -208,3 +204,14 @@ browserTest("a build without encryption says so, and sends messages", async (vis
   await ann.getByRole("button", { name: "Messages are not end-to-end encrypted" }).click();
   await ann.getByText("docs/encryption.md").waitFor();
 }, { nodes: 3 });
+
+encryptedTest("a device whose connection breaks before it announces its keys does so at its next start", async (visit) => {
+  const page = await visit.join("Ann", { options: { serviceWorkers: "block" } });
+  const isAnnounced = () => page.evaluate(() => "keys-announced" in localStorage);
+  await page.evaluate(() => localStorage.removeItem("keys-announced"));
+  await page.route("**/announce.js", (route) => route.abort("connectionreset"), { times: 1 });
+  await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().endsWith("/announce.js")), page.reload()]);
+  await eventually(async () => !await isAnnounced());
+  await page.reload();
+  await eventually(isAnnounced);
+}, { nodes: 3, allowed: /ERR_CONNECTION_RESET/ });
