@@ -52,8 +52,8 @@ export class People {
     person?.set({ ...person.peek(), ...this.#chat.tables.people.get(user), ...presence });
   }
 
-  /** Loads a profile that is missing, or older than `maxAge`. @param {string} user */
-  async #load(user, maxAge = Infinity) {
+  /** Loads a profile that is missing, or older than `maxAge`. @param {string} user @param {number} maxAge */
+  async #load(user, maxAge) {
     const chat = this.#chat;
     if (this.#asked.has(user)) return;
     this.#asked.add(user);
@@ -68,15 +68,13 @@ export class People {
     this.#asked.delete(user);
   }
 
-  /** Watches all people with a subscriber, on a new connection and from time to time. Loads their missing profiles. */
+  /** Watches all people with a subscriber, on a new connection and from time to time. Repeats failed requests for profiles. */
   watchAll() {
     this.stop();
     this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
-    this.#asked.clear();
     for (const [user, person] of this.#people) {
-      if (!person.isWatched) continue;
-      this.#watch(user);
-      this.#load(user);
+      if (person.isWatched) this.#watch(user);
+      if (this.#asked.delete(user)) this.#load(user, PROFILE_FOR);
     }
   }
 

@@ -88,7 +88,10 @@ export interface Chat {
   /** Conversation with a user or a group; the same object each time. */
   talk(conv: `g:${string}`): GroupTalk;
   talk(conv: Conv): Talk;
-  /** Name, picture and presence of a user. Updated while there is a subscription. */
+  /**
+   * Name, picture and presence of a user. The presence is updated while there is a subscription. The first subscription
+   * also loads name and picture again, if they are older than ten minutes.
+   */
   person(user: string): Live<Person>;
   /** Creates a group. The request is repeated until it is answered, and the group is created once. */
   createGroup(title: string, members: readonly string[]): Promise<GroupTalk>;
