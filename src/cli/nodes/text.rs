@@ -51,11 +51,9 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
             plan.copies, plan.copies_before
         ));
         if plan.copies.is_multiple_of(2) {
-            let (copies, fewer) = (plan.copies, plan.copies - 1);
-            lines.push(format!(
-                "warning: {copies} copies survive no more failed nodes than {fewer}, because each \
-                 write needs a majority"
-            ));
+            let warning = "warning: each write needs a majority, so an even number of copies \
+                           survives the same failures as one copy less";
+            lines.push(warning.to_owned());
         }
     }
     if plan.shards_short > 0 {
@@ -170,7 +168,7 @@ mod tests {
     fn a_plan_warns_of_a_change_to_an_even_number_of_copies() {
         let warns = |copies_before, copies| {
             let lines = plan(&PlanView { copies_before, copies, ..PlanView::default() });
-            lines.iter().any(|line| line.contains("no more failed nodes than 3"))
+            lines.iter().any(|line| line.contains("an even number of copies"))
         };
         assert!(warns(3, 4));
         assert!(!warns(3, 5));
