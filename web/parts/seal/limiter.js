@@ -1,4 +1,4 @@
-// Limiter: runs many tasks, but only some at once.
+// Limiter: runs many tasks, but one after another, or only some at once.
 
 /** Returns a function that runs tasks one after another, in the order of the calls. */
 export function queue() {
