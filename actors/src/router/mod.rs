@@ -439,7 +439,11 @@ impl LinksInbound for Router {
     }
 
     fn down(&self, peer: NodeId) {
-        tracing::warn!(node = %peer, name = self.map().name(peer), "link down");
+        if let Some(member) = self.map().nodes.get(&peer) {
+            tracing::warn!(node = %peer, name = member.name, "link down");
+        } else {
+            tracing::info!(node = %peer, "link closed: the node is not in the cluster map");
+        }
         // The incarnation is rejected at once, because the next link can belong to another data
         // directory of the node.
         self.accept(peer, None);
