@@ -52,7 +52,7 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
         ));
         if plan.copies.is_multiple_of(2) {
             let warning = "warning: each write needs a majority, so an even number of copies \
-                           survives the same failures as one copy less";
+                           survives the same failures as one copy less; prefer an odd number";
             lines.push(warning.to_owned());
         }
     }
