@@ -55,16 +55,14 @@ export class People {
   /** Loads a profile that is missing, or older than `maxAge`. @param {string} user @param {number} maxAge */
   async #load(user, maxAge) {
     const chat = this.#chat;
-    if (this.#asked.has(user)) return;
-    this.#asked.add(user);
     await chat.ready;
     const known = chat.tables.people.get(user);
-    if (!known || known.at < Date.now() - maxAge) {
-      const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {});
-      if (!loaded) return;
-      const { name, about, avatar } = loaded;
-      await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, at: Date.now() } }]);
-    }
+    if (this.#asked.has(user) || (known && known.at > Date.now() - maxAge)) return;
+    this.#asked.add(user);
+    const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {});
+    if (!loaded) return;
+    const { name, about, avatar } = loaded;
+    await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, at: Date.now() } }]);
     this.#asked.delete(user);
   }
 

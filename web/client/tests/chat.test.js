@@ -248,6 +248,16 @@ test("a profile that could not be loaded is loaded on the next connection", { sk
   await until(person, ({ name }) => name === "Bob B.");
 });
 
+test("a subscription renews an old profile, also right after a reading", { skip }, async (t) => {
+  const { users: [, bob], chats: [a, b] } = await people("ann", "bob");
+  await b.profile({ name: "Bob B." });
+  await /** @type {any} */ (a).data.commit([{ table: "people", key: bob, row: { name: "Bob", at: 0 } }]);
+  const person = a.person(bob);
+  assert.equal(person.value.name, "Bob");
+  t.after(person.subscribe(() => {}));
+  await until(person, ({ name }) => name === "Bob B.");
+});
+
 test("a notification comes only for unread messages of conversations that are not muted", { skip }, async () => {
   const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
   /** @type {string[]} */
