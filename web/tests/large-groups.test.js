@@ -42,7 +42,6 @@ encryptedTest("a group with more than 64 devices is encrypted, and its invitatio
   await say(bob, "I have a cold");
   await messages(ann).filter({ hasText: "I have a cold" }).waitFor();
   const { messages: stored } = await call("GET /v1/groups/{group}/messages", { group });
-  // Devices also send silent messages on their own, so these are not counted.
-  assert.equal(stored.filter(({ kind }) => kind === "mls").length, 2);
+  assert.deepEqual(stored.map(({ kind }) => kind).filter((kind) => kind?.endsWith("mls")), [".mls", "mls", "mls"]);
   assert.match(stored.find(({ kind }) => kind === ".mls")?.body?.slice(0, 50) ?? "", /^file:\w+ /);
 });
