@@ -1,4 +1,6 @@
 // Measures the library: minified and gzipped, as a bundler builds it for a browser.
+//
+// The test "the library has not grown by accident" raises an alarm at 24 KiB.
 
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";

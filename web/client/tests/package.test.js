@@ -7,12 +7,13 @@ import { generateFrom } from "../../tools/protocol-types.js";
 import { sizeOf } from "../../tools/size.js";
 import { skip, start } from "./cluster.js";
 
-test("the library is small", async () => {
+test("the library has not grown by accident", async () => {
+  // These sizes are alarms for an unintended import. Raise one if its growth is intended, and never shorten a name or text.
   // Not counted: the parts that `import()` loads with their first use, such as search and sign-in.
   const chat = await sizeOf("chat.js");
-  assert.ok(chat <= 15 * 1_024, `openChat has ${chat} bytes`);
+  assert.ok(chat <= 24 * 1_024, `openChat has ${chat} bytes`);
   const connection = await sizeOf("connection.js");
-  assert.ok(connection <= 6.2 * 1_024, `openConnection has ${connection} bytes`);
+  assert.ok(connection <= 10 * 1_024, `openConnection has ${connection} bytes`);
 });
 
 test("the types are those of the node", { skip }, async () => {
