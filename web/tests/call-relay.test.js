@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { reservePorts } from "../client/tests/ports.js";
 import { browserTest } from "./browser.js";
 import { call, flows, group, pair, press, tile } from "./call-pages.js";
 
@@ -20,13 +20,7 @@ async function startRelay() {
   } catch {
     return undefined;
   }
-  /** @type {number} */
-  const port = await new Promise((resolve) => {
-    const server = createServer().listen(0, "127.0.0.1", () => {
-      const { port: free } = /** @type {import("node:net").AddressInfo} */ (server.address());
-      server.close(() => resolve(free));
-    });
-  });
+  const { first: port, release } = await reservePorts();
   const secret = randomBytes(16).toString("hex");
   const folder = await mkdtemp(join(tmpdir(), "rookery-relay-"));
   const relay = spawn("turnserver", ["-n", "--listening-ip=127.0.0.1", "--relay-ip=127.0.0.1", `--listening-port=${port}`,
@@ -37,6 +31,7 @@ async function startRelay() {
   for (const stream of [relay.stdout, relay.stderr]) stream.on("data", (part) => { log += part; });
   after(async () => {
     relay.kill("SIGKILL");
+    await release();
     await rm(folder, { recursive: true, force: true });
   });
   return { relay, log: () => log.slice(-3_000), settings: `\n[turn]\nurls = ["turn:127.0.0.1:${port}?transport=udp"]\nsecret = "${secret}"\n` };

@@ -69,7 +69,7 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
   await ann.getByRole("dialog", { name: "Delete this story?" }).getByRole("button", { name: "Delete" }).click();
   await storyOf(bob, /Ann/).waitFor({ state: "detached" });
   await storyOf(ann, "Your story").waitFor({ state: "detached" });
-  await eventually(async () => !await isStored(bob, "At the lake"), 5);
+  await eventually(async () => !await isStored(bob, "At the lake"));
   // A story leaves no trace in the conversation.
   await bob.getByRole("link", { name: /Ann/ }).click();
   await messages(bob).filter({ hasText: "Is it warm?" }).getByRole("button", { name: /Story.*Not available/ }).waitFor();
@@ -120,8 +120,8 @@ browserTest("a photo in a story can be seen for a day, and then leaves the devic
   await bob.clock.fastForward("11:00");
   await viewer.waitFor({ state: "detached" });
   assert.equal(await bob.getByRole("list", { name: "Stories" }).count(), 0);
-  await eventually(async () => !await isStored(bob, "Swimming season"), 5);
-  await keeps(bob, "opened", 0, 5);
+  await eventually(async () => !await isStored(bob, "Swimming season"));
+  await keeps(bob, "opened", 0);
 }, { allowed: UNREACHABLE });
 
 browserTest("a story that ended while its reader was away leaves no trace", async (visit) => {

@@ -23,7 +23,7 @@ browserTest("the tabs of a user share one socket, and another tab takes over", a
   const leader = () => eventually(() => {
     const leaders = tabs.filter((tab) => visit.sockets.get(tab)?.size);
     return leaders.length === 1 ? leaders[0] : undefined;
-  }, 30);
+  });
   const leave = async (/** @type {Page} */ tab, /** @type {() => unknown} */ end) => {
     tabs.splice(tabs.indexOf(tab), 1);
     await end();

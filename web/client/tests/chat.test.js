@@ -168,7 +168,7 @@ test("a jump to an old message leaves a gap, which closes", { skip }, async () =
   const { users: [ann, bob], chats: [a] } = await people("ann", "bob");
   const talk = a.talk(`u:${bob}`);
   for (let i = 0; i < 300; i++) talk.send(`${i}`);
-  const sent = await until(talk.messages, (all) => all.length === 300 && all.every(({ state }) => state !== "waiting"), 20_000);
+  const sent = await until(talk.messages, (all) => all.length === 300 && all.every(({ state }) => state !== "waiting"));
   const second = enter(ann);
   const other = second.talk(`u:${bob}`);
   await until(other.messages, ({ length }) => length >= 50);
@@ -377,6 +377,6 @@ test("messages are encrypted in their order, whatever the order of the calls", a
   const leader = { submit: (/** @type {any} */ row) => submitted.push(row.sealed.body) };
   const chat = /** @type {any} */ ({ options: { seal }, data: { tables: { outbox }, commit } });
   for (const cid of ["c", "a", "b"]) close(chat, cid, leader);
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await eventually(() => submitted.length === 3);
   assert.deepEqual(submitted, ["a!", "b", "c!"]);
 });

@@ -1,15 +1,16 @@
 // Cluster: a real cluster for tests. The environment variable ROOKERY names its program, if it is not in `target`.
 
 import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { appendFile, mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:net";
+import { mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import WebSocket from "ws";
+import { DEADLINE } from "../../tests/eventually.js";
 import { openChat } from "../rookery.js";
+import { reservePorts } from "./ports.js";
 
 /** @import { Chat, ChatOptions, Live } from "../rookery.js" */
 
@@ -19,39 +20,49 @@ const program = process.env.ROOKERY || fileURLToPath(new URL("../../../target/de
 /** Reason to skip the tests, if any. */
 export const skip = existsSync(program) ? false : "no cluster: run `cargo build`, or set ROOKERY to the path of `rookery`";
 
-/** Returns a port that is free, as are the others that a cluster uses. The system gives none of them to clients. */
-async function freePort() {
-  for (;;) {
-    const port = 22_000 + Math.floor(Math.random() * 10_000);
-    const free = await Promise.all([0, 100, 200, 300].flatMap((offset) => [0, 1, 2].map((node) => isFree(port + offset + node))));
-    if (!free.includes(false)) return port;
-  }
-}
+/**
+ * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
+ *
+ * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
+ */
+function configure(data, nodes, port, settings) {
+  const secret = () => randomBytes(32).toString("hex");
+  const tables = [..."abcde".slice(0, nodes)].map((name, index) => `[[node]]
+name = "${name}"
+listen = "127.0.0.1:${port + index}"
+admin_listen = "127.0.0.1:${port + 100 + index}"
+cluster_listen = "127.0.0.1:${port + 200 + index}"
+url = "http://127.0.0.1:${port + index}"
+data = ${JSON.stringify(join(data, name))}
+`);
+  return writeFile(join(data, "cluster.toml"), `[cluster]
+name = "dev"
+cookie = "${secret()}"
 
-/** Time to start or to stop all nodes on a busy machine, in milliseconds. */
-const PATIENCE = 60_000;
+[auth]
+token_secret = "${secret()}"
+open_registration = true
 
-/** @param {number} port @returns {Promise<boolean>} */
-function isFree(port) {
-  const server = createServer();
-  return new Promise((resolve) => {
-    server.once("error", () => resolve(false)).listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
+${tables.join("\n")}
+[http]
+chat = true
+cors_origins = ["*"]
+chat_files = ${JSON.stringify(pages)}
+${settings}`);
 }
 
 /**
  * Starts a cluster that serves the pages of this working tree. `ROOKERY_URL` names a running one instead.
  *
- * @param {number} nodes
+ * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
  */
 export async function start(nodes, settings = "") {
   const nothing = async () => {};
   if (process.env.ROOKERY_URL) return { urls: process.env.ROOKERY_URL.split(","), kill: nothing, processes: async () => [], down: nothing, up: nothing, stop: nothing };
-  const data = await mkdtemp(join(tmpdir(), "rookery-web-"));
-  const port = await freePort();
-  const options = ["dev", "--empty", "--nodes", `${nodes}`, "--port", `${port}`, "--data", join(data, "dev")];
-  const config = join(data, "dev", "cluster.toml");
+  const data = await realpath(await mkdtemp(join(tmpdir(), "rookery-web-")));
+  const { first: port, release } = await reservePorts();
+  const options = ["dev", "--empty", "--nodes", `${nodes}`, "--port", `${port}`, "--data", data];
   /** @type {import("node:child_process").ChildProcess} */
   let child;
   /** @type {string[]} */
@@ -63,7 +74,7 @@ export async function start(nodes, settings = "") {
     text = "";
     child.stderr?.on("data", (part) => { text += part; });
     urls = await new Promise((resolve, reject) => {
-      setTimeout(() => reject(new Error(`the cluster has not started in time: ${text}`)), PATIENCE).unref();
+      setTimeout(() => reject(new Error(`the cluster has not started in time: ${text}`)), DEADLINE).unref();
       // Both streams together can mix their lines.
       let printed = "";
       child.stdout?.on("data", (part) => {
@@ -83,16 +94,12 @@ export async function start(nodes, settings = "") {
     const late = setTimeout(() => {
       console.error(`the cluster has not stopped in time: ${text}`);
       child.kill("SIGKILL");
-    }, PATIENCE);
+    }, DEADLINE);
     await ended;
     clearTimeout(late);
   };
 
-  // `dev` writes the configuration first. The cluster then starts again with one more setting.
-  child = spawn(program, options, { stdio: "ignore" });
-  while (!existsSync(config) && isRunning()) await pause(5);
-  await end();
-  await appendFile(config, `chat_files = ${JSON.stringify(pages)}\n${settings}`);
+  await configure(data, nodes, port, settings);
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {
@@ -115,6 +122,7 @@ export async function start(nodes, settings = "") {
     },
     async stop() {
       await end();
+      await release();
       await rm(data, { recursive: true });
     },
   };
@@ -131,7 +139,7 @@ export function open(url, user, options) {
  * @template T @param {Live<T>} live @param {(value: T) => unknown} isWanted @param {number} [within]
  * @returns {Promise<T>}
  */
-export function until(live, isWanted, within = 10_000) {
+export function until(live, isWanted, within = DEADLINE) {
   return new Promise((resolve, reject) => {
     const timeout = setTimeout(() => {
       end();
@@ -147,4 +155,4 @@ export function until(live, isWanted, within = 10_000) {
 }
 
 /** @param {Chat} chat */
-export const isLive = (chat) => until(chat.link, ({ state }) => state === "live", 20_000);
+export const isLive = (chat) => until(chat.link, ({ state }) => state === "live");

@@ -50,7 +50,7 @@ test("a file arrives, and later texts do not wait for it", { skip }, async () =>
   assert.ok(isSentFirst, "the text was faster");
   assert.equal(key, unsent.key);
   assert.ok(parts.length && parts.every((part, i) => !i || part >= parts[i - 1]), `${parts}`);
-  const received = (await until(bob.talk("u:ann").messages, named("lake.mp4"), 60_000)).find(({ kind }) => kind === "media");
+  const received = (await until(bob.talk("u:ann").messages, named("lake.mp4"))).find(({ kind }) => kind === "media");
   assert.ok(received);
   const { text, w, size, type } = fileOf(received) ?? {};
   assert.deepEqual({ text, w, size, type }, { text: "The lake", w: 4, size: SIZE, type: "video/mp4" });
@@ -82,7 +82,7 @@ test("a refused file can be sent again", { skip }, async () => {
   const refused = /** @type {Message} */ (talk.messages.value.at(-1));
   assert.equal(refused.state, "refused");
   talk.again(refused);
-  const received = (await until(bob.talk("u:ann").messages, named("again.mp4"), 60_000)).at(-1);
+  const received = (await until(bob.talk("u:ann").messages, named("again.mp4"))).at(-1);
   assert.equal((await bob.openFile(/** @type {Message} */ (received))).size, SIZE);
 });
 
@@ -100,6 +100,6 @@ test("an upload continues after its node was killed", { skip }, async () => {
   await until(talk.messages, (all) => all.at(-1)?.state === "waiting");
   await cluster.kill(/** @type {string} */ (cluster.urls.at(-1)));
   await sending;
-  const received = (await until(bob.talk("u:ann").messages, named("killed.mp4"), 60_000)).at(-1);
+  const received = (await until(bob.talk("u:ann").messages, named("killed.mp4"))).at(-1);
   assert.equal(await sha(await bob.openFile(/** @type {Message} */ (received))), await sha(file));
 });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { eventually } from "../../tests/eventually.js";
 import { fileOf, fromBase64url, toBase64url } from "../media/file.js";
 import { SealedFile, importKey, paddedLength, storedLength, unseal } from "../media/format.js";
 import { hashHere, toHex } from "../media/hash.js";
@@ -49,7 +50,7 @@ test("any part of a stored file can be computed alone", async () => {
 
 const vectors = new URL("../../../tests/client/media.json", import.meta.url);
 
-test("files have the format of the other clients", { skip: !existsSync(vectors) }, async () => {
+test("files have the format of the other clients", { skip: !existsSync(vectors) && "no recorded files: `tests/client/media.json` is missing" }, async () => {
   for (const { key, content, stored, stored_sha256: hash, size, stored_length: length } of JSON.parse(readFileSync(vectors, "utf8"))) {
     const plain = typeof content === "string" ? Buffer.from(content, "base64") : Buffer.alloc(content.repeat, content.byte);
     const file = new SealedFile(new Blob([plain]), await importKey(key));
@@ -125,7 +126,7 @@ test("a cancelled upload is removed", async () => {
   const stop = new AbortController();
   const node = await startNode(shared, ({ method }) => void (method === "PATCH" && stop.abort()));
   await assert.rejects(storeFile(chatOf(node.url), film(MIB), { signal: stop.signal }));
-  while (shared.uploads.size) await new Promise((resolve) => setTimeout(resolve, 10));
+  await eventually(() => !shared.uploads.size);
   await node.stop();
 });
 

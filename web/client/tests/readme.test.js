@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import WebSocket from "ws";
+import { eventually } from "../../tests/eventually.js";
 import { live } from "../live.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
@@ -48,7 +49,7 @@ test("the bot answers", { skip }, async () => {
     await isLive(ann);
     // The bot registers itself when it starts.
     const isThere = () => ann.call("GET /v1/users/{user}/profile", { user: login.user }).then(() => true, () => false);
-    while (!(await isThere())) await new Promise((resolve) => setTimeout(resolve, 100));
+    await eventually(isThere);
     const talk = ann.talk(`u:${login.user}`);
     const { mid } = await talk.send("hi");
     const messages = await until(talk.messages, ({ length }) => length === 2);

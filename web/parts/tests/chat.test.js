@@ -67,7 +67,7 @@ test("a chat is encrypted from the first message on, and a new device joins it",
   await toAnn.send("I have a laptop");
   await until(toBob.messages, ({ length }) => length === 3);
   await toBob.send("Congratulations");
-  const messages = await until(laptop.chat.talk(`u:${ann}`).messages, (all) => bodies(all).includes("Congratulations") && bodies(all).includes("Yes"), 30_000);
+  const messages = await until(laptop.chat.talk(`u:${ann}`).messages, (all) => bodies(all).includes("Congratulations") && bodies(all).includes("Yes"));
   assert.deepEqual(bodies(messages), ["The lake at seven?", "Yes", "I have a laptop", "Congratulations"]);
   assert.deepEqual(messages[0].reactions, [{ emoji: "👍", users: [bob] }]);
   await until(toAnn.messages, (all) => bodies(all).includes("Congratulations"));
@@ -79,7 +79,7 @@ test("a chat is encrypted from the first message on, and a new device joins it",
   const last = toBob.messages.value.at(-1);
   assert.equal(last?.body, "Congratulations");
   await toBob.erase(last);
-  await eventually(async () => !(await copies()).includes(true), 3);
+  await eventually(async () => !(await copies()).includes(true));
 
   const group = await a.chat.createGroup("Lake", [bob]);
   await group.send("All of you");
