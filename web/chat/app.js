@@ -2,7 +2,9 @@
 
 import { openChat } from "../client/chat.js";
 import { forgetFaces } from "./avatar.js";
+import { demoLogin } from "./demo.js";
 import { el } from "./element.js";
+import { SignIn } from "./sign-in.js";
 import { keepStories } from "./story-inbox.js";
 import { TalkList } from "./talk-list.js";
 import { toast, toastError } from "./toast.js";
@@ -10,11 +12,19 @@ import { toast, toastError } from "./toast.js";
 /** @typedef {import("../client/rookery.js").Conv} Conv */
 /** @typedef {import("./talk-view.js").TalkView} TalkView */
 
+/** Time in which the sign-in form has the network for itself, in milliseconds. */
+const FORM_FIRST_MS = 1_000;
+
+let loadRest = () => {};
+/** Resolves when the list or the sign-in form is shown. Other modules would delay them. @type {Promise<void>} */
+const firstPage = new Promise((resolve) => { loadRest = resolve; });
+document.addEventListener("shown", () => setTimeout(loadRest, FORM_FIRST_MS));
+
 /** Class of the view of a conversation. The list does not wait for it. @type {(new () => TalkView) | undefined} */
 let View;
-const viewing = import("./talk-view.js").then((part) => { View = part.TalkView; }, () => {});
+const viewing = firstPage.then(() => import("./talk-view.js")).then((part) => { View = part.TalkView; }, () => {});
 
-const login = location.hash.startsWith("#demo/") ? await (await import("./demo.js")).demoLogin() : undefined;
+const login = location.hash.startsWith("#demo/") ? await demoLogin() : undefined;
 /**
  * The encryption loads after the first paint, or with the first message. If its file is missing, messages wait until the
  * user reloads the page.
@@ -34,36 +44,60 @@ function layout() {
   const place = el("main", { class: "place" });
   const line = el("div", { class: "link-place" });
   // Most visits have a connection and an approved device, and never see these lines.
-  void import("./link-line.js").then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat })), () => {});
-  void viewing.then(() => import("./device-line.js"))
-    .then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat })), () => {});
-  return { list, place, app: el("div", { class: "app" }, line, list, place) };
+  const lines = Promise.all([
+    firstPage.then(() => import("./link-line.js")).then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat }))),
+    viewing.then(() => import("./device-line.js")).then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat }))),
+  ]).then(() => true, notLoaded);
+  return { list, place, lines, app: el("div", { class: "app" }, line, list, place) };
 }
-let { list, place, app } = layout();
+let { list, place, lines, app } = layout();
 /** @type {TalkView | undefined} */
 let view;
 
-chat.link.subscribe(async ({ state }) => {
-  const signIn = document.querySelector("body > sign-in");
+/** Modules that the first page does not wait for. Resolves with whether all have arrived. */
+const modules = firstPage.then(() => new Promise((resolve) => setTimeout(resolve))).then(loadModules).then(() => true, notLoaded);
+
+chat.link.subscribe(({ state }) => {
+  const signIn = /** @type {SignIn | null} */ (document.querySelector("body > sign-in"));
   if (state === "signed-out") {
     if (signIn) return;
     // Nothing of this user stays for the next one. A visitor who followed a link to a person signs in first.
     const conv = addressed();
     if (conv && (app.isConnected || conv.startsWith("g:"))) history.replaceState(null, "", location.pathname);
+    delete document.documentElement.dataset.ready;
     app.remove();
     forgetFaces();
-    ({ list, place, app } = layout());
+    ({ list, place, lines, app } = layout());
     view = undefined;
     document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
-    const { SignIn } = await import("./sign-in.js");
-    if (chat.link.value.state !== "signed-out" || document.querySelector("body > sign-in")) return;
     document.body.prepend(Object.assign(new SignIn(), { chat }));
   } else if (chat.me.value && !app.isConnected) {
     signIn?.remove();
     document.body.prepend(app);
     show();
+    loadRest();
+    void markReady(signIn?.attempt);
   }
 });
+
+/**
+ * Sets `data-ready` on `<html>` when all modules are loaded, and the account has its name and keys.
+ *
+ * @param {Promise<unknown>} [signingIn]
+ */
+async function markReady(signingIn) {
+  const shown = app;
+  const [hasModules, hasLines] = await Promise.all([modules, lines, viewing, signingIn]);
+  if (!hasModules || !hasLines || !View) return;
+  const { keysSetUp } = await import("./encryption.js");
+  if (await keysSetUp() && shown.isConnected) document.documentElement.dataset.ready = "";
+}
+
+/** The page works without a module that has not arrived, as far as it can. @param {unknown} error */
+function notLoaded(error) {
+  console.warn("cannot load a part of the page:", error);
+  return false;
+}
 
 /** The conversation that the address names. */
 function addressed() {
@@ -172,20 +206,21 @@ document.addEventListener("keydown", (event) => {
   event.preventDefault();
 });
 
-// The first picture of the page does not wait for these.
-setTimeout(async () => {
-  import("./story-strip.js").catch(() => {});
+async function loadModules() {
+  const stories = import("./story-strip.js").catch(notLoaded);
+  void encryption();
   const [{ notify }, { followInvites }, { install }, { receiveCalls }] = await Promise.all([
     import("./notifications.js"), import("./invite.js"), import("./install.js"), import("./call-start.js"),
   ]);
   notify(chat);
   receiveCalls(chat);
   followInvites(chat);
-  void encryption();
-  await install();
-  // With these in memory, the first menu opens at once.
-  await Promise.allSettled([import("./message-menu.js"), import("./compose-menu.js"), import("./emoji-picker.js"),
-    import("./voice-recorder.js")]);
-  // Deletes the opened files of erased messages, even if the user opens no other file.
-  import("../client/media/files.js").then(({ filesOf }) => chat.me.subscribe((me) => { if (me) filesOf(chat); }), () => {});
-});
+  await install().catch((error) => console.warn("cannot register the service worker:", error));
+  await Promise.all([
+    stories,
+    // Deletes the opened files of erased messages, even if the user opens no other file.
+    import("../client/media/files.js").then(({ filesOf }) => chat.me.subscribe((me) => { if (me) filesOf(chat); })),
+    // With these in memory, the first menu opens at once.
+    import("./message-menu.js"), import("./compose-menu.js"), import("./emoji-picker.js"), import("./voice-recorder.js"),
+  ]);
+}

@@ -31,7 +31,7 @@ let styles;
 
 function loadStyles() {
   styles ??= new Promise((resolve) => {
-    document.head.append(el("link", { rel: "stylesheet", href: "call.css", onload: resolve, onerror: resolve }));
+    document.head.append(el("link", { rel: "stylesheet", href: new URL("call.css", import.meta.url).href, onload: resolve, onerror: resolve }));
   });
   return styles;
 }

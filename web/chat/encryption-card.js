@@ -9,12 +9,8 @@ import { reasonOf, toastError } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Conv} Conv */
 
-/** For builds without the encryption. The manual has the details. */
-const MISSING = "This server runs a build without encryption. Its operator can install one that encrypts: "
-  + "see the page “Encryption” of the manual (docs/encryption.md).";
-
 /** @param {string} state */
-const isOpen = (state) => state === "open" || state === "missing";
+const isOpen = (state) => state === "open";
 
 /** One line at the beginning of a conversation. It opens the details. */
 export class EncryptionNote extends LiveElement {
@@ -111,8 +107,8 @@ class EncryptionPage extends LiveElement {
     const isLocked = state === "encrypted";
     refill(this, el("span", { class: "round-icon large" }, icon(isLocked ? "lock" : "lock-open")),
       el("h3", { text: isLocked ? "End-to-end encrypted" : state === "checking" ? "Checking …" : "Not end-to-end encrypted" }),
-      el("p", { text: reason ? reasonOf(new Error(reason)) : (state === "missing" ? MISSING
-        : isLocked ? "Only the devices of the people in this conversation can read its messages. The server cannot." : "") }),
+      el("p", { text: reason ? reasonOf(new Error(reason))
+        : isLocked ? "Only the devices of the people in this conversation can read its messages. The server cannot." : "" }),
       ...keys ? this.#number(keys) : []);
   }
 

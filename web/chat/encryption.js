@@ -1,4 +1,4 @@
-// Encryption: loads the part that encrypts messages, if this build of the node has it.
+// Encryption: loads and starts the code that encrypts messages.
 
 import { live } from "../client/live.js";
 
@@ -9,8 +9,8 @@ import { live } from "../client/live.js";
 /** @typedef {import("../parts/seal/seal.js").Encryption} Encryption */
 /** @typedef {import("../parts/seal/seal.js").ConversationState} State */
 
-/** A variable, as the type check cannot read the built file. */
-const PART = "./parts/seal.js";
+/** A file without imports, so that another address is enough to load it again. */
+const PART = new URL("../parts/seal/seal.js", import.meta.url).href;
 /** Device whose keys the contacts have been told of. */
 const ANNOUNCED = "keys-announced";
 /** Time until another attempt to load the part. All times are in milliseconds. */
@@ -23,8 +23,8 @@ const PAUSES_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
 /** @param {number} ms @returns {Promise<undefined>} */
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms, undefined));
 
-/** The running encryption. `null` in a build without it, and undefined until that is known. */
-export const encryption = live(/** @type {Encryption | null | undefined} */ (undefined));
+/** The running encryption. Undefined until it is loaded. */
+export const encryption = live(/** @type {Encryption | undefined} */ (undefined));
 
 /** Own devices that wait for approval, with their names. */
 export const requests = live(/** @type {readonly { device: string, name: string }[]} */ ([]));
@@ -32,8 +32,11 @@ export const requests = live(/** @type {readonly { device: string, name: string 
 /** @type {Seal | undefined} */
 let seal;
 
+/** Tells whether the contacts know the keys of this device, once that is decided. */
+let announcing = Promise.resolve(true);
+
 /**
- * Starts the encryption. Returns functions for the library that wait for it. A build without it sends messages as they are.
+ * Starts the encryption. Returns functions for the library that wait for it.
  *
  * @param {Chat} chat
  * @returns {Seal}
@@ -43,7 +46,7 @@ export function startEncryption(chat) {
   const starting = start(chat);
   seal = {
     // Settings such as pinned conversations are for all devices of the user, also for those without approval.
-    close: async (conv, content) => (content.kind === ".state" ? content : (await starting)?.close(conv, content) ?? content),
+    close: async (conv, content) => (content.kind === ".state" ? content : (await starting).close(conv, content)),
     open: (message) => open(starting, message),
   };
   return seal;
@@ -52,29 +55,37 @@ export function startEncryption(chat) {
 /** @param {Chat} chat */
 async function start(chat) {
   const part = await load();
-  const running = part ? part.openSeal(chat, await storeOf(chat)) : null;
+  const running = part.openSeal(chat, await storeOf(chat));
   encryption.set(running);
-  running?.requests.subscribe(() => void checkRequests(chat));
-  running?.device.subscribe(({ state }) => {
+  running.requests.subscribe(() => void checkRequests(chat));
+  running.device.subscribe(({ state }) => {
     const device = chat.me.value?.device ?? "";
     if (state === "active" && localStorage.getItem(ANNOUNCED) !== device) {
       localStorage.setItem(ANNOUNCED, device);
-      // Without the module, the next start of the page tries again.
-      void import("./announce.js").then(({ announce }) => announce(chat, running), () => localStorage.removeItem(ANNOUNCED));
+      announcing = import("./announce.js").then(({ announce }) => announce(chat, running).then(() => true), () => {
+        // Without the module, the next start of the page tries again.
+        localStorage.removeItem(ANNOUNCED);
+        return false;
+      });
     }
   });
   return running;
 }
 
-/** @returns {Promise<typeof import("../parts/seal/seal.js") | undefined>} */
+/** Resolves when this device waits for approval, or has active keys and has announced them. False after a failure. */
+export async function keysSetUp() {
+  for await (const running of encryption) {
+    for await (const { state } of running?.device ?? []) if (state !== "starting") return state !== "failed" && announcing;
+  }
+  return false;
+}
+
+/** @returns {Promise<typeof import("../parts/seal/seal.js")>} */
 async function load() {
   for (let attempt = 0; ; attempt++) {
     try {
-      const answer = await fetch("parts.json");
-      // Nodes of earlier versions have neither this list nor parts.
-      if (answer.status === 404) return undefined;
       // Some browsers remember that an address has failed.
-      if (answer.ok) return (await answer.json()).parts.includes("seal") ? await import(attempt ? `${PART}?${attempt}` : PART) : undefined;
+      return await import(attempt ? `${PART}?${attempt}` : PART);
     } catch (error) {
       console.warn("cannot load the encryption:", error);
     }
@@ -98,7 +109,7 @@ async function storeOf(chat) {
 /**
  * Decrypts a message. A message for other devices loses its content, so that no search finds it.
  *
- * @param {Promise<Encryption | null>} starting
+ * @param {Promise<Encryption>} starting
  * @param {Received} message
  */
 async function open(starting, message) {
@@ -133,10 +144,10 @@ export async function checkRequests(chat) {
 }
 
 /**
- * State of a conversation, to be subscribed. `missing`: this build has no encryption.
+ * State of a conversation, to be subscribed.
  *
  * @param {Conv} conv
- * @returns {{ subscribe(hear: (state: State | { state: "missing", reason?: undefined, newKeys: readonly string[] }) => void): () => void }}
+ * @returns {{ subscribe(hear: (state: State) => void): () => void }}
  */
 export function encryptionOf(conv) {
   return { subscribe(hear) {
@@ -145,7 +156,7 @@ export function encryptionOf(conv) {
       end();
       end = () => {};
       if (running) end = running.state(conv).subscribe(hear);
-      else hear({ state: running === null ? "missing" : "checking", newKeys: [] });
+      else hear({ state: "checking", newKeys: [] });
     });
     return () => {
       endAll();

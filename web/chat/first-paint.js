@@ -1,7 +1,8 @@
 // First paint: the colours that the user has chosen, and the conversation list as it was when the page was left. The
 // real list replaces it when the stored data is read.
 
-const KEY = "theme";
+import { applyTheme } from "./theme.js";
+
 const LIST = "last-list";
 /** Number of conversations that are visible at once. */
 const ROWS = 16;
@@ -75,23 +76,7 @@ function loadRest() {
   if (rest) document.head.append(rest.content);
 }
 
-/** @returns {"light" | "dark" | ""} */
-export function theme() {
-  const value = localStorage.getItem(KEY);
-  return value === "light" || value === "dark" ? value : "";
-}
-
-/** @param {"light" | "dark" | ""} value */
-export function setTheme(value) {
-  if (value) localStorage.setItem(KEY, value);
-  else localStorage.removeItem(KEY);
-  apply();
-}
-
-function apply() {
-  document.documentElement.dataset.theme = theme();
-}
-apply();
+applyTheme();
 const isShown = start();
 // Without the last list, and in a hidden page, there is nothing to paint before.
 if (document.hidden || !isShown) loadRest();

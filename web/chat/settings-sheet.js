@@ -13,7 +13,7 @@ import { profileHead } from "./profile-head.js";
 import { ask, closeSheet, isFilled, sheetBar } from "./sheet.js";
 import { refill, showPage } from "./sheet-page.js";
 import { SignIn } from "./sign-in.js";
-import { setTheme, theme } from "./first-paint.js";
+import { setTheme, theme } from "./theme.js";
 import { toast, toastError } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Profile} Profile */

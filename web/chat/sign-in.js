@@ -12,10 +12,12 @@ const USER = "[a-z0-9._\\-]{1,64}";
 /** Latin letters that Unicode does not divide into a letter and its mark. @type {Record<string, string>} */
 const LETTERS = { ı: "i", ß: "ss", æ: "ae", œ: "oe", ø: "o", ð: "d", đ: "d", ł: "l", þ: "th" };
 
-/** Fires `signed-in` after a success. */
+/** Fires `shown` when the form is there, and `signed-in` after a success. */
 export class SignIn extends HTMLElement {
   /** @type {Chat} Set before the element is connected. */
   chat = /** @type {any} */ (undefined);
+  /** Resolves when the last attempt has ended. A new account has its name then. @type {Promise<unknown>} */
+  attempt = Promise.resolve();
   #creates = false;
   #form = el("form");
   #error = el("p", { class: "error", role: "alert" });
@@ -37,6 +39,7 @@ export class SignIn extends HTMLElement {
         }))),
       this.#form));
     this.#show(false);
+    emit(this, "shown");
     if (/storage/.test(this.chat.link.value.refusal?.message ?? "")) {
       this.#error.textContent = "Your browser does not open the messages that it has stored. You can sign in without them.";
     }
@@ -116,7 +119,14 @@ export class SignIn extends HTMLElement {
   }
 
   /** @param {Account} account */
-  async #signIn({ user, password, name }) {
+  #signIn(account) {
+    const attempt = this.#send(account);
+    this.attempt = attempt;
+    return attempt;
+  }
+
+  /** @param {Account} account */
+  async #send({ user, password, name }) {
     const creates = this.#creates;
     this.#error.textContent = "";
     this.#busy(true);

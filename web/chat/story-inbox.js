@@ -79,7 +79,7 @@ export function keepStories(given) {
       for (const id of files) await filesOf(chat).forget(id);
     }
     const { encryption } = await import("./encryption.js");
-    for await (const running of encryption) if (running !== undefined) break;
+    for await (const running of encryption) if (running) break;
     // The encryption deletes its copies of the texts.
     for (const { mid } of gone) chat.emit("erased", mid);
   }

@@ -1,12 +1,14 @@
 // Service worker: serves the files of the page without a network. Requests below `/v1` are never stored.
 
-/* Paths and hashes of the files. The node writes them here when it serves this script, so each version of the page has
-   a worker of its own. */
-/** @type {Record<string, string>} */
-const FILES = Object.assign({}, /* FILES */);
+/* Paths and hashes of the files. The node writes them above this script when it serves it, so each version of the page
+   has a worker of its own. */
+const { FILES } = /** @type {{ FILES: Record<string, string> }} */ (/** @type {unknown} */ (self));
 const PAGE = "/chat/";
 FILES[PAGE] = FILES["/chat/index.html"] ?? "";
 delete FILES["/chat/index.html"];
+
+/** Folder of the bundled files. */
+const ASSETS = "/chat/assets/";
 
 /** Begin of the addresses of films. They exist only here. */
 const FILMS = "/chat/film/";
@@ -71,7 +73,8 @@ function isPresent(path, answer) {
  * @param {string} path
  */
 async function refresh(path) {
-  const answer = await fetch(path, { cache: "no-cache" });
+  // The name of an asset changes with its content, so the copy that the page has loaded is good.
+  const answer = await fetch(path, { cache: path.startsWith(ASSETS) ? "default" : "no-cache" });
   // During an upgrade, some nodes still have the files of another version.
   if (!isPresent(path, answer)) throw new Error(`${path} has another version`);
   await (await caches.open(CACHE)).put(path, path === PAGE ? await delayed(answer) : answer);

@@ -86,11 +86,11 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   });
   await exportChat(tom);
   await tom.getByText("4 messages and 1 file exported.").waitFor();
-  const names = await tom.evaluate(async () => {
+  const saved = await tom.evaluate(async () => {
     const file = await (await (await navigator.storage.getDirectory()).getFileHandle("export.zip")).getFile();
-    const { listZip } = await import(/** @type {string} */ ("/chat/archive/unzip.js"));
-    return (await listZip(file)).map((/** @type {{ name: string }} */ { name }) => name);
+    return [...new Uint8Array(await file.arrayBuffer())];
   });
+  const names = (await listZip(new Blob([Uint8Array.from(saved)]))).map(({ name }) => name);
   assert.deepEqual(names, ["files/icon-192.png", "chat.html", "messages.json"]);
   await rm(folder, { recursive: true });
 });

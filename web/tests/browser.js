@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { chromium } from "playwright-core";
-import { skip as noCluster, start } from "../client/tests/cluster.js";
+import { isLive, open, skip as noCluster, start } from "../client/tests/cluster.js";
+import { memoryStore } from "../client/rookery.js";
 import { program, QUIET } from "./program.js";
 import { eventually } from "./eventually.js";
 
@@ -49,6 +50,8 @@ export class Visit {
   faults = [];
   /** @type {BrowserContext[]} */
   contexts = [];
+  /** Clients of the library. @type {import("../client/rookery.js").Chat[]} */
+  clients = [];
   /** Open sockets of each page. @type {Map<Page, Set<object>>} */
   sockets = new Map();
   #run = `${(++count).toString(36)}${Date.now().toString(36).slice(-5)}`;
@@ -97,13 +100,13 @@ export class Visit {
     return context;
   }
 
-  /** Opens the chat of a build without encryption, and creates an account. @param {string} name */
-  async joinPlain(name) {
-    const context = await this.profile({ serviceWorkers: "block" });
-    await context.route("**/chat/parts.json", (route) => route.fulfill({ json: { parts: [] } }));
-    const page = await context.newPage();
-    await page.goto(this.url);
-    return this.register(page, name);
+  /** Creates an account with a client of the library that does not encrypt. @param {string} name */
+  async plainClient(name) {
+    const chat = open(this.url, this.user(name.toLowerCase()), { store: memoryStore() });
+    this.clients.push(chat);
+    await isLive(chat);
+    await chat.profile({ name });
+    return chat;
   }
 
   /**
@@ -124,20 +127,13 @@ export class Visit {
     await page.getByLabel("Your name").fill(name);
     await enterPassword(page, this.user(name.toLowerCase()));
     await page.getByRole("heading", { name: "Chats" }).waitFor();
-    await eventually(() => isSetUp(page), 60);
+    await ready(page);
     return page;
   }
 }
 
-/** Whether the node has the name and the keys of a new account. The chat shows its list before that. @param {Page} page */
-const isSetUp = (page) => page.evaluate(async (folder) => {
-  const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
-  const running = (await import(`${folder}encryption.js`)).encryption.value;
-  if (running !== null && running?.device.value.state !== "active") return false;
-  // Once this module is loaded, the device announces its keys in the conversations that it has then.
-  await import(`${folder}announce.js`);
-  return !!(await chat.call("GET /v1/profile", {})).name;
-}, "/chat/");
+/** Waits until the page has all modules, and the account its name and keys. The list is there before that. @param {Page} page */
+export const ready = (page) => page.locator("html[data-ready]").waitFor({ state: "attached" });
 
 /**
  * Defines a test with a cluster. All tests of a file share the cluster and the browser.
@@ -165,12 +161,13 @@ export function browserTest(name, run, { nodes = 1, allowed, settings } = {}) {
       throw error;
     } finally {
       for (const context of visit.contexts) await context.close();
+      for (const client of visit.clients) await client.close();
     }
     assert.deepEqual(visit.faults, []);
   });
 }
 
-/** Explanation that a new device shows, if the chat encrypts. @param {Page} page */
+/** Explanation that a new device shows. @param {Page} page */
 export const approval = (page) => page.getByRole("dialog", { name: "Approve this device" });
 
 /** Submits the sign-in form. @param {Page} page @param {string} user */
@@ -185,6 +182,7 @@ export async function signIn(page, user) {
   await page.addLocatorHandler(approval(page), (dialog) => dialog.getByRole("button", { name: "Later" }).click());
   await enterPassword(page, user);
   await page.getByRole("heading", { name: "Chats" }).waitFor();
+  await ready(page);
 }
 
 /** Opens the conversation with a user by the user's exact name. @param {Page} page @param {string} user */

@@ -1,17 +1,11 @@
 // Browser tests of encrypted calls: a node changes the session descriptions on their way.
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { test } from "node:test";
 import { browserTest, messages, say } from "./browser.js";
 import { call, flows, pair, press } from "./call-pages.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "./browser.js" */
-
-const isBuilt = existsSync(new URL("../chat/parts/seal.js", import.meta.url));
-/** @type {typeof browserTest} */
-const encryptedTest = isBuilt ? browserTest : (name) => void test(name, { skip: "no encryption: run `npm run parts`" }, () => {});
 
 /** Two users whose messages are encrypted. @param {Visit} visit */
 async function encryptedPair(visit) {
@@ -48,7 +42,7 @@ async function intercept(page, change) {
   await page.getByRole("textbox", { name: "Message" }).waitFor();
 }
 
-encryptedTest("a call is encrypted from device to device", async (visit) => {
+browserTest("a call is encrypted from device to device", async (visit) => {
   const { ann, bob } = await encryptedPair(visit);
   /** @type {unknown[]} */
   const seen = [];
@@ -63,7 +57,7 @@ encryptedTest("a call is encrypted from device to device", async (visit) => {
   assert.ok(seen.length && seen.every((setup) => typeof setup === "string"), JSON.stringify(seen));
 });
 
-encryptedTest("a node that replaces the fingerprint of a session description prevents the call, and both users are told", async (visit) => {
+browserTest("a node that replaces the fingerprint of a session description prevents the call, and both users are told", async (visit) => {
   const { ann, bob } = await encryptedPair(visit);
   // The node makes an offer of its own.
   const sdp = await ann.evaluate(async () => {

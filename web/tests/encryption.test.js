@@ -1,20 +1,16 @@
-// Tests of end-to-end encryption as people use it. `npm run parts` builds the encryption.
+// Tests of end-to-end encryption as people use it.
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after } from "node:test";
+import { until } from "../client/tests/cluster.js";
 import { approval, browserTest, enterPassword, messages, say, signIn, talkTo } from "./browser.js";
 import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "./browser.js" */
-
-const isBuilt = existsSync(new URL("../chat/parts/seal.js", import.meta.url));
-/** @type {typeof browserTest} */
-const encryptedTest = isBuilt ? browserTest : (name) => void test(name, { skip: "no encryption: run `npm run parts`" }, () => {});
 
 // The cluster creates its data directories here.
 const folder = await mkdtemp(join(tmpdir(), "rookery-encryption-"));
@@ -43,7 +39,7 @@ async function filesWith(text) {
   return count;
 }
 
-encryptedTest("two people chat encrypted, and no node has stored a word", async (visit) => {
+browserTest("two people chat encrypted, and no node has stored a word", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   const note = await encryptedTalk(ann, visit.user("bob"));
   await say(ann, "The word is wolpertinger");
@@ -98,7 +94,7 @@ const remember = (page, user, other, count) => page.evaluate(async ([name, from,
   opening.result.close();
 }, [user, other, `${count}`]);
 
-encryptedTest("a new device gets the earlier messages after its approval", async (visit) => {
+browserTest("a new device gets the earlier messages after its approval", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   await encryptedTalk(ann, visit.user("bob"));
   await say(ann, "Before the approval", "A second one");
@@ -147,7 +143,7 @@ encryptedTest("a new device gets the earlier messages after its approval", async
   await messages(phone).filter({ hasText: "Postcard 1998 from the lake" }).waitFor();
 }, { nodes: 3 });
 
-encryptedTest("a message from a time without any device comes again, once the sender agrees with the new keys", async (visit) => {
+browserTest("a message from a time without any device comes again, once the sender agrees with the new keys", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   await encryptedTalk(ann, visit.user("bob"));
   await say(ann, "Hello Bob");
@@ -167,7 +163,7 @@ encryptedTest("a message from a time without any device comes again, once the se
   await messages(phone).filter({ hasText: "While you were away" }).waitFor();
 }, { nodes: 3 });
 
-encryptedTest("a user who has lost all devices begins anew, and contacts are told", async (visit) => {
+browserTest("a user who has lost all devices begins anew, and contacts are told", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   await encryptedTalk(ann, visit.user("bob"));
   await say(ann, "Hello Bob");
@@ -194,23 +190,23 @@ encryptedTest("a user who has lost all devices begins anew, and contacts are tol
   await messages(phone).filter({ hasText: "Congratulations" }).waitFor();
 }, { nodes: 3 });
 
-browserTest("a build without encryption says so, and sends messages", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.joinPlain("Ann"), visit.joinPlain("Bob")]);
+browserTest("a conversation with a client without encryption says so, and has messages", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
   await talkTo(ann, visit.user("bob"));
   await say(ann, "Hello basilisk");
-  await bob.getByRole("link", { name: /Ann.*Hello basilisk/ }).waitFor();
+  await until(bob.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "Hello basilisk");
   // The test of an encrypted word would find an unencrypted one.
   assert.notEqual(await filesWith("basilisk"), 0);
   await ann.getByRole("button", { name: "Messages are not end-to-end encrypted" }).click();
-  await ann.getByText("docs/encryption.md").waitFor();
+  await ann.getByText("cannot receive encrypted messages yet").waitFor();
 }, { nodes: 3 });
 
-encryptedTest("a device whose connection breaks before it announces its keys does so at its next start", async (visit) => {
+browserTest("a device whose connection breaks before it announces its keys does so at its next start", async (visit) => {
   const page = await visit.join("Ann", { options: { serviceWorkers: "block" } });
   const isAnnounced = () => page.evaluate(() => "keys-announced" in localStorage);
   await page.evaluate(() => localStorage.removeItem("keys-announced"));
-  await page.route("**/announce.js", (route) => route.abort("connectionreset"), { times: 1 });
-  await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().endsWith("/announce.js")), page.reload()]);
+  await page.route("**/assets/announce-*.js", (route) => route.abort("connectionreset"), { times: 1 });
+  await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().includes("/announce-")), page.reload()]);
   await eventually(async () => !await isAnnounced());
   await page.reload();
   await eventually(isAnnounced);

@@ -87,10 +87,11 @@ browserTest("an archived conversation comes back with one click", async (visit) 
 });
 
 browserTest("the user can go on when the browser does not open its storage", async (visit) => {
-  // With encryption, a device without its storage needs another approval.
-  const page = await visit.joinPlain("Ann");
-  await page.getByRole("button", { name: "New conversation" }).click();
-  await page.getByRole("button", { name: "Notes to yourself" }).click();
+  // In an encrypted conversation, a device without its storage needs another approval.
+  const [page, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+  const talk = bob.talk(`u:${visit.user("ann")}`);
+  talk.messages.subscribe(() => talk.read());
+  await talkTo(page, visit.user("bob"));
   await say(page, "Buy milk");
   await messages(page).getByRole("img", { name: "Read" }).waitFor();
   // Damaged storage gives neither a result nor an error.
@@ -113,7 +114,7 @@ browserTest("the last list is visible before any data is read, but not after log
   const row = page.locator("talk-row").filter({ hasText: "Buy milk" });
   await row.waitFor();
   // Without this file, the page reads no data.
-  await page.route("**/chat/app.js", (route) => route.fulfill({ contentType: "text/javascript", body: "" }));
+  await page.route("**/assets/app-*.js", (route) => route.fulfill({ contentType: "text/javascript", body: "" }));
   await page.goto(`${visit.url}/chat/`);
   await row.waitFor();
   assert.equal(await page.getByRole("heading", { name: "Chats" }).count(), 0, "a screen reader waits for the real list");

@@ -1,8 +1,6 @@
 // Tests of encrypted groups with more devices than fit into an invitation of one message.
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { test } from "node:test";
 import { Nodes } from "../client/http.js";
 import { enrol } from "../parts/tests/people.js";
 import { browserTest, messages, say } from "./browser.js";
@@ -12,10 +10,6 @@ import { browserTest, messages, say } from "./browser.js";
 /** Members besides ann and bob, and devices of each. */
 const MEMBERS = 9;
 const DEVICES = 8;
-
-const isBuilt = existsSync(new URL("../chat/parts/seal.js", import.meta.url));
-/** @type {typeof browserTest} */
-const encryptedTest = isBuilt ? browserTest : (name) => void test(name, { skip: "no encryption: run `npm run parts`" }, () => {});
 
 /** Registers a user with many devices. Returns a function that makes calls in the user's name. @param {Visit} visit @param {string} user */
 async function register(visit, user) {
@@ -30,7 +24,7 @@ async function register(visit, user) {
   return (call, given) => nodes.call(call, given, token);
 }
 
-encryptedTest("a group with more than 64 devices is encrypted, and its invitation is in a file", async (visit) => {
+browserTest("a group with more than 64 devices is encrypted, and its invitation is in a file", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   const members = Array.from({ length: MEMBERS }, (_, i) => visit.user(`member${i}`));
   const [call] = await Promise.all(members.map((user) => register(visit, user)));

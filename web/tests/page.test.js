@@ -1,9 +1,9 @@
-// Tests of the files that browsers load: the page of the README, and the modules of the chat.
+// Tests of the files that browsers load: the page of the README, and the first visit of the chat.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join, relative } from "node:path";
+import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { browserTest } from "./browser.js";
@@ -34,22 +34,21 @@ browserTest("the page of the README works as it is printed", async (visit) => {
   await rm(folder, { recursive: true });
 });
 
-/** Returns the modules that a module imports, directly or not. @param {string} file @param {Set<string>} found */
-async function imported(file, found = new Set()) {
-  if (found.has(file)) return found;
-  found.add(file);
-  const text = await readFile(file, "utf8");
-  for (const [, path = ""] of text.matchAll(/^(?:import|export)\b[^;]*?"(\.[^"]+)";/gm)) await imported(join(dirname(file), path), found);
-  return found;
-}
-
-test("the browser is told at once of all modules that the list needs", async () => {
-  const page = await readFile(join(web, "chat/index.html"), "utf8");
-  const modules = await imported(join(web, "chat/app.js"));
-  modules.delete(join(web, "chat/app.js"));
-  const preloaded = [...page.matchAll(/<link rel="modulepreload" href="([^"]+)">/g)].map(([, path]) => path);
-  assert.deepEqual(preloaded.sort(), [...modules].map((file) => relative(join(web, "chat"), file)).sort());
-  // Each request takes time on a slow line. The view of a conversation is not counted: it loads after the list.
-  const scripts = page.match(/<script type="module"/g) ?? [];
-  assert.ok(preloaded.length + scripts.length <= 30, `the page begins with ${preloaded.length + scripts.length} modules`);
+browserTest("the first visit needs at most 12 requests until the sign-in form", async (visit) => {
+  const context = await visit.profile();
+  const page = await context.newPage();
+  // Modules that load after the form wait for a timer.
+  await page.clock.install({ time: 0 });
+  await page.clock.pauseAt(60_000);
+  /** @type {string[]} */
+  const paths = [];
+  context.on("request", (request) => paths.push(new URL(request.url()).pathname));
+  await page.goto(visit.url);
+  await page.getByLabel("User name").waitFor();
+  // Browsers with a window also ask for the manifest and the icon of the tab.
+  const all = new Set([...paths, "/chat/manifest.webmanifest", "icon of the tab"]);
+  assert.ok(all.size <= 12, [...all].join(" "));
+  // The page names all its scripts, so that the browser asks for them at once.
+  const html = await (await fetch(`${visit.url}/chat/`)).text();
+  assert.deepEqual(paths.filter((path) => path.endsWith(".js") && !html.includes(path.slice("/chat/".length))), []);
 });

@@ -4,8 +4,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
+import { buildServiceWorker } from "../../bundler/bundle.js";
 
-const source = readFileSync(new URL("../sw.js", import.meta.url), "utf8");
+const source = await buildServiceWorker();
 const origin = "https://chat.example.org";
 
 /** Browser with its caches. `served` has the present files of the node, with their hashes. */
@@ -83,7 +84,7 @@ test("later visits load only the files of the first paint at once", async () => 
   const page = await (await tell("fetch", get("/chat/", "navigate")))?.text() ?? "";
   const [, first = "", later = ""] = page.match(/^([^]*)<template>([^]*)<\/template>\s*<\/head>/) ?? [];
   const names = (/** @type {string} */ text) => [...text.matchAll(/(?:src|rel="(?:stylesheet|modulepreload)" href)="([^"]+)"/g)].map(([, name]) => name);
-  assert.deepEqual(names(first), ["chat.css", "list.css", "first-paint.js"]);
+  assert.deepEqual(names(first), ["first-paint.css", "first-paint.js"]);
   assert.ok(names(later).includes("app.js"));
 });
 

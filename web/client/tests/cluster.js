@@ -9,12 +9,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import WebSocket from "ws";
 import { DEADLINE } from "../../tests/eventually.js";
+import { builtPages } from "../../tests/pages.js";
 import { openChat } from "../rookery.js";
 import { reservePorts } from "./ports.js";
 
 /** @import { Chat, ChatOptions, Live } from "../rookery.js" */
 
-const pages = fileURLToPath(new URL("../../", import.meta.url));
 const program = process.env.ROOKERY || fileURLToPath(new URL("../../../target/debug/rookery", import.meta.url));
 
 /** Reason to skip the tests, if any. */
@@ -25,7 +25,7 @@ export const skip = existsSync(program) ? false : "no cluster: run `cargo build`
  *
  * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
  */
-function configure(data, nodes, port, settings) {
+async function configure(data, nodes, port, settings) {
   const secret = () => randomBytes(32).toString("hex");
   const tables = [..."abcde".slice(0, nodes)].map((name, index) => `[[node]]
 name = "${name}"
@@ -35,7 +35,7 @@ cluster_listen = "127.0.0.1:${port + 200 + index}"
 url = "http://127.0.0.1:${port + index}"
 data = ${JSON.stringify(join(data, name))}
 `);
-  return writeFile(join(data, "cluster.toml"), `[cluster]
+  await writeFile(join(data, "cluster.toml"), `[cluster]
 name = "dev"
 cookie = "${secret()}"
 
@@ -47,7 +47,7 @@ ${tables.join("\n")}
 [http]
 chat = true
 cors_origins = ["*"]
-chat_files = ${JSON.stringify(pages)}
+chat_files = ${JSON.stringify(await builtPages())}
 ${settings}`);
 }
 

@@ -5,7 +5,6 @@ import { isLive, open, until } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
 import { browserTest } from "../../tests/browser.js";
 import { eventually } from "../../tests/eventually.js";
-import { seal as bundle } from "../../tools/parts.js";
 import { openSeal } from "../seal/seal.js";
 
 /** @import { BrowserContext, Page } from "playwright-core" */
@@ -29,7 +28,7 @@ async function tab(context, url, login) {
       open: (/** @type {any} */ message) => self.seal.open(message),
     } });
     self.seal = start(self.chat);
-  }, /** @type {const} */ ([login, "/client/rookery.js", "/encryption.js"]));
+  }, /** @type {const} */ ([login, "/client/rookery.js", "/chat/parts/seal.js"]));
   await active(page);
   return page;
 }
@@ -42,7 +41,6 @@ const say = (page, user, text) =>
   page.evaluate(([to, body]) => /** @type {any} */ (window).chat.talk(`u:${to}`).send(body).then(() => {}), [user, text]);
 
 browserTest("tabs share their keys, and signing out deletes them", async (visit) => {
-  const code = await bundle();
   const [ann, bob] = [visit.user("ann"), visit.user("bob")];
   /** @type {Seal} */
   const seal = { close: (conv, content) => encryption.close(conv, content), open: (message) => encryption.open(message) };
@@ -52,7 +50,6 @@ browserTest("tabs share their keys, and signing out deletes them", async (visit)
     await isLive(chat);
     await until(encryption.device, ({ state }) => state === "active");
     const context = await visit.profile({ serviceWorkers: "block" });
-    await context.route("**/encryption.js", (route) => route.fulfill({ contentType: "text/javascript", body: code }));
     const login = { user: ann, password: "correct horse", register: true };
     const first = await tab(context, visit.url, login);
     const second = await tab(context, visit.url);

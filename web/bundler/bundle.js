@@ -1,0 +1,200 @@
+// Bundler: builds the files that a node serves, from the sources in `web/`.
+//
+// `chat/index.html` names the scripts and styles. Their bundles are in `chat/assets`, with a hash in their names. Each
+// `import()` becomes a file of its own. So does each `new URL("./path", import.meta.url)`, with a copy of its imports.
+
+import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { dirname, extname, join, relative, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
+import { licencesOf } from "./licences.js";
+
+/** @import { BuildOptions, Plugin } from "esbuild" */
+
+/** Folder of the sources. */
+export const WEB = fileURLToPath(new URL("../", import.meta.url));
+
+/** Folders with sources of the pages. */
+export const SOURCES = ["chat", "client", "operator", "parts"];
+
+const ASSETS = "chat/assets";
+const APP = "chat/app.js";
+const SEAL = "parts/seal/seal.js";
+
+/** Files of `chat/` that keep their names. */
+const PICTURES = /\.(png|svg|webmanifest)$/;
+
+/** Address of a file, relative to the module that names it. */
+const REFERENCE = /new URL\("([^"]+)", import\.meta\.url\)/g;
+
+/** First line of the service worker. The node replaces the comment with the list of files. */
+const FILE_LIST = "self.FILES = Object.assign({}, /* FILES */);";
+
+/** @type {BuildOptions} */
+const OPTIONS = {
+  absWorkingDir: WEB, outdir: ASSETS, entryNames: "[name]-[hash]", chunkNames: "[name]-[hash]", assetNames: "[name]-[hash]",
+  bundle: true, minify: true, format: "esm", target: "es2022", charset: "utf8", sourcemap: true, logLevel: "silent",
+  loader: { ".svg": "dataurl", ".wasm": "file" }, tsconfigRaw: {}, preserveSymlinks: true,
+  // `licences.txt` has the notices of all libraries.
+  legalComments: "none",
+  // ts-mls loads these only for ciphersuites that are not used.
+  external: ["@noble/*"],
+};
+
+/** Returns the path of a file in `web/`, as esbuild writes it. @param {string} file */
+const pathOf = (file) => relative(WEB, file).replaceAll("\\", "/");
+
+/** Built files. */
+class Bundle {
+  /** Contents by path, such as `chat/index.html`. @type {Map<string, Uint8Array | string>} */
+  files = new Map();
+  /** Paths of all bundled sources. @type {Set<string>} */
+  inputs = new Set();
+  /** Built paths of the sources that are bundled alone. @type {Map<string, Promise<string>>} */
+  #alone = new Map();
+
+  /**
+   * Bundles a source. Returns its built path, followed by those of its static imports.
+   *
+   * @param {string} source @param {BuildOptions} [options]
+   */
+  async add(source, options) {
+    const { metafile, outputFiles, warnings } =
+      await build({ ...OPTIONS, ...options, entryPoints: [source], metafile: true, write: false });
+    const [warning] = warnings;
+    if (warning) throw new Error(`${warning.location?.file ?? source}:${warning.location?.line ?? 0}: ${warning.text}`);
+    for (const { path, contents } of outputFiles) this.files.set(pathOf(path), contents);
+    for (const input of Object.keys(metafile.inputs)) this.inputs.add(input);
+    const [path, output] = Object.entries(metafile.outputs).find(([, { entryPoint }]) => entryPoint === source) ?? [];
+    if (!path || !output) throw new Error(`esbuild has written no file for ${source}`);
+    return [path, ...output.imports.filter(({ kind }) => kind === "import-statement").map((each) => each.path)];
+  }
+
+  /** Bundles a source into one file, and returns its path. @param {string} source */
+  addAlone(source) {
+    const path = this.#alone.get(source) ?? this.add(source).then(([built = ""]) => built);
+    this.#alone.set(source, path);
+    return path;
+  }
+}
+
+/** Returns the modules that a module needs at once, without itself. @param {string} source */
+async function staticImportsOf(source) {
+  /** @type {Plugin} */
+  const plugin = { name: "static imports", setup({ onResolve }) {
+    onResolve({ filter: /^/ }, ({ kind }) => (kind === "dynamic-import" ? { external: true } : undefined));
+  } };
+  const { metafile } = await build({ ...OPTIONS, entryPoints: [source], plugins: [plugin], sourcemap: false, metafile: true, write: false });
+  const found = new Set([source]);
+  // The set grows while it is read.
+  for (const module of found) {
+    for (const { kind, path } of metafile.inputs[module]?.imports ?? []) if (kind === "import-statement") found.add(path);
+  }
+  found.delete(source);
+  return found;
+}
+
+/**
+ * Bundles the modules of the app. esbuild puts modules into one file only if the same entry points import them, which
+ * would divide the modules of the first page into dozens of files. All other modules therefore import all of them.
+ *
+ * @param {Bundle} bundle
+ */
+async function addApp(bundle) {
+  const first = await staticImportsOf(APP);
+  /** @type {Plugin} */
+  const plugin = { name: "app", setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^first-page$/ }, ({ path }) => ({ path, namespace: "list" }));
+    onLoad({ filter: /^/, namespace: "list" }, () => ({
+      contents: [...first].map((path) => `import "./${path}";`).join("\n"), resolveDir: WEB,
+    }));
+    onLoad({ filter: /\.js$/, namespace: "file" }, async ({ path }) => {
+      if (pathOf(path).startsWith("node_modules/")) return undefined;
+      const text = await withReferences(bundle, path);
+      return { contents: first.has(pathOf(path)) ? text : `${text}\nimport "first-page";\n` };
+    });
+  } };
+  // The library declares that it has no side effects, so esbuild reports each of those imports.
+  return bundle.add(APP, { splitting: true, plugins: [plugin], logOverride: { "ignored-bare-import": "silent" } });
+}
+
+/** Returns the text of a module, with the built names of the files that it refers to. @param {Bundle} bundle @param {string} file */
+async function withReferences(bundle, file) {
+  let text = await readFile(file, "utf8");
+  for (const [reference, path = ""] of text.matchAll(REFERENCE)) {
+    const built = await bundle.addAlone(pathOf(resolve(dirname(file), path)));
+    text = text.replace(reference, `new URL("${built.slice(ASSETS.length + 1)}", import.meta.url)`);
+  }
+  return text;
+}
+
+/** Bundles the scripts and styles of the page, and writes their names into it. @param {Bundle} bundle */
+async function addPage(bundle) {
+  let page = await readFile(join(WEB, "chat/index.html"), "utf8");
+  const addressOf = (/** @type {string} */ path) => path.slice("chat/".length);
+  for (const [tag, name = ""] of page.matchAll(/<(?:script [^>]*src|link rel="stylesheet" href)="([^"]+)"[^>]*>(?:<\/script>)?/g)) {
+    const source = `chat/${name}`;
+    const isClassic = extname(name) === ".js" && !tag.includes('type="module"');
+    const [built = "", ...imports] = await (source === APP ? addApp(bundle) : bundle.add(source, isClassic ? { format: "iife" } : {}));
+    const preloads = imports.map((path) => `\n  <link rel="modulepreload" href="${addressOf(path)}">`);
+    page = page.replace(tag, tag.replace(`"${name}"`, `"${addressOf(built)}"`) + preloads.join(""));
+  }
+  bundle.files.set("chat/index.html", page);
+}
+
+/** Adds the service worker: a classic script at a fixed address, as browsers have registered it. @param {Bundle} bundle */
+const addServiceWorker = (bundle) => bundle.add("chat/sw.js", {
+  outdir: "chat", entryNames: "[name]", format: "iife", banner: { js: FILE_LIST }, define: { "import.meta.url": "location.href" },
+});
+
+/** Adds the encryption at its documented address, as one file with the licences of its libraries. @param {Bundle} bundle */
+async function addSeal(bundle) {
+  const alone = new Bundle();
+  const [path = ""] = await alone.add(SEAL, { sourcemap: false });
+  const code = Buffer.from(alone.files.get(path) ?? "").toString();
+  bundle.files.set("chat/parts/seal.js", `${code}/*!\n${(await licencesOf(WEB, alone.inputs)).replaceAll("*/", "* /")}*/\n`);
+}
+
+/** Adds files of a folder without a change. @param {Bundle} bundle @param {string} folder @param {RegExp} wanted */
+async function addCopies(bundle, folder, wanted) {
+  for (const entry of await readdir(join(WEB, folder), { withFileTypes: true })) {
+    const path = `${folder}/${entry.name}`;
+    if (entry.name.startsWith(".") || entry.name === "tests") continue;
+    if (entry.isDirectory()) await addCopies(bundle, path, wanted);
+    else if (wanted.test(path)) bundle.files.set(path, await readFile(join(WEB, path)));
+  }
+}
+
+/** Returns the text of the service worker. */
+export async function buildServiceWorker() {
+  const bundle = new Bundle();
+  await addServiceWorker(bundle);
+  return Buffer.from(bundle.files.get("chat/sw.js") ?? "").toString();
+}
+
+/** Returns the contents of all served files by their paths. */
+export async function buildPages() {
+  const bundle = new Bundle();
+  const served = /(?<!\.md|\.ts)$/;
+  await Promise.all([
+    addPage(bundle), addServiceWorker(bundle), addSeal(bundle),
+    addCopies(bundle, "chat", PICTURES), addCopies(bundle, "client", served), addCopies(bundle, "operator", served),
+  ]);
+  return bundle.files.set("chat/licences.txt", await licencesOf(WEB, bundle.inputs));
+}
+
+/** Writes the pages into a directory, and removes the assets of earlier builds. A node may serve it meanwhile. @param {string} directory */
+export async function writePages(directory) {
+  const files = await buildPages();
+  const isLast = (/** @type {string} */ path) => Number(path === "chat/index.html" || path === "chat/sw.js");
+  for (const [path, content] of [...files].sort(([one], [other]) => isLast(one) - isLast(other))) {
+    const file = join(directory, path);
+    const partial = join(dirname(file), ".partial");
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(partial, content);
+    await rename(partial, file);
+  }
+  for (const name of await readdir(join(directory, ASSETS))) {
+    if (!files.has(`${ASSETS}/${name}`)) await rm(join(directory, ASSETS, name));
+  }
+}

@@ -1,0 +1,23 @@
+// Licences: the notices of the libraries in a bundle. Each copy of a library must come with its notice.
+
+import { readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+
+/**
+ * Returns name, version and licence text of each package that has one of these files. Fails if a package has no such text.
+ *
+ * @param {string} web Folder with `node_modules`.
+ * @param {Iterable<string>} inputs Paths in that folder.
+ */
+export async function licencesOf(web, inputs) {
+  const packages = [...inputs].flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+  const notices = await Promise.all([...new Set(packages)].sort().map(async (path) => {
+    const folder = join(web, path);
+    const { name, version } = JSON.parse(await readFile(join(folder, "package.json"), "utf8"));
+    const files = (await readdir(folder)).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file)).sort();
+    if (!files.length) throw new Error(`the package ${name} has no licence file`);
+    const texts = await Promise.all(files.map(async (file) => (await readFile(join(folder, file), "utf8")).trim()));
+    return `${name} ${version}\n\n${texts.join("\n\n")}\n`;
+  }));
+  return notices.join("\n\n");
+}
