@@ -39,7 +39,7 @@ export async function chooseTarget(name) {
 class Download {
   /** @type {Blob[]} */
   #parts = [];
-  /** @type {(Uint8Array<ArrayBuffer> | Blob)[]} */
+  /** @type {Uint8Array<ArrayBuffer>[]} */
   #pieces = [];
   #size = 0;
   #name;
@@ -49,10 +49,10 @@ class Download {
     this.#name = name;
   }
 
-  /** @param {Uint8Array<ArrayBuffer> | Blob} piece */
+  /** @param {Uint8Array<ArrayBuffer>} piece */
   async write(piece) {
     this.#pieces.push(piece);
-    this.#size += piece instanceof Blob ? piece.size : piece.length;
+    this.#size += piece.length;
     if (this.#size < PIECE) return;
     this.#parts.push(new Blob(this.#pieces));
     this.#pieces = [];

@@ -1,6 +1,7 @@
 // Tests of exports and imports without a cluster: what is written, and what is read from files of other people.
 
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { SafeNames } from "../archive/files.js";
 import { divided, letterFor } from "../archive/letters.js";
@@ -56,6 +57,14 @@ test("damaged fields of an export are left out", () => {
   assert.deepEqual(archive?.messages.map(({ text }) => text), ["hi", "hi"]);
   assert.equal(readOwnFormat("[]"), undefined);
   assert.equal(readOwnFormat("{"), undefined);
+});
+
+test("an export of the release aa3ab08 opens", async () => {
+  const archive = await openArchive([new File([await readFile(new URL("export-aa3ab08.zip", import.meta.url))], "Bob.zip")]);
+  assert.deepEqual(archive.messages.map(({ from, text }) => [from, text]), [["ann", "The lake at seven?"], ["bob", "Yes"], ["ann", "The list"]]);
+  assert.deepEqual(archive.messages[0].reactions, [{ emoji: "👍", people: ["bob"] }]);
+  const file = await archive.files.get("files/Packliste für Zoë.txt")?.open();
+  assert.equal(await file?.text(), "tent, größe 4 🎂\n");
 });
 
 test("a chat is found in archives as systems make them", async () => {

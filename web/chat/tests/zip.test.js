@@ -6,8 +6,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { crc32 } from "../archive/crc32.js";
-import { listZip, unzip } from "../archive/unzip.js";
+import { ArchiveError, listZip, unzip } from "../archive/unzip.js";
 import { ZipWriter } from "../archive/zip.js";
 
 /** @param {Record<string, string | Blob>} files */
@@ -35,10 +34,9 @@ async function changed(blob, change) {
 
 const FILES = { "chat.html": "<p>hello</p>".repeat(1_000), "files/größe 🎂.txt": "ü", "empty": "" };
 
-test("the checksum is the one of ZIP", () => {
-  const bytes = new TextEncoder().encode("123456789");
-  assert.equal(crc32(bytes), 0xcbf4_3926);
-  assert.equal(crc32(bytes.subarray(5), crc32(bytes.subarray(0, 5))), 0xcbf4_3926);
+test("the checksum is the one of ZIP", async () => {
+  const bytes = Buffer.from(await (await zip({ digits: "123456789" })).arrayBuffer());
+  assert.equal(bytes.readUInt32LE(bytes.indexOf("PK\x01\x02") + 16), 0xcbf4_3926);
 });
 
 test("files come back as they were", async () => {
@@ -90,7 +88,7 @@ test("names of old programs are readable", async () => {
 
 test("files that cannot be read are refused with the reason", async () => {
   const good = await zip(FILES);
-  const [first] = await listZip(good);
+  const stored = await zip(FILES, false);
   const field = (/** @type {number} */ offset, /** @type {number} */ value) => changed(good, (view, bytes) =>
     view.setUint16(bytes.indexOf("PK\x01\x02") + offset, value, true));
   const cases = /** @type {[Blob, RegExp][]} */ ([
@@ -101,9 +99,14 @@ test("files that cannot be read are refused with the reason", async () => {
     [new Blob([good.slice(0, 50), good.slice(60)]), /damaged/],
     [await field(8, 0x801), /password/],
     [await field(10, 14), /browsers cannot read/],
-    [await changed(good, (view) => view.setUint8((first?.start ?? 0) + 45, 7)), /damaged/],
+    [await field(16, 7), /damaged/],
+    [await changed(good, (view) => view.setUint8(30 + view.getUint16(26, true) + view.getUint16(28, true) + 6, 7)), /damaged/],
+    [await changed(stored, (view, bytes) => view.setUint8(bytes.indexOf("hello"), 7)), /damaged/],
+    [await changed(good, (view) => view.setUint16(view.byteLength - 18, 1, true)), /several parts/],
   ]);
-  for (const [blob, reason] of cases) await assert.rejects(contentOf(blob), (/** @type {Error} */ { message }) => reason.test(message), String(reason));
+  for (const [blob, reason] of cases) {
+    await assert.rejects(contentOf(blob), (error) => error instanceof ArchiveError && reason.test(error.message), String(reason));
+  }
 });
 
 test("an archive that would fill the memory is refused", async () => {
@@ -112,4 +115,51 @@ test("an archive that would fill the memory is refused", async () => {
     view.setUint32(bytes.indexOf("PK\x01\x02") + 24, size, true));
   await assert.rejects(listZip(await claims(3_000_000_000)), /far more/);
   await assert.rejects(contentOf(await claims(10)), /damaged/);
+});
+
+test("a list of files that would fill the memory is refused before it is read", async () => {
+  const size = 65 * 1_048_576;
+  const end = Buffer.alloc(22);
+  end.write("PK\x05\x06");
+  end.writeUInt16LE(1, 10);
+  end.writeUInt32LE(size, 12);
+  await assert.rejects(listZip(new Blob(["PK\x01\x02", new Uint8Array(size - 4), end])), /more than 70,000 files/);
+});
+
+test("an archive with too many files is refused", async () => {
+  const one = Buffer.from(await (await zip({ a: "" })).arrayBuffer());
+  const [directory, end] = [one.indexOf("PK\x01\x02"), one.indexOf("PK\x05\x06")];
+  const records = Buffer.concat(Array(70_001).fill(one.subarray(directory, end)));
+  // Old programs let the count of 16 bits overflow.
+  one.writeUInt16LE(70_001 % 65_536, end + 10);
+  one.writeUInt32LE(records.length, end + 12);
+  await assert.rejects(listZip(new Blob([one.subarray(0, directory), records, one.subarray(end)])), /more than 70,000 files/);
+});
+
+test("names that would be unsafe on a disk are only names, and folders are left out", async () => {
+  const blob = await changed(await zip({ "_chat.txt": "a", "up_.._b.txt": "b", "folder/": "" }), (_, bytes) => {
+    bytes.write("/chat.txt", bytes.lastIndexOf("_chat.txt"));
+    bytes.write("up\\..\\b.txt", bytes.lastIndexOf("up_.._b.txt"));
+  });
+  assert.deepEqual(await contentOf(blob), { "/chat.txt": "a", "up/../b.txt": "b" });
+});
+
+test("a large file is written in pieces, and a cancelled export ends early", async () => {
+  const film = new Blob(Array(64).fill(new Blob([new Uint8Array(1_048_576)])));
+  const cancel = new AbortController();
+  let written = 0;
+  const write = async (/** @type {Uint8Array} */ piece) => {
+    written += piece.length;
+    if (written > 1_048_576) cancel.abort();
+  };
+  await assert.rejects(new ZipWriter({ write }, cancel.signal).add("film.mp4", film), { name: "AbortError" });
+  assert.ok(written < 8 * 1_048_576, `${written} bytes were written`);
+});
+
+test("the errors of a full disk and of a cancelled import stay what they are", async () => {
+  const full = new DOMException("the disk is full", "QuotaExceededError");
+  await assert.rejects(new ZipWriter({ write: () => Promise.reject(full) }).add("a.txt", new Blob(["a"])), { name: full.name });
+  const blob = await zip(FILES);
+  const [first] = await listZip(blob);
+  await assert.rejects(unzip(blob, first, { signal: AbortSignal.abort() }), { name: "AbortError" });
 });
