@@ -1,6 +1,13 @@
 //! Demonstration: two invented accounts with a few conversations, for the first visit of the chat.
 
+mod picture;
+mod stories;
+mod tune;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::Method;
+use rookery::client::media::{self, Attachment, Media, MediaError};
 use rookery::client::{Client, Credential, Event, Fault, Letter, Options, http};
 use rookery::config::DemoAccount;
 use serde_json::{Value, json};
@@ -19,7 +26,8 @@ const LEO: usize = 1;
 const ANA: usize = 2;
 const TOM: usize = 3;
 
-/// Password of all these people. The page shows it.
+/// Password of all these people. `web/chat/demo.js` has it too, with the first two user names: their
+/// devices need no approval.
 const PASSWORD: &str = "look around";
 
 /// Device that writes the conversations. It is removed at the end.
@@ -45,12 +53,16 @@ enum Step {
     /// Reacts to the newest message.
     React(usize, Place, &'static str),
     Poll(usize, Place, &'static str, &'static [&'static str]),
+    /// Sends the photo of the lake with a caption.
+    Photo(usize, Place, &'static str),
+    /// Sends the voice message.
+    Voice(usize, Place),
     /// Votes in the newest poll.
     Vote(usize, Place, usize),
     /// Reads everything that the others have written.
     Read(usize, Place),
 }
-use Step::{Poll, React, Read, Reply, Text, Vote};
+use Step::{Photo, Poll, React, Read, Reply, Text, Voice, Vote};
 
 const STEPS: &[Step] = &[
     Text(TOM, With(LEO), "Did the parcel with the brake pads arrive?"),
@@ -77,6 +89,11 @@ const STEPS: &[Step] = &[
     Read(MIA, Group(0)),
     Text(LEO, Group(0), "I bring the big pan and make breakfast."),
     React(ANA, Group(0), "🥞"),
+    Photo(ANA, Group(0), "Our hut, seen from the boat last summer"),
+    React(MIA, Group(0), "😍"),
+    Text(TOM, Group(0), "I am practising for the campfire 🎸"),
+    Voice(TOM, Group(0)),
+    Read(MIA, Group(0)),
     Read(LEO, Group(0)),
     Read(ANA, Group(0)),
     Text(MIA, With(LEO), "Are you still at the workshop?"),
@@ -110,6 +127,8 @@ pub(super) enum NotWritten {
     Call(#[from] http::Failed),
     #[error("{0}")]
     Refused(#[from] Fault),
+    #[error("cannot upload a file: {0}")]
+    Upload(#[from] MediaError),
 }
 
 struct Person {
@@ -126,9 +145,15 @@ struct Written {
     is_poll: bool,
 }
 
-/// Creates the people and their conversations. Does nothing if they exist.
+/// Creates the people and their conversations unless they exist, and renews their stories.
 pub(super) async fn write(urls: &[String]) -> Result<(), NotWritten> {
     let Some(url) = urls.first() else { return Ok(()) };
+    write_conversations(url, urls).await?;
+    stories::renew(url).await
+}
+
+/// Creates the people and their conversations. Does nothing if they exist.
+async fn write_conversations(url: &str, urls: &[String]) -> Result<(), NotWritten> {
     let mut people = Vec::new();
     for (user, name, about) in PEOPLE {
         let pass = match http::register_on(url, user, PASSWORD, DEVICE, None).await {
@@ -162,6 +187,26 @@ pub(super) async fn write(urls: &[String]) -> Result<(), NotWritten> {
     Ok(())
 }
 
+async fn upload_picture(media: &Media, scene: &picture::Scene) -> Result<Attachment, MediaError> {
+    Ok(Attachment {
+        media_type: "image/png".to_owned(),
+        name: Some("lake.png".to_owned()),
+        w: Some(scene.width.into()),
+        h: Some(scene.height.into()),
+        ..media.upload(scene.png()).finish().await?
+    })
+}
+
+async fn upload_tune(media: &Media) -> Result<Attachment, MediaError> {
+    let tune = tune::Tune::play();
+    Ok(Attachment {
+        media_type: "audio/wav".to_owned(),
+        ms: Some(tune.length_ms()),
+        wave: Some(URL_SAFE_NO_PAD.encode(tune.loudness())),
+        ..media.upload(tune.wav()).finish().await?
+    })
+}
+
 /// Acknowledges all events, so that the messages count as delivered.
 async fn drain(mut events: mpsc::Receiver<Event>) {
     while events.recv().await.is_some() {}
@@ -174,7 +219,7 @@ struct Script<'a> {
 }
 
 impl Script<'_> {
-    async fn play(&mut self) -> Result<(), Fault> {
+    async fn play(&mut self) -> Result<(), NotWritten> {
         for step in STEPS {
             match *step {
                 Text(by, place, text) => self.send(by, place, "text", text, None).await?,
@@ -189,6 +234,16 @@ impl Script<'_> {
                 Poll(by, place, question, options) => {
                     let body = json!({"question": question, "options": options, "many": false});
                     self.send(by, place, "poll", &body.to_string(), None).await?;
+                }
+                Photo(by, place, caption) => {
+                    let media = self.people[by].client.media();
+                    let mut file = upload_picture(&media, &picture::EVENING).await?;
+                    file.text = Some(caption.to_owned());
+                    self.send(by, place, media::KIND, &file.body(), None).await?;
+                }
+                Voice(by, place) => {
+                    let file = upload_tune(&self.people[by].client.media()).await?;
+                    self.send(by, place, media::KIND, &file.body(), None).await?;
                 }
                 Vote(by, place, option) => {
                     let poll = self.written.iter().rposition(|written| written.is_poll);
