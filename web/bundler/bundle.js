@@ -41,6 +41,9 @@ const OPTIONS = {
   external: ["@noble/*"],
 };
 
+/** Classic scripts of the page run in browsers that cannot parse the modules. @type {BuildOptions} */
+const CLASSIC = { format: "iife", target: "es5" };
+
 /** Returns the path of a file in `web/`, as esbuild writes it. @param {string} file */
 const pathOf = (file) => relative(WEB, file).replaceAll("\\", "/");
 
@@ -135,7 +138,7 @@ async function addPage(bundle) {
   for (const [tag, name = ""] of page.matchAll(/<(?:script [^>]*src|link rel="stylesheet" href)="([^"]+)"[^>]*>(?:<\/script>)?/g)) {
     const source = `chat/${name}`;
     const isClassic = extname(name) === ".js" && !tag.includes('type="module"');
-    const [built = "", ...imports] = await (source === APP ? addApp(bundle) : bundle.add(source, isClassic ? { format: "iife" } : {}));
+    const [built = "", ...imports] = await (source === APP ? addApp(bundle) : bundle.add(source, isClassic ? CLASSIC : {}));
     const preloads = imports.map((path) => `\n  <link rel="modulepreload" href="${addressOf(path)}">`);
     page = page.replace(tag, tag.replace(`"${name}"`, `"${addressOf(built)}"`) + preloads.join(""));
   }

@@ -24,6 +24,9 @@ document.addEventListener("shown", () => setTimeout(loadRest, FORM_FIRST_MS));
 let View;
 const viewing = firstPage.then(() => import("./talk-view.js")).then((part) => { View = part.TalkView; }, () => {});
 
+// browser-check.js shows a notice instead, if this browser or address cannot encrypt.
+await /** @type {{ browserAccepted?: Promise<unknown> }} */ (window).browserAccepted;
+
 const login = location.hash.startsWith("#demo/") ? await demoLogin() : undefined;
 /**
  * The encryption loads after the first paint, or with the first message. If its file is missing, messages wait until the

@@ -84,7 +84,7 @@ test("later visits load only the files of the first paint at once", async () => 
   const page = await (await tell("fetch", get("/chat/", "navigate")))?.text() ?? "";
   const [, first = "", later = ""] = page.match(/^([^]*)<template>([^]*)<\/template>\s*<\/head>/) ?? [];
   const names = (/** @type {string} */ text) => [...text.matchAll(/(?:src|rel="(?:stylesheet|modulepreload)" href)="([^"]+)"/g)].map(([, name]) => name);
-  assert.deepEqual(names(first), ["first-paint.css", "first-paint.js"]);
+  assert.deepEqual(names(first), ["first-paint.css", "browser-check.js", "first-paint.js"]);
   assert.ok(names(later).includes("app.js"));
 });
 
