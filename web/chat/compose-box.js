@@ -7,7 +7,8 @@ import { disappearing } from "./disappearing.js";
 import { el, emit, LiveElement } from "./element.js";
 import { icon } from "./icon.js";
 import { MentionList, mentionsIn } from "./mention-list.js";
-import { bodyWith, mediaOf, previewNodes, writtenText } from "./message-text.js";
+import { previewNodes } from "./message-nodes.js";
+import { bodyWith, mediaOf, writtenText } from "./message-text.js";
 import { toastError } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Chat} Chat */

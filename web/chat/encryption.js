@@ -15,8 +15,6 @@ const PART = new URL("../parts/seal/seal.js", import.meta.url).href;
 const ANNOUNCED = "keys-announced";
 /** Time until another attempt to load the part. All times are in milliseconds. */
 const RETRY_MS = 3_000;
-/** Time in which an unencrypted message waits for the part, which marks it in an encrypted conversation. */
-const PLAIN_WAIT_MS = 2_000;
 /** Times between looks for new devices in the list of devices. */
 const PAUSES_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
 
@@ -115,8 +113,8 @@ async function storeOf(chat) {
 async function open(starting, message) {
   const { kind = "", body = "" } = message;
   const isPlain = !/^(\.?mls|\.device)$/.test(kind);
-  const running = await (isPlain ? Promise.race([starting, pause(PLAIN_WAIT_MS)]) : starting);
-  if (!running) return { kind, body };
+  // Clear text waits, too: only the encryption knows whether it needs a mark.
+  const running = await starting;
   try {
     return await running.open(message);
   } catch (error) {

@@ -73,7 +73,7 @@ function merged(present, imported, importer) {
     if (typeof emoji === "string" && emoji.length < 40 && users.length) all.set(emoji, users);
   }
   for (const { emoji, users } of present) all.set(emoji, union(all.get(emoji) ?? [], users));
-  return [...all].map(([emoji, users]) => ({ emoji, users }));
+  return [...all].map(([emoji, users]) => ({ ...present.find((reaction) => reaction.emoji === emoji), emoji, users }));
 }
 
 /** @param {unknown} people @param {string} importer */

@@ -1,10 +1,12 @@
 // One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
 
+import { isUnencrypted } from "../client/kinds.js";
 import { avatar, tintOf } from "./avatar.js";
 import { clockTime, dayName, exactTime } from "./dates.js";
 import { el, emit } from "./element.js";
 import { icon } from "./icon.js";
-import { authorOf, callOf, changeText, formOf, isFewEmoji, isUnreadable, mediaOf, preview, previewNodes, textNodes, UNREADABLE } from "./message-text.js";
+import { previewNodes, textNodes } from "./message-nodes.js";
+import { authorOf, callOf, changeText, formOf, isFewEmoji, isUnreadable, mediaOf, preview, UNREADABLE } from "./message-text.js";
 import { reasonOf, toastError } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Message} Message */
@@ -70,8 +72,9 @@ export class MessageRow extends HTMLElement {
     const { message, context } = /** @type {Shown} */ (this.#shown);
     const name = message.from === context.me ? "You" : context.nameOf(message.from);
     const state = message.state === "received" ? "" : `, ${TICKS[message.state][1]}`;
+    const mark = isUnencrypted(message) ? ", not encrypted" : "";
     const text = preview(message, context.nameOf, context.me);
-    this.ariaLabel = `${message.change ? "" : `${name}: `}${text}, ${exactTime(message.at)}${state}`;
+    this.ariaLabel = `${message.change ? "" : `${name}: `}${text}, ${exactTime(message.at)}${state}${mark}`;
     this.focus({ preventScroll: true });
   }
 
@@ -168,7 +171,7 @@ export class MessageRow extends HTMLElement {
     const text = described && mediaOf(described)?.text;
     return el("div", { class: "text" }, this.#media,
       text ? el("div", { class: "caption", dir: "auto" }, ...textNodes(text, described.mentions, context.nameOf)) : null,
-      metaNode(slowest, timed || !text));
+      metaNode(slowest, timed || !text, album.some(isUnencrypted)));
   }
 
   /**
@@ -242,9 +245,9 @@ export class MessageRow extends HTMLElement {
    * @param {Context} context
    */
   #reactions(message, { me, nameOf, talk }) {
-    return el("div", { class: "reactions" }, ...message.reactions.map(({ emoji, users }) => {
+    return el("div", { class: "reactions" }, ...message.reactions.map(({ emoji, users, unencrypted }) => {
       const own = users.includes(me);
-      const names = users.map((user) => user === me ? "You" : nameOf(user)).join(", ");
+      const names = users.map((user) => user === me ? "You" : nameOf(user)).join(", ") + (unencrypted ? " (not encrypted)" : "");
       return el("button", {
         type: "button",
         class: "reaction",
@@ -253,7 +256,7 @@ export class MessageRow extends HTMLElement {
         "aria-pressed": own,
         "data-for": emoji,
         onclick: () => void talk.react(message, own ? "" : emoji).catch(toastError),
-      }, el("span", { text: emoji }), users.length > 1 ? ` ${users.length}` : null);
+      }, el("span", { text: emoji }), users.length > 1 ? ` ${users.length}` : null, unencrypted && icon("lock-open"));
     }));
   }
 
@@ -267,10 +270,22 @@ export class MessageRow extends HTMLElement {
       el("button", { type: "button", text, "data-for": text, onclick: run });
     return el("div", { class: "refusal" }, el("span", { text: refusal ? reasonOf(refusal) : "Not sent." }),
       button("Try again", () => talk.again(message)),
+      refusal?.isDowngrade && button("Send unencrypted", () => void sendUnencrypted(talk, message).catch(toastError)),
       button("Delete", () => void talk.discard(message)));
   }
 }
 customElements.define("message-row", MessageRow);
+
+/** Sends a refused message as clear text, if the user agrees. @param {Talk} talk @param {Message} message */
+async function sendUnencrypted(talk, message) {
+  const { ask } = await import("./sheet.js");
+  const isAgreed = await ask({
+    title: "Send without encryption?",
+    text: "This conversation is encrypted, but this message cannot be. The server could read it. Your choice is for this message only.",
+    choices: [{ value: "send", label: "Send unencrypted", danger: true }],
+  });
+  if (isAgreed) talk.again(message, { unencrypted: true });
+}
 
 /** Lists of messages are made for each rendering. @param {unknown} a @param {unknown} b */
 function isEqual(a, b) {
@@ -287,11 +302,10 @@ function isForwarded({ client }) {
  *
  * @param {Message} message
  * @param {boolean} timed
+ * @param {boolean} [unencrypted] Whether the row has clear text, although its conversation is encrypted.
  */
-function metaNode(message, timed) {
-  const { unencrypted } = /** @type {{ unencrypted?: boolean }} */ (message.client ?? {});
+function metaNode(message, timed, unencrypted = isUnencrypted(message)) {
   const meta = el("span", { class: timed || unencrypted ? "meta" : "meta aside unseen" });
-  // Set by the encryption if other messages of the conversation are encrypted.
   if (unencrypted) meta.append(labelled("lock-open", "Not encrypted"));
   if (message.starred) meta.append(labelled("star", "Starred"));
   if (message.expiresAt && !message.erased) meta.append(labelled("timer", "Disappears"));
@@ -328,7 +342,7 @@ export function labelled(name, label) {
  * @param {(user: string) => string} nameOf
  * @param {(options: number[]) => void} vote
  */
-function pollNode({ question, options, many }, me, nameOf, vote) {
+function pollNode({ question, options, many, unencrypted }, me, nameOf, vote) {
   const voters = new Set(options.flatMap(({ users }) => users));
   const mine = options.flatMap(({ users }, index) => users.includes(me) ? [index] : []);
   const choose = (/** @type {number} */ index) => {
@@ -352,5 +366,6 @@ function pollNode({ question, options, many }, me, nameOf, vote) {
       }, el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
       el("span", { text, dir: "auto" }), el("span", { class: "count", text: users.length || "" }), bar);
     }),
-    el("small", { text: voters.size ? `${voters.size} ${voters.size === 1 ? "vote" : "votes"}` : "No votes yet" }));
+    el("small", { text: voters.size ? `${voters.size} ${voters.size === 1 ? "vote" : "votes"}` : "No votes yet" },
+      unencrypted && ", not all encrypted"));
 }

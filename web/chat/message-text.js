@@ -1,8 +1,7 @@
 // Texts of messages: links, mentions, marks such as *bold*, large emoji, files, previews, and the changes of a group as sentences.
+// Creates no elements, so that the service worker can use it.
 
 import { fileOf } from "../client/media/file.js";
-import { el, emit } from "./element.js";
-import { icon } from "./icon.js";
 
 /** @typedef {import("../client/rookery.js").MediaFile} MediaFile */
 /** @typedef {import("../client/rookery.js").Message} Message */
@@ -59,7 +58,7 @@ function mention(found, mentions) {
 }
 
 /** Elements for the marks that people know from other messengers: *bold*, _italic_, ~struck~, `code` and ```blocks```. */
-const ELEMENTS = /** @type {const} */ ({ "*": "strong", _: "em", "~": "s", "`": "code", "```": "code" });
+export const ELEMENTS = /** @type {const} */ ({ "*": "strong", _: "em", "~": "s", "`": "code", "```": "code" });
 
 /** @typedef {keyof typeof ELEMENTS} Mark */
 /** @typedef {{ mark: Mark, start: number, end: number }} Marked Places of both marks. */
@@ -124,7 +123,7 @@ function partner(text, mark, from, lineEnd) {
  * @param {(mark: Mark, inner: T[]) => T[]} wrap Converts a range between two marks.
  * @returns {T[]}
  */
-function atMarks(body, parts, plain, wrap) {
+export function atMarks(body, parts, plain, wrap) {
   // Links and names can contain characters that look like marks.
   const text = parts.map(({ text, link, user }) => link || user ? "x".repeat(text.length) : text).join("");
   /** @type {typeof plain} */
@@ -154,32 +153,6 @@ export function withoutMarks(body, mentions) {
 }
 
 /**
- * Creates the nodes of a text.
- *
- * @param {string} body
- * @param {readonly string[]} mentions
- * @param {NameOf} nameOf
- * @returns {(Node | string)[]}
- */
-export function textNodes(body, mentions, nameOf) {
-  const parts = partsOf(body, mentions);
-  let end = 0;
-  const placed = parts.map((part) => ({ ...part, from: end, to: end += part.text.length }));
-  const nodes = (/** @type {{ text: string, link?: true, user?: string }} */ { text, link, user }) => {
-    if (link) return el("a", { href: text, target: "_blank", rel: "noopener noreferrer", text });
-    if (!user) return text;
-    const open = (/** @type {Event} */ event) =>
-      emit(/** @type {Element} */ (event.currentTarget), "open-sheet", { name: "person", user });
-    return el("button", { type: "button", class: "mention", text: `@${nameOf(user)}`, onclick: open });
-  };
-  /** @type {(from: number, to: number) => (Node | string)[]} */
-  const plain = (from, to) =>
-    placed.filter((part) => from < to && part.from < to && part.to > from).map((part) =>
-      nodes({ ...part, text: part.text.slice(Math.max(0, from - part.from), to - part.from) }));
-  return atMarks(body, parts, plain, (mark, inner) => [el(ELEMENTS[mark], mark === "```" ? { class: "block" } : {}, ...inner)]);
-}
-
-/**
  * Whether a text consists of one to three emoji, which are shown large.
  *
  * @param {string} body
@@ -189,7 +162,7 @@ export function isFewEmoji(body) {
 }
 
 /** Forms of files, with the icon in the page, the emoji in notifications, and the name. */
-const FORMS = /** @type {const} */ ({
+export const FORMS = /** @type {const} */ ({
   photo: ["camera", "📷", "Photo"],
   video: ["video", "🎥", "Video"],
   voice: ["mic", "🎤", "Voice message"],
@@ -298,26 +271,6 @@ export function mediaEmoji(message) {
   if (message.kind === "call") return "📞 ";
   const media = mediaOf(message);
   return media ? `${FORMS[formOf(media)][1]} ` : "";
-}
-
-/**
- * The same as `preview`, with an icon before the name or caption of a file.
- *
- * @param {Message} message
- * @param {NameOf} nameOf
- * @param {string} me
- * @returns {(Node | string)[]}
- */
-export function previewNodes(message, nameOf, me) {
-  const call = callOf(message);
-  if (call) return [icon(call.isVideo ? "video" : "phone"), call.text];
-  if (isUnreadable(message)) return [icon("lock"), UNREADABLE];
-  const media = mediaOf(message);
-  if (!media) return [preview(message, nameOf, me)];
-  const form = formOf(media);
-  const svg = icon(FORMS[form][0]);
-  if (form !== "voice" || !media.ms) return [svg, preview(message, nameOf, me)];
-  return [svg, el("span", { class: "unseen", text: "Voice message, " }), lengthOf(media.ms)];
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { el, LiveElement } from "./element.js";
 import { icon } from "./icon.js";
-import { textNodes } from "./message-text.js";
+import { textNodes } from "./message-nodes.js";
 import { amountText, ibanText, paymentOf } from "./payment-rules.js";
 import { copy } from "./toast.js";
 

@@ -2,7 +2,8 @@
 
 import { el } from "./element.js";
 import { thumbAddress } from "./media-files.js";
-import { formOf, textNodes } from "./message-text.js";
+import { textNodes } from "./message-nodes.js";
+import { formOf } from "./message-text.js";
 import { fileMessage } from "./story-actions.js";
 import { contentOf, readingTime } from "./story-rules.js";
 import { reasonOf } from "./toast.js";

@@ -1,5 +1,6 @@
 // Story viewer: the stories of one person after the other, with answers, and with the readers of own stories.
 
+import { isUnencrypted } from "../client/kinds.js";
 import { avatar } from "./avatar.js";
 import { exactTime } from "./dates.js";
 import { el, emit } from "./element.js";
@@ -130,7 +131,7 @@ class Viewer {
     const title = story.from === this.#me ? "Your story" : name || story.from;
     this.#face.replaceChildren(avatar({ title: name || story.from, id: story.from, avatar: picture, size: 40 }));
     this.#name.textContent = title;
-    this.#time.textContent = exactTime(story.at);
+    this.#time.textContent = `${this.#copies.some(isUnencrypted) ? "Not encrypted · " : ""}${exactTime(story.at)}`;
     this.#dialog.ariaLabel = `${title}, ${item + 1} of ${this.#items.length}`;
     if (story.from === this.#me) this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen)));
     else if (!isSame) this.#foot.replaceChildren(this.#answer(title));

@@ -4,7 +4,8 @@ import { avatar } from "./avatar.js";
 import { shortTime } from "./dates.js";
 import { el, emit, LiveElement } from "./element.js";
 import { icon } from "./icon.js";
-import { authorOf, previewNodes } from "./message-text.js";
+import { previewNodes } from "./message-nodes.js";
+import { authorOf } from "./message-text.js";
 import { labelled, TICKS } from "./message-row.js";
 import { unseen } from "./story-inbox.js";
 

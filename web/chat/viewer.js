@@ -6,7 +6,8 @@ import { icon } from "./icon.js";
 import { asWritten } from "./imported.js";
 import { loadAddress, saveFile, thumbAddress } from "./media-files.js";
 import { inOrder, rowsOf } from "./message-blocks.js";
-import { formOf, mediaOf, textNodes } from "./message-text.js";
+import { textNodes } from "./message-nodes.js";
+import { formOf, mediaOf } from "./message-text.js";
 import { reasonOf } from "./toast.js";
 import { stage } from "./viewer-stage.js";
 

@@ -42,9 +42,9 @@ export async function logoutEverywhere(chat) {
 export async function forget(chat) {
   const { data } = chat;
   /** @type {Change[]} */
-  const kept = [{ table: "self", key: "session", row: data.session }];
-  for (const table of /** @type {const} */ (["outbox", "drafts"])) {
-    for (const [key, row] of data.tables[table]) kept.push({ table, key, row });
+  const kept = [];
+  for (const table of /** @type {const} */ (["self", "outbox", "drafts"])) {
+    for (const [key, row] of data.tables[table]) if (key !== "position") kept.push({ table, key, row });
   }
   await data.store?.erase();
   await data.commit(kept);
@@ -285,13 +285,16 @@ function unsent({ chat }, { key }) {
   return [...chat.tables.outbox.values()].find((row) => (row.key ?? row.cid) === key);
 }
 
-/** @param {talks.Talk} talk @param {Message} message */
-export async function again(talk, message) {
+/** @param {talks.Talk} talk @param {Message} message @param {{ unencrypted?: boolean }} [options] */
+export async function again(talk, message, { unencrypted } = {}) {
   const { chat } = talk;
   const old = unsent(talk, message);
   if (!old?.refusal) return;
   // The message is encrypted again, for the devices of today.
   const { refusal, cid, sealed, ...row } = old;
+  const { kind = "", body = "", client } = old;
+  if (unencrypted && refusal.isDowngrade) Object.assign(row, { sealed: { kind, body }, client: { ...client, unencrypted } });
+  else if (client?.unencrypted) row.client = { ...client, unencrypted: undefined };
   // The cluster may remember that it has refused the old `cid`.
   await chat.write({ ...row, key: message.key, cid: chat.newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);
 }

@@ -5,7 +5,7 @@
 /** Time after which a call without an answer is repeated at another node, in milliseconds. */
 const TIMEOUT = 15_000;
 
-/** Refusal as the protocol describes it. @typedef {{ code: string, message?: string, detail?: string, retry?: boolean, retry_after_ms?: number }} Fault */
+/** Refusal as the protocol describes it. @typedef {{ code: string, message?: string, detail?: string, retry?: boolean, retry_after_ms?: number, isDowngrade?: boolean }} Fault */
 
 export class Refusal extends Error {
   /** @param {Fault} fault */
@@ -16,6 +16,7 @@ export class Refusal extends Error {
     this.code = /** @type {Codes} */ (fault.code);
     this.retry = !!fault.retry;
     this.retryAfterMs = fault.retry_after_ms;
+    this.isDowngrade = !!fault.isDowngrade;
   }
 }
 

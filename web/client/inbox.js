@@ -1,6 +1,6 @@
 // Inbox: changes of the stored rows that follow from received events.
 
-import { isBefore, isSilent, placeOf, timeOf } from "./kinds.js";
+import { isBefore, isSilent, isValidEdit, placeOf, timeOf } from "./kinds.js";
 
 /** @import { Conv, Key } from "./rookery.js" */
 /** @import { Change, Data, TalkRow } from "./data.js" */
@@ -62,7 +62,7 @@ export class Inbox {
       const written = this.#data.tables.outbox.get(cid);
       this.put("outbox", cid);
       /** @type {Row} */
-      const row = { ...(written ?? d), mid, seq, at, n, from: me, sealed: undefined };
+      const row = { ...(written ?? d), mid, seq, at, n, from: me, sealed: undefined, refusal: undefined };
       return this.message(d.erased ? stripped(row) : row);
     }
     if (ev === "receipt") {
@@ -109,7 +109,7 @@ export class Inbox {
         talk.recent = [...talk.recent, seq];
         this.arrived.push(row);
       }
-    } else if (kind === ".edit" && talk.last?.mid === target && talk.last?.from === from) {
+    } else if (kind === ".edit" && talk.last && talk.last.mid === target && isValidEdit(row, talk.last)) {
       talk.last = { ...talk.last, body, edited: true };
     }
     return true;

@@ -30,7 +30,7 @@ import { Refusal } from "./http.js";
  * @property {boolean} [erased]
  * @property {boolean} [edited]
  * @property {Events["group"]} [change]
- * @property {{ code: string, message?: string, retry?: boolean }} [refusal]
+ * @property {{ code: string, message?: string, retry?: boolean, isDowngrade?: boolean }} [refusal]
  */
 
 /**
@@ -62,6 +62,12 @@ export const timeOf = (mid = "") => mid.slice(0, 10);
  * @param {{ kind?: string, read?: number }} row
  */
 export const isSilent = ({ kind, read }) => kind?.[0] === "." || read !== undefined;
+
+/** Whether a message has the mark for clear text in an encrypted conversation. @param {{ client?: any }} message */
+export const isUnencrypted = ({ client }) => !!client?.unencrypted;
+
+/** Whether an edit counts: it is from the author, and clear text replaces no encrypted text. @param {Row} edit @param {Row} row */
+export const isValidEdit = (edit, row) => edit.from === row.from && (!isUnencrypted(edit) || isUnencrypted(row));
 
 /**
  * Returns whether a message belongs before another one of the same conversation. Both sides see the same order.
@@ -100,12 +106,15 @@ function group(choices) {
   return groups;
 }
 
+/** Returns the mark of a reaction or a poll, if one of its silent messages has it. @param {Row[]} notes */
+const markOf = (notes) => (notes.some(isUnencrypted) ? { unencrypted: true } : {});
+
 /** @param {string} body @param {Row[]} votes */
 function pollOf(body, votes) {
   const { question, options, many } = Object(parse(body));
   if (typeof question !== "string" || !Array.isArray(options)) return;
   const users = group(votes.map((vote) => [vote.from, [parse(vote.body)].flat().slice(0, many ? options.length : 1)]));
-  return { question, many: !!many, options: texts(options).map((text, i) => ({ text, users: users.get(i) ?? [] })) };
+  return { question, many: !!many, options: texts(options).map((text, i) => ({ text, users: users.get(i) ?? [] })), ...markOf(votes) };
 }
 
 /** @param {Row} row @param {Context} context @returns {Message["state"]} */
@@ -137,7 +146,7 @@ export function project(row, notes, context) {
   /** Returns the last message of each user. */
   const newest = (/** @type {string} */ silent) =>
     [...new Map(sorted.filter((note) => note.kind === silent).map((note) => [note.from, note])).values()];
-  const edit = newest(".edit").find((note) => note.from === from);
+  const edit = sorted.findLast((note) => note.kind === ".edit" && isValidEdit(note, row));
   const reactions = newest(".reaction").filter((note) => note.body && note.body.length < 40);
   return {
     key: keyOf(row),
@@ -147,7 +156,8 @@ export function project(row, notes, context) {
     kind,
     body: edit?.body ?? body,
     state: stateOf(row, context),
-    reactions: [...group(reactions.map((note) => [note.from, [note.body ?? ""]]))].map(([emoji, users]) => ({ emoji, users })),
+    reactions: [...group(reactions.map((note) => [note.from, [note.body ?? ""]]))]
+      .map(([emoji, users]) => ({ emoji, users, ...markOf(reactions.filter((note) => note.body === emoji)) })),
     edited: !!(edit || edited),
     erased,
     mentions: texts(client?.mentions),

@@ -2,7 +2,7 @@
 
 import { Wire } from "./connection.js";
 import { Refusal, offline } from "./http.js";
-import { UNSENT } from "./kinds.js";
+import { UNSENT, isUnencrypted } from "./kinds.js";
 
 /** @import { Data, OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
@@ -48,7 +48,16 @@ export class Leader {
     if (!this.#data.position) await this.#list();
     if (this.#isOver || !session) return;
     this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#hear(effect));
+    this.#reviewClearText();
     for (const row of this.#data.tables.outbox.values()) this.submit(row);
+  }
+
+  /** Gives unsent clear text to the encryption again: its conversation may have become encrypted since. */
+  #reviewClearText() {
+    const isClear = (/** @type {OutboxRow} */ { sealed, kind, body }) => sealed && sealed.kind === kind && sealed.body === body;
+    // The user has agreed to send the marked ones as they are.
+    const rows = [...this.#data.tables.outbox.values()].filter((row) => isClear(row) && !row.mid && !isUnencrypted(row));
+    if (rows.length) this.#data.apply(rows.map(({ sealed, ...row }) => ({ table: "outbox", key: row.cid, row })));
   }
 
   /** Stops without a trace: another tab has taken over, or the chat was closed. */

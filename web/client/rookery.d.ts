@@ -213,8 +213,11 @@ export interface Talk {
    * messages do not wait for the file. Given a message with a file, forwards the file without another upload.
    */
   sendFile(file: Blob | Message, options?: FileOptions): Promise<Message>;
-  /** Sends a refused message again. */
-  again(message: Message): void;
+  /**
+   * Sends a refused message again. With `unencrypted`, a message whose refusal has `isDowngrade` is sent as clear text.
+   * Ask the user first.
+   */
+  again(message: Message, options?: { unencrypted?: boolean }): void;
   /** Deletes a message that was refused, or that was not yet sent to any node. False if it is too late. */
   discard(message: Message): Promise<boolean>;
 
@@ -287,8 +290,8 @@ export interface Message {
   /** Change of the group, to be shown as a line. Set when this is not a message. */
   readonly change?: Events["group"];
 
-  /** Reactions, the first one first. Each user has one at most. */
-  readonly reactions: readonly { readonly emoji: string; readonly users: readonly string[] }[];
+  /** Reactions, the first one first. Each user has one at most. `unencrypted`: one came as clear text in an encrypted conversation. */
+  readonly reactions: readonly { readonly emoji: string; readonly users: readonly string[]; readonly unencrypted?: boolean }[];
   readonly edited: boolean;
   /** Whether the message was deleted for everyone, or has disappeared. */
   readonly erased: boolean;
@@ -302,6 +305,8 @@ export interface Message {
     readonly options: readonly { readonly text: string; readonly users: readonly string[] }[];
     /** Whether a user can choose several options. */
     readonly many: boolean;
+    /** Whether a vote came as clear text in an encrypted conversation. */
+    readonly unencrypted?: boolean;
   };
   readonly starred: boolean;
   /** Whether messages between this one and the next are not loaded. `earlier` fills the gap. */
@@ -440,6 +445,8 @@ export class Refusal extends Error {
   /** Whether a retry can help, and after how long. */
   readonly retry: boolean;
   readonly retryAfterMs?: number;
+  /** Whether the conversation is encrypted, but the message could only be sent as clear text. */
+  readonly isDowngrade?: boolean;
 }
 
 /** End-to-end encryption. */
@@ -447,14 +454,15 @@ export interface Seal {
   /**
    * Returns the content for the nodes. Called once for each message, in the order in which they are sent. The result is
    * stored first, so that a message is sent twice with the same content. After an error, the message is `refused`.
+   * Content that was returned unchanged is given again at the next start, if no node has confirmed it.
    */
   close(conv: Conv, content: { kind: string; body: string }): Promise<{ kind: string; body: string }>;
   /**
    * Returns the content for the user, or `undefined` for a message of the encryption itself, which is not shown. Called
    * for received messages in their order, and for older ones when they are loaded. After an error, the message is
-   * shown as the nodes have it.
+   * shown as the nodes have it. `unencrypted: true` in the returned `client` marks clear text in an encrypted conversation.
    */
-  open(message: Events["message"]): Promise<{ kind: string; body: string } | undefined>;
+  open(message: Events["message"]): Promise<{ kind: string; body: string; client?: Record<string, unknown> } | undefined>;
 }
 
 /**

@@ -46,13 +46,13 @@ async function encrypt({ options: { seal }, data }, cid) {
     const { conv, kind = "", body = "" } = wanted;
     result = { sealed: await seal.close(conv, { kind, body }) };
   } catch (error) {
-    const reason = /** @type {Error} */ (error)?.message ?? error;
-    result = { refusal: { code: "unavailable", message: `the message was not encrypted: ${reason}` } };
+    const { message: reason = error, isDowngrade } = Object(error);
+    result = { refusal: { code: "unavailable", message: `the message was not encrypted: ${reason}`, isDowngrade } };
   }
   const row = outbox.get(cid);
   if (!row) return;
   const next = { ...row, ...result };
-  // Also an unchanged content: a retry must repeat it, even if the contact has keys by then.
+  // Also an unchanged content: the retries of this connection must repeat it.
   await data.commit([{ table: "outbox", key: cid, row: next }]);
   return next;
 }
@@ -73,9 +73,9 @@ export async function open(chat, received) {
     if (ev === "erased") chat.emit(ev, row.mid);
     // A message to oneself also arrives as `sent`.
     if (ev && ev !== "sent" && (ev !== "message" || row.from === user)) continue;
-    const written = data.tables.outbox.get(row.cid ?? "");
+    // The outbox has the content. A node must not get any other message past the encryption by naming a `cid`.
+    const written = ev === "sent" && data.tables.outbox.get(row.cid ?? "");
     if (written) {
-      // The outbox has the content.
       chat.emit("confirmed", { ...row, ...written.sealed, from: user });
       continue;
     }

@@ -2,10 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-
-// The module also creates elements, whose base class only browsers have.
-Object.assign(globalThis, { HTMLElement: class {} });
-const { changeText, isFewEmoji, partsOf, preview, withoutMarks } = await import("../message-text.js");
+import { changeText, isFewEmoji, partsOf, preview, withoutMarks } from "../message-text.js";
 
 /** @param {string} body @param {string[]} mentions */
 const special = (body, ...mentions) => partsOf(body, mentions).filter(({ link, user }) => link || user).map(({ text }) => text);

@@ -46,6 +46,27 @@ test("the newest reaction and the newest edit count, in any order of arrival", (
   assert.deepEqual([message.body, message.edited, message.reactions], ["third", true, []]);
 });
 
+test("clear text edits no encrypted message, and its reactions and votes have a mark", () => {
+  const client = { unencrypted: true };
+  const notes = [row({ kind: ".edit", body: "forged", client }), row({ kind: ".reaction", body: "👍", client }), row({ kind: ".vote", body: "[0]", client })];
+  const message = project(row({}), notes, context);
+  assert.deepEqual([message.body, message.reactions], ["hi", [{ emoji: "👍", users: ["bob"], unencrypted: true }]]);
+  assert.equal(project(row({ client }), notes, context).body, "forged");
+  assert.equal(project(row({ kind: "poll", body: JSON.stringify({ question: "?", options: ["a"] }) }), notes, context).poll?.unencrypted, true);
+  const inbox = new Inbox(new Data(), "ann");
+  inbox.message(row({}));
+  inbox.message({ ...notes[0], mid: "edit", reply_to: row({}).mid });
+  assert.equal(inbox.talk("u:bob").last?.body, "hi");
+});
+
+test("a message with the cid of an unsent one does not get past the encryption", async () => {
+  const seal = { open: async () => ({ kind: "text", body: "opened" }) };
+  const chat = /** @type {any} */ ({ options: { seal }, user: "ann", data: { tables: { outbox: new Map([["c", row({})]]) } }, emit() {} });
+  const rows = [row({ cid: "c" }), row({ cid: "c" }), row({ cid: "c", from: "ann" })];
+  await open(chat, [{ ev: "message", d: rows[0] }, rows[1], rows[2]]);
+  assert.deepEqual(rows.map(({ body }) => body), ["opened", "opened", "opened"]);
+});
+
 test("a message disappears when its time is over", () => {
   const message = project(row({ ttl_s: 5, at: Date.now() - 6_000 }), [], context);
   assert.deepEqual([message.erased, message.body], [true, ""]);

@@ -4,7 +4,7 @@ import { endRow } from "./contents.js";
 import { insist } from "./directory.js";
 import { linesOf } from "./files.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./missing.js";
-import { opened, show, storedRow } from "./rows.js";
+import { opened, show, storedRow, unmarked } from "./rows.js";
 import { CONTENT_MAX, KEEP_FOR } from "./streams.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
@@ -65,7 +65,7 @@ export class Accepting {
       const place = wanted ? { conv: wanted.conv, mid, reply_to: wanted.target } : isOwn && message.conv ? /** @type {Row} */ (message) : undefined;
       const stored = place && await storedRow(this.#chat, place);
       if (stored) {
-        const row = opened(stored, message);
+        const row = opened(stored, message) ?? (isOwn ? unmarked(stored, message) : undefined);
         if (row) found.push({ row, isNew: false });
       } else if (isOwn && message.conv && (kind[0] !== "." || message.reply_to)) {
         found.push({ row: /** @type {Row} */ (message), isNew: true });

@@ -3,7 +3,7 @@
 import { hashOf } from "./encoding.js";
 import { KEEP_FOR } from "./streams.js";
 
-/** @import { Conv, Key } from "../../client/rookery.js" */
+/** @import { Key } from "../../client/rookery.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /** @typedef {{ kind: string, body: string }} Content */
 /**
@@ -65,16 +65,4 @@ export async function storedContent(vault, stream, body, mid, expires = Infinity
     await vault.write([{ table: "contents", key, row: { ...row, mid, until } }, ...midRows(key, mid), ...until ? [endRow(key, until)] : []]);
   }
   return { kind: row.kind, body: row.body };
-}
-
-/** Time from which a conversation is encrypted. @param {Vault} vault @param {Conv} conv @returns {Promise<number | undefined>} */
-export const encryptedSince = (vault, conv) => vault.get("conversations", conv).then((row) => row && (row.since ?? 0), () => undefined);
-
-/** Whether a conversation was encrypted before. Without a store, nothing was. @param {Vault} vault @param {Conv} conv */
-export const wasEncrypted = async (vault, conv) => (await encryptedSince(vault, conv)) !== undefined;
-
-/** Returns the row that marks a conversation as encrypted from a time on. @param {Vault} vault @param {string} conv @param {number} at @returns {Promise<Change>} */
-export async function encryptedRow(vault, conv, at) {
-  const since = Math.min(at, await encryptedSince(vault, /** @type {Conv} */ (conv)) ?? Infinity);
-  return { table: "conversations", key: conv, row: { conv, since } };
 }

@@ -4,11 +4,10 @@ import { live } from "../../client/live.js";
 import { Accepting } from "./accepting.js";
 import { Answering } from "./answering.js";
 import { readEntry } from "./chain.js";
-import { wasEncrypted } from "./contents.js";
 import { insist } from "./directory.js";
 import { random, toHex } from "./encoding.js";
 import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./missing.js";
-import { readableContent, storedRow } from "./rows.js";
+import { readableContent } from "./rows.js";
 import { KEEP_FOR } from "./streams.js";
 
 /** @import { Conv, Events, Refusal } from "../../client/rookery.js" */
@@ -93,13 +92,6 @@ export class EarlierMessages {
       this.look(COLLECT);
     }
     throw error;
-  }
-
-  /** Whether a known message was encrypted. @param {Conv} conv @param {string} mid */
-  async isEncrypted(conv, mid) {
-    if (await this.#vault.get("mids", mid)) return true;
-    const row = await wasEncrypted(this.#vault, conv) && await storedRow(this.#chat, { conv, mid });
-    return !!row && !row.client?.unencrypted;
   }
 
   /** Handles questions and answers, and asks for missing messages. @param {number} [wait] */

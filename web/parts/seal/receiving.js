@@ -1,6 +1,6 @@
 // Receiving: decrypts messages, and checks which device has sent them.
 
-import { contentRows, encryptedRow, storedContent } from "./contents.js";
+import { contentRows, storedContent } from "./contents.js";
 import { taskRows } from "./earlier.js";
 import { isInternal } from "./missing.js";
 import { decrypt, joinGroup, readBody, refsOf } from "./mls.js";
@@ -14,6 +14,7 @@ import { groupRows, memberRows, partsOf, senderKey, senderRows, streamOf, unpack
 /** @import { Body, Member } from "./mls.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Change, Vault } from "./vault.js" */
+/** Parts of the own device that decryption needs. @typedef {Pick<OwnDevice, "user" | "keys" | "isIn" | "used">} Receiver */
 
 export class Receiving {
   #device;
@@ -23,7 +24,7 @@ export class Receiving {
   #asked;
 
   /**
-   * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Invitations} invitations
+   * @param {Receiver} device @param {Vault} vault @param {Directory} directory @param {Invitations} invitations
    * @param {() => void} asked Called after a question or an answer about missing messages.
    */
   constructor(device, vault, directory, invitations, asked) {
@@ -97,7 +98,6 @@ export class Receiving {
       await this.#vault.write([
         ...changes, ...senderRows(group.id, [device]),
         ...await contentRows(body, { ...content, stream, mid, users }, at + ttl * 1_000), ...tasks,
-        await encryptedRow(this.#vault, conv, at),
       ]);
       if (!held) this.#device.used();
       if (tasks.length) this.#asked();

@@ -1,6 +1,6 @@
 // Rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
-import { isBefore, isSilent, placeOf, timeOf } from "../../client/kinds.js";
+import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../../client/kinds.js";
 import { isInternal } from "./missing.js";
 
 /** @import { Key } from "../../client/rookery.js" */
@@ -23,6 +23,20 @@ export function opened(row, { kind, body }) {
   const isSilent = kind[0] === ".";
   return !row.erased && row.kind === (isSilent ? ".mls" : "mls") ? { ...row, kind, body } : undefined;
 }
+
+/**
+ * Whether two messages have the same content, sender and place.
+ *
+ * @param {Partial<Omit<Row, "conv" | "client">>} a @param {Partial<Omit<Row, "conv" | "client">>} b
+ */
+export const isSame = (a, b) => /** @type {const} */ (["from", "kind", "body", "at", "seq", "reply_to"]).every((name) => a[name] === b[name]);
+
+/**
+ * Returns a stored message without its mark, if another device of the user has it from the time before the encryption.
+ *
+ * @param {Row} row @param {Earlier} own @returns {Row | undefined}
+ */
+export const unmarked = (row, own) => (isUnencrypted(row) && !isUnencrypted(own) && isSame(row, own) ? { ...row, client: own.client } : undefined);
 
 /** Returns a stored message in the form for other devices of the user. Undefined if they cannot use it. @param {Row} row @param {number} now */
 function earlierOf({ mid, kind, body, conv, from, at, seq, n, reply_to, client, ttl_s, erased, change, refusal }, now) {
@@ -77,7 +91,7 @@ export async function readableContent(chat, place) {
   const row = await storedRow(chat, place);
   const { kind = "", body = "" } = row ?? {};
   // A row without encryption could be a forged one.
-  return row && !row.erased && !row.client?.unencrypted && kind && !isInternal(kind) ? { kind, body } : undefined;
+  return row && !row.erased && !isUnencrypted(row) && kind && !isInternal(kind) ? { kind, body } : undefined;
 }
 
 /**
@@ -107,8 +121,8 @@ export async function show({ data }, found) {
 function newest(talk, row) {
   const { last } = talk;
   if (isSilent(row)) {
-    const isEdit = row.kind === ".edit" && last?.mid === row.reply_to && last?.from === row.from;
-    return isEdit && last ? { ...talk, last: { ...last, body: row.body, edited: true } } : talk;
+    const isEdit = last && row.kind === ".edit" && last.mid === row.reply_to && isValidEdit(row, last);
+    return isEdit ? { ...talk, last: { ...last, body: row.body, edited: true } } : talk;
   }
   if (last && last.mid !== row.mid && !isBefore(last, row)) return talk;
   return { ...talk, last: row, at: Math.max(talk.at, row.at) };

@@ -3,16 +3,19 @@
 import { indexedDbStore } from "../../client/data.js";
 import { live } from "../../client/live.js";
 import { safetyNumber } from "./chain.js";
-import { encryptedRow, encryptedSince, forgetContent, wasEncrypted } from "./contents.js";
+import { forgetContent } from "./contents.js";
+import { EncryptedConversations } from "./conversations.js";
 import { OwnDevice, REQUEST } from "./device.js";
 import { Directory } from "./directory.js";
 import { EarlierMessages } from "./earlier.js";
 import { expire } from "./expiry.js";
 import { Invitations } from "./invitations.js";
 import { queue } from "./limiter.js";
+import { Marking } from "./marking.js";
 import { Readers } from "./readers.js";
 import { Receiving } from "./receiving.js";
 import { Sending } from "./sending.js";
+import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
 
 /** @import { Chat, Conv, Events, Store } from "../../client/rookery.js" */
@@ -36,11 +39,15 @@ class Session {
   constructor(chat, { user, device }, store, changed) {
     const name = `${chat.name} ${user} seal`;
     this.vault = new Vault(store ?? indexedDbStore(name), store ? undefined : name, changed);
+    this.conversations = new EncryptedConversations(this.vault, {
+      name: globalThis.document && name, hasStore: !!store || "indexedDB" in globalThis,
+    });
+    this.marking = new Marking(chat, this.vault, this.conversations);
     this.directory = new Directory(this.vault, chat.call.bind(chat));
     this.device = new OwnDevice(user, device, this.vault, this.directory);
     this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
     this.invitations = new Invitations(chat, this.vault);
-    this.sending = new Sending(this.device, this.vault, this.directory, this.readers, this.invitations);
+    this.sending = new Sending(this.device, this.vault, this.directory, this.readers, this.invitations, this.conversations);
     this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.sending);
     this.receiving = new Receiving(this.device, this.vault, this.directory, this.invitations, () => this.earlier.look());
     this.expiry = setInterval(() => this.#expire(), EXPIRE_EVERY);
@@ -117,7 +124,9 @@ class Encryption {
     // After the end of a session, the user can sign in again and continue. After `signOut`, nothing may remain.
     const { store } = this.#chat.options;
     const isErased = store ? !(await store.read("self", { from: "session", to: "session" })).length : !this.#chat.remembered();
-    if (isErased) await session?.vault.erase();
+    if (!isErased) return;
+    session?.conversations.eraseCopy();
+    await session?.vault.erase();
   }
 
   async #ready() {
@@ -138,14 +147,13 @@ class Encryption {
 
   /** @param {Events["message"]} message */
   async open(message) {
-    const { kind = "", body = "", conv, from, at, reply_to: target, client } = message;
-    const { device, earlier, receiving, vault } = await this.#ready();
+    const { kind = "" } = message;
+    const { conversations, device, earlier, marking, receiving } = await this.#ready();
     if (kind === REQUEST) return void await device.requested(message);
-    if (/^\.?mls$/.test(kind)) return receiving.open(message).catch((error) => earlier.instead(message, error));
-    // Everybody who can write in the name of a user could otherwise replace the text of an encrypted message.
-    if (kind === ".edit" && target && await earlier.isEncrypted(/** @type {Conv} */ (conv), target)) return;
-    const since = from === device.user || kind[0] === "." ? undefined : await encryptedSince(vault, /** @type {Conv} */ (conv));
-    return { kind, body, ...since !== undefined && at > since && { client: { ...client, unencrypted: true } } };
+    if (!isEncrypted(message)) return marking.open(message);
+    // An unreadable message counts, too: a new device or member must not answer it with clear text.
+    await conversations.add(message.conv);
+    return receiving.open(message).catch((error) => earlier.instead(message, error));
   }
 
   /** @param {string} device @param {string} digits */
@@ -177,17 +185,17 @@ class Encryption {
   /** Finds out whether a conversation is encrypted. @param {Conv} conv @param {number} [maxAge] */
   async #check(conv, maxAge) {
     this.#checked.add(conv);
-    const { device, readers, vault } = await this.#ready();
+    const { conversations, device, marking, readers } = await this.#ready();
     await device.ready();
-    const isEncrypted = await wasEncrypted(vault, conv);
-    /** @type {seal.ConversationState} */
-    const next = await readers.of(conv, maxAge).then(
-      ({ reason, isOpen, newKeys }) => ({ state: isOpen && !isEncrypted ? "open" : "encrypted", reason, newKeys }),
+    const { reason, isOpen, newKeys } = await readers.of(conv, maxAge)
       // Messages cannot be sent, for example because a chain is forged.
-      ({ message }) => ({ state: isEncrypted ? "encrypted" : "open", reason: message, newKeys: [] }),
-    );
-    // A user who has seen the lock relies on it.
-    if (next.state === "encrypted" && !isEncrypted && !next.reason) await vault.write([await encryptedRow(vault, conv, Date.now())]);
+      .catch(({ message }) => ({ reason: message, isOpen: true, newKeys: [] }));
+    if (device.isOver) return;
+    const wasEncrypted = await conversations.has(conv);
+    /** @type {seal.ConversationState} */
+    const next = { state: isOpen && !wasEncrypted ? "open" : "encrypted", reason, newKeys };
+    // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
+    if (!isOpen && !wasEncrypted && device.keys) await marking.begin(conv);
     const state = this.#states.get(conv);
     if (JSON.stringify(next) !== JSON.stringify(state?.peek())) state?.set(next);
   }

@@ -1,6 +1,6 @@
 // Sending: encrypts messages. The new state of the keys is stored before the message leaves.
 
-import { INVITATION, contentRows, encryptedRow, wasEncrypted } from "./contents.js";
+import { INVITATION, contentRows } from "./contents.js";
 import { insist } from "./directory.js";
 import { random, toHex } from "./encoding.js";
 import { create, encrypt } from "./mls.js";
@@ -10,6 +10,7 @@ import { groupRows, isPresent, memberRows, newestOf, nextId, pack, senderKey, se
 
 /** @import { Conv, Refusal } from "../../client/rookery.js" */
 /** @import { Content } from "./contents.js" */
+/** @import { EncryptedConversations } from "./conversations.js" */
 /** @import { OwnDevice } from "./device.js" */
 /** @import { Directory } from "./directory.js" */
 /** @import { Invitations } from "./invitations.js" */
@@ -26,15 +27,20 @@ export class Sending {
   #directory;
   #readers;
   #invitations;
+  #conversations;
   #packages;
 
-  /** @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers @param {Invitations} invitations */
-  constructor(device, vault, directory, readers, invitations) {
+  /**
+   * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
+   * @param {Invitations} invitations @param {EncryptedConversations} conversations
+   */
+  constructor(device, vault, directory, readers, invitations, conversations) {
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
     this.#readers = readers;
     this.#invitations = invitations;
+    this.#conversations = conversations;
     this.#packages = new Packages(device, vault, directory);
   }
 
@@ -72,10 +78,7 @@ export class Sending {
     return this.#vault.locked(async () => {
       const own = await this.#vault.get("senders", senderKey(group.id, group.leaf));
       const { sender, message } = await encrypt(group, own, this.#device.keys, packed);
-      await this.#vault.write([
-        ...senderRows(group.id, [sender]), ...await contentRows(message, { ...content, stream, users }),
-        await encryptedRow(this.#vault, conv, Date.now()),
-      ]);
+      await this.#vault.write([...senderRows(group.id, [sender]), ...await contentRows(message, { ...content, stream, users })]);
       return { kind: content.kind[0] === "." ? ".mls" : "mls", body: message };
     });
   }
@@ -84,8 +87,9 @@ export class Sending {
   async #check(conv, maxAge) {
     const reading = await this.#readers.of(conv, maxAge, !!maxAge);
     const { reason, isOpen, isForSome, held } = reading;
-    if (isOpen && !await wasEncrypted(this.#vault, conv)) return;
-    if (reason && !isForSome) throw new Error(reason);
+    if (isOpen && !await this.#conversations.has(conv)) return;
+    if (reason && !isForSome) throw Object.assign(new Error(reason), { isDowngrade: isOpen });
+    await this.#conversations.add(conv);
     if (held.length) throw new Error(`the keys of ${namesOf(held)} are new. Compare the safety number, or accept the new keys`);
     return reading;
   }

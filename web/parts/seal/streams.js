@@ -29,6 +29,9 @@ const BLOCK = 128;
 /** Content of a message, in bytes. */
 export const CONTENT_MAX = 20 * 1_024;
 
+/** Whether a message from a node is encrypted. @param {{ kind?: string }} message */
+export const isEncrypted = ({ kind }) => kind === "mls" || kind === ".mls";
+
 /** Returns the stream of a message. @param {string} me @param {Conv} conv @param {string} from */
 export const streamOf = (me, conv, from) => (conv[0] === "g" ? conv : `${from}>${from === me ? conv.slice(2) : me}`);
 
