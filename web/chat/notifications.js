@@ -1,10 +1,12 @@
 // Sound and notification for a message that the user does not see, and the number of unread messages in the title.
 
 import { emit } from "./element.js";
-import { callOf, mediaEmoji, preview } from "./message-text.js";
+import { callOf } from "./message-text.js";
+import { countText, notificationText, TEXT_HIDDEN } from "./notification-text.js";
 import { toast } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Chat} Chat */
+/** @typedef {import("../client/chat.js").Client} Client */
 /** @typedef {import("../client/rookery.js").Message} Message */
 
 /** Settings of this browser, `off` or missing. */
@@ -23,6 +25,16 @@ export function setSound(on) {
   else localStorage.setItem(SOUND, "off");
 }
 
+/** Whether notifications of this account show the text of messages in this browser. @param {Chat} chat */
+export function textIsShown(chat) {
+  return !(/** @type {Client} */ (chat).tables.self.get(TEXT_HIDDEN));
+}
+
+/** @param {Chat} chat @param {boolean} on */
+export function setTextShown(chat, on) {
+  return /** @type {Client} */ (chat).data.commit([{ table: "self", key: TEXT_HIDDEN, row: on ? undefined : true }]);
+}
+
 /** @param {Chat} chat */
 export function notify(chat) {
   const isFocused = focusOf(chat);
@@ -39,11 +51,12 @@ export function notify(chat) {
   chat.unread.subscribe(showUnread);
   let before = "";
   chat.conversations.subscribe((conversations) => {
-    const read = conversations.filter(({ unread }) => !unread).map(({ conv }) => conv);
+    const read = conversations.filter(({ unread }) => !unread).map(({ conv }) => `${conv}`);
     const all = [...read].sort().join();
-    if (all !== before) void close(read);
+    if (all !== before) void close(({ tag }) => read.includes(tag));
     before = all;
   });
+  /** @type {Client} */ (chat).on("erased", (mid) => void close(({ data }) => data?.mid === mid));
   navigator.serviceWorker?.addEventListener("message", ({ data }) => {
     if (data?.open) emit(document.body, "open-talk", { conv: data.open });
   });
@@ -51,6 +64,7 @@ export function notify(chat) {
   const subscribed = () => void subscribe(chat).catch((error) => console.warn("no push subscription:", error));
   chat.link.subscribe(({ state }) => {
     if (state === "live") subscribed();
+    if (state === "signed-out") void close(() => true);
   });
   navigator.permissions?.query({ name: "notifications" }).then((permission) => {
     permission.addEventListener("change", subscribed);
@@ -113,15 +127,17 @@ function showUnread(unread) {
  */
 async function show(chat, message) {
   if (!("Notification" in window) || Notification.permission !== "granted") return;
-  const { conv, from } = message;
+  const { conv, from, mid } = message;
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
   const nameOf = (/** @type {string} */ user) => chat.person(user).value.name || user;
-  const text = mediaEmoji(message) + preview(message, nameOf, chat.me.value?.user ?? "");
+  // The author may have deleted the message since its arrival.
+  if (mid && (await /** @type {Client} */ (chat).talk(conv).storedRow(mid))?.erased) return;
+  const text = textIsShown(chat) ? notificationText(message, nameOf, chat.me.value?.user ?? "") : undefined;
   const title = conversation?.title ?? nameOf(from);
   const options = {
-    body: conv.startsWith("g:") && !message.change ? `${nameOf(from)}: ${text}` : text,
+    body: text ?? countText(conversation?.unread ?? 1),
     // A notification replaces the earlier one of its conversation. The sound is our own.
-    tag: conv, silent: true, data: { conv }, icon: "icon-192.png", badge: "badge.png",
+    tag: conv, silent: true, data: { conv, mid }, icon: "icon-192.png", badge: "badge.png",
   };
   const registration = await navigator.serviceWorker?.getRegistration();
   if (registration?.active) return registration.showNotification(title, options);
@@ -134,14 +150,14 @@ async function show(chat, message) {
 }
 
 /**
- * Removes the notifications of conversations that were read here or on another device.
+ * Removes notifications, for example those of conversations that were read here or on another device.
  *
- * @param {readonly string[]} read
+ * @param {(notification: Notification) => boolean} isOutdated
  */
-async function close(read) {
+async function close(isOutdated) {
   const registration = await navigator.serviceWorker?.getRegistration();
   const shown = await registration?.getNotifications() ?? [];
-  for (const notification of shown) if (read.includes(notification.tag)) notification.close();
+  for (const notification of shown) if (isOutdated(notification)) notification.close();
 }
 
 /** Two short soft notes. Browsers allow sounds once the user has clicked or typed on the page. */

@@ -8,7 +8,7 @@ import { el, LiveElement } from "./element.js";
 import { checkRequests, encryption } from "./encryption.js";
 import { icon } from "./icon.js";
 import { forgetInvites } from "./invite.js";
-import { setSound, soundIsOn, ring } from "./notifications.js";
+import { ring, setSound, setTextShown, soundIsOn, textIsShown } from "./notifications.js";
 import { profileHead } from "./profile-head.js";
 import { ask, closeSheet, isFilled, sheetBar } from "./sheet.js";
 import { refill, showPage } from "./sheet-page.js";
@@ -111,7 +111,9 @@ export class SettingsSheet extends LiveElement {
         () => void Notification.requestPermission().then(show, show));
       const box = /** @type {HTMLInputElement} */ (allowed.querySelector("input"));
       box.disabled = state !== "default";
-      refill(page, allowed, toggle("sound", "Sound", "", soundIsOn(), (on) => {
+      const text = toggle("eye", "Show message text", "When off, notifications show only the name of the conversation.",
+        textIsShown(this.chat), (on) => void setTextShown(this.chat, on));
+      refill(page, allowed, text, toggle("sound", "Sound", "", soundIsOn(), (on) => {
         setSound(on);
         if (on) void ring();
       }), el("p", { class: "note padded", text: "To mute one conversation, open its menu." }));

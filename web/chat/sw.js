@@ -1,5 +1,7 @@
 // Service worker: serves the files of the page without a network. Requests below `/v1` are never stored.
 
+import { showPush } from "./push-notification.js";
+
 /* Paths and hashes of the files. The node writes them above this script when it serves it, so each version of the page
    has a worker of its own. */
 const { FILES } = /** @type {{ FILES: Record<string, string> }} */ (/** @type {unknown} */ (self));
@@ -136,106 +138,9 @@ async function play({ clientId, request }, film) {
   return new Response(body, { status: 206, headers: { ...headers, "content-range": `bytes ${from}-${to - 1}/${size}` } });
 }
 
-// Notifications. Their `data` has the conversation: `{ conv: "u:bob" }`.
+// Notifications. Their `data` has the conversation, and the message whose text they show: `{ conv: "u:bob", mid }`.
 
-worker.addEventListener("push", (event) => event.waitUntil(show(event.data.json())));
-
-/** Time for the text of a message, in milliseconds. */
-const TEXT_WITHIN = 5_000;
-
-/**
- * Shows a notification for a message or a call that arrived while no tab was open. The push service knows no text and no
- * names: they come from the node, or else from this device.
- *
- * @param {{ user: string, conv: string, unread: number, kind?: string }} news
- */
-async function show({ user, conv, unread, kind }) {
-  const isCall = kind === "signal";
-  const name = conv.slice(2);
-  const keys = [["self", "session"], ["talks", conv], ["people", conv[0] === "g" ? conv : name]];
-  const [session, talk, person] = await read(user, keys).catch(() => []);
-  // The caller does not wait long, so a call needs no request.
-  const present = session && !isCall && await conversationOf(session.token, conv).catch(() => undefined);
-  const { muted_until: mutedUntil = 0, archived = false } = talk?.state ?? {};
-  const isQuiet = !isCall && (archived || mutedUntil > Date.now() || present?.unread === 0);
-  const title = present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name;
-  const other = unread > 1 ? `${unread} new messages` : "New message";
-  // After a missed call, its message replaces the notification.
-  await worker.registration.showNotification(title, {
-    body: isCall ? "Incoming call" : await textOf(user, present?.last).catch(() => undefined) ?? other,
-    requireInteraction: isCall, tag: conv, data: { conv }, icon: "icon-192.png", badge: "badge.png", silent: isQuiet,
-  });
-  // Browsers end a subscription that shows nothing.
-  if (isQuiet) for (const shown of await worker.registration.getNotifications({ tag: conv })) shown.close();
-}
-
-/**
- * Reads rows of the library's database.
- *
- * @param {string} user
- * @param {string[][]} keys
- * @returns {Promise<any[]>}
- */
-async function read(user, keys) {
-  const result = (/** @type {IDBRequest} */ request) => new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error);
-  });
-  const opening = indexedDB.open(`rookery ${location.host} ${user}`);
-  // The user has signed out: an empty database must not take the place of the next one.
-  opening.onupgradeneeded = () => opening.transaction?.abort();
-  const db = await result(opening);
-  try {
-    const rows = db.transaction("rows").objectStore("rows");
-    return (await Promise.all(keys.map((key) => result(rows.get(key))))).map((row) => row?.[1]);
-  } finally {
-    db.close();
-  }
-}
-
-/**
- * Gets a conversation with its newest message. It is one of the newest conversations.
- *
- * @param {string} token
- * @param {string} conv
- * @returns {Promise<import("../client/protocol.js").Conversation | undefined>}
- */
-async function conversationOf(token, conv) {
-  const headers = { Authorization: `Bearer ${token}` };
-  const answer = await fetch("/v1/conversations?limit=20", { headers, signal: AbortSignal.timeout(TEXT_WITHIN) });
-  return (await answer.json()).conversations.find((/** @type {{ conv: string }} */ each) => each.conv === conv);
-}
-
-/**
- * Returns the text of a message, in a group with the name of its author.
- *
- * @param {string} user
- * @param {import("../client/protocol.js").HttpMessage | null} [message]
- */
-async function textOf(user, message) {
-  const text = message && message.from !== user && contentOf(message)?.slice(0, 200);
-  if (!text) return undefined;
-  if (message.conv[0] === "u") return text;
-  const [person] = await read(user, [["people", message.from]]);
-  return `${person?.name ?? message.from}: ${text}`;
-}
-
-/** @param {import("../client/protocol.js").HttpMessage} message */
-function contentOf({ kind, body = "" }) {
-  if (kind === "text") return body;
-  if (kind === "call") {
-    const { ms, video, outcome } = JSON.parse(body);
-    const name = video ? "video call" : "voice call";
-    if (outcome === "started") return `📞 Started a ${name}`;
-    return ms ? `📞 Ended ${name}` : `📞 Missed ${name}`;
-  }
-  if (kind === "payment-request") return "💶 Payment request";
-  if (kind !== "media") return undefined;
-  const { type = "", name, text, wave } = JSON.parse(body);
-  const [, emoji, label] = /** @type {const} */ ([["image/", "📷", "Photo"], ["video/", "🎥", "Video"],
-    ["audio/", wave ? "🎤" : "🎵", wave ? "Voice message" : name], ["", "📄", name]]).find(([begin]) => type.startsWith(begin)) ?? [];
-  return `${emoji} ${text || label || "File"}`;
-}
+worker.addEventListener("push", (event) => event.waitUntil(showPush(worker.registration, event.data.json())));
 
 worker.addEventListener("notificationclick", (event) => {
   event.notification.close();

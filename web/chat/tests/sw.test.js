@@ -43,7 +43,9 @@ function browser() {
     /** @type {Record<string, (event: any) => void>} */
     const hear = {};
     const self = { registration, addEventListener: (/** @type {string} */ name, /** @type {(event: any) => void} */ run) => { hear[name] = run; } };
-    runInNewContext(source.replace("/* FILES */", JSON.stringify(files)), { self, caches, fetch, Response, URL, location: new URL(origin) });
+    runInNewContext(source.replace("/* FILES */", JSON.stringify(files)), {
+      self, caches, fetch, Response, URL, TextDecoder, TextEncoder, setTimeout, clearTimeout, location: new URL(origin),
+    });
     /** @param {string} name @param {object} [event] @returns {Promise<Response | undefined>} */
     return async (name, event) => {
       /** @type {Promise<any>[]} */
