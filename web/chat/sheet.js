@@ -6,6 +6,25 @@ import { icon } from "./icon.js";
 /** @typedef {import("../client/rookery.js").Chat} Chat */
 
 /**
+ * Modules of the sheets. A computed name would cost the first page a request, for a helper of the bundler.
+ *
+ * @type {Record<string, () => Promise<unknown>>}
+ */
+const SHEETS = {
+  export: () => import("./export-sheet.js"),
+  forward: () => import("./forward-sheet.js"),
+  group: () => import("./group-sheet.js"),
+  import: () => import("./import-sheet.js"),
+  "new-group": () => import("./new-group-sheet.js"),
+  "new-talk": () => import("./new-talk-sheet.js"),
+  payment: () => import("./payment-sheet.js"),
+  person: () => import("./person-sheet.js"),
+  search: () => import("./search-sheet.js"),
+  settings: () => import("./settings-sheet.js"),
+  "story-audience": () => import("./story-audience-sheet.js"),
+};
+
+/**
  * Shows the element `<{name}-sheet>` of the module `{name}-sheet.js` in a dialog. Its properties `chat` and `detail` are
  * set before it is connected. A sheet closes with the `close` event of its dialog: see {@link closeSheet}.
  *
@@ -14,7 +33,7 @@ import { icon } from "./icon.js";
  * @returns {Promise<HTMLDialogElement>}
  */
 export async function openSheet(chat, detail) {
-  await import(`./${detail.name}-sheet.js`);
+  await SHEETS[detail.name]();
   const content = Object.assign(document.createElement(`${detail.name}-sheet`), { chat, detail });
   const dialog = el("dialog", { class: "sheet" }, content);
   dialog.addEventListener("click", (event) => event.target === dialog && dialog.close());
