@@ -6,6 +6,21 @@ import { toast } from "./toast.js";
 
 /** Time for the list of accounts, in milliseconds. The sign-in page waits for it. */
 const WAIT_MS = 3_000;
+/** Public accounts: those that `rookery dev` offers. The list is part of the page, so that no answer of a node can extend it. */
+const PUBLIC = { users: ["mia-keller", "leo-brandt"], password: "look around" };
+
+/** Key in the storage of the browser. @param {string} user */
+const storageKeyOf = (user) => `public-account ${user}`;
+
+/** Records whether a sign-in uses the name and the published password of a public account. @param {{ user: string, password: string }} login */
+export function recordLogin({ user, password }) {
+  if (!PUBLIC.users.includes(user)) return;
+  if (password === PUBLIC.password) localStorage.setItem(storageKeyOf(user), "yes");
+  else localStorage.removeItem(storageKeyOf(user));
+}
+
+/** Whether this browser has signed in to the account as a visitor. Its device then needs no approval. @param {string} user */
+export const isPublicAccount = (user) => PUBLIC.users.includes(user) && localStorage.getItem(storageKeyOf(user)) !== null;
 
 /** @returns {Promise<readonly Account[]>} Empty where there is no demonstration. */
 export async function demoAccounts() {
@@ -22,7 +37,9 @@ export async function demoLogin() {
   const user = /^#demo\/(.+)/.exec(location.hash)?.[1];
   if (!user) return undefined;
   history.replaceState(null, "", location.pathname);
-  return (await demoAccounts()).find((account) => account.user === user);
+  const login = (await demoAccounts()).find((account) => account.user === user);
+  if (login) recordLogin(login);
+  return login;
 }
 
 /**

@@ -1,6 +1,7 @@
 // A line above the conversations while this device, or another one of the user, waits for approval, and until a new device has
 // the earlier messages. A new device explains the approval once, right after the sign-in.
 
+import { isPublicAccount } from "./demo.js";
 import { DeviceApproval } from "./device-approval.js";
 import { el, emit, LiveElement } from "./element.js";
 import { encryption, requests } from "./encryption.js";
@@ -74,9 +75,10 @@ export class DeviceLine extends LiveElement {
    */
   #waiting(earlier) {
     const { state, since = 0 } = earlier;
-    const device = this.chat.me.value?.device ?? "";
+    const { user = "", device = "" } = this.chat.me.value ?? {};
     if (state === "loading") return ["Your earlier messages are on their way."];
-    if (state !== "asked" || localStorage.getItem(HIDDEN) === device) return [];
+    // A visitor cannot open the browsers of other visitors.
+    if (state !== "asked" || isPublicAccount(user) || localStorage.getItem(HIDDEN) === device) return [];
     const left = since + ANSWERED_WITHIN - Date.now();
     clearTimeout(this.#timer);
     if (left > 0) {

@@ -1,6 +1,7 @@
 // Encryption: loads and starts the code that encrypts messages.
 
 import { live } from "../client/live.js";
+import { isPublicAccount } from "./demo.js";
 
 /** @typedef {import("../client/rookery.js").Chat} Chat */
 /** @typedef {import("../client/rookery.js").Conv} Conv */
@@ -53,7 +54,7 @@ export function startEncryption(chat) {
 /** @param {Chat} chat */
 async function start(chat) {
   const part = await load();
-  const running = part.openSeal(chat, await storeOf(chat));
+  const running = part.openSeal(chat, await storeOf(chat), { isPublic: isPublicAccount });
   encryption.set(running);
   running.requests.subscribe(() => void checkRequests(chat));
   running.device.subscribe(({ state }) => {

@@ -1,7 +1,7 @@
 // Sign-in page: signs in, creates accounts, and offers the invented accounts of a demonstration.
 
 import { avatar } from "./avatar.js";
-import { demoAccounts, offerOther } from "./demo.js";
+import { demoAccounts, offerOther, recordLogin } from "./demo.js";
 import { el, emit } from "./element.js";
 
 /** @typedef {import("../client/rookery.js").Chat} Chat */
@@ -131,6 +131,7 @@ export class SignIn extends HTMLElement {
     this.#error.textContent = "";
     this.#busy(true);
     try {
+      recordLogin({ user, password });
       await this.chat.signIn({ user, password, register: creates });
       // With the right password, this can be an account that the user has created before.
       if (creates && !(await this.chat.call("GET /v1/profile", {})).name) await this.chat.profile({ name });

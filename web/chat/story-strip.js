@@ -1,6 +1,8 @@
 // Line of stories above the conversation list: one button for each person, and one for a further story.
 
 import { avatar } from "./avatar.js";
+import { isPublicAccount } from "./demo.js";
+import { loadStories } from "./demo-stories.js";
 import { el, emit, LiveElement } from "./element.js";
 import { icon } from "./icon.js";
 import { ownStories, people } from "./story-actions.js";
@@ -23,6 +25,9 @@ export class StoryStrip extends LiveElement {
     // Names, muted people, and stories that wait for a connection.
     this.watch(chat.conversations, () => this.#show(chat));
     this.hear(document, "open-story", ({ detail }) => this.#open(detail.user, detail.mid));
+    if (isPublicAccount(chat.me.value?.user ?? "")) {
+      loadStories(chat).catch((error) => console.warn("cannot load the stories of the demonstration:", error));
+    }
   }
 
   /** @param {Chat} chat */

@@ -5,6 +5,7 @@ import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./c
 import { insist } from "./directory.js";
 import { hashOf } from "./encoding.js";
 import { createPackage } from "./mls.js";
+import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
 import { KEEP_FOR } from "./streams.js";
 
 /** @import { Events, Refusal } from "../../client/rookery.js" */
@@ -31,6 +32,8 @@ const RETRY_AFTER = 30_000;
 const ALONE_AFTER = 1_500;
 /** Time in which another device can repeat its request, because the chain has grown. */
 const REPEAT_WAIT = 30_000;
+/** Entries that a visitor of a public account tries to append in one look. */
+const VISITOR_ATTEMPTS = 6;
 /** Single-use key packages: number after an upload, and number below which more are uploaded. */
 const PACKAGES = 8;
 const PACKAGES_MIN = 4;
@@ -44,6 +47,7 @@ export class OwnDevice {
   keys = /** @type {any} */ (undefined);
   #vault;
   #directory;
+  #isPublic;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   /** Whether the user has signed out, or the page closes. */
@@ -63,13 +67,17 @@ export class OwnDevice {
   #unlisted = new Set();
   #wake = () => {};
 
-  /** @param {string} user @param {string} device @param {Vault} vault @param {Directory} directory */
-  constructor(user, device, vault, directory) {
+  /**
+   * @param {string} user @param {string} device @param {Vault} vault @param {Directory} directory
+   * @param {boolean} [isPublic] Whether the password of the account is published.
+   */
+  constructor(user, device, vault, directory, isPublic = false) {
     this.user = user;
     this.device = device;
     this.id = `${user}/${device}`;
     this.#vault = vault;
     this.#directory = directory;
+    this.#isPublic = isPublic;
     this.started = this.#start();
   }
 
@@ -189,9 +197,11 @@ export class OwnDevice {
       this.keys = await this.#loadKeys(true);
       return this.#join();
     }
+    if (this.#isPublic && admitsVisitors(own)) return this.#joinAsVisitor(own);
     const others = await this.#others(own);
     if (others === "unclear") return false;
     if (!own || others === "none") {
+      if (this.#isPublic) return this.#joinAsVisitor(own);
       const entry = await nextEntry(user, own?.chain ?? [], { add: device, key: keys.publicKey }, true);
       await this.#append(await sign(entry, device, keys));
       return this.isIn(await this.#directory.devices(user, 0));
@@ -206,6 +216,21 @@ export class OwnDevice {
       this.#requested = signed;
     }
     return false;
+  }
+
+  /** Adds this device to the chain of a public account. Returns whether it is in the chain. @param {Devices} [own] */
+  async #joinAsVisitor(own) {
+    const { user, device, keys } = this;
+    for (let attempt = 0; attempt < VISITOR_ATTEMPTS; attempt++) {
+      const { entry, displaced } = await visitorEntry(user, own, device, keys);
+      // The earliest visitor is signed out, or that device would take the place of the next one.
+      if (await this.#append(entry) && displaced && (await this.#listed()).has(displaced)) {
+        await this.#directory.call("DELETE /v1/devices/{device}", { device: displaced });
+      }
+      own = await this.#directory.devices(user, 0);
+      if (this.isIn(own) || !admitsVisitors(own)) break;
+    }
+    return this.isIn(own);
   }
 
   /**
@@ -339,7 +364,8 @@ export class OwnDevice {
   async #removeUnlisted() {
     const own = await this.#directory.known(this.user);
     const listed = await this.#listed();
-    const unlisted = [...own?.active.keys() ?? []].filter((device) => !listed.has(device) && device !== this.device);
+    const unlisted = [...own?.active ?? []].filter(([device, key]) => !listed.has(device) && device !== this.device && !isShared(key))
+      .map(([device]) => device);
     // A new device can be in the chain before it is in the list, but not for an hour.
     for (const device of unlisted) if (this.#unlisted.has(device)) await this.remove(device);
     this.#unlisted = new Set(unlisted);

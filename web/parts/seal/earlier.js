@@ -7,6 +7,7 @@ import { readEntry } from "./chain.js";
 import { insist } from "./directory.js";
 import { random, toHex } from "./encoding.js";
 import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./missing.js";
+import { countDevices } from "./public-account.js";
 import { readableContent } from "./rows.js";
 import { KEEP_FOR } from "./streams.js";
 
@@ -210,7 +211,7 @@ export class EarlierMessages {
     const { user, keys: { publicKey: key } } = this.#device;
     const own = await this.#directory.known(user);
     const entry = own?.chain.map(readEntry).find((each) => each.key === key);
-    if (entry?.signatures.length === 2 && (own?.active.size ?? 0) > 1) {
+    if (entry?.signatures.length === 2 && countDevices(own) > 1) {
       await this.#post(`u:${user}`, { kind: MISSING, body: JSON.stringify({ all: true }) });
       await this.#setQuestion({ key, state: "asked", at: Date.now() });
     }
@@ -222,7 +223,7 @@ export class EarlierMessages {
     const { user } = this.#device;
     const question = await this.#question();
     const given = {
-      now: Date.now(), hasOthers: ((await this.#directory.known(user))?.active.size ?? 0) > 1,
+      now: Date.now(), hasOthers: countDevices(await this.#directory.known(user)) > 1,
       allSince: question && question.state !== "done" ? question.at : undefined,
     };
     /** @type {Wanted[]} */

@@ -2,6 +2,7 @@
 
 import { insist } from "./directory.js";
 import { step } from "./pauses.js";
+import { isShared } from "./public-account.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { OwnDevice } from "./device.js" */
@@ -89,7 +90,7 @@ export class Readers {
     await Promise.all(reading.users.map(async (user) => {
       await step();
       const chain = await (rows ? this.#directory.devicesOfMember(user, rows, isNew ? maxAge : undefined) : this.#directory.devices(user, maxAge));
-      for (const [device, key] of chain?.active ?? []) reading.devices.set(`${user}/${device}`, key);
+      for (const [device, key] of chain?.active ?? []) if (!isShared(key)) reading.devices.set(`${user}/${device}`, key);
       if (!chain?.active.size) without.push(user);
       if (chain?.isNew && user !== me) reading.newKeys.push(user);
       if (chain?.isHeld && user !== me) reading.held.push(user);

@@ -10,7 +10,15 @@ import type { Chat, Conv, Live, Seal, Store } from "../../client/rookery.js";
  * Starts the encryption for the signed-in user, also after a later login. Keys are kept in `store`. Default: a database
  * of their own in IndexedDB, which all tabs share. It is deleted when the user signs out.
  */
-export function openSeal(chat: Chat, store?: Store): Encryption;
+export function openSeal(chat: Chat, store?: Store, options?: SealOptions): Encryption;
+
+export interface SealOptions {
+  /**
+   * Whether the password of an account is published, as in a demonstration. Its devices then need no approval, and
+   * everybody can read its messages. Never take this answer from a node.
+   */
+  isPublic?(user: string): boolean;
+}
 
 export interface Encryption extends Seal {
   readonly device: Live<DeviceState>;

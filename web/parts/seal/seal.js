@@ -34,9 +34,9 @@ const SHOW_AFTER = 100;
 class Session {
   /**
    * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} store
-   * @param {() => void} changed
+   * @param {() => void} changed @param {seal.SealOptions} options
    */
-  constructor(chat, { user, device }, store, changed) {
+  constructor(chat, { user, device }, store, changed, { isPublic }) {
     const name = `${chat.name} ${user} seal`;
     this.vault = new Vault(store ?? indexedDbStore(name), store ? undefined : name, changed);
     this.conversations = new EncryptedConversations(this.vault, {
@@ -44,7 +44,7 @@ class Session {
     });
     this.marking = new Marking(chat, this.vault, this.conversations);
     this.directory = new Directory(this.vault, chat.call.bind(chat));
-    this.device = new OwnDevice(user, device, this.vault, this.directory);
+    this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
     this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
     this.invitations = new Invitations(chat, this.vault);
     this.sending = new Sending(this.device, this.vault, this.directory, this.readers, this.invitations, this.conversations);
@@ -74,6 +74,7 @@ class Encryption {
   earlier = live(/** @type {seal.EarlierState} */ ({ state: "none" }));
   #chat;
   #store;
+  #options;
   /** Missing while no user is signed in. @type {Live<Session | undefined>} */
   #session = live(/** @type {Session | undefined} */ (undefined));
   /** @type {Map<Conv, Live<seal.ConversationState>>} */
@@ -86,10 +87,11 @@ class Encryption {
   #ends;
   #isOver = false;
 
-  /** @param {Client} chat @param {Store} [store] */
-  constructor(chat, store) {
+  /** @param {Client} chat @param {Store} [store] @param {seal.SealOptions} [options] */
+  constructor(chat, store, options = {}) {
     this.#chat = chat;
     this.#store = store;
+    this.#options = options;
     // Only its confirmation gives the copy of an own message an id, so the erasure must not overtake it.
     const inOrder = queue();
     this.#ends = [
@@ -110,7 +112,7 @@ class Encryption {
     const old = this.#session.peek();
     old?.stop();
     if (!me) return;
-    const session = new Session(this.#chat, me, this.#store, () => this.#changed());
+    const session = new Session(this.#chat, me, this.#store, () => this.#changed(), this.#options);
     session.device.state.subscribe(this.device.set);
     session.device.requests.subscribe(this.requests.set);
     session.earlier.state.subscribe(this.earlier.set);
@@ -237,5 +239,5 @@ class Encryption {
   }
 }
 
-/** @param {Chat} chat @param {Store} [store] @returns {seal.Encryption} */
-export const openSeal = (chat, store) => new Encryption(/** @type {Client} */ (chat), store);
+/** @param {Chat} chat @param {Store} [store] @param {seal.SealOptions} [options] @returns {seal.Encryption} */
+export const openSeal = (chat, store, options) => new Encryption(/** @type {Client} */ (chat), store, options);

@@ -154,8 +154,11 @@ export class Device {
   /** Listeners for the events of the chat. @type {Record<string, (value: any) => unknown>} */
   hearers = {};
 
-  /** @param {Node} node @param {string} user @param {string} device @param {import("../../client/rookery.js").Store} [store] */
-  constructor(node, user, device, store = memoryStore()) {
+  /**
+   * @param {Node} node @param {string} user @param {string} device @param {import("../../client/rookery.js").Store} [store]
+   * @param {import("../seal/seal.js").SealOptions} [options]
+   */
+  constructor(node, user, device, store = memoryStore(), options = {}) {
     this.node = node;
     this.user = user;
     this.store = store;
@@ -176,7 +179,7 @@ export class Device {
       talk: () => ({ changes: node.groups.size }),
       call: this.call,
     };
-    this.seal = openSeal(chat, store);
+    this.seal = openSeal(chat, store, options);
   }
 
   /** Encrypts and sends a text. @param {Conv} to @param {string} body */
