@@ -5,6 +5,7 @@ use std::pin::Pin;
 
 use anyhow::Context;
 use rookery::client::encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
+use rookery::client::media::{Attachment, KIND};
 use rookery::client::{Accepted, Client, Event, Fault, Letter, http};
 use tokio::sync::mpsc;
 
@@ -96,14 +97,25 @@ async fn opened(encryption: &Encryption, event: Event) -> Option<Event> {
     };
     match protection {
         Protection::Encrypted | Protection::None => {}
-        Protection::Missing if kind == "text" => *body = format!("(not encrypted) {body}"),
-        Protection::Missing => {}
+        Protection::Missing => *body = marked(kind, body),
         Protection::Unreadable(reason) => {
             "text".clone_into(kind);
             *body = format!("(unreadable: {reason})");
         }
     }
     Some(event)
+}
+
+/// Returns the body of an unencrypted message with a mark. A file has the mark in its caption.
+fn marked(kind: &str, body: &str) -> String {
+    const MARK: &str = "(not encrypted)";
+    match Attachment::parse(body) {
+        Ok(mut file) if kind == KIND => {
+            file.text = Some(file.text.map_or(MARK.to_owned(), |text| format!("{MARK} {text}")));
+            file.body()
+        }
+        _ => format!("{MARK} {body}"),
+    }
 }
 
 /// Sends a message, encrypted if possible.

@@ -206,7 +206,7 @@ impl Rules {
         &self.device
     }
 
-    /// Returns whether messages of a conversation were encrypted before.
+    /// Returns whether messages of a conversation were encrypted before, also unreadable ones.
     ///
     /// An unencrypted message in such a conversation deserves a warning.
     #[must_use]

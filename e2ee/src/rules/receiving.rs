@@ -76,6 +76,8 @@ impl Rules {
     /// Requests for messages, and answers to them, change the result of [`Rules::next_task`] and
     /// [`Rules::take_readable`].
     pub fn open(&mut self, incoming: &Incoming<'_>, now: Duration) -> Opened {
+        // An unreadable message counts, too: a new device must not answer it with clear text.
+        self.encrypted.insert(incoming.conv.to_owned());
         let opened = self.open_body(incoming, now);
         if !matches!(opened, Opened::Needs(_)) {
             self.welcomes.clear();
@@ -203,7 +205,6 @@ impl Rules {
         let Ok(Content { kind, body }) = serde_json::from_slice(&decrypted.content) else {
             return Opened::Unreadable(Unreadable::Malformed);
         };
-        self.encrypted.insert(incoming.conv.to_owned());
         let device = device_of(&decrypted.sender.0).to_owned();
         match kind.as_str() {
             MISSING => self.take_request(incoming, &device, &body, now),

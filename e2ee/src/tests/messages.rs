@@ -117,6 +117,19 @@ fn a_new_member_without_keys_does_not_end_the_encryption() {
 }
 
 #[test]
+fn an_unreadable_message_makes_its_conversation_encrypted() {
+    let mut world = World::new();
+    let [mut ann, _bob, mut dan] = world.devices(["ann/a", "bob/b", "dan/d"]);
+    let earlier = world.send(&mut ann, "g:nest", &["ann", "bob"], "secret");
+    assert_eq!(world.read(&mut dan, &earlier), None);
+    assert!(dan.restarted().was_encrypted("g:nest"));
+
+    // The new member encrypts, although eve has no keys.
+    let letter = world.send(&mut dan, "g:nest", &["ann", "bob", "dan", "eve"], "hello");
+    assert_eq!(world.read(&mut ann, &letter), text("hello"));
+}
+
+#[test]
 fn the_content_of_a_disappearing_message_is_deleted() {
     let mut world = World::new();
     let [mut ann, _bob] = world.devices(["ann/a", "bob/b"]);
