@@ -140,12 +140,12 @@ export const ready = (page) => page.locator("html[data-ready]").waitFor({ state:
  *
  * @param {string} name
  * @param {(visit: Visit) => Promise<void>} run
- * @param {{ nodes?: number, allowed?: RegExp, settings?: string }} [options] `allowed` are the errors that the test
- *   provokes, and `settings` further tables of `cluster.toml`.
+ * @param {{ nodes?: number, allowed?: RegExp, settings?: string, skip?: string | false } & Parameters<typeof start>[2]} [options]
+ *   `allowed` are the errors that the test provokes, and `settings` further tables of `cluster.toml`.
  */
-export function browserTest(name, run, { nodes = 1, allowed, settings } = {}) {
-  test(name, { skip, timeout: 400_000 }, async () => {
-    cluster ??= await start(nodes, settings);
+export function browserTest(name, run, { nodes = 1, allowed, settings, skip: reason, ...how } = {}) {
+  test(name, { skip: skip || reason, timeout: 400_000 }, async () => {
+    cluster ??= await start(nodes, settings, how);
     // An earlier test can have failed while the nodes were stopped.
     await cluster.up();
     browser ??= await chromium.launch({ executablePath: program, args: [...QUIET, ...MICROPHONE] });

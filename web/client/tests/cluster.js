@@ -56,10 +56,12 @@ ${settings}`);
  *
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
+ * @param {{ isDefault?: boolean, previous?: string }} [how] `isDefault`: `dev` writes its own configuration, and serves the pages
+ *   of its program. `previous`: program that runs until `upgrade`.
  */
-export async function start(nodes, settings = "") {
+export async function start(nodes, settings = "", { isDefault, previous } = {}) {
   const nothing = async () => {};
-  if (process.env.ROOKERY_URL) return { urls: process.env.ROOKERY_URL.split(","), kill: nothing, processes: async () => [], down: nothing, up: nothing, stop: nothing };
+  if (process.env.ROOKERY_URL) return { urls: process.env.ROOKERY_URL.split(","), data: "", kill: nothing, processes: async () => [], down: nothing, up: nothing, upgrade: nothing, stop: nothing };
   const data = await realpath(await mkdtemp(join(tmpdir(), "rookery-web-")));
   const { first: port, release } = await reservePorts();
   const options = ["dev", "--empty", "--nodes", `${nodes}`, "--port", `${port}`, "--data", data];
@@ -68,9 +70,10 @@ export async function start(nodes, settings = "") {
   /** @type {string[]} */
   let urls = [];
   let text = "";
+  let running = previous ?? program;
 
   const run = async () => {
-    child = spawn(program, options, { stdio: ["ignore", "pipe", "pipe"] });
+    child = spawn(running, options, { stdio: ["ignore", "pipe", "pipe"] });
     text = "";
     child.stderr?.on("data", (part) => { text += part; });
     urls = await new Promise((resolve, reject) => {
@@ -99,7 +102,7 @@ export async function start(nodes, settings = "") {
     clearTimeout(late);
   };
 
-  await configure(data, nodes, port, settings);
+  if (!isDefault) await configure(data, nodes, port, settings);
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {
@@ -108,6 +111,7 @@ export async function start(nodes, settings = "") {
   };
   return {
     urls,
+    data,
     processes,
     /** Ends a node at once, as a crash does. @param {string} url */
     async kill(url) {
@@ -119,6 +123,12 @@ export async function start(nodes, settings = "") {
     /** Starts the nodes if they are stopped. */
     async up() {
       if (!isRunning()) await run();
+    },
+    /** Replaces the previous program, on the same addresses and data. */
+    async upgrade() {
+      await end();
+      running = program;
+      await run();
     },
     async stop() {
       await end();
