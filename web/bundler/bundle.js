@@ -1,13 +1,15 @@
 // Bundler: builds the files that a node serves, from the sources in `web/`.
 //
-// `chat/index.html` names the scripts and styles. Their bundles are in `chat/assets`, with a hash in their names. Each
-// `import()` becomes a file of its own. So does each `new URL("./path", import.meta.url)`, with a copy of its imports.
+// `chat/index.html` names the scripts and styles. Their bundles are in `chat/assets`, with a hash in their names. The
+// target of an `import()` loads with its first use. That of `new URL("./path", import.meta.url)` is bundled alone.
 
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, extname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { APP, Groups } from "./grouping.js";
 import { licencesOf } from "./licences.js";
+import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 
 /** @import { BuildOptions, Plugin } from "esbuild" */
 
@@ -18,7 +20,6 @@ export const WEB = fileURLToPath(new URL("../", import.meta.url));
 export const SOURCES = ["chat", "client", "operator", "parts"];
 
 const ASSETS = "chat/assets";
-const APP = "chat/app.js";
 const SEAL = "parts/seal/seal.js";
 
 /** Files of `chat/` that keep their names. */
@@ -26,6 +27,9 @@ const PICTURES = /\.(png|svg|webmanifest)$/;
 
 /** Address of a file, relative to the module that names it. */
 const REFERENCE = /new URL\("([^"]+)", import\.meta\.url\)/g;
+
+/** Import of an own module with its first use, but not the name of a type in a comment. */
+const LAZY_IMPORT = /\bimport\("(\.[^"]+)"\)(?!\.[A-Z])/g;
 
 /** First line of the service worker. The node replaces the comment with the list of files. */
 const FILE_LIST = "self.FILES = Object.assign({}, /* FILES */);";
@@ -81,43 +85,23 @@ class Bundle {
   }
 }
 
-/** Returns the modules that a module needs at once, without itself. @param {string} source */
-async function staticImportsOf(source) {
-  /** @type {Plugin} */
-  const plugin = { name: "static imports", setup({ onResolve }) {
-    onResolve({ filter: /^/ }, ({ kind }) => (kind === "dynamic-import" ? { external: true } : undefined));
-  } };
-  const { metafile } = await build({ ...OPTIONS, entryPoints: [source], plugins: [plugin], sourcemap: false, metafile: true, write: false });
-  const found = new Set([source]);
-  // The set grows while it is read.
-  for (const module of found) {
-    for (const { kind, path } of metafile.inputs[module]?.imports ?? []) if (kind === "import-statement") found.add(path);
-  }
-  found.delete(source);
-  return found;
-}
-
-/**
- * Bundles the modules of the app. esbuild puts modules into one file only if the same entry points import them, which
- * would divide the modules of the first page into dozens of files. All other modules therefore import all of them.
- *
- * @param {Bundle} bundle
- */
+/** Bundles the modules of the app. @param {Bundle} bundle */
 async function addApp(bundle) {
-  const first = await staticImportsOf(APP);
+  const groups = await Groups.find(OPTIONS);
+  const generated = groups.modules();
   /** @type {Plugin} */
   const plugin = { name: "app", setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^first-page$/ }, ({ path }) => ({ path, namespace: "list" }));
-    onLoad({ filter: /^/, namespace: "list" }, () => ({
-      contents: [...first].map((path) => `import "./${path}";`).join("\n"), resolveDir: WEB,
-    }));
-    onLoad({ filter: /\.js$/, namespace: "file" }, async ({ path }) => {
-      if (pathOf(path).startsWith("node_modules/")) return undefined;
-      const text = await withReferences(bundle, path);
-      return { contents: first.has(pathOf(path)) ? text : `${text}\nimport "first-page";\n` };
+    onResolve({ filter: /^[^.]/ }, ({ path }) => (generated.has(path) ? { path, namespace: "group" } : undefined));
+    onLoad({ filter: /^/, namespace: "group" }, ({ path }) => ({ contents: generated.get(path), resolveDir: WEB }));
+    onLoad({ filter: /\.m?js$/, namespace: "file" }, async ({ path }) => {
+      const added = groups.importFor(pathOf(path));
+      if (pathOf(path).includes("node_modules/")) return { contents: await readFile(path, "utf8") + added };
+      const text = (await withReferences(bundle, path))
+        .replace(LAZY_IMPORT, (written, name) => groups.loaderOf(pathOf(resolve(dirname(path), name))) ?? written);
+      return { contents: text + added };
     });
   } };
-  // The library declares that it has no side effects, so esbuild reports each of those imports.
+  // The client library declares that it has no side effects, so esbuild would report the imports of the groups.
   return bundle.add(APP, { splitting: true, plugins: [plugin], logOverride: { "ignored-bare-import": "silent" } });
 }
 
@@ -183,6 +167,7 @@ export async function buildPages() {
     addPage(bundle), addServiceWorker(bundle), addSeal(bundle),
     addCopies(bundle, "chat", PICTURES), addCopies(bundle, "client", served), addCopies(bundle, "operator", served),
   ]);
+  for (const [path, text] of RELOAD_OFFERS) bundle.files.set(path, text);
   return bundle.files.set("chat/licences.txt", await licencesOf(WEB, bundle.inputs));
 }
 

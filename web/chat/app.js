@@ -7,7 +7,7 @@ import { el } from "./element.js";
 import { SignIn } from "./sign-in.js";
 import { keepStories } from "./story-inbox.js";
 import { TalkList } from "./talk-list.js";
-import { toast, toastError } from "./toast.js";
+import { isMissingModule, offerReload, toastError } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Conv} Conv */
 /** @typedef {import("./talk-view.js").TalkView} TalkView */
@@ -22,7 +22,7 @@ document.addEventListener("shown", () => setTimeout(loadRest, FORM_FIRST_MS));
 
 /** Class of the view of a conversation. The list does not wait for it. @type {(new () => TalkView) | undefined} */
 let View;
-const viewing = firstPage.then(() => import("./talk-view.js")).then((part) => { View = part.TalkView; }, () => {});
+const viewing = firstPage.then(() => import("./talk-view.js")).then((part) => { View = part.TalkView; }, notLoaded);
 
 // browser-check.js shows a notice instead, if this browser or address cannot encrypt.
 await /** @type {{ browserAccepted?: Promise<unknown> }} */ (window).browserAccepted;
@@ -124,8 +124,7 @@ function show() {
   list.current = conv;
   if (view?.isConnected && view.conv === conv) return;
   if (conv && !View) {
-    return void viewing.then(() => View ? show()
-      : toast("The page was not loaded completely.", { label: "Reload", run: () => location.reload() }));
+    return void viewing.then(() => View ? show() : offerReload());
   }
   if (!conv && view && matchMedia("(width < 700px)").matches) {
     // On a phone, the conversation moves out first.
@@ -160,6 +159,8 @@ function open(conv) {
     show();
   }
 }
+
+window.addEventListener("unhandledrejection", ({ reason }) => { if (isMissingModule(reason)) offerReload(); });
 
 document.addEventListener("open-sheet", (event) => {
   const { detail } = /** @type {CustomEvent} */ (event);

@@ -45,8 +45,17 @@ export async function copy(text, done = "Copied", hint = "") {
  * @param {unknown} error
  */
 export function toastError(error) {
-  toast(reasonOf(error));
+  if (isMissingModule(error)) offerReload();
+  else toast(reasonOf(error));
 }
+
+/** Says that a module has not arrived. After an upgrade, nodes have only the modules of the new version. */
+export function offerReload() {
+  toast("The page was not loaded completely.", { label: "Reload", run: () => location.reload() });
+}
+
+/** Whether `import()` has failed. Browsers differ in their texts, and give no code. @param {unknown} error */
+export const isMissingModule = (error) => error instanceof TypeError && /imported module|module script/.test(error.message);
 
 /**
  * Reason of a failure, for people. Refusals of the cluster have such a text in `message`. It begins with a small letter.

@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { browserTest } from "./browser.js";
+import { browserTest, enterPassword, messages, ready, say } from "./browser.js";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
 
@@ -44,10 +44,71 @@ browserTest("the first visit needs at most 12 requests until the sign-in form", 
   context.on("request", (request) => paths.push(new URL(request.url()).pathname));
   await page.goto(visit.url);
   await page.getByLabel("User name").waitFor();
-  // Browsers with a window also ask for the manifest and the icon of the tab.
-  const all = new Set([...paths, "/chat/manifest.webmanifest", "icon of the tab"]);
-  assert.ok(all.size <= 12, [...all].join(" "));
+  // The browser asks for these two at a time of its choice.
+  const all = [...paths, ...["/chat/manifest.webmanifest", "/chat/icon.svg"].filter((path) => !paths.includes(path))];
+  assert.ok(all.length <= 12, all.join(" "));
   // The page names all its scripts, so that the browser asks for them at once.
   const html = await (await fetch(`${visit.url}/chat/`)).text();
   assert.deepEqual(paths.filter((path) => path.endsWith(".js") && !html.includes(path.slice("/chat/".length))), []);
 });
+
+/** Delays some requests of a page. Returns the function that lets them pass. @param {import("playwright-core").Page} page @param {string} pattern */
+async function hold(page, pattern) {
+  let release = () => {};
+  /** @type {Promise<void>} */
+  const released = new Promise((resolve) => { release = resolve; });
+  await page.route(pattern, (route) => released.then(() => route.continue()));
+  return release;
+}
+
+browserTest("a page whose files arrive late shows each step, sends no clear text, and is ready last", async (visit) => {
+  const bob = await visit.join("Bob");
+  const page = await (await visit.profile({ serviceWorkers: "block" })).newPage();
+  /** @type {string[]} */
+  const frames = [];
+  page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => frames.push(payload.toString())));
+  const isReady = () => page.evaluate(() => "ready" in document.documentElement.dataset);
+  const releaseApp = await hold(page, "**/assets/app-*.js");
+  const releaseSession = await hold(page, "**/assets/session-*.js");
+  const releaseEncryption = await hold(page, "**/assets/seal-*.js");
+  const releaseAnnouncing = await hold(page, "**/assets/announce-*.js");
+  await page.goto(`${visit.url}/chat/#u:${visit.user("bob")}`, { waitUntil: "commit" });
+  const loading = page.getByText("Loading Rookery");
+  await loading.waitFor();
+
+  releaseApp();
+  await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
+  assert.equal(await loading.isVisible(), false);
+  await page.getByLabel("Your name").fill("Ann");
+  await enterPassword(page, visit.user("ann"));
+  await page.getByRole("heading", { name: "Chats" }).waitFor();
+  assert.equal(await isReady(), false);
+
+  releaseSession();
+  await say(page, "An early wolpertinger");
+  await messages(page).filter({ hasText: "wolpertinger" }).waitFor();
+  assert.equal(await isReady(), false);
+
+  releaseEncryption();
+  await bob.getByRole("link", { name: /An early wolpertinger/ }).waitFor();
+  assert.ok(frames.some((frame) => frame.includes("mls")));
+  assert.deepEqual(frames.filter((frame) => frame.includes("wolpertinger")), []);
+  assert.equal(await isReady(), false);
+
+  releaseAnnouncing();
+  await ready(page);
+  const profile = await page.locator("talk-list").evaluate((list) => /** @type {any} */ (list).chat.call("GET /v1/profile", {}));
+  assert.equal(profile.name, "Ann");
+  await page.locator("talk-list").evaluate((list) => /** @type {any} */ (list).chat.signOut());
+  await page.getByLabel("User name").waitFor();
+  assert.equal(await isReady(), false);
+});
+
+browserTest("a tab offers to reload when the nodes no longer have one of its files", async (visit) => {
+  const page = await visit.join("Ann", { options: { serviceWorkers: "block" } });
+  await page.route("**/assets/settings-sheet-*.js", (route) => route.fulfill({ status: 404 }), { times: 1 });
+  await page.getByRole("button", { name: "Settings" }).click();
+  await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Reload" }).click()]);
+  await page.getByRole("button", { name: "Settings" }).click();
+  await page.getByRole("button", { name: "Log out", exact: true }).waitFor();
+}, { allowed: /status of 404 .*settings-sheet/ });

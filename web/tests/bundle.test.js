@@ -1,0 +1,67 @@
+// Tests of the bundle: fixed addresses, source maps, licences, and the files that load late.
+
+import assert from "node:assert/strict";
+import { readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { WEB } from "../bundler/bundle.js";
+import { builtPages } from "./pages.js";
+
+const pages = await builtPages();
+const assets = await readdir(join(pages, "chat/assets"));
+const read = (/** @type {string} */ path) => readFile(join(pages, path), "utf8");
+
+/** Returns the sources of some assets and of their static imports. @param {string[]} names */
+async function sourcesOf(names) {
+  const loaded = new Set(names);
+  const sources = [];
+  for (const name of loaded) {
+    for (const [, other = ""] of (await read(`chat/assets/${name}`)).matchAll(/(?:from|import)"\.\/([^"]+)"/g)) loaded.add(other);
+    sources.push(...JSON.parse(await read(`chat/assets/${name}.map`)).sources);
+  }
+  return sources.join(" ");
+}
+
+test("the library is served as it is written", async () => {
+  const names = (await readdir(join(WEB, "client"), { recursive: true })).filter((name) => /^(?!tests).*\.js$/.test(name));
+  assert.ok(names.includes("rookery.js"));
+  for (const name of names) assert.equal(await read(`client/${name}`), await readFile(join(WEB, "client", name), "utf8"), name);
+  const exported = Object.keys(await import("../client/rookery.js"));
+  const released = ["Refusal", "allMessages", "fileOf", "indexedDbStore", "keepFile", "memoryStore", "openChat", "openConnection",
+    "prepareFile", "sendOnce", "storeFile"];
+  assert.deepEqual(released.filter((name) => !exported.includes(name)), []);
+  const manifest = JSON.parse(await readFile(join(WEB, "package.json"), "utf8"));
+  assert.equal(manifest.dependencies, undefined, "libraries of the chat belong into chat/package.json");
+});
+
+test("the encryption is one file at its documented address, with its licences", async () => {
+  const code = await read("chat/parts/seal.js");
+  // This kind of address allows no relative import.
+  const part = await import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`);
+  assert.deepEqual(Object.keys(part), ["openSeal"]);
+  assert.match(code, /^ts-mls [\d.]+\n\nMIT License/m);
+});
+
+test("each asset has a hash in its name, and a source map", async () => {
+  for (const name of assets.filter((each) => /\.(js|css)$/.test(each))) {
+    assert.match(name, /-[A-Z0-9]{8}\.\w+$/);
+    assert.ok((await read(`chat/assets/${name}`)).includes(`sourceMappingURL=${name}.map`), name);
+    assert.equal(JSON.parse(await read(`chat/assets/${name}.map`)).version, 3);
+  }
+});
+
+test("each library has its licence in the bundle", async () => {
+  const { dependencies } = JSON.parse(await readFile(join(WEB, "chat/package.json"), "utf8"));
+  const listed = [...(await read("chat/licences.txt")).matchAll(/^(\S+) \d+\.\d+\.\d+\n\n\S/gm)].map(([, name]) => name);
+  assert.deepEqual(Object.keys(dependencies).filter((name) => !listed.includes(name)), ["esbuild"]);
+});
+
+test("rare screens and their libraries load with their first use", async () => {
+  const named = [...(await read("chat/index.html")).matchAll(/"assets\/([^"]+\.js)"/g)].map(([, name = ""]) => name);
+  const first = await sourcesOf(named);
+  assert.match(first, /talk-list\.js/);
+  assert.doesNotMatch(first, /talk-view\.js|node_modules/);
+  const session = await sourcesOf(assets.filter((name) => /^session-.*\.js$/.test(name)));
+  assert.match(session, /talk-view\.js/);
+  assert.doesNotMatch(session, /node_modules|-sheet\.js|archive\/|call-view\.js|story-editor\.js/);
+});
