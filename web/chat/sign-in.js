@@ -28,7 +28,7 @@ export class SignIn extends HTMLElement {
     const accounts = await demoAccounts();
     if (!this.isConnected) return;
     this.replaceChildren(el("main", { class: "welcome-card" },
-      el("img", { src: "icon.svg", alt: "", width: 88, height: 88 }),
+      el("span", { class: "logo" }),
       el("h1", { text: "Welcome to Rookery" }),
       accounts.length > 0 && this.#demo(accounts),
       el("div", { class: "segments", role: "group", "aria-label": "Account" },
