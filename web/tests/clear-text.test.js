@@ -20,6 +20,21 @@ const hideKeys = (page, user) => page.route(`**/v1/users/${user}/devices*`, (rou
 /** @param {Page} page @param {string} text */
 const markOf = (page, text) => messages(page).filter({ hasText: text }).getByRole("img", { name: "Not encrypted" });
 
+/** Opens the chat. Its encryption loads long after a text has arrived. @param {Page} page @param {string} url @param {string} text */
+async function openSlowly(page, url, text) {
+  const arrival = new Promise((resolve) => {
+    page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => payload.includes(text) && resolve(undefined)));
+  });
+  await page.clock.install();
+  await page.route(/\/seal-\w+\.js/, async (route) => {
+    // The library has a module of the same name.
+    const response = await route.fetch();
+    if ((await response.text()).includes("openSeal")) await arrival.then(() => page.clock.runFor(4_000));
+    await route.fulfill({ response });
+  });
+  await page.goto(url);
+}
+
 const options = /** @type {const} */ ({ serviceWorkers: "block" });
 
 browserTest("clear text in an encrypted conversation has a mark, and leaves only if the user agrees", async (visit) => {
@@ -45,13 +60,15 @@ browserTest("clear text in an encrypted conversation has a mark, and leaves only
     indexedDB.deleteDatabase(`rookery ${location.host} ${name} seal`).onsuccess = () => resolve(0);
   }), bobId);
   await hideKeys(bob, annId);
-  await bob.goto(`${visit.url}/chat/#u:${annId}`);
+  await sendClear({ body: "Before the code" });
+  await openSlowly(bob, `${visit.url}/chat/#u:${annId}`, "Before the code");
   await bob.getByRole("dialog", { name: "Approve this device" }).getByRole("button", { name: "Later" }).click();
+  await markOf(bob, "Before the code").waitFor();
   await say(bob, "My answer");
   await bob.getByRole("button", { name: "Send unencrypted" }).click();
   const question = bob.getByRole("dialog", { name: "Send without encryption?" });
   await question.waitFor();
-  assert.deepEqual(await kindsWith(ann, bobId), ["text", "mls", "text"]);
+  assert.deepEqual(await kindsWith(ann, bobId), ["text", "mls", "text", "text"]);
   await question.getByRole("button", { name: "Send unencrypted" }).click();
   for (const page of [ann, bob]) await markOf(page, "My answer").waitFor();
   await say(bob, "The next one");
