@@ -15,8 +15,9 @@ const SAME_MS = 60_000;
  * @param {import("../parts/seal/seal.js").Encryption} running
  */
 export async function announce(chat, running) {
-  // A device that needs no approval can be active before it has the list of conversations.
-  for await (const { state } of chat.link) if (state !== "opening" && state !== "connecting") break;
+  // A device that needs no approval can be active before it has the list of conversations. The list arrives before the
+  // first attempt to connect ends.
+  for await (const { state, retryAt } of chat.link) if (retryAt || (state !== "opening" && state !== "connecting")) break;
   const { user, device } = chat.me.value ?? {};
   const others = chat.conversations.value.map(({ conv }) => conv).filter((conv) => conv !== `u:${user}`);
   // All tabs do this. Messages with the same id are sent once.
