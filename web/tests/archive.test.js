@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { listZip, unzip } from "../chat/archive/unzip.js";
 import { browserTest, messages, say } from "./browser.js";
+import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -102,7 +103,7 @@ browserTest("an import of a closed tab goes on without doubling a message", asyn
   const first = await visit.join("Ann");
   await startImport(first, file, "None of them");
   const bar = first.getByRole("progressbar", { name: "Imported messages" });
-  while (!await bar.evaluate((/** @type {HTMLProgressElement} */ { value }) => value > 40)) await first.waitForTimeout(20);
+  await eventually(() => bar.evaluate((/** @type {HTMLProgressElement} */ { value }) => value > 40));
   const page = await first.context().newPage();
   await first.close();
   await page.addInitScript(() => { delete (/** @type {any} */ (window)).showSaveFilePicker; });

@@ -61,7 +61,7 @@ browserTest("photos that are sent together arrive as one album, and open in the 
   await bob.reload();
   await album.locator("media-picture.loaded").nth(1).waitFor();
   assert.equal(loaded, 0);
-});
+}, { hasServiceWorker: true });
 
 browserTest("a photo that is deleted for everyone leaves the device of its reader", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);

@@ -6,7 +6,7 @@ import { chromium } from "playwright-core";
 import { isLive, open, skip as noCluster, start } from "../client/tests/cluster.js";
 import { memoryStore } from "../client/rookery.js";
 import { program, QUIET } from "./program.js";
-import { eventually } from "./eventually.js";
+import { DEADLINE, eventually } from "./eventually.js";
 
 /** @import { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core" */
 
@@ -56,10 +56,14 @@ export class Visit {
   sockets = new Map();
   #run = `${(++count).toString(36)}${Date.now().toString(36).slice(-5)}`;
 
-  /** @param {Awaited<ReturnType<typeof start>>} nodes @param {RegExp} [allowed] Errors that the test provokes. */
-  constructor(nodes, allowed) {
+  /**
+   * @param {Awaited<ReturnType<typeof start>>} nodes @param {RegExp} [allowed] Errors that the test provokes.
+   * @param {boolean} [hasServiceWorker] Whether profiles install the service worker.
+   */
+  constructor(nodes, allowed, hasServiceWorker = false) {
     this.cluster = nodes;
     this.allowed = allowed;
+    this.hasServiceWorker = hasServiceWorker;
     this.url = /** @type {string} */ (nodes.urls[0]);
   }
 
@@ -70,8 +74,9 @@ export class Visit {
 
   /** Opens a browser profile of its own. @param {BrowserContextOptions} [options] */
   async profile(options) {
-    const context = await /** @type {Browser} */ (browser).newContext({ locale: "en-GB", reducedMotion: "reduce", ...options });
-    context.setDefaultTimeout(60_000);
+    const serviceWorkers = this.hasServiceWorker ? "allow" : "block";
+    const context = await /** @type {Browser} */ (browser).newContext({ locale: "en-GB", reducedMotion: "reduce", serviceWorkers, ...options });
+    context.setDefaultTimeout(DEADLINE);
     this.contexts.push(context);
     // Files have a port of their own.
     const hosts = new Set(this.cluster.urls.flatMap((url) => {
@@ -140,16 +145,18 @@ export const ready = (page) => page.locator("html[data-ready]").waitFor({ state:
  *
  * @param {string} name
  * @param {(visit: Visit) => Promise<void>} run
- * @param {{ nodes?: number, allowed?: RegExp, settings?: string, skip?: string | false } & Parameters<typeof start>[2]} [options]
- *   `allowed` are the errors that the test provokes, and `settings` further tables of `cluster.toml`.
+ * @param {{ nodes?: number, allowed?: RegExp, settings?: string, skip?: string | false, hasServiceWorker?: boolean }
+ *   & Parameters<typeof start>[2]} [options]
+ *   `allowed` are the errors that the test provokes, and `settings` further tables of `cluster.toml`. The service worker is
+ *   off by default: its copy of the app doubles the processor time of a profile.
  */
-export function browserTest(name, run, { nodes = 1, allowed, settings, skip: reason, ...how } = {}) {
+export function browserTest(name, run, { nodes = 1, allowed, settings, skip: reason, hasServiceWorker, ...how } = {}) {
   test(name, { skip: skip || reason, timeout: 400_000 }, async () => {
     cluster ??= await start(nodes, settings, how);
     // An earlier test can have failed while the nodes were stopped.
     await cluster.up();
     browser ??= await chromium.launch({ executablePath: program, args: [...QUIET, ...MICROPHONE] });
-    const visit = new Visit(cluster, allowed);
+    const visit = new Visit(cluster, allowed, hasServiceWorker);
     try {
       await run(visit);
     } catch (error) {
@@ -194,7 +201,7 @@ export async function talkTo(page, user) {
 }
 
 /** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
-export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"), 60);
+export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"));
 
 /** Returns the rows of one table, or of all, in the databases of a page, each as JSON. @param {Page} page @param {string} [table] */
 const stored = (page, table) => page.evaluate(async (wanted) => {
@@ -217,7 +224,7 @@ const stored = (page, table) => page.evaluate(async (wanted) => {
 export const isStored = async (page, text, table) => (await stored(page, table)).some((row) => row.includes(text));
 
 /** Waits until a table has this number of rows. @param {Page} page @param {string} table @param {number} rows */
-export const keeps = (page, table, rows, seconds = 60) => eventually(async () => (await stored(page, table)).length === rows, seconds);
+export const keeps = (page, table, rows) => eventually(async () => (await stored(page, table)).length === rows);
 
 /** Rows of the open conversation. @param {Page} page */
 export const messages = (page) => page.getByRole("log").getByRole("listitem");

@@ -10,12 +10,7 @@ import { call, flows, pair, press } from "./call-pages.js";
 /** Two users whose messages are encrypted. @param {Visit} visit */
 async function encryptedPair(visit) {
   const { ann, bob } = await pair(visit);
-  const note = ann.getByRole("button", { name: /^Messages are (not )?end-to-end encrypted$/ });
-  for (let attempt = 0; /not/.test(await note.innerText()); attempt++) {
-    assert.ok(attempt < 20, "the conversation is not encrypted");
-    await ann.waitForTimeout(500);
-    await ann.reload();
-  }
+  await ann.getByRole("button", { name: "Messages are end-to-end encrypted" }).waitFor();
   await say(ann, "Do you have time?");
   await bob.getByRole("link", { name: /Ann.*Do you have time/ }).click();
   return { ann, bob };

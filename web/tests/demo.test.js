@@ -22,7 +22,7 @@ const settings = `demo_accounts = [
 
 /** Picks an invented account in a new profile. @param {Visit} visit @param {string} name @param {object[]} [accounts] Replace those of the node. */
 async function lookAround(visit, name, accounts) {
-  const context = await visit.profile({ serviceWorkers: "block" });
+  const context = await visit.profile();
   if (accounts) await context.route("**/demo.json", (route) => route.fulfill({ json: { accounts } }));
   const page = await context.newPage();
   await page.goto(visit.url);

@@ -129,7 +129,7 @@ browserTest("a new device gets the earlier messages after its approval", async (
 
   // The page is not reloaded.
   for (const notice of ["This device is approved.", "Your earlier messages are here."]) {
-    await eventually(() => shown.evaluate((texts, wanted) => texts.some((text) => text.includes(wanted)), notice), 60);
+    await eventually(() => shown.evaluate((texts, wanted) => texts.some((text) => text.includes(wanted)), notice));
   }
   await messages(phone).filter({ hasText: "Before the approval" }).filter({ hasText: "👍" }).waitFor();
   await messages(phone).filter({ hasText: "A second one" }).waitFor();
@@ -202,7 +202,7 @@ browserTest("a conversation with a client without encryption says so, and has me
 }, { nodes: 3 });
 
 browserTest("a device whose connection breaks before it announces its keys does so at its next start", async (visit) => {
-  const page = await visit.join("Ann", { options: { serviceWorkers: "block" } });
+  const page = await visit.join("Ann");
   const isAnnounced = () => page.evaluate(() => "keys-announced" in localStorage);
   await page.evaluate(() => localStorage.removeItem("keys-announced"));
   await page.route("**/assets/announce-*.js", (route) => route.abort("connectionreset"), { times: 1 });

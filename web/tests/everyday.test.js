@@ -105,7 +105,7 @@ browserTest("the user can go on when the browser does not open its storage", asy
 });
 
 browserTest("the last list is visible before any data is read, but not after logging out", async (visit) => {
-  const page = await visit.join("Ann", { options: { serviceWorkers: "block" } });
+  const page = await visit.join("Ann");
   await page.getByRole("button", { name: "New conversation" }).click();
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "Buy milk");

@@ -15,4 +15,4 @@ browserTest("two new accounts write encrypted, and no disk has a word of it", as
   await (await visit.plainClient("Eve")).talk(`u:${visit.user("ann")}`).send("Hello basilisk");
   assert.notEqual(await filesWith(visit.cluster.data, "basilisk"), 0);
   assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
-}, { nodes: 3, isDefault: true });
+}, { nodes: 3, isDefault: true, hasServiceWorker: true });

@@ -132,7 +132,7 @@ browserTest("a player begins in the middle without the rest of the file", async 
   assert.match(result.url, /^\/chat\/film\//);
   assert.deepEqual([result.duration, result.isEqual], [60, true]);
   assert.ok(isRouted, "the requests of the player have bypassed the route");
-});
+}, { hasServiceWorker: true });
 
 browserTest("an upload continues after its tab was closed, and another tab can do it", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
@@ -171,4 +171,4 @@ browserTest("an upload continues after its tab was closed, and another tab can d
     return (await chat.openFile(message)).size;
   }, visit.user("ann"));
   assert.equal(size, 40 * 65_536);
-}, { allowed: /net::ERR_FAILED .*\/v1\/uploads/ });
+}, { allowed: /net::ERR_FAILED .*\/v1\/uploads/, hasServiceWorker: true });

@@ -45,7 +45,7 @@ browserTest("without any node, the app opens, and its messages are sent once in 
   const expected = [1, 2, 3, 4].map((number) => `Ann writes ${number}.`);
   assert.deepEqual(await numbered(bob), expected);
   assert.deepEqual(await numbered(last), expected);
-}, { nodes: 3, allowed: UNREACHABLE });
+}, { nodes: 3, allowed: UNREACHABLE, hasServiceWorker: true });
 
 browserTest("two people write while a node is killed: nothing is lost or doubled, and all is in order", async (visit) => {
   const { cluster } = visit;

@@ -83,4 +83,4 @@ browserTest("notifications show the text of encrypted messages without a tab, un
   assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
   await tab.close();
   assert.equal(await push(group, 7), "Lake | 7 new messages");
-}, { allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/ });
+}, { allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/, hasServiceWorker: true });

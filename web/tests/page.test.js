@@ -50,7 +50,7 @@ browserTest("the first visit needs at most 12 requests until the sign-in form", 
   // The page names all its scripts, so that the browser asks for them at once.
   const html = await (await fetch(`${visit.url}/chat/`)).text();
   assert.deepEqual(paths.filter((path) => path.endsWith(".js") && !html.includes(path.slice("/chat/".length))), []);
-});
+}, { hasServiceWorker: true });
 
 /** Delays some requests of a page. Returns the function that lets them pass. @param {import("playwright-core").Page} page @param {string} pattern */
 async function hold(page, pattern) {
@@ -63,7 +63,7 @@ async function hold(page, pattern) {
 
 browserTest("a page whose files arrive late shows each step, sends no clear text, and is ready last", async (visit) => {
   const bob = await visit.join("Bob");
-  const page = await (await visit.profile({ serviceWorkers: "block" })).newPage();
+  const page = await (await visit.profile()).newPage();
   /** @type {string[]} */
   const frames = [];
   page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => frames.push(payload.toString())));
@@ -105,7 +105,7 @@ browserTest("a page whose files arrive late shows each step, sends no clear text
 });
 
 browserTest("a tab offers to reload when the nodes no longer have one of its files", async (visit) => {
-  const page = await visit.join("Ann", { options: { serviceWorkers: "block" } });
+  const page = await visit.join("Ann");
   await page.route("**/assets/settings-sheet-*.js", (route) => route.fulfill({ status: 404 }), { times: 1 });
   await page.getByRole("button", { name: "Settings" }).click();
   await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Reload" }).click()]);

@@ -91,4 +91,4 @@ browserTest("profiles of the previous release keep their keys, history and files
   await messages(cleo).filter({ hasText: "Yes, a" }).waitFor();
   assert.notEqual(await filesWith(visit.cluster.data, visit.user("cleo")), 0);
   assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
-}, { isDefault: true, previous, allowed: UNREACHABLE, skip: !previous && "no previous release: set ROOKERY_PREVIOUS to the path of its program" });
+}, { isDefault: true, previous, allowed: UNREACHABLE, skip: !previous && "no previous release: set ROOKERY_PREVIOUS to the path of its program", hasServiceWorker: true });

@@ -122,7 +122,7 @@ browserTest("a photo in a story can be seen for a day, and then leaves the devic
   assert.equal(await bob.getByRole("list", { name: "Stories" }).count(), 0);
   await eventually(async () => !await isStored(bob, "Swimming season"));
   await keeps(bob, "opened", 0);
-}, { allowed: UNREACHABLE });
+}, { allowed: UNREACHABLE, hasServiceWorker: true });
 
 browserTest("a story that ended while its reader was away leaves no trace", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);

@@ -42,7 +42,7 @@ browserTest("the tabs of a user share one socket, and another tab takes over", a
   await leader();
   await say(bob, "The second tab crashed");
   await messages(/** @type {Page} */ (tabs[0])).filter({ hasText: "crashed" }).waitFor();
-});
+}, { hasServiceWorker: true });
 
 browserTest("the ninth device is told to log out another one, and then connects", async (visit) => {
   const user = visit.user("ann");

@@ -49,7 +49,7 @@ browserTest("tabs share their keys, and signing out deletes them", async (visit)
   try {
     await isLive(chat);
     await until(encryption.device, ({ state }) => state === "active");
-    const context = await visit.profile({ serviceWorkers: "block" });
+    const context = await visit.profile();
     const login = { user: ann, password: "correct horse", register: true };
     const first = await tab(context, visit.url, login);
     const second = await tab(context, visit.url);
