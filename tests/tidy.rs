@@ -183,7 +183,8 @@ fn files(folder: &str) -> Vec<(String, String)> {
 }
 
 fn sources() -> Vec<(String, String)> {
-    let folders = ["src", "actors", "client", "e2ee", "examples", "fuzz", "tests", "benches"];
+    let folders =
+        ["src", "actors", "client", "e2ee", "examples", "fuzz", "tests", "benches", "web/crate"];
     let sources: Vec<_> = folders.into_iter().flat_map(files).collect();
     assert!(sources.len() > 200, "only {} source files found", sources.len());
     sources

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use rookery::auth::Tokens;
 use rookery::config::Config;
+use rookery::pages;
 use serde_json::json;
 
 use super::{Failure, Outcome, say};
@@ -20,12 +21,13 @@ pub(crate) fn run(path: &Path, json: bool) -> Outcome {
     if let Err(refused) = Tokens::of(&config) {
         return Err(Failure::configuration(format!("{}: {refused}", path.display())));
     }
-    for warning in &config.warnings {
+    let mut warnings: Vec<String> = config.warnings.iter().map(ToString::to_string).collect();
+    warnings.extend(pages::warning(config.http.chat_files.as_deref()));
+    for warning in &warnings {
         eprintln!("warning: {warning}");
     }
     let names: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
     if json {
-        let warnings: Vec<String> = config.warnings.iter().map(ToString::to_string).collect();
         say(json!({"cluster": config.cluster.name, "nodes": names, "warnings": warnings}));
         return Ok(());
     }

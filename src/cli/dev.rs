@@ -126,6 +126,9 @@ impl<'a> DevCluster<'a> {
     }
 
     fn announce(&self) {
+        if let Some(warning) = rookery::pages::warning(self.config.http.chat_files.as_deref()) {
+            eprintln!("warning: {warning}");
+        }
         if let Some(node) = self.config.nodes.first().filter(|_| self.config.http.chat) {
             eprintln!("open {}", node.url);
         }

@@ -4,9 +4,9 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use rookery::audit;
 use rookery::config::Config;
 use rookery::node::{Control, NodeError};
+use rookery::{audit, pages};
 use tokio::sync::mpsc;
 
 use super::logging::Log;
@@ -25,6 +25,9 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     log.configure(&config.process.log);
     let (_, own) = config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
     for warning in &config.warnings {
+        tracing::warn!("{warning}");
+    }
+    if let Some(warning) = pages::warning(config.http.chat_files.as_deref()) {
         tracing::warn!("{warning}");
     }
     if let Some(path) = &config.admin.audit_log {

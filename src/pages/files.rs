@@ -1,34 +1,32 @@
-//! Files: the files of the pages, from the program or from a directory.
+//! Files: the pages as they are served, compressed with their first request.
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::body::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::listing;
+use super::source::Source;
 
 /// Script that keeps the files of the chat in the browser. It contains their list.
 pub(super) const SERVICE_WORKER: &str = "chat/sw.js";
 
-/// List of the optional parts that the chat can load, such as the encryption. The node writes it.
-const PARTS: &str = "chat/parts.json";
+/// Folder of the files with a hash of their content in the name.
+pub(super) const ASSETS: &str = "chat/assets/";
 
-/// Folder of the optional parts. `npm run parts` creates it.
-const PARTS_FOLDER: &str = "chat/parts/";
+/// List that open tabs of the unbundled chat ask for. They send clear text if it is missing or
+/// lacks `seal`, so every node has it, even without a chat.
+const PARTS: &str = "chat/parts.json";
+const PARTS_CONTENT: &[u8] = br#"{"parts":["seal"]}"#;
 
 /// Place for the list in the service worker.
 const LIST: &str = "/* FILES */";
 
-/// Largest file that is read from a directory, in bytes.
-const BYTES_MAX: u64 = 16 << 20;
-
-/// All files in the program.
-const EMBEDDED: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));
+/// Most files in the cache. Each build in a directory adds files with other names.
+const CACHED_MAX: usize = 2_000;
 
 /// File as it is served.
 #[derive(Debug)]
@@ -42,11 +40,10 @@ pub(super) struct File {
 }
 
 impl File {
-    fn new(path: &str, bytes: Bytes) -> Self {
+    fn new(path: &str, bytes: Bytes, tag: String) -> Self {
         let (kind, is_text) = kind(path);
         let gzipped = is_text.then(|| gzip(&bytes)).flatten();
         let gzipped = gzipped.filter(|gzipped| gzipped.len() < bytes.len());
-        let tag = tag(&bytes);
         Self { kind, bytes, gzipped, tag }
     }
 }
@@ -55,94 +52,79 @@ fn tag(bytes: &[u8]) -> String {
     format!("\"{:032x}\"", xxh3_128(bytes))
 }
 
-/// Source of the files.
-pub(super) enum Files {
-    Program(BTreeMap<&'static str, Arc<File>>),
-    Directory(PathBuf),
+/// Cache of the served files.
+pub(super) struct Files {
+    pub(super) source: Source,
+    cached: Mutex<BTreeMap<String, Arc<File>>>,
 }
 
 impl Files {
-    /// Uses a directory, or else the files in the program.
-    pub(super) fn new(directory: Option<PathBuf>) -> Self {
-        if let Some(directory) = directory {
-            return Self::Directory(directory);
-        }
-        let mut files: BTreeMap<&str, Arc<File>> = BTreeMap::new();
-        for (path, bytes) in EMBEDDED {
-            files.insert(path, Arc::new(File::new(path, Bytes::from_static(bytes))));
-        }
-        let parts = parts(files.keys().copied());
-        files.insert(PARTS, Arc::new(File::new(PARTS, parts)));
-        if let Some(worker) = files.get(SERVICE_WORKER) {
-            let tags = files.iter().map(|(path, file)| (*path, file.tag.clone())).collect();
-            let worker = with_list(&worker.bytes, &tags);
-            files.insert(SERVICE_WORKER, Arc::new(File::new(SERVICE_WORKER, worker)));
-        }
-        Self::Program(files)
+    pub(super) fn new(source: Source) -> Arc<Self> {
+        Arc::new(Self { source, cached: Mutex::default() })
     }
 
     /// Returns the file with this path, such as `chat/index.html`.
-    pub(super) async fn get(&self, path: &str) -> Option<Arc<File>> {
-        let directory = match self {
-            Self::Program(files) => return files.get(path).cloned(),
-            Self::Directory(directory) => directory.clone(),
+    pub(super) async fn get(self: &Arc<Self>, path: &str) -> Option<Arc<File>> {
+        let cached = self.cached().get(path).cloned();
+        // Only the files of a directory can change.
+        if cached.is_some() && self.source.directory.is_none() {
+            return cached;
+        }
+        let (files, path) = (Arc::clone(self), path.to_owned());
+        tokio::task::spawn_blocking(move || files.load(path, cached)).await.ok().flatten()
+    }
+
+    fn load(&self, path: String, cached: Option<Arc<File>>) -> Option<Arc<File>> {
+        let bytes = self.read(&path)?;
+        let tag = tag(&bytes);
+        if let Some(cached) = cached.filter(|cached| cached.tag == tag) {
+            return Some(cached);
+        }
+        let file = Arc::new(File::new(&path, bytes, tag));
+        let mut cached = self.cached();
+        if cached.len() >= CACHED_MAX {
+            cached.clear();
+        }
+        cached.insert(path, Arc::clone(&file));
+        Some(file)
+    }
+
+    fn read(&self, path: &str) -> Option<Bytes> {
+        match path {
+            PARTS => Some(Bytes::from_static(PARTS_CONTENT)),
+            SERVICE_WORKER => Some(self.with_list(&self.source.read(path)?)),
+            _ => self.source.read(path),
+        }
+    }
+
+    /// Writes the files for offline use into the service worker, as a JSON object of paths and tags.
+    fn with_list(&self, worker: &[u8]) -> Bytes {
+        let mut paths = self.source.list();
+        if paths.iter().any(|path| path.starts_with(ASSETS)) {
+            paths.retain(|path| is_used_by_bundle(path));
+        } else {
+            paths.retain(|path| path != SERVICE_WORKER);
+            paths.push(PARTS.to_owned());
+        }
+        let entry = |path: &String| {
+            Some((format!("/{path}"), tag(&self.read(path)?).trim_matches('"').to_owned()))
         };
-        let path = path.to_owned();
-        let read = tokio::task::spawn_blocking(move || {
-            let bytes = read_or_create(&directory, &path)?;
-            Some(Arc::new(File::new(&path, bytes)))
-        });
-        read.await.ok().flatten()
+        let files: BTreeMap<String, String> = paths.iter().filter_map(entry).collect();
+        String::from_utf8_lossy(worker)
+            .replacen(LIST, &serde_json::json!(files).to_string(), 1)
+            .into()
+    }
+
+    fn cached(&self) -> MutexGuard<'_, BTreeMap<String, Arc<File>>> {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Reads a file of a directory, or creates one that depends on the other files.
-fn read_or_create(directory: &Path, path: &str) -> Option<Bytes> {
-    if path != PARTS && path != SERVICE_WORKER {
-        return read(directory, path);
-    }
-    let paths = listing::list(directory);
-    let parts = parts(paths.iter().map(String::as_str));
-    if path == PARTS {
-        return Some(parts);
-    }
-    let worker = read(directory, path)?;
-    let with_tag = |path| Some((path, tag(&read(directory, path)?)));
-    let mut tags: BTreeMap<&str, String> =
-        paths.iter().map(String::as_str).filter_map(with_tag).collect();
-    tags.insert(PARTS, tag(&parts));
-    Some(with_list(&worker, &tags))
-}
-
-/// Lists the parts among these files as JSON, such as `{"parts":["seal"]}`.
-fn parts<'a>(paths: impl Iterator<Item = &'a str>) -> Bytes {
-    let name = |path: &'a str| path.strip_prefix(PARTS_FOLDER)?.strip_suffix(".js");
-    let names: Vec<&str> = paths.filter_map(name).collect();
-    serde_json::json!({ "parts": names }).to_string().into()
-}
-
-/// Reads a file of a directory. Refuses hidden files and paths that leave the directory.
-fn read(directory: &Path, path: &str) -> Option<Bytes> {
-    let is_plain = |part: &str| !part.is_empty() && !part.starts_with('.') && !part.contains('\\');
-    if !path.split('/').all(is_plain) || path.contains('\0') {
-        return None;
-    }
-    let path = directory.join(path);
-    let known = std::fs::metadata(&path).ok()?;
-    (known.is_file() && known.len() <= BYTES_MAX)
-        .then(|| std::fs::read(path).ok())?
-        .map(Bytes::from)
-}
-
-/// Writes the list of files into the service worker, as a JSON object of paths and tags.
-fn with_list(worker: &[u8], tags: &BTreeMap<&str, String>) -> Bytes {
-    let files: BTreeMap<String, &str> = tags
-        .iter()
-        .filter(|(path, _)| **path != SERVICE_WORKER && !path.starts_with(listing::OPERATOR))
-        .map(|(path, tag)| (format!("/{path}"), tag.trim_matches('"')))
-        .collect();
-    let list = serde_json::json!(files).to_string();
-    String::from_utf8_lossy(worker).replacen(LIST, &list, 1).into()
+/// Whether the bundled chat loads a file. Its scripts are all among the assets.
+fn is_used_by_bundle(path: &str) -> bool {
+    let is_asset = path.starts_with(ASSETS);
+    let is_other = path.starts_with("chat/") && !path.ends_with(".js") && !path.ends_with(".txt");
+    (is_asset || is_other) && !path.ends_with(".map")
 }
 
 fn gzip(bytes: &[u8]) -> Option<Bytes> {
@@ -158,7 +140,7 @@ fn kind(path: &str) -> (&'static str, bool) {
         "js" => ("text/javascript; charset=utf-8", true),
         "css" => ("text/css; charset=utf-8", true),
         "svg" => ("image/svg+xml", true),
-        "json" => ("application/json", true),
+        "json" | "map" => ("application/json", true),
         "webmanifest" => ("application/manifest+json", true),
         "ts" | "md" | "txt" => ("text/plain; charset=utf-8", true),
         "wasm" => ("application/wasm", true),
@@ -167,29 +149,5 @@ fn kind(path: &str) -> (&'static str, bool) {
         "mp3" => ("audio/mpeg", false),
         "ogg" => ("audio/ogg", false),
         _ => ("application/octet-stream", false),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_program_has_the_pages_and_nothing_else() {
-        let has = |path| EMBEDDED.iter().any(|(known, _)| *known == path);
-        assert!(has("chat/index.html") && has("client/rookery.js") && has("operator/index.html"));
-        assert!(!has("client/rookery.d.ts"));
-    }
-
-    #[test]
-    fn files_outside_the_folders_are_not_read() {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir(dir.path().join("chat")).unwrap();
-        std::fs::write(dir.path().join("chat/a b.js"), "1").unwrap();
-        std::fs::write(dir.path().join("chat/.hidden"), "1").unwrap();
-        assert!(read(dir.path(), "chat/a b.js").is_some());
-        for path in ["chat/../chat/a b.js", "chat/.hidden", "chat//a b.js", "chat", "", "chat/\0"] {
-            assert!(read(dir.path(), path).is_none(), "{path}");
-        }
     }
 }

@@ -7,10 +7,10 @@
 //! Never     reads a cookie, or a file outside the folders of the pages.
 
 mod files;
-mod listing;
 mod policy;
+mod source;
 
-use std::path::PathBuf;
+use std::path::{self, PathBuf};
 use std::sync::Arc;
 
 use axum::Router;
@@ -22,14 +22,18 @@ use axum::http::header::{
     X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Serialize;
 
 use files::{File, Files};
+use source::Source;
 
 /// Response header that allows a script to control pages outside its own folder.
 const SERVICE_WORKER_ALLOWED: HeaderName = HeaderName::from_static("service-worker-allowed");
+
+/// Page in the place of a missing chat.
+const MISSING_PAGE: &str = include_str!("missing.html");
 
 /// Account that the sign-in page offers to each visitor.
 #[derive(Debug, Clone, Serialize)]
@@ -57,19 +61,35 @@ pub struct Settings {
 }
 
 struct Pages {
-    files: Files,
+    files: Arc<Files>,
     nodes: Option<Addresses>,
     demo: Vec<DemoAccount>,
 }
 
+/// Returns a warning if a node with this `http.chat_files` has no web chat, or not the intended one.
+pub fn warning(files: Option<&path::Path>) -> Option<String> {
+    warning_of(&Source::new(files.map(PathBuf::from)))
+}
+
+fn warning_of(source: &Source) -> Option<String> {
+    if let Some(why) = source.why_no_chat() {
+        return Some(format!("the web chat is missing. {why}"));
+    }
+    let unbuilt = "`http.chat_files` has the sources of the web chat, but no bundle. Nodes serve \
+                   the chat of the program until you run `npm ci && npm run watch` there.";
+    source.is_unbuilt().then(|| unbuilt.to_owned())
+}
+
 /// Routes of the chat (`/`, `/chat/`) and of the library (`/client/`).
 pub fn router(settings: Settings) -> Router {
-    let pages =
-        Pages { files: Files::new(settings.files), nodes: settings.nodes, demo: settings.demo };
-    let to_chat = || get(async || Redirect::temporary("/chat/"));
+    let files = Files::new(Source::new(settings.files));
+    chat_router(Pages { files, nodes: settings.nodes, demo: settings.demo })
+}
+
+fn chat_router(pages: Pages) -> Router {
     Router::new()
-        .route("/", to_chat())
-        .route("/chat", to_chat())
+        .route("/", get(to_chat))
+        .route("/chat", get(to_chat))
         .route("/chat/", get(start))
         .route("/chat/demo.json", get(demo))
         .route("/chat/{*path}", get(chat))
@@ -80,8 +100,8 @@ pub fn router(settings: Settings) -> Router {
 /// Routes of the operator's page (`/`, `/operator/`), for the admin listener. `files` replaces the
 /// files in the program, if the directory has this page.
 pub fn operator_router(files: Option<PathBuf>) -> Router {
-    let files = files.filter(|files| files.join(listing::OPERATOR).is_dir());
-    let pages = Pages { files: Files::new(files), nodes: None, demo: Vec::new() };
+    let files = files.filter(|files| files.join("operator").is_dir());
+    let pages = Pages { files: Files::new(Source::new(files)), nodes: None, demo: Vec::new() };
     Router::new()
         .route("/", get(operator_start))
         .route("/operator/{*path}", get(operator))
@@ -100,8 +120,15 @@ async fn operator(
     pages.serve(&format!("operator/{path}"), &headers).await
 }
 
+async fn to_chat(State(pages): State<Arc<Pages>>) -> Response {
+    pages.missing_page().unwrap_or_else(|| Redirect::temporary("/chat/").into_response())
+}
+
 async fn start(State(pages): State<Arc<Pages>>, headers: HeaderMap) -> Response {
-    pages.serve("chat/index.html", &headers).await
+    match pages.missing_page() {
+        Some(page) => page,
+        None => pages.serve(source::PAGE, &headers).await,
+    }
 }
 
 async fn chat(
@@ -131,14 +158,28 @@ async fn demo(State(pages): State<Arc<Pages>>) -> Response {
 }
 
 impl Pages {
+    /// Returns the explanation for visitors if there is no web chat.
+    fn missing_page(&self) -> Option<Response> {
+        let page = MISSING_PAGE.replace("{remedy}", &self.files.source.why_no_chat()?);
+        let headers = [
+            (CACHE_CONTROL, HeaderValue::from_static("no-store")),
+            (CONTENT_SECURITY_POLICY, policy::of(&[])),
+        ];
+        Some((StatusCode::SERVICE_UNAVAILABLE, headers, Html(page)).into_response())
+    }
+
     async fn serve(&self, path: &str, asked: &HeaderMap) -> Response {
         let Some(file) = self.files.get(path).await else {
-            return (StatusCode::NOT_FOUND, "file not found").into_response();
+            // During an upgrade, the next node can have the file.
+            let no_store = [(CACHE_CONTROL, "no-store")];
+            return (StatusCode::NOT_FOUND, no_store, "file not found").into_response();
         };
         let mut response = answer(&file, asked);
         let headers = response.headers_mut();
-        // The browser keeps the file, and asks each time whether it has changed.
-        headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+        // An asset never changes. For other files, the browser asks each time whether they have.
+        let is_asset = path.starts_with(files::ASSETS);
+        let caching = if is_asset { "public, max-age=31536000, immutable" } else { "no-cache" };
+        headers.insert(CACHE_CONTROL, HeaderValue::from_static(caching));
         headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));

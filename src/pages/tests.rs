@@ -28,9 +28,39 @@ fn settings() -> Settings {
     Settings { nodes: Some(Arc::new(move || Vec::clone(&nodes))), ..Settings::default() }
 }
 
+/// Files of a program with the chat. The first one is also there without Node.js.
+static BUNDLE: &[(&str, &[u8])] = &[
+    ("client/rookery.js", b"library"),
+    ("chat/assets/app-A1.js", b"app"),
+    ("chat/assets/app-A1.js.map", b"{}"),
+    ("chat/icon.svg", b"icon"),
+    ("chat/index.html", &[b'p'; 200]),
+    ("chat/licences.txt", b"licences"),
+    ("chat/parts/seal.js", b"seal"),
+    ("chat/sw.js", b"/* FILES */"),
+];
+
+fn with_chat(directory: Option<&path::Path>) -> Source {
+    Source { embedded: BUNDLE, chat_missing: None, directory: directory.map(PathBuf::from) }
+}
+
+fn without_chat() -> Source {
+    Source { embedded: &BUNDLE[..1], chat_missing: Some("Node.js was not found"), directory: None }
+}
+
+fn router_of(source: Source) -> Router {
+    chat_router(Pages { files: Files::new(source), nodes: settings().nodes, demo: Vec::new() })
+}
+
+fn write(directory: &path::Path, path: &str, text: &str) {
+    let file = directory.join(path);
+    std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+    std::fs::write(file, text).unwrap();
+}
+
 #[tokio::test]
 async fn the_address_of_a_node_leads_to_the_chat() {
-    let router = router(settings());
+    let router = router_of(with_chat(None));
     let first = ask(&router, "/", &[]).await;
     assert_eq!(
         (first.status, &first.headers["location"]),
@@ -48,7 +78,7 @@ async fn the_address_of_a_node_leads_to_the_chat() {
 
 #[tokio::test]
 async fn a_known_file_is_not_sent_again_and_texts_are_compressed() {
-    let router = router(settings());
+    let router = router_of(with_chat(None));
     let page = ask(&router, "/chat/", &[]).await;
     let tag = page.headers[ETAG].to_str().unwrap().to_owned();
     let known = ask(&router, "/chat/", &[(IF_NONE_MATCH, &format!("\"0\", {tag}"))]).await;
@@ -85,34 +115,81 @@ async fn a_directory_replaces_the_files_and_changes_the_service_worker() {
 }
 
 #[tokio::test]
-async fn the_parts_of_the_chat_are_listed() {
+async fn tabs_of_the_unbundled_chat_are_always_told_to_encrypt() {
     let dir = tempfile::tempdir().unwrap();
-    std::fs::create_dir_all(dir.path().join("chat/parts")).unwrap();
-    std::fs::write(dir.path().join("chat/sw.js"), "/* FILES */").unwrap();
-    let router = router(Settings { files: Some(dir.path().to_owned()), ..settings() });
-    let list = async || ask(&router, "/chat/parts.json", &[]).await;
-    assert_eq!(list().await.body, br#"{"parts":[]}"#);
-    std::fs::write(dir.path().join("chat/parts/seal.js"), "1").unwrap();
-    std::fs::write(dir.path().join("chat/parts/seal.js.map"), "1").unwrap();
-    let listed = list().await;
-    assert_eq!(
-        (&listed.headers[CONTENT_TYPE], listed.body),
-        (&"application/json".parse().unwrap(), br#"{"parts":["seal"]}"#.to_vec())
-    );
+    write(dir.path(), "chat/sw.js", "/* FILES */");
+    for source in [with_chat(None), without_chat(), with_chat(Some(dir.path()))] {
+        let listed = ask(&router_of(source), "/chat/parts.json", &[]).await;
+        assert_eq!(
+            (&listed.headers[CONTENT_TYPE], listed.body),
+            (&"application/json".parse().unwrap(), br#"{"parts":["seal"]}"#.to_vec())
+        );
+    }
+    let router = router_of(with_chat(Some(dir.path())));
+    assert_eq!(ask(&router, "/chat/parts/seal.js", &[]).await.body, b"seal");
+    write(dir.path(), "chat/parts/seal.js", "own");
+    assert_eq!(ask(&router, "/chat/parts/seal.js", &[]).await.body, b"own");
     // The service worker stores only files with the tags of its list.
     let worker = String::from_utf8(ask(&router, "/chat/sw.js", &[]).await.body).unwrap();
+    let listed = ask(&router, "/chat/parts.json", &[]).await;
     let tag = listed.headers[ETAG].to_str().unwrap();
     assert!(worker.contains(&format!("\"/chat/parts.json\":{tag}")), "{worker}");
 }
 
 #[tokio::test]
-async fn the_program_lists_its_own_parts() {
-    let listed = ask(&router(settings()), "/chat/parts.json", &[]).await;
-    let listed: serde_json::Value = serde_json::from_slice(&listed.body).unwrap();
-    let has_seal =
-        ask(&router(settings()), "/chat/parts/seal.js", &[]).await.status == StatusCode::OK;
-    let expected = if has_seal { vec!["seal"] } else { vec![] };
-    assert_eq!(listed, serde_json::json!({ "parts": expected }));
+async fn the_service_worker_stores_only_the_files_that_the_bundle_loads() {
+    let worker = ask(&router_of(with_chat(None)), "/chat/sw.js", &[]).await;
+    let list: serde_json::Map<_, _> = serde_json::from_slice(&worker.body).unwrap();
+    let paths: Vec<&String> = list.keys().collect();
+    assert_eq!(paths, ["/chat/assets/app-A1.js", "/chat/icon.svg", "/chat/index.html"]);
+}
+
+#[tokio::test]
+async fn only_files_with_a_hash_in_their_name_are_immutable() {
+    let router = router_of(with_chat(None));
+    for (path, caching) in [
+        ("/chat/assets/app-A1.js", "public, max-age=31536000, immutable"),
+        ("/chat/assets/app-B2.js", "no-store"),
+        ("/chat/", "no-cache"),
+        ("/chat/sw.js", "no-cache"),
+        ("/chat/parts/seal.js", "no-cache"),
+        ("/client/rookery.js", "no-cache"),
+    ] {
+        assert_eq!(ask(&router, path, &[]).await.headers[CACHE_CONTROL], caching, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_program_without_the_chat_says_how_to_get_it_and_serves_the_library() {
+    let router = router_of(without_chat());
+    let mut texts = vec![warning_of(&without_chat()).unwrap()];
+    for path in ["/", "/chat/"] {
+        let page = ask(&router, path, &[]).await;
+        assert_eq!(page.status, StatusCode::SERVICE_UNAVAILABLE);
+        texts.push(String::from_utf8(page.body).unwrap());
+    }
+    for text in texts {
+        let parts = ["web chat is missing", "Node.js was not found", "Install Node.js 20"];
+        assert!(parts.iter().all(|part| text.contains(part)), "{text}");
+    }
+    assert_eq!(ask(&router, "/client/rookery.js", &[]).await.body, b"library");
+    assert_eq!(warning_of(&with_chat(None)), None);
+}
+
+#[tokio::test]
+async fn a_directory_with_sources_is_served_by_its_bundle() {
+    let dir = tempfile::tempdir().unwrap();
+    for path in ["bundler/main.js", "chat/index.html", "client/rookery.js"] {
+        write(dir.path(), path, "source");
+    }
+    let source = with_chat(Some(dir.path()));
+    let router = router_of(source.clone());
+    assert_eq!(ask(&router, "/chat/", &[]).await.body, [b'p'; 200]);
+    assert_eq!(ask(&router, "/client/rookery.js", &[]).await.body, b"source");
+    assert!(warning_of(&source).unwrap().contains("npm run watch"));
+    write(dir.path(), "dist/chat/index.html", "built");
+    assert_eq!(ask(&router, "/chat/", &[]).await.body, b"built");
+    assert_eq!(warning_of(&source), None);
 }
 
 #[tokio::test]

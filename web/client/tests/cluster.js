@@ -15,7 +15,7 @@ import { reservePorts } from "./ports.js";
 
 /** @import { Chat, ChatOptions, Live } from "../rookery.js" */
 
-const program = process.env.ROOKERY || fileURLToPath(new URL("../../../target/debug/rookery", import.meta.url));
+export const program = process.env.ROOKERY || fileURLToPath(new URL("../../../target/debug/rookery", import.meta.url));
 
 /** Reason to skip the tests, if any. */
 export const skip = existsSync(program) ? false : "no cluster: run `cargo build`, or set ROOKERY to the path of `rookery`";
@@ -24,8 +24,9 @@ export const skip = existsSync(program) ? false : "no cluster: run `cargo build`
  * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
  *
  * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
+ * @param {string} [pages]
  */
-async function configure(data, nodes, port, settings) {
+async function configure(data, nodes, port, settings, pages) {
   const secret = () => randomBytes(32).toString("hex");
   const tables = [..."abcde".slice(0, nodes)].map((name, index) => `[[node]]
 name = "${name}"
@@ -47,7 +48,7 @@ ${tables.join("\n")}
 [http]
 chat = true
 cors_origins = ["*"]
-chat_files = ${JSON.stringify(await builtPages())}
+chat_files = ${JSON.stringify(pages ?? await builtPages())}
 ${settings}`);
 }
 
@@ -56,12 +57,12 @@ ${settings}`);
  *
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
- * @param {{ isDefault?: boolean, previous?: string }} [how] `isDefault`: `dev` writes its own configuration, and serves the pages
- *   of its program. `previous`: program that runs until `upgrade`.
+ * @param {{ isDefault?: boolean, previous?: string, pages?: string }} [how] `isDefault`: `dev` writes its own configuration, and
+ *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
  */
-export async function start(nodes, settings = "", { isDefault, previous } = {}) {
+export async function start(nodes, settings = "", { isDefault, previous, pages } = {}) {
   const nothing = async () => {};
-  if (process.env.ROOKERY_URL) return { urls: process.env.ROOKERY_URL.split(","), data: "", kill: nothing, processes: async () => [], down: nothing, up: nothing, upgrade: nothing, stop: nothing };
+  if (process.env.ROOKERY_URL) return { urls: process.env.ROOKERY_URL.split(","), data: "", output: () => "", kill: nothing, processes: async () => [], down: nothing, up: nothing, upgrade: nothing, stop: nothing };
   const data = await realpath(await mkdtemp(join(tmpdir(), "rookery-web-")));
   const { first: port, release } = await reservePorts();
   const options = ["dev", "--empty", "--nodes", `${nodes}`, "--port", `${port}`, "--data", data];
@@ -102,7 +103,7 @@ export async function start(nodes, settings = "", { isDefault, previous } = {}) 
     clearTimeout(late);
   };
 
-  if (!isDefault) await configure(data, nodes, port, settings);
+  if (!isDefault) await configure(data, nodes, port, settings, pages);
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {
@@ -112,6 +113,8 @@ export async function start(nodes, settings = "", { isDefault, previous } = {}) 
   return {
     urls,
     data,
+    /** Returns all that `dev` has printed. */
+    output: () => text,
     processes,
     /** Ends a node at once, as a crash does. @param {string} url */
     async kill(url) {
