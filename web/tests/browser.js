@@ -12,8 +12,8 @@ import { DEADLINE, eventually } from "./eventually.js";
 
 export { program, QUIET };
 
-/** Switches for a microphone that gives short tones, and that no page has to ask for. */
-const MICROPHONE = ["--use-fake-device-for-media-stream", "--use-fake-ui-for-media-stream"];
+/** Switches for a microphone with short tones and a camera that no page has to ask for. Few frames keep calls cheap. */
+const MICROPHONE = ["--use-fake-device-for-media-stream=fps=5", "--use-fake-ui-for-media-stream"];
 
 /** Reason to skip the tests, if any. */
 export const skip = noCluster || (program ? false : "no browser: install `chromium`, or set BROWSER_UNDER_TEST to the path of one");
