@@ -1,5 +1,5 @@
 /**
- * End-to-end encryption for a chat: an optional part, because it needs an MLS library.
+ * End-to-end encryption for a chat: a module apart from the client library, because it needs an MLS library.
  *
  * `openChat` needs the encryption before there is a chat. The README of the client has an example.
  */
