@@ -77,6 +77,9 @@ browserTest("profiles of the previous release keep their keys, history and files
   assert.equal(await safetyNumber(bob), number);
   assert.equal(await bob.evaluate(async () => (await caches.keys()).length), 1);
 
+  // No service worker serves the tab of a first visit, and the nodes no longer have its modules.
+  await ann.getByRole("button", { name: "Settings" }).click();
+  await ann.getByText("Rookery was updated.").waitFor();
   await ann.goto("about:blank");
   await changeVersion(ann, ofAnn);
   await say(bob, "A new wolpertinger");
