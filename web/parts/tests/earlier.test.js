@@ -45,12 +45,20 @@ const readable = (device, message, receive) => eventually(async () => {
   return device.seal.open(message).catch(() => undefined);
 });
 
-/** Gives all devices time for an answer. @param {() => Promise<void>} receive */
-async function quiet(receive) {
-  for (let turn = 0; turn < 10; turn++) {
+/**
+ * Waits until a device has looked at all questions that it has, and delivers its answers. The marker is a question of
+ * another user for all messages, which devices drop. The second marker is dropped after a whole pass over the questions.
+ *
+ * @param {Device} device @param {Device} other Sends the markers. @param {() => Promise<void>} receive
+ */
+async function answersOf(device, other, receive) {
+  const to = /** @type {const} */ (`u:${device.user}`);
+  for (let marker = 0; marker < 2; marker++) {
+    const { mid } = device.node.send(other.user, { to, ...await other.seal.close(to, { kind: ".missing", body: '{"all":true}' }) });
     await receive();
-    await new Promise((resolve) => setTimeout(resolve, 150));
+    await eventually(async () => !(await device.store.read("tasks", { from: mid, to: mid })).length);
   }
+  await receive();
 }
 
 test("a new device gets the stored messages of another one, also those that no node has", async (t) => {
@@ -92,7 +100,7 @@ test("a message that no device of the user can read comes again from its sender"
     // The invitation, and the question.
     return node.messages.filter(({ from, to, kind }) => from === "bob" && to === "u:ann" && kind === ".mls").length === 2;
   });
-  await quiet(receive);
+  await answersOf(ann, tablet, receive);
   await assert.rejects(tablet.seal.open(/** @type {any} */ (message)), /no key/);
   await ann.seal.verify("bob", false);
   assert.deepEqual(await readable(tablet, message, receive), { kind: "text", body: "while you were away" });
@@ -119,6 +127,6 @@ test("a member whose device was missing gets a message of the group, a later mem
     await receive();
     return node.messages.some(({ from, kind }) => from === "eve" && kind === ".mls");
   });
-  await quiet(receive);
+  await answersOf(ann, bob, receive);
   await assert.rejects(eve.seal.open(/** @type {any} */ (message)), /no key/);
 });
