@@ -97,7 +97,7 @@ impl Files {
         }
     }
 
-    /// Writes the files for offline use into the service worker, as a JSON object of paths and tags.
+    /// Writes the files for offline use into the service worker, as JSON: tags by paths.
     fn with_list(&self, worker: &[u8]) -> Bytes {
         let mut paths = self.source.list();
         if paths.iter().any(|path| path.starts_with(ASSETS)) {

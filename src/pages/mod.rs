@@ -66,7 +66,7 @@ struct Pages {
     demo: Vec<DemoAccount>,
 }
 
-/// Returns a warning if a node with this `http.chat_files` has no web chat, or not the intended one.
+/// Returns a warning if a node with this `http.chat_files` has no web chat, or another one.
 pub fn warning(files: Option<&path::Path>) -> Option<String> {
     warning_of(&Source::new(files.map(PathBuf::from)))
 }
