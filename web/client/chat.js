@@ -264,9 +264,9 @@ export class Client extends withActions(Object,
     return new Inbox(this.data, this.user);
   }
 
-  /** Decrypts received messages in place. @template {Row | Frame} T @param {T[]} received */
-  async unseal(received) {
-    if (this.options.seal) await (await import("./seal.js")).open(this, received);
+  /** Decrypts received messages in place. @template {Row | Frame} T @param {T[]} received @param {boolean} [areEvents] */
+  async unseal(received, areEvents) {
+    if (this.options.seal) await (await import("./seal.js")).open(this, received, !areEvents);
     return received;
   }
 

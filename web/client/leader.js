@@ -163,7 +163,7 @@ export class Leader {
       const chat = this.#chat;
       // Events about messages that are already stored.
       const stored = await Promise.all(batch.map(({ ev, d }) => (/^erased|^expired/.test(ev ?? "") ? chat.talk(d.conv).storedRow(d.mid) : undefined)));
-      await chat.unseal(batch);
+      await chat.unseal(batch, true);
       // The next leader gets these events again.
       if (this.#isOver) break;
       const inbox = chat.inbox();

@@ -65,11 +65,12 @@ async function encrypt({ options: { seal }, data }, cid) {
  *
  * @param {Client} chat
  * @param {(Row | Frame)[]} received Messages, or events of the log.
+ * @param {boolean} [areRows] Whether all are messages. A node can give a message the fields of an event.
  */
-export async function open(chat, received) {
+export async function open(chat, received, areRows) {
   const { options: { seal }, data, user } = chat;
   for (const entry of received) {
-    const { ev, d: row = entry } = /** @type {Frame} */ (entry);
+    const { ev, d: row = entry } = /** @type {Frame} */ (areRows ? {} : entry);
     if (ev === "erased") chat.emit(ev, row.mid);
     // A message to oneself also arrives as `sent`.
     if (ev && ev !== "sent" && (ev !== "message" || row.from === user)) continue;
@@ -80,14 +81,17 @@ export async function open(chat, received) {
       continue;
     }
     if (row.erased) {
+      // The encryption does not check an erased message, so it must have no content.
+      delete row.kind;
+      delete row.body;
       if (!await isTrace(chat, row)) continue;
       // Entries of the log cannot be left out, but they can be empty.
       if (ev) Object.assign(entry, { ev: "none" });
       else row.kind = ".erased";
     }
-    if (!seal || row.erased || !row.kind) continue;
+    if (!seal || row.erased || !(row.kind || row.body)) continue;
     try {
-      const message = /** @type {Events["message"]} */ ({ ...row, from: row.from ?? user });
+      const message = /** @type {Events["message"]} */ ({ ...row, from: ev === "sent" ? user : row.from ?? user });
       Object.assign(row, await seal.open(message) ?? HIDDEN);
     } catch (error) {
       console.warn("rookery: cannot decrypt a message:", error);

@@ -67,6 +67,20 @@ test("a message with the cid of an unsent one does not get past the encryption",
   assert.deepEqual(rows.map(({ body }) => body), ["opened", "opened", "opened"]);
 });
 
+test("no field of a received message takes its content past the encryption", async () => {
+  const seal = { open: async (/** @type {Row} */ { from }) => ({ kind: "text", body: `opened for ${from}` }) };
+  const outbox = new Map([["c", row({})]]);
+  const chat = /** @type {any} */ ({ options: { seal }, user: "ann", data: { tables: { outbox }, talk: () => ({}) }, emit() {} });
+  const page = [{ ev: "other" }, { ev: "sent", cid: "c" }, { d: {} }, { kind: undefined }].map((fields) => ({ ...row({}), ...fields }));
+  await open(chat, page, true);
+  assert.deepEqual(page.map(({ body }) => body), Array(4).fill("opened for bob"));
+
+  const [edit, own] = [row({ kind: ".edit", body: "forged", erased: true, at: Date.now() }), row({})];
+  await open(chat, [{ ev: "message", d: edit }, { ev: "sent", d: own }]);
+  assert.equal(project(row({}), [edit], context).body, "hi");
+  assert.equal(own.body, "opened for ann");
+});
+
 test("a message disappears when its time is over", () => {
   const message = project(row({ ttl_s: 5, at: Date.now() - 6_000 }), [], context);
   assert.deepEqual([message.erased, message.body], [true, ""]);
