@@ -8,14 +8,18 @@ import * as zip from "@zip.js/zip.js/lib/zip-core-custom.js";
  * @typedef {object} ZipEntry
  * @property {string} name Path with `/`. Only a name: nothing is ever written there.
  * @property {number} size Bytes after unpacking, as the archive claims. Unpacking fails if there are more.
- * @property {zip.FileEntry} file
+ * @property {number} directory Offset of the central directory.
+ * @property {number} start Offset of the file's record in it. The whole entry of zip.js would need up to 8 KB of memory.
+ * @property {number} end End of this record.
  */
 
 /** Problem of a file that the user has chosen. The text names cause and remedy. */
 export class ArchiveError extends Error {}
 
-/** Most files and folders. zip.js needs up to 8 KB of memory for each. */
-const ENTRIES_MAX = 70_000;
+/** Most files and folders. */
+const ENTRIES_MAX = 200_000;
+/** Record of the central directory without its name, extra field and comment, in bytes. */
+const RECORD_SIZE = 46;
 /** Largest central directory, in bytes. */
 const DIRECTORY_MAX = 64 * 1_048_576;
 /** Archives whose files are together larger than this must not shrink them to less than a hundredth. */
@@ -49,6 +53,25 @@ class BoundedReader extends zip.BlobReader {
   }
 }
 
+/** Reader whose central directory has only the record of one file. zip.js cannot otherwise skip the records before it. */
+class EntryReader extends zip.BlobReader {
+  #entry;
+
+  /** @param {Blob} blob @param {ZipEntry} entry */
+  constructor(blob, entry) {
+    super(blob);
+    this.#entry = entry;
+  }
+
+  /** @override @param {number} offset @param {number} length */
+  readUint8Array(offset, length) {
+    const { directory, start, end } = this.#entry;
+    // The search for the end of the archive can begin at the same offset.
+    const isDirectory = offset === directory && offset + length < this.size;
+    return isDirectory ? super.readUint8Array(directory + start, Math.min(length, end - start)) : super.readUint8Array(offset, length);
+  }
+}
+
 /**
  * Lists the files of an archive, without folders.
  *
@@ -58,17 +81,21 @@ class BoundedReader extends zip.BlobReader {
 export async function listZip(blob) {
   /** @type {ZipEntry[]} */
   const entries = [];
-  let count = 0;
+  const reader = new zip.ZipReader(new BoundedReader(blob), OPTIONS);
+  let [count, packed, end] = [0, 0, 0];
   try {
-    for await (const file of new zip.ZipReader(new BoundedReader(blob), OPTIONS).getEntriesGenerator()) {
+    for await (const file of reader.getEntriesGenerator()) {
       if (++count > ENTRIES_MAX) throw new ArchiveError(TOO_MANY);
       const name = file.filename.replaceAll("\\", "/").normalize("NFC");
-      if (!file.directory && !name.endsWith("/")) entries.push({ name, size: file.uncompressedSize, file });
+      const start = end;
+      end += RECORD_SIZE + file.rawFilename.length + file.rawExtraField.length + file.rawComment.length;
+      if (file.directory || name.endsWith("/")) continue;
+      packed += file.compressedSize;
+      entries.push({ name, size: file.uncompressedSize, directory: reader.directoryOffset ?? 0, start, end });
     }
   } catch (error) {
     throw error instanceof ArchiveError ? error : new ArchiveError(await reasonOf(error, blob), { cause: error });
   }
-  const packed = entries.reduce((sum, { file }) => sum + file.compressedSize, 0);
   const total = entries.reduce((sum, { size }) => sum + size, 0);
   if (packed > blob.size || (total > BOMB_SIZE && total > BOMB_RATIO * blob.size)) throw new ArchiveError(BOMB);
   return entries;
@@ -96,7 +123,9 @@ async function reasonOf(error, blob) {
  * @param {{ signal?: AbortSignal }} [options]
  * @returns {Promise<Blob>}
  */
-export async function unzip(blob, { name, size, file }, { signal } = {}) {
+export async function unzip(blob, entry, { signal } = {}) {
+  const { name, size } = entry;
+  const file = await fileOf(blob, entry);
   if (file.encrypted) throw new ArchiveError(LOCKED);
   if (file.compressionMethod !== STORED && file.compressionMethod !== DEFLATED) {
     throw new ArchiveError(`“${name.split("/").pop()}” is compressed in a way that browsers cannot read. Unpack the ZIP file, and choose the files in it.`);
@@ -111,4 +140,16 @@ export async function unzip(blob, { name, size, file }, { signal } = {}) {
     signal?.throwIfAborted();
     throw new ArchiveError(DAMAGED, { cause: error });
   }
+}
+
+/** Returns the entry of zip.js for a listed file. @param {Blob} blob @param {ZipEntry} entry @returns {Promise<zip.FileEntry>} */
+async function fileOf(blob, entry) {
+  try {
+    for await (const file of new zip.ZipReader(new EntryReader(blob, entry), OPTIONS).getEntriesGenerator()) {
+      if (!file.directory) return file;
+    }
+  } catch (error) {
+    throw new ArchiveError(DAMAGED, { cause: error });
+  }
+  throw new ArchiveError(DAMAGED);
 }

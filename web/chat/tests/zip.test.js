@@ -51,8 +51,10 @@ test("an archive is still found behind other bytes and before a comment", async 
 
 test("more files than an old archive can count", async () => {
   const names = Array.from({ length: 65_536 }, (_, index) => `${index}`);
-  const blob = await zip(Object.fromEntries(names.map((name) => [name, ""])), false);
-  assert.equal((await listZip(blob)).length, 65_536);
+  const blob = await zip(Object.fromEntries(names.map((name) => [name, name === "65535" ? "last" : ""])), false);
+  const entries = await listZip(blob);
+  assert.equal(entries.length, 65_536);
+  assert.equal(await (await unzip(blob, entries[65_535])).text(), "last");
 });
 
 test("another program reads the archive, and its archives are read", async (context) => {
@@ -123,17 +125,17 @@ test("a list of files that would fill the memory is refused before it is read", 
   end.write("PK\x05\x06");
   end.writeUInt16LE(1, 10);
   end.writeUInt32LE(size, 12);
-  await assert.rejects(listZip(new Blob(["PK\x01\x02", new Uint8Array(size - 4), end])), /more than 70,000 files/);
+  await assert.rejects(listZip(new Blob(["PK\x01\x02", new Uint8Array(size - 4), end])), /more than 200,000 files/);
 });
 
 test("an archive with too many files is refused", async () => {
   const one = Buffer.from(await (await zip({ a: "" })).arrayBuffer());
   const [directory, end] = [one.indexOf("PK\x01\x02"), one.indexOf("PK\x05\x06")];
-  const records = Buffer.concat(Array(70_001).fill(one.subarray(directory, end)));
+  const records = Buffer.concat(Array(200_001).fill(one.subarray(directory, end)));
   // Old programs let the count of 16 bits overflow.
-  one.writeUInt16LE(70_001 % 65_536, end + 10);
+  one.writeUInt16LE(200_001 % 65_536, end + 10);
   one.writeUInt32LE(records.length, end + 12);
-  await assert.rejects(listZip(new Blob([one.subarray(0, directory), records, one.subarray(end)])), /more than 70,000 files/);
+  await assert.rejects(listZip(new Blob([one.subarray(0, directory), records, one.subarray(end)])), /more than 200,000 files/);
 });
 
 test("names that would be unsafe on a disk are only names, and folders are left out", async () => {
