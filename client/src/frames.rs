@@ -10,6 +10,7 @@ mod outline;
 
 use std::fmt;
 
+use rmp_serde::decode::ReadRefReader;
 use serde::de::{DeserializeOwned, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
@@ -104,8 +105,16 @@ pub fn decode_ok<T: DeserializeOwned>(bytes: &[u8], format: Format) -> Result<T,
 fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8], format: Format) -> Result<T, Unreadable> {
     Ok(match format {
         Format::Json => serde_json::from_slice(bytes)?,
-        Format::Msgpack => rmp_serde::from_slice(bytes)?,
+        Format::Msgpack => T::deserialize(&mut msgpack_reader(bytes))?,
     })
+}
+
+/// Returns a reader with the limit of nesting that JSON has. The library's own limit of 1,024 levels
+/// overflows the stack of a program without optimisation.
+fn msgpack_reader(bytes: &[u8]) -> rmp_serde::Deserializer<ReadRefReader<'_, [u8]>> {
+    let mut reader = rmp_serde::Deserializer::from_read_ref(bytes);
+    reader.set_max_depth(128);
+    reader
 }
 
 fn pack<D: Serialize + ?Sized>(format: Format, id: Option<u64>, op: &str, d: &D) -> Vec<u8> {

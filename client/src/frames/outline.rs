@@ -23,9 +23,7 @@ fn field<T: for<'de> Deserialize<'de>>(name: &str, bytes: &[u8], format: Format)
         Format::Json => {
             reader.deserialize(&mut serde_json::Deserializer::from_slice(bytes)).is_err()
         }
-        Format::Msgpack => {
-            reader.deserialize(&mut rmp_serde::Deserializer::from_read_ref(bytes)).is_err()
-        }
+        Format::Msgpack => reader.deserialize(&mut super::msgpack_reader(bytes)).is_err(),
     };
     found
 }
