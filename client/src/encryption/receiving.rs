@@ -26,12 +26,21 @@ impl Encryption {
 impl Shared {
     async fn open(&self, mut event: Event) -> Option<(Event, Protection)> {
         let protection = match &mut event {
-            Event::Message { message, .. } if !message.erased => {
+            // A node could pass clear text off as an erased message, which is not checked.
+            Event::Message { message, .. } if message.erased => {
+                message.body.clear();
+                Protection::None
+            }
+            Event::Sent { sent, .. } if sent.erased => {
+                sent.body.iter_mut().for_each(String::clear);
+                Protection::None
+            }
+            Event::Message { message, .. } => {
                 let about = (message.mid.as_str(), message.conv.as_str(), message.from.as_str());
                 let when = (message.at, message.ttl_s);
                 self.open_body(about, when, &mut message.kind, &mut message.body).await?
             }
-            Event::Sent { sent, .. } if !sent.erased => {
+            Event::Sent { sent, .. } => {
                 let user = self.lock().rules().user().to_owned();
                 let about = (sent.mid.as_str(), sent.conv.as_str(), user.as_str());
                 let when = (sent.at, sent.ttl_s);
