@@ -5,60 +5,24 @@
 //! power cut. If the kernel does not know the call, sled uses `fsync` instead. A system-call filter
 //! of this process therefore answers the call with `ENOSYS`. Nothing else in the program uses the
 //! call. Child processes inherit the filter, and nothing can remove it.
+//!
+//! On other systems, sled always uses `fsync`.
 
-use std::collections::BTreeMap;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+#[cfg(target_os = "linux")]
+mod filter;
 
-use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, TargetArch};
+#[cfg(target_os = "linux")]
+pub use filter::{install_real_fsync, real_fsync_installed};
 
-use super::StoreError;
-
-const ENOSYS: u32 = 38;
-
-/// Number of the system call `sync_file_range` on this processor.
-const SYNC_FILE_RANGE: i64 = if cfg!(target_arch = "x86_64") { 277 } else { 84 };
-
-static INSTALLED: AtomicBool = AtomicBool::new(false);
-static INSTALLING: Mutex<()> = Mutex::new(());
-
-/// Installs the filter in all threads of this process. Call it first in `main`. A second call does
-/// nothing.
-pub fn install_real_fsync() -> Result<(), StoreError> {
-    let _one = INSTALLING.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-    if INSTALLED.load(Ordering::Acquire) {
-        return Ok(());
-    }
-    let before = filters();
-    let refuse = |why: String| StoreError::NoFilter { why };
-    let program = program().map_err(|error| refuse(error.to_string()))?;
-    seccompiler::apply_filter_all_threads(&program).map_err(|error| refuse(error.to_string()))?;
-    // Kernels before 5.10 do not report the number of filters. Then only the result of the library
-    // counts.
-    if let (Some(before), Some(after)) = (before, filters())
-        && after <= before
-    {
-        return Err(refuse(format!("the kernel still reports {after} filters")));
-    }
-    INSTALLED.store(true, Ordering::Release);
+/// Does nothing, because only Linux needs a filter.
+#[cfg(not(target_os = "linux"))]
+pub const fn install_real_fsync() -> Result<(), super::StoreError> {
     Ok(())
 }
 
-/// Returns whether the filter is installed. sled's flush then uses `fsync`.
+/// Returns `true`, because sled's flush uses `fsync` on this system.
+#[cfg(not(target_os = "linux"))]
 #[must_use]
-pub fn real_fsync_installed() -> bool {
-    INSTALLED.load(Ordering::Acquire) && filters() != Some(0)
-}
-
-fn program() -> Result<BpfProgram, seccompiler::BackendError> {
-    let arch = TargetArch::try_from(std::env::consts::ARCH)?;
-    let always = BTreeMap::from([(SYNC_FILE_RANGE, vec![])]);
-    SeccompFilter::new(always, SeccompAction::Allow, SeccompAction::Errno(ENOSYS), arch)?.try_into()
-}
-
-/// Returns the number of system-call filters of this thread, if the kernel reports it.
-fn filters() -> Option<u32> {
-    let status = std::fs::read_to_string("/proc/thread-self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("Seccomp_filters:"))?;
-    line.trim().parse().ok()
+pub const fn real_fsync_installed() -> bool {
+    true
 }

@@ -17,7 +17,7 @@ const FILE: u32 = 0o600;
 /// Makes this process create only private files and directories. sled and raft-engine choose other
 /// permissions, so the limit applies to the whole process.
 pub(super) fn create_private_files() {
-    rustix::process::umask(Mode::from_raw_mode(OTHERS));
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
 }
 
 /// Corrects the permissions of the data directory and of all files that a node writes in it. Earlier

@@ -358,7 +358,10 @@ impl Writer {
 /// Lowers the priority of this thread and of the threads that it starts, such as sled's writers.
 /// Messages then never wait for a checkpoint.
 pub(super) fn yield_to_others() {
-    if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
+    // Other systems have one priority for the whole process.
+    if cfg!(target_os = "linux")
+        && let Err(error) = rustix::process::setpriority_process(None, NICENESS)
+    {
         tracing::debug!(%error, "cannot lower the priority of a checkpoint thread");
     }
 }
