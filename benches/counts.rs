@@ -1,7 +1,7 @@
 //! Instruction counts: measures each step of a message in instructions, independent of other load.
 //!
 //! ```text
-//! cargo bench --bench counts
+//! cargo bench -p rookery-benches --bench counts
 //! ```
 //!
 //! Callgrind counts this program twice for each step, with different numbers of repetitions. The
@@ -9,7 +9,6 @@
 
 #![allow(clippy::expect_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "pieces/mod.rs"]
 mod pieces;
 
 use std::process::{Command, ExitCode};

@@ -1,12 +1,11 @@
 //! Step times: measures the duration of each step of a message.
 //!
 //! ```text
-//! cargo bench --bench hot
+//! cargo bench -p rookery-benches --bench hot
 //! ```
 
 #![allow(missing_docs, clippy::expect_used, reason = "a benchmark")]
 
-#[path = "pieces/mod.rs"]
 mod pieces;
 
 use std::time::Duration;

@@ -67,9 +67,6 @@ pub mod node;
 pub mod pages;
 pub mod push;
 pub mod rest;
-#[cfg(test)]
-#[path = "../tests/cluster/schema_check.rs"]
-mod schema_check;
 mod schemas;
 pub mod tls;
 mod traffic;

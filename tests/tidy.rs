@@ -417,18 +417,51 @@ fn crate_actors_uses_no_interface_of_the_server() {
     check(complaints, "keep HTTP, WebSocket, JSON and command line out of crate `actors`");
 }
 
-#[test]
-fn nodes_are_built_without_mls() {
-    let arguments = ["tree", "--package", "rookery", "--edges", "normal", "--prefix", "none"];
+/// Returns the lines of `cargo tree`, each with a package and its features.
+fn tree(arguments: &str) -> BTreeSet<String> {
     let mut command = std::process::Command::new(env!("CARGO"));
-    let output = command.args(arguments).arg("--offline").current_dir(root()).output().unwrap();
+    command.args(["tree", "--offline", "--prefix", "none", "--format", "{p} [{f}]"]);
+    let output = command.args(arguments.split(' ')).current_dir(root()).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let tree = String::from_utf8(output.stdout).unwrap();
-    assert!(tree.contains("rookery-client "), "{tree}");
-    let found = tree.lines().filter(|line| line.contains("mls") || line.contains("e2ee"));
+    tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
+#[test]
+fn the_clients_among_the_examples_reuse_the_crates_of_the_nodes() {
+    /// Small crates with more features for the encryption.
+    const DIFFERENT: &[&str] =
+        &["cipher", "const-oid", "crypto-common", "hybrid-array", "rand_chacha", "rookery-client"];
+    let name = |line: &str| line.split(' ').next().unwrap_or_default().to_owned();
+    let clients = tree("--package rookery-example-chat --package rookery-example-load");
+    let clients: BTreeSet<String> = clients.iter().map(|line| name(line)).collect();
+    assert!(clients.contains("tokio") && !clients.contains("rookery"), "{clients:?}");
+    let (nodes, examples) = (tree("--edges normal,build"), tree("--edges normal,build,dev"));
+    let again = nodes.difference(&examples).filter(|line| clients.contains(&name(line)));
     check(
-        found.map(str::to_owned).collect(),
+        again.filter(|line| !DIFFERENT.contains(&name(line).as_str())).cloned().collect(),
+        "examples switch on more features in these crates: add them to Cargo.toml's [dependencies]",
+    );
+}
+
+#[test]
+fn nodes_are_built_without_mls() {
+    let tree = tree("--package rookery --edges normal");
+    assert!(tree.iter().any(|line| line.starts_with("rookery-client ")), "{tree:?}");
+    let found = tree.into_iter().filter(|line| line.contains("mls") || line.contains("e2ee"));
+    check(
+        found.collect(),
         "keep end-to-end encryption out of the nodes, behind a feature that only clients enable",
+    );
+}
+
+#[test]
+fn no_module_is_included_from_another_folder() {
+    let includes = |text: &str| text.lines().any(|line| line.starts_with("#[path = \"../"));
+    let found = sources().into_iter().filter(|(_, text)| includes(text));
+    check(
+        found.map(|(name, _)| name).collect(),
+        "move the shared code to the test kit or a library",
     );
 }
 

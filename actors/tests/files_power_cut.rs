@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
 
 use actors::files::{Disk, DiskOptions, MediaKey, Plan, UploadName};
 use actors::ids::{Timestamp, UserId};
@@ -42,7 +41,7 @@ async fn confirmed_bytes_and_files_survive_a_power_cut() {
         confirmed.insert(numbers.next()??, numbers.next()??);
         Some(confirmed.len() as u64)
     };
-    while take(&output.recv_timeout(Duration::from_secs(60)).unwrap()) < Some(FILES) {}
+    while take(&output.recv_timeout(testbase::PATIENCE).unwrap()) < Some(FILES) {}
     let device = device.cut(child);
     for line in output.iter() {
         take(&line);

@@ -29,8 +29,8 @@ use actors::shard::worker::Settings;
 use actors::store::{DiskTrust, Durability, StoreError, StoreOptions};
 use actors::user::rules::Limits;
 use raft::eraftpb::{Message, MessageType};
+use testbase::PATIENCE;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3_600);
 
 async fn start(data: &tempfile::TempDir, clock: Arc<dyn Clock>) -> Node {

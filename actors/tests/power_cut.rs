@@ -257,7 +257,7 @@ fn cut(mode: Mode) -> Option<After> {
     let output = lines(&mut child);
     let mut answered = Answered::default();
     while !answered.enough(mode) {
-        let line = output.recv_timeout(Duration::from_secs(60)).expect("the child process writes");
+        let line = output.recv_timeout(testbase::PATIENCE).expect("the child process writes");
         answered.take(&line);
     }
     let disk = disk.cut(child);

@@ -153,7 +153,7 @@ fn a_start_with_few_open_files_moves_no_data() {
 #[test]
 fn a_start_with_few_threads_moves_no_data() {
     if !geteuid().is_root() {
-        eprintln!("skipped: only root can start a process of a user without other processes");
+        testbase::skip("only root can start a process of a user without other processes");
         return;
     }
     let child = |dir: &Path, limit| {
@@ -166,7 +166,7 @@ fn a_start_with_few_threads_moves_no_data() {
         child(Path::new("/"), 100).env_remove(DIR).output()
     };
     if let Err(error) = started {
-        eprintln!("skipped: another user cannot run this program: {error}");
+        testbase::skip(&format!("another user cannot run this program: {error}"));
         return;
     }
     let limits: Vec<u64> = (2..=40).step_by(3).chain([60]).collect();
@@ -189,7 +189,7 @@ fn a_start_on_a_full_disk_moves_no_data() {
     let mount = ["-t", "tmpfs", "-o", "size=64m", "tmpfs"];
     let mounted = Command::new("mount").args(mount).arg(disk.0.path()).output();
     if !mounted.as_ref().is_ok_and(|output| output.status.success()) {
-        eprintln!("skipped: cannot mount a file system; run as root: {mounted:?}");
+        testbase::skip(&format!("cannot mount a file system; run as root: {mounted:?}"));
         return;
     }
     let (data, ballast) = (disk.0.path().join("data"), disk.0.path().join("ballast"));

@@ -14,11 +14,11 @@ use actors::clock;
 use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
+use testkit::cluster::ports::Block;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
 use crate::Stage;
-use crate::nodes::free_ports;
 
 /// Maximum start time. The Erlang runtime needs some seconds.
 const READY_WITHIN: Duration = Duration::from_secs(60);
@@ -57,6 +57,7 @@ pub(crate) struct Ejabberd {
     pub(crate) port: u16,
     shell: Child,
     dir: TempDir,
+    _ports: Block,
 }
 
 impl Drop for Ejabberd {
@@ -79,8 +80,8 @@ impl Ejabberd {
     /// Starts the server, and waits until it listens.
     pub(crate) async fn start(stage: &Stage, ctl: &PathBuf) -> anyhow::Result<Self> {
         let dir = TempDir::with_prefix_in("ejabberd-", &stage.out)?;
-        let ports = free_ports(2)?;
-        let port = ports[0];
+        let ports = Block::reserve();
+        let port = ports.port();
         let at = |name: &str| dir.path().join(name);
         for name in ["config", "logs", "spool"] {
             fs::create_dir(at(name))?;
@@ -102,7 +103,7 @@ impl Ejabberd {
         // server.
         let control = format!(
             "ERL_DIST_PORT={}\nINET_DIST_INTERFACE=127.0.0.1\nERLANG_NODE=rookery-bench@localhost\n",
-            ports[1]
+            port + 1
         );
         fs::write(at("config/ejabberdctl.cfg"), control)?;
         let log = fs::File::create(at("out.log"))?;
@@ -113,7 +114,7 @@ impl Ejabberd {
         shell.env("SCRIPT", ctl).env("HOME", dir.path());
         shell.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).process_group(0);
         let shell = shell.spawn().context("cannot start a shell")?;
-        let started = Self { port, shell, dir };
+        let started = Self { port, shell, dir, _ports: ports };
         let begin = clock::monotonic();
         while TcpStream::connect(("127.0.0.1", port)).await.is_err() {
             if begin.elapsed() > READY_WITHIN {

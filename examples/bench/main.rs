@@ -20,8 +20,6 @@ mod machine;
 mod nginx;
 mod nodes;
 mod parts;
-#[path = "../../tests/chaos/report/pen.rs"]
-mod pen;
 mod plot;
 mod report;
 mod xmpp;

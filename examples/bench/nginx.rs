@@ -11,11 +11,11 @@ use std::time::Duration;
 use actors::clock;
 use anyhow::Context;
 use tempfile::TempDir;
+use testkit::cluster::ports::Block;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
 use crate::Stage;
-use crate::nodes::free_ports;
 
 /// Maximum start time.
 const READY_WITHIN: Duration = Duration::from_secs(10);
@@ -50,6 +50,7 @@ pub(crate) struct Nginx {
     pub(crate) port: u16,
     _process: Child,
     _dir: TempDir,
+    _ports: Block,
 }
 
 /// Returns the path of `nginx`, if it is installed.
@@ -64,7 +65,8 @@ impl Nginx {
     /// Starts the server, and waits until it listens.
     pub(crate) async fn start(stage: &Stage, program: &Path) -> anyhow::Result<Self> {
         let dir = TempDir::with_prefix_in("nginx-", &stage.out)?;
-        let port = free_ports(1)?[0];
+        let ports = Block::reserve();
+        let port = ports.port();
         fs::create_dir(dir.path().join("files"))?;
         let settings = SETTINGS.replace("DIR", &dir.path().to_string_lossy());
         let config = dir.path().join("nginx.conf");
@@ -82,6 +84,6 @@ impl Nginx {
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        Ok(Self { port, _process: process, _dir: dir })
+        Ok(Self { port, _process: process, _dir: dir, _ports: ports })
     }
 }

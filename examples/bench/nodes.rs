@@ -1,31 +1,27 @@
 //! Benchmark cluster: node processes on loopback, which end with the measurement.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::Command;
 use std::time::Duration;
 
 use actors::clock;
 use anyhow::Context;
-use http_body_util::{BodyExt, Empty};
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
-use rand::Rng;
 use rookery::admin::ClusterView;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tempfile::TempDir;
-use tokio::process::{Child, Command};
+use testkit::cluster::NodeProcess;
+use testkit::cluster::ports::{Addresses, Block, NODES_MAX};
+use testkit::cluster::probe::get;
+use testkit::deadline::PATIENCE;
 
 use crate::Stage;
 
 pub(crate) const SECRET: &str = "bench-only-bench-only-bench-only-bench-only";
 pub(crate) const NAME: &str = "bench";
 const CONFIG: &str = "cluster.toml";
-/// Maximum time until a new cluster serves requests.
-const READY_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum wait for an even distribution of leaders. After it, the measurement starts anyway.
 const SPREAD_WITHIN: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(50);
@@ -36,13 +32,13 @@ const TICKS_PER_SECOND: f64 = 100.0;
 pub(crate) struct Nodes {
     nodes: Vec<Node>,
     dir: TempDir,
+    _ports: Vec<Block>,
 }
 
 struct Node {
     name: String,
-    client: u16,
-    admin: u16,
-    process: Option<Child>,
+    addresses: Addresses,
+    process: Option<NodeProcess>,
 }
 
 /// Resident memory of all nodes together, in bytes.
@@ -57,15 +53,14 @@ impl Nodes {
     /// Starts a cluster with default settings, and waits until it serves requests.
     pub(crate) async fn start(stage: &Stage, count: usize) -> anyhow::Result<Self> {
         let dir = TempDir::with_prefix_in("nodes-", &stage.out)?;
-        let ports = free_ports(3 * count)?;
-        let mut nodes: Vec<Node> = Vec::new();
-        for index in 0..count {
-            let name = char::from(b'a' + u8::try_from(index)?).to_string();
-            let (client, admin) = (ports[3 * index], ports[3 * index + 1]);
-            nodes.push(Node { name, client, admin, process: None });
-        }
-        fs::write(dir.path().join(CONFIG), settings(&nodes, &ports, dir.path())?)?;
-        let mut cluster = Self { nodes, dir };
+        let ports: Vec<Block> =
+            (0..count.div_ceil(NODES_MAX.into())).map(|_| Block::reserve()).collect();
+        let node =
+            |(name, addresses): (char, _)| Node { name: name.into(), addresses, process: None };
+        let addresses = ports.iter().flat_map(Block::nodes).take(count);
+        let nodes: Vec<Node> = ('a'..).zip(addresses).map(node).collect();
+        fs::write(dir.path().join(CONFIG), settings(&nodes, dir.path())?)?;
+        let mut cluster = Self { nodes, dir, _ports: ports };
         for index in 0..count {
             cluster.launch(stage, index)?;
         }
@@ -75,15 +70,12 @@ impl Nodes {
 
     fn launch(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
         let node = &mut self.nodes[index];
-        let log = fs::File::create(self.dir.path().join(format!("{}.log", node.name)))?;
+        let (config, log) = (self.dir.path().join(CONFIG), format!("{}.log", node.name));
         let mut command = Command::new(&stage.rookery);
-        command.arg("node").arg("--config").arg(self.dir.path().join(CONFIG));
-        // Standard input closes when this program ends for any reason. The node then ends too.
-        command.args(["--name", &node.name, "--exit-with-stdin"]).stdin(Stdio::piped());
-        command.stdout(log.try_clone()?).stderr(log).process_group(0).kill_on_drop(true);
-        let child = command.spawn();
-        let child = child.with_context(|| format!("cannot start {}", stage.rookery.display()))?;
-        node.process = Some(child);
+        command.process_group(0);
+        let process = NodeProcess::spawn(command, &node.name, &config, &self.dir.path().join(log));
+        let process = process.with_context(|| format!("cannot start {}", stage.rookery.display()));
+        node.process = Some(process?);
         Ok(())
     }
 
@@ -108,9 +100,9 @@ impl Nodes {
                 }
             }
             anyhow::ensure!(
-                begin.elapsed() < READY_WITHIN,
+                begin.elapsed() < PATIENCE,
                 "the cluster is not ready after {} s: {}",
-                READY_WITHIN.as_secs(),
+                PATIENCE.as_secs(),
                 self.last_words()
             );
             tokio::time::sleep(POLL).await;
@@ -119,7 +111,7 @@ impl Nodes {
 
     async fn serve(&self) -> bool {
         for node in &self.nodes {
-            if get(node.client, "/readyz").await.is_none() {
+            if get(node.addresses.client, "/readyz").await.is_none() {
                 return false;
             }
         }
@@ -129,8 +121,7 @@ impl Nodes {
     fn check_living(&mut self) -> anyhow::Result<()> {
         let mut dead = None;
         for node in &mut self.nodes {
-            let process = node.process.as_mut();
-            if let Some(Ok(Some(status))) = process.map(Child::try_wait) {
+            if let Some(status) = node.process.as_mut().and_then(NodeProcess::status) {
                 dead = Some((node.name.clone(), status));
             }
         }
@@ -155,20 +146,21 @@ impl Nodes {
 
     pub(crate) fn urls(&self) -> String {
         let urls: Vec<String> =
-            self.nodes.iter().map(|node| format!("http://127.0.0.1:{}", node.client)).collect();
+            self.nodes.iter().map(|node| format!("http://{}", node.addresses.client)).collect();
         urls.join(",")
     }
 
     async fn view(&self, index: usize) -> Option<ClusterView> {
-        serde_json::from_slice(&get(self.nodes[index].admin, "/admin/cluster").await?).ok()
+        serde_json::from_slice(&get(self.nodes[index].addresses.admin, "/admin/cluster").await?)
+            .ok()
     }
 
     /// Returns the metrics of a node in the text format of Prometheus.
     pub(crate) async fn metrics(&self, index: usize) -> anyhow::Result<String> {
         let node = &self.nodes[index];
-        let metrics = get(node.admin, "/metrics").await;
+        let metrics = get(node.addresses.admin, "/metrics").await;
         let metrics = metrics.with_context(|| format!("node {} shows no metrics", node.name))?;
-        Ok(String::from_utf8(metrics)?)
+        Ok(String::from_utf8(metrics.into())?)
     }
 
     /// Returns the node that leads the most shards.
@@ -183,28 +175,28 @@ impl Nodes {
     }
 
     /// Kills a node like `kill -9`.
-    pub(crate) fn kill(&mut self, index: usize) -> anyhow::Result<()> {
+    pub(crate) fn kill(&mut self, index: usize) {
         if let Some(process) = &mut self.nodes[index].process {
-            process.start_kill()?;
+            process.signal(Signal::KILL);
         }
-        Ok(())
     }
 
     /// Stops a node with SIGTERM, starts it again, and waits until the cluster is ready.
     pub(crate) async fn restart(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
         let mut process = self.nodes[index].process.take().context("the node is not running")?;
-        // `wait` would close standard input, which also stops the node.
-        let _input = process.stdin.take();
-        let pid = process.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-        kill_process(pid.context("the node has ended")?, Signal::TERM)?;
-        let status = process.wait().await?;
+        anyhow::ensure!(process.signal(Signal::TERM), "the node has ended");
+        let status = process.ended(PATIENCE).await.context("the node does not stop")?;
         anyhow::ensure!(status.success(), "the node ended ({status}): {}", self.last_words());
         self.launch(stage, index)?;
         self.ready().await
     }
 
+    fn processes(&self) -> impl Iterator<Item = &NodeProcess> {
+        self.nodes.iter().filter_map(|node| node.process.as_ref())
+    }
+
     pub(crate) fn pids(&self) -> impl Iterator<Item = u32> {
-        self.nodes.iter().filter_map(|node| node.process.as_ref()?.id())
+        self.processes().map(|process| process.pid().as_raw_pid().cast_unsigned())
     }
 
     /// Returns the CPU time of all nodes so far, in seconds.
@@ -223,69 +215,27 @@ impl Nodes {
 
     pub(crate) fn memory(&self) -> anyhow::Result<Memory> {
         let mut memory = Memory { rss: 0.0, pss: 0.0 };
-        for pid in self.pids() {
-            let rollup = fs::read_to_string(format!("/proc/{pid}/smaps_rollup"))?;
-            memory.rss += kib(&rollup, "Rss:") * 1_024.0;
-            memory.pss += kib(&rollup, "Pss:") * 1_024.0;
+        for process in self.processes() {
+            memory.rss += process.memory("smaps_rollup", "Rss")? as f64;
+            memory.pss += process.memory("smaps_rollup", "Pss")? as f64;
         }
         Ok(memory)
     }
 }
 
-fn kib(rollup: &str, key: &str) -> f64 {
-    let line = rollup.lines().find_map(|line| line.strip_prefix(key));
-    let value = line.and_then(|line| line.split_whitespace().next());
-    value.and_then(|value| value.parse().ok()).unwrap_or(0.0)
-}
-
-fn settings(nodes: &[Node], ports: &[u16], dir: &Path) -> Result<String, std::fmt::Error> {
+fn settings(nodes: &[Node], dir: &Path) -> Result<String, std::fmt::Error> {
     let mut text = format!(
         "[cluster]\nname = \"{NAME}\"\ncookie = \"{SECRET}\"\n\n[auth]\ntoken_secret = \
          \"{SECRET}\"\n"
     );
-    for (index, node) in nodes.iter().enumerate() {
+    for node in nodes {
         let data = toml::Value::String(dir.join(&node.name).to_string_lossy().into_owned());
         write!(
             text,
-            "\n[[node]]\nname = \"{}\"\nlisten = \"127.0.0.1:{}\"\nadmin_listen = \"127.0.0.1:{}\"\n\
-             cluster_listen = \"127.0.0.1:{}\"\ndata = {data}\n",
-            node.name,
-            node.client,
-            node.admin,
-            ports[3 * index + 2],
+            "\n[[node]]\nname = \"{}\"\nlisten = \"{}\"\nadmin_listen = \"{}\"\n\
+             cluster_listen = \"{}\"\ndata = {data}\n",
+            node.name, node.addresses.client, node.addresses.admin, node.addresses.link,
         )?;
     }
     Ok(text)
-}
-
-/// Returns the body of a successful GET request.
-async fn get(port: u16, path: &str) -> Option<Vec<u8>> {
-    let exchange = async {
-        let uri = format!("http://127.0.0.1:{port}{path}").parse().ok()?;
-        let client = Client::builder(TokioExecutor::new()).build_http::<Empty<bytes::Bytes>>();
-        let response = client.get(uri).await.ok()?;
-        let good = response.status().is_success();
-        let bytes = response.into_body().collect().await.ok()?.to_bytes();
-        good.then(|| bytes.to_vec())
-    };
-    tokio::time::timeout(Duration::from_secs(2), exchange).await.ok()?
-}
-
-/// Returns free ports below the range that the kernel uses for outgoing connections.
-pub(crate) fn free_ports(count: usize) -> anyhow::Result<Vec<u16>> {
-    let mut chance = rand::rng();
-    let mut ports = BTreeSet::new();
-    // All ports stay in use until the search ends, so that none is found twice.
-    let mut held = Vec::new();
-    for _ in 0..10_000 {
-        let port = chance.random_range(10_000..32_000);
-        if let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-            held.push(listener);
-            ports.insert(port);
-        }
-        if ports.len() == count {
-            return Ok(ports.into_iter().collect());
-        }
-    }
-    anyhow::bail!("no free ports between 10000 and 32000")
 }

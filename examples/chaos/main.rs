@@ -8,7 +8,7 @@
 //! cargo run --example chaos -- --minutes 10 --users 50 --rate 50 --upgrade
 //! ```
 //!
-//! The modules are those of the tests in `tests/chaos`. The first command also checks the history
+//! The first command also checks the history
 //! that it records. The second adds a large group; most of its members connect only after the last
 //! message. The third encrypts all messages, while devices join and leave. The fourth checks a recorded
 //! history. Other programs can record one in the same format. The fifth begins with an older version
@@ -17,36 +17,6 @@
 #![allow(clippy::expect_used, reason = "a broken promise is a panic")]
 #![allow(clippy::print_stdout, reason = "a program for the command line")]
 
-#[path = "../../tests/simulation/chance.rs"]
-#[expect(dead_code, reason = "simulations draw more of it")]
-mod chance;
-#[path = "../../tests/chaos/checker.rs"]
-mod checker;
-#[path = "../../tests/chaos/cluster.rs"]
-mod cluster;
-#[path = "../../tests/cluster/disks.rs"]
-mod disks;
-#[path = "../../tests/chaos/encrypted.rs"]
-mod encrypted;
-#[path = "../../tests/chaos/history.rs"]
-mod history;
-#[path = "../../tests/chaos/judging.rs"]
-mod judging;
-#[path = "../../tests/chaos/nemesis.rs"]
-mod nemesis;
-#[path = "../../tests/chaos/person.rs"]
-mod person;
-#[path = "../../tests/chaos/proxy.rs"]
-mod proxy;
-#[path = "../../tests/chaos/recorder.rs"]
-mod recorder;
-#[path = "../../tests/chaos/report.rs"]
-mod report;
-#[path = "../../tests/cluster/resource_limits.rs"]
-mod resource_limits;
-#[path = "../../tests/chaos/run.rs"]
-mod run;
-
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::Duration;
@@ -54,9 +24,7 @@ use std::time::Duration;
 use clap::Parser;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use rand::Rng;
-
-use nemesis::{FAULTS, Fault, KILLS};
-use run::Plan;
+use testkit::chaos::{FAULTS, Fault, Judgement, KILLS, Plan, judge, run};
 
 /// Lets a cluster of real processes fail in many ways while hundreds of clients chat, and finds
 /// messages that are lost, duplicated or out of order
@@ -151,7 +119,7 @@ fn fault() -> impl TypedValueParser<Value = Fault> {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let judged = match &arguments.check {
-        Some(history) => judging::judge(history, &arguments.report, None),
+        Some(history) => judge(history, &arguments.report, None),
         None => play(&arguments),
     };
     match judged {
@@ -167,7 +135,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn play(arguments: &Arguments) -> Result<judging::Judgement, String> {
+fn play(arguments: &Arguments) -> Result<Judgement, String> {
     let program = match &arguments.rookery {
         Some(program) => program.clone(),
         None => build()?,
@@ -199,9 +167,9 @@ fn play(arguments: &Arguments) -> Result<judging::Judgement, String> {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| error.to_string())?;
-    let ended = runtime.block_on(run::run(&plan, |line| println!("{line}")));
+    let ended = runtime.block_on(run(&plan, |line| println!("{line}")));
     drop(runtime);
-    judging::judge(&plan.history, &arguments.report, ended.err())
+    judge(&plan.history, &arguments.report, ended.err())
 }
 
 /// Builds `rookery` with cargo, and returns its path. Without cargo, the program must exist

@@ -1,7 +1,7 @@
 //! Chat commands: parses lines that begin with a slash, and executes them.
 
-use rookery::client::encryption::Encryption;
-use rookery::client::{
+use rookery_client::encryption::Encryption;
+use rookery_client::{
     Client, Device, Group, GroupRefused, Listed, Posters, Profile, Progress, Role, Update,
 };
 use tokio::sync::mpsc;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use rookery::client::encryption::Next;
-use rookery::client::said::conversation_id;
-use rookery::client::{Accepted, Change, Fault, Marks, News, Posters, Role};
+use rookery_client::encryption::Next;
+use rookery_client::said::conversation_id;
+use rookery_client::{Accepted, Change, Fault, Marks, News, Posters, Role};
 
 use super::files::Shared;
 use super::one_line;

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::pin::Pin;
 
 use anyhow::Context;
-use rookery::client::encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
-use rookery::client::media::{Attachment, KIND};
-use rookery::client::{Accepted, Client, Event, Fault, Letter, http};
+use rookery_client::encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
+use rookery_client::media::{Attachment, KIND};
+use rookery_client::{Accepted, Client, Event, Fault, Letter, http};
 use tokio::sync::mpsc;
 
 use super::conversation::Item;

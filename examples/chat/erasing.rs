@@ -1,6 +1,6 @@
 //! Deleted messages: finds and replaces the text of messages that were erased for everyone.
 
-use rookery::client::{Client, GroupRefused};
+use rookery_client::{Client, GroupRefused};
 
 use super::commands::Outcome;
 use super::conversation::{Conversation, Item};

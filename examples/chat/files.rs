@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rookery::client::media::{Attachment, KIND, MediaError, Phase, Status, Transfer};
-use rookery::client::{Accepted, Client, Fault};
+use rookery_client::media::{Attachment, KIND, MediaError, Phase, Status, Transfer};
+use rookery_client::{Accepted, Client, Fault};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -252,7 +252,7 @@ impl Line {
         mut transfer: Transfer<T>,
         mut cancel: watch::Receiver<()>,
     ) -> Result<T, String> {
-        let mut next = actors::clock::wall().0 + self.interval_ms;
+        let mut next = crate::clock::wall_ms() + self.interval_ms;
         loop {
             let status = tokio::select! {
                 status = transfer.progress() => status,
@@ -262,7 +262,7 @@ impl Line {
                 }
             };
             let Some(status) = status else { break };
-            let now = actors::clock::wall().0;
+            let now = crate::clock::wall_ms();
             if now >= next {
                 next = now + self.interval_ms;
                 let (conv, text) = (self.conv.clone(), self.progress(status));

@@ -5,7 +5,7 @@ use std::io::{BufRead, Write};
 use std::time::Duration;
 
 use anyhow::Context;
-use rookery::client::{Client, Event, Why};
+use rookery_client::{Client, Event, Why};
 use tokio::sync::mpsc;
 
 use super::commands::{Typed, read};

@@ -8,6 +8,7 @@
 //! cargo run --release --example chat -- --user bob --with alice --url http://127.0.0.1:8081
 //! ```
 
+mod clock;
 mod commands;
 mod conversation;
 mod encryption;
@@ -26,9 +27,9 @@ use std::time::Duration;
 
 use clap::Parser;
 use ratatui::crossterm::event::KeyEvent;
-use rookery::client::encryption::Encryption;
-use rookery::client::said::{Message, Sent};
-use rookery::client::{
+use rookery_client::encryption::Encryption;
+use rookery_client::said::{Message, Sent};
+use rookery_client::{
     Accepted, Acks, Change, Client, Credential, Event, Fault, Letter, News, Options, http,
 };
 use time::{OffsetDateTime, UtcOffset};
@@ -239,7 +240,7 @@ impl Chat {
         let conv = self.conversation.conv.clone();
         let letter = Letter { ttl_s, ..client.letter(&conv, "text", body) };
         let accepted = encryption::post(client, self.encryption.clone(), letter);
-        let at = actors::clock::wall().0;
+        let at = crate::clock::wall_ms();
         let index =
             self.conversation.say(Item::Mine { body: body.to_owned(), fate: Fate::Waiting, at });
         self.conversation.unanswered += 1;
@@ -320,7 +321,7 @@ impl Chat {
             }
             Event::Typing(typing) => {
                 let before = self.of(&typing.conv).typing.is_some();
-                self.of(&typing.conv).types(typing.from, typing.on, actors::clock::wall().0);
+                self.of(&typing.conv).types(typing.from, typing.on, crate::clock::wall_ms());
                 let news = typing.on && !before && typing.conv == self.conversation.conv;
                 news.then(|| format!("* {}", self.conversation_status()))
             }
@@ -440,7 +441,7 @@ impl Chat {
         let name = self.conversation.name();
         let is_group = self.conversation.group().is_some();
         match (
-            self.conversation.typing_at(actors::clock::wall().0),
+            self.conversation.typing_at(crate::clock::wall_ms()),
             self.conversation.online,
             self.conversation.last_seen,
         ) {
@@ -453,7 +454,7 @@ impl Chat {
     }
 
     fn ago(&self, at: u64) -> String {
-        let seconds = actors::clock::wall().0.saturating_sub(at) / 1_000;
+        let seconds = crate::clock::wall_ms().saturating_sub(at) / 1_000;
         match seconds {
             0..=59 => "just now".to_owned(),
             60..=3_599 => format!("{} min ago", seconds / 60),

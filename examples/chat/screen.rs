@@ -9,7 +9,7 @@ use ratatui::layout::{Alignment, Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Paragraph};
-use rookery::client::Client;
+use rookery_client::Client;
 use tokio::sync::mpsc;
 
 use super::commands::{Typed, read};
@@ -94,7 +94,7 @@ impl Chat {
             KeyCode::Char('c' | 'd') if control => return true,
             KeyCode::Char('u') if control => self.clear(),
             KeyCode::Char(letter) if !control => {
-                let now = actors::clock::wall().0;
+                let now = crate::clock::wall_ms();
                 if self.input.is_empty() || now > self.typed + TYPE_AGAIN_MS {
                     self.typed = now;
                     client.typing(&self.conversation.conv, true);

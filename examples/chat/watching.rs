@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rookery::client::Client;
+use rookery_client::Client;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 

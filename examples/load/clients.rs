@@ -4,12 +4,12 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use actors::clock;
 use hdrhistogram::Histogram;
-use rookery::client::{Connection, Credential, Event, Fault, Format, Happened, Options, Why};
+use rookery_client::{Connection, Credential, Event, Fault, Format, Happened, Options, Why};
 use tokio::sync::Semaphore;
 
 use crate::Arguments;
+use crate::clock;
 use crate::group::Group;
 use crate::pages::Answers;
 use crate::storm::ConnectionRound;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use rookery::client::{Connection, Event, Happened, Letter};
+use rookery_client::{Connection, Event, Happened, Letter};
 use tokio::task::JoinSet;
 
 use crate::clients::Clients;

@@ -18,6 +18,7 @@
 //! Lines on standard error that begin with `mark` tell other programs the phase of the measurement.
 
 mod clients;
+mod clock;
 mod group;
 mod pages;
 mod report;
@@ -33,7 +34,7 @@ use std::time::Duration;
 use clap::Parser;
 use futures_util::future::{join_all, try_join_all};
 use hyper::Method;
-use rookery::client::{Connection, Event, Happened, http};
+use rookery_client::{Connection, Event, Happened, http};
 use tokio::task::{JoinSet, LocalSet};
 
 use self::clients::Clients;

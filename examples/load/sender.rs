@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
-use rookery::client::{Connection, Event, Happened, Letter};
+use rookery_client::{Connection, Event, Happened, Letter};
 
 use crate::clients::{ACCEPTED, Clients, RECEIVED};
 use crate::receiver_name;

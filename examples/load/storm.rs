@@ -6,15 +6,15 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use actors::clock;
 use futures_util::future::try_join_all;
 use hdrhistogram::Histogram;
-use rookery::client::{Connection, Event, Happened, Letter, Options, Resume};
+use rookery_client::{Connection, Event, Happened, Letter, Options, Resume};
 use serde::Serialize;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use crate::clients::{CONNECTING_MAX, Clients, LONGEST_US};
+use crate::clock;
 use crate::report::Percentiles;
 
 /// Maximum time without a new connection before the measurement fails.

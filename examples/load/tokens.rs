@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
-use actors::clock;
 use serde::{Deserialize, Serialize};
 
 use crate::Arguments;
+use crate::clock;
 
 /// Default path of the configuration that `rookery dev` writes.
 const DEV_CONFIG: &str = "./data/dev/cluster.toml";
@@ -79,7 +79,7 @@ impl Tokens {
     }
 
     pub(crate) fn token(&self, user: &str) -> String {
-        let now = clock::wall().0 / 1_000;
+        let now = clock::wall_ms() / 1_000;
         let claims = Claims { sub: user, iss: &self.cluster, iat: now, exp: now + 24 * 3_600 };
         let key = jsonwebtoken::EncodingKey::from_secret(self.secret.as_bytes());
         jsonwebtoken::encode(&jsonwebtoken::Header::default(), &claims, &key)

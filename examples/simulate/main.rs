@@ -1,49 +1,17 @@
 //! Simulation: runs simulated clusters with many seeds, repeats failures, and tests itself.
-//!
-//! The modules are those of the tests in `tests/simulation`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a broken promise is a panic")]
 #![allow(clippy::print_stdout, reason = "a program for the command line")]
-
-#[path = "../../tests/simulation/around.rs"]
-mod around;
-#[path = "../../tests/simulation/campaign.rs"]
-mod campaign;
-#[path = "../../tests/simulation/chance.rs"]
-mod chance;
-#[path = "../../tests/simulation/clients.rs"]
-mod clients;
-#[path = "../../tests/simulation/clubs.rs"]
-mod clubs;
-#[path = "../../tests/simulation/disk.rs"]
-mod disk;
-#[path = "../../tests/simulation/faults.rs"]
-mod faults;
-#[path = "../../tests/simulation/host.rs"]
-mod host;
-#[path = "../../tests/simulation/network.rs"]
-mod network;
-#[path = "../../tests/simulation/node.rs"]
-mod node;
-#[path = "../../tests/simulation/operator.rs"]
-mod operator;
-#[path = "../../tests/simulation/oracle.rs"]
-mod oracle;
-#[path = "../../tests/simulation/sockets.rs"]
-mod sockets;
-#[path = "../../tests/simulation/world.rs"]
-mod world;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use actors::clock;
-use around::Plant;
-use campaign::{Summary, all_but, campaign, noticed, outcome, planted};
 use clap::Parser;
-use faults::TURNS;
-use world::Scenario;
+use testkit::simulation::{
+    Plant, PlantedBug, Scenario, Summary, TURNS, all_but, campaign, outcome, planted,
+};
 
 /// Simulates whole clusters with faults, one for each seed, and finds broken promises
 #[derive(Parser)]
@@ -121,9 +89,9 @@ fn break_rules() -> (String, bool) {
     }
     std::panic::set_hook(Box::new(|_| {}));
     let mut missed = false;
-    let row = |one| {
-        let (plant, within, _) = one;
-        let Some((seed, why)) = noticed(one) else {
+    let row = |bug: PlantedBug| {
+        let PlantedBug { plant, seeds: within, .. } = bug;
+        let Some((seed, why)) = bug.detect() else {
             missed = true;
             return format!("| {plant:?} | {within} | **never** | |");
         };

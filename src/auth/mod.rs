@@ -24,8 +24,6 @@ mod passwords;
 mod rate_limiter;
 mod refusals;
 #[cfg(test)]
-pub(crate) mod signer;
-#[cfg(test)]
 mod tests;
 mod tokens;
 

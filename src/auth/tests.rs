@@ -11,11 +11,11 @@ use actors::message::access::Grant;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use testkit::client::signer::{Signer, jwks};
 
 use super::claims::login_of;
 use super::issuer::{Issuer, Reloaded};
 use super::keys::{self, Form, Keys};
-use super::signer::{Signer, jwks};
 use super::{By, KeysRefused, TokenRefused, Tokens, Verified};
 use crate::config::Config;
 

@@ -3,14 +3,17 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::cluster::Cluster;
+use testkit::cluster::disks::copy_directory;
+
 use crate::chat::Chat;
-use crate::harness::{Cluster, ROOKERY, copy_directory, scratch};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
+use crate::program::ROOKERY;
 
 /// Saves these data directories to `to`. Returns the exit code, and the output with the errors.
 fn archive(data: &[&Path], to: &Path) -> (Option<i32>, String) {
-    let mut command = Command::new(ROOKERY);
+    let mut command = ROOKERY.command();
     command.arg("archive").arg("--to").arg(to);
     run(data.iter().fold(&mut command, |command, data| command.arg("--data").arg(data)))
 }
@@ -29,8 +32,8 @@ async fn stop_all(cluster: &Cluster) {
 
 #[tokio::test]
 async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
-    let dir = scratch();
-    let mut chat = Chat::start(Cluster::start(3).await).await;
+    let dir = ROOKERY.scratch();
+    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     for (step, nodes) in [1, 5, 3].into_iter().enumerate() {
         stop_all(&chat.cluster).await;
         let names = chat.cluster.names();
@@ -43,7 +46,7 @@ async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
         let (code, text) = archive(&data, &saved);
         assert!(code == Some(2) && text.contains("is not empty"), "{text}");
 
-        let next = Cluster::prepared(nodes, "");
+        let next = Cluster::prepared(ROOKERY, nodes, "");
         let names = next.names();
         let mut arguments = vec!["restore", "--from", saved.to_str().unwrap()];
         if names.len() > 1 {
@@ -65,20 +68,20 @@ async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
 
 #[tokio::test]
 async fn one_stopped_node_is_a_backup_of_a_running_cluster() {
-    let dir = scratch();
-    let mut chat = Chat::start(Cluster::start(3).await).await;
+    let dir = ROOKERY.scratch();
+    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     let (saved, data) = (dir.path().join("saved"), chat.cluster.data("c"));
     let (code, text) = archive(&[&data], &saved);
     assert!(code != Some(0) && text.contains("is locked: a node or an archive"), "{text}");
     chat.cluster.terminate("c").await;
-    let mut command = Command::new(ROOKERY);
+    let mut command = ROOKERY.command();
     command.args(["archive", "--incomplete", "--data"]).arg(&data).arg("--to").arg(&saved);
     let (code, text) = run(&mut command);
     assert!(code == Some(0) && text.contains("confirmed messages may be missing"), "{text}");
     chat.cluster.start_node("c");
     chat.serves_all().await;
 
-    let next = Cluster::prepared(1, "");
+    let next = Cluster::prepared(ROOKERY, 1, "");
     let (code, text) = next.run(&["restore", "--from", saved.to_str().unwrap(), "--name", "a"]);
     assert!(code == Some(0) && text.contains("may lack confirmed messages"), "{text}");
     next.start_all();
@@ -90,17 +93,17 @@ async fn one_stopped_node_is_a_backup_of_a_running_cluster() {
 
 #[tokio::test]
 async fn copies_of_five_nodes_in_turn_are_a_backup_of_a_running_cluster() {
-    let dir = scratch();
-    let mut chat = Chat::start(Cluster::start(5).await).await;
+    let dir = ROOKERY.scratch();
+    let mut chat = Chat::start(Cluster::start(ROOKERY, 5).await).await;
     let saved = dir.path().join("saved");
-    let mut command = Command::new(ROOKERY);
+    let mut command = ROOKERY.command();
     command.arg("archive").arg("--to").arg(&saved);
     let (alice, bob) = (chat.cluster.user("alice").await, chat.cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &chat.cluster.urls(), &bob, &chat.cluster.urls());
     for name in chat.cluster.names() {
         traffic.goes_on(10).await;
         chat.cluster.terminate(&name).await;
-        copy_directory(&chat.cluster.data(&name), &dir.path().join(&name));
+        copy_directory(&chat.cluster.data(&name), &dir.path().join(&name)).unwrap();
         command.arg("--data").arg(dir.path().join(&name));
         chat.cluster.start_node(&name);
         chat.cluster.node_ready(&name).await;
@@ -109,7 +112,7 @@ async fn copies_of_five_nodes_in_turn_are_a_backup_of_a_running_cluster() {
     let (code, text) = run(command.arg("--incomplete"));
     assert_eq!(code, Some(0), "{text}");
 
-    let next = Cluster::prepared(1, "");
+    let next = Cluster::prepared(ROOKERY, 1, "");
     let (code, text) = next.run(&["restore", "--from", saved.to_str().unwrap(), "--name", "a"]);
     assert_eq!(code, Some(0), "{text}");
     next.start_all();
@@ -129,15 +132,15 @@ async fn copies_of_five_nodes_in_turn_are_a_backup_of_a_running_cluster() {
 
 #[tokio::test]
 async fn an_archive_that_may_lack_messages_must_be_asked_for() {
-    let dir = scratch();
-    let mut chat = Chat::start(Cluster::start(3).await).await;
+    let dir = ROOKERY.scratch();
+    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     chat.cluster.kill9_all();
     let (saved, data) = (dir.path().join("saved"), chat.cluster.data("b"));
     let (code, text) = archive(&[&data], &saved);
     assert!(code == Some(1) && text.contains("may be missing"), "{text}");
     let (code, text) = archive(&[&data], &data.join("saved"));
     assert!(code == Some(2) && text.contains("is inside"), "{text}");
-    let (code, text) = archive(&[scratch().path()], &saved);
+    let (code, text) = archive(&[ROOKERY.scratch().path()], &saved);
     assert!(code == Some(2) && text.contains("no data directory"), "{text}");
     // The other nodes can still start with their data.
     chat.recovers().await;

@@ -9,11 +9,13 @@ use hyper::Method;
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use testkit::client::signer::{Signer, jwks};
+use testkit::client::socket::Socket;
+use testkit::client::web::{self, Answer};
+use testkit::cluster::{Cluster, SECRET, unique};
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, ROOKERY, SECRET, eventually, scratch, shared, unique};
-use crate::signer::{Signer, jwks};
-use crate::socket::Socket;
-use crate::web::{self, Answer};
+use crate::program::{ROOKERY, shared};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -35,12 +37,12 @@ fn replace(path: &Path, text: &str) {
 
 /// Starts three nodes that accept an issuer with this key.
 async fn beside(signer: &Signer) -> (Cluster, TempDir) {
-    let dir = scratch();
+    let dir = ROOKERY.scratch();
     let file = dir.path().join("jwks.json");
     replace(&file, &jwks(&[signer]));
     let settings =
         format!("[auth.issuer]\njwks = '{}'\naudience = 'chat'\nreload_s = 1", file.display());
-    (Cluster::with(3, &settings).await, dir)
+    (Cluster::with(ROOKERY, 3, &settings).await, dir)
 }
 
 async fn call(url: &str, path: &str, token: Option<&str>, body: Option<&Value>) -> Answer {
@@ -121,10 +123,10 @@ async fn a_user_of_the_issuer_does_not_get_the_mailbox_of_a_local_account() {
 
 #[tokio::test]
 async fn a_token_of_an_operator_replaces_a_forgotten_password() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(ROOKERY, 1).await;
     let (url, bob) = (cluster.first_url(), cluster.user("bob").await);
     for user in [bob.name, unique("new")] {
-        let mut command = std::process::Command::new(ROOKERY);
+        let mut command = ROOKERY.command();
         command.args(["token", "--user", &user, "--config"]).arg(cluster.config_file());
         let token = String::from_utf8(command.output().unwrap().stdout).unwrap();
         // The mailbox of a new user exists before the password.
@@ -178,12 +180,12 @@ async fn an_issuer_can_change_its_keys_while_the_cluster_runs() {
 #[tokio::test]
 async fn sighup_reloads_the_issuer_keys_at_once_and_keeps_them_if_the_file_is_invalid() {
     let (one, two) = (Signer::new("k1", Algorithm::ES256), Signer::new("k2", Algorithm::EdDSA));
-    let dir = scratch();
+    let dir = ROOKERY.scratch();
     let file = dir.path().join("jwks.json");
     replace(&file, &jwks(&[&one]));
     let settings =
         format!("[auth.issuer]\njwks = '{}'\naudience = 'chat'\nreload_s = 3600", file.display());
-    let cluster = Cluster::with(1, &settings).await;
+    let cluster = Cluster::with(ROOKERY, 1, &settings).await;
     let (url, second) = (cluster.first_url(), token(&two, "carol"));
     replace(&file, &jwks(&[&one, &two]));
     assert!(!taken(&url, &second).await);
@@ -216,7 +218,7 @@ fn rewrite(cluster: &Cluster, from: &str, to: &str) {
 #[tokio::test]
 async fn the_token_secret_can_change_without_logging_users_out() {
     const NEW: &str = "another-secret-another-secret-another-secret";
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(ROOKERY, 1).await;
     let (url, bob) = (cluster.first_url(), cluster.user("bob").await);
     let again = async |from: &str, to: &str| {
         cluster.terminate("a").await;
@@ -284,7 +286,7 @@ async fn a_password_change_applies_to_all_nodes() {
 
 #[tokio::test]
 async fn wrong_passwords_are_rate_limited_with_a_retry_delay() {
-    let cluster = Cluster::with(1, "[limits]\nlogin_failures_per_minute = 3").await;
+    let cluster = Cluster::with(ROOKERY, 1, "[limits]\nlogin_failures_per_minute = 3").await;
     let (url, bob) = (cluster.first_url(), cluster.user("bob").await);
     for _ in 0..3 {
         assert_eq!(login(&url, &bob.name, "wrong horse!").await.status, 401);
@@ -325,12 +327,12 @@ async fn an_idempotency_key_is_valid_on_every_node() {
 
 #[tokio::test]
 async fn a_node_does_not_start_with_unreadable_keys() {
-    let dir = scratch();
+    let dir = ROOKERY.scratch();
     let file = dir.path().join("key.pem");
     let lines = format!("[auth.issuer]\npublic_key = '{}'\naudience = 'chat'", file.display());
-    let cluster = Cluster::prepared(1, &lines);
+    let cluster = Cluster::prepared(ROOKERY, 1, &lines);
     let run = |arguments: &[&str]| {
-        let mut command = std::process::Command::new(ROOKERY);
+        let mut command = ROOKERY.command();
         command.args(arguments).arg(cluster.config_file()).stdin(std::process::Stdio::null());
         let output = command.output().unwrap();
         (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())

@@ -6,9 +6,8 @@ use std::path::Path;
 
 use rand::distr::{Alphanumeric, SampleString};
 use serde_json::json;
-
-use crate::harness::{Cluster, User};
-use crate::socket::Socket;
+use testkit::client::socket::Socket;
+use testkit::cluster::{Cluster, User};
 
 /// Cluster with the messages of one conversation.
 pub(crate) struct Chat {

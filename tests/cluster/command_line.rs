@@ -8,10 +8,13 @@ use std::sync::mpsc;
 use hyper::Method;
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::Cluster;
+use testkit::cluster::ports::Block;
+use testkit::deadline::{PATIENCE, eventually};
 
-use crate::harness::{Cluster, PATIENCE, ROOKERY, eventually, scratch, shared};
-use crate::socket::Socket;
-use crate::{ports, web};
+use crate::program::{ROOKERY, shared};
 
 /// A running `rookery dev`. It is killed when the test ends; its nodes then stop by themselves.
 struct Dev {
@@ -80,7 +83,7 @@ impl Drop for Dev {
 }
 
 fn dev_command(data: &Path, port: u16, more: &[&str]) -> Command {
-    let mut command = Command::new(ROOKERY);
+    let mut command = ROOKERY.command();
     command.arg("dev").args(more).args(["--port", &port.to_string(), "--data"]).arg(data);
     command.stdin(Stdio::null());
     command
@@ -108,7 +111,7 @@ async fn gone(pids: &[Pid]) {
 }
 
 fn run(arguments: &[&str]) -> Output {
-    Command::new(ROOKERY).args(arguments).stdin(Stdio::null()).output().unwrap()
+    ROOKERY.command().args(arguments).stdin(Stdio::null()).output().unwrap()
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -117,8 +120,9 @@ fn text(bytes: &[u8]) -> String {
 
 #[tokio::test]
 async fn dev_offers_invented_people_with_conversations() {
-    let dir = scratch();
-    let port = ports::free_block();
+    let dir = ROOKERY.scratch();
+    let ports = Block::reserve();
+    let port = ports.port();
     let dev = Dev::start(&dir.path().join("dev"), port, &["--nodes", "1"]);
     let url = format!("http://127.0.0.1:{port}");
     assert_eq!(dev.says("open "), format!("open {url}"));
@@ -136,7 +140,8 @@ async fn dev_offers_invented_people_with_conversations() {
         assert!(conversations.iter().any(|one| one["title"] == "Lake weekend"), "{list}");
     }
 
-    let port = ports::free_block();
+    let ports = Block::reserve();
+    let port = ports.port();
     let dev = Dev::start(&dir.path().join("empty"), port, &["--nodes", "1", "--empty"]);
     dev.says("ready ");
     let none = web::get(&format!("http://127.0.0.1:{port}/chat/demo.json")).await.unwrap().body;
@@ -145,9 +150,10 @@ async fn dev_offers_invented_people_with_conversations() {
 
 #[tokio::test]
 async fn dev_keeps_its_data_and_stops_on_a_signal() {
-    let dir = scratch();
+    let dir = ROOKERY.scratch();
     let data = dir.path().join("dev");
-    let port = ports::free_block();
+    let ports = Block::reserve();
+    let port = ports.port();
     let mut dev = Dev::start(&data, port, &[]);
     let url = |i: u16| format!("http://127.0.0.1:{}", port + i);
     assert_eq!(dev.says("ready "), format!("ready {} {} {}", url(0), url(1), url(2)));
@@ -179,8 +185,9 @@ async fn dev_keeps_its_data_and_stops_on_a_signal() {
 
 #[tokio::test]
 async fn dev_reports_a_dead_node_and_how_to_restart_it() {
-    let dir = scratch();
-    let port = ports::free_block();
+    let dir = ROOKERY.scratch();
+    let ports = Block::reserve();
+    let port = ports.port();
     let dev = Dev::start(dir.path(), port, &[]);
     dev.says("ready ");
     let pids = dev.pids().await;
@@ -190,7 +197,8 @@ async fn dev_reports_a_dead_node_and_how_to_restart_it() {
     let hint = dev.says("dev start b");
     assert!(hint.contains(&format!("--port {port}")) && hint.contains("--data "), "{hint}");
 
-    let mut started = Command::new(ROOKERY)
+    let mut started = ROOKERY
+        .command()
         .args(["dev", "start", "b", "--port", &port.to_string(), "--data"])
         .arg(dir.path())
         .stdin(Stdio::null())
@@ -208,8 +216,9 @@ async fn dev_reports_a_dead_node_and_how_to_restart_it() {
 
 #[tokio::test]
 async fn nodes_stop_when_dev_is_killed() {
-    let dir = scratch();
-    let dev = Dev::start(dir.path(), ports::free_block(), &["--nodes", "1"]);
+    let dir = ROOKERY.scratch();
+    let ports = Block::reserve();
+    let dev = Dev::start(dir.path(), ports.port(), &["--nodes", "1"]);
     dev.says("ready ");
     let pids = dev.pids().await;
     dev.signal(Signal::KILL);
@@ -218,8 +227,9 @@ async fn nodes_stop_when_dev_is_killed() {
 
 #[tokio::test]
 async fn dev_refuses_taken_ports_and_foreign_directories() {
-    let dir = scratch();
-    let port = ports::free_block();
+    let dir = ROOKERY.scratch();
+    let ports = Block::reserve();
+    let port = ports.port();
     let taken = std::net::TcpListener::bind(("127.0.0.1", port + 101)).unwrap();
     let refused = dev_command(dir.path(), port, &[]).output().unwrap();
     assert_eq!(refused.status.code(), Some(1));
@@ -227,7 +237,7 @@ async fn dev_refuses_taken_ports_and_foreign_directories() {
     assert!(why.contains(&(port + 101).to_string()) && why.contains("--port"), "{why}");
     drop(taken);
 
-    let precious = scratch();
+    let precious = ROOKERY.scratch();
     std::fs::write(precious.path().join("thesis.txt"), "years of work").unwrap();
     let refused = dev_command(precious.path(), port, &["--fresh"]).output().unwrap();
     assert_eq!(refused.status.code(), Some(1), "{}", text(&refused.stderr));
@@ -236,7 +246,7 @@ async fn dev_refuses_taken_ports_and_foreign_directories() {
 
 #[tokio::test]
 async fn dev_start_needs_a_cluster_and_one_of_its_nodes() {
-    let dir = scratch();
+    let dir = ROOKERY.scratch();
     let data = dir.path().to_str().unwrap();
     let nothing = run(&["dev", "start", "a", "--data", data]);
     assert_eq!(nothing.status.code(), Some(2));
@@ -245,7 +255,7 @@ async fn dev_start_needs_a_cluster_and_one_of_its_nodes() {
 
 #[tokio::test]
 async fn configuration_errors_name_file_line_and_key() {
-    let cluster = Cluster::prepared(1, "");
+    let cluster = Cluster::prepared(ROOKERY, 1, "");
     let good = std::fs::read_to_string(cluster.config_file()).unwrap();
     let file = cluster.config_file();
     let path = file.to_str().unwrap();
@@ -274,7 +284,7 @@ async fn configuration_errors_name_file_line_and_key() {
 
 #[tokio::test]
 async fn status_shows_the_cluster_and_fails_without_all_replicas() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let url = cluster.admin_url("a");
     let well = run(&["status", "--url", "http://127.0.0.1:9", "--url", &url]);
     assert_eq!(well.status.code(), Some(0), "{}", text(&well.stderr));

@@ -6,11 +6,15 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rookery::client::{Client, Credential, Event, Options, Why};
 use serde_json::json;
+use testkit::capacity::{self, Load};
+use testkit::client::socket::Socket;
+use testkit::client::traffic::{Traffic, enter};
+use testkit::cluster::resource_limits::raise_file_limit;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::PATIENCE;
 use tokio::sync::watch;
 
-use crate::harness::{Cluster, PATIENCE, User, raise_file_limit};
-use crate::socket::Socket;
-use crate::traffic::{Traffic, enter};
+use crate::program::ROOKERY;
 
 /// Connects and authenticates, and retries until both succeed.
 async fn come_in(url: &str, user: &User) -> Socket {
@@ -29,9 +33,10 @@ async fn come_in(url: &str, user: &User) -> Socket {
 
 #[tokio::test]
 async fn a_thousand_simultaneous_connections_do_not_affect_other_users() {
+    let _share = capacity::reserve(Load::Heavy);
     const MANY: usize = 1_000;
     raise_file_limit(4 * MANY as u64);
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (carol, dave) = (cluster.user("carol").await, cluster.user("dave").await);
     let traffic = Traffic::start(&carol, &[cluster.url("a")], &dave, &[cluster.url("b")]);
     traffic.goes_on(20).await;
@@ -78,8 +83,9 @@ async fn a_thousand_simultaneous_connections_do_not_affect_other_users() {
 
 #[tokio::test]
 async fn a_refused_connection_gets_a_retry_delay() {
+    let _share = capacity::reserve(Load::Heavy);
     let settings = "[limits]\nsockets_per_second = 1\nsockets_burst = 3";
-    let cluster = Cluster::with(1, settings).await;
+    let cluster = Cluster::with(ROOKERY, 1, settings).await;
     let alice = cluster.user("alice").await;
     let url = cluster.first_url();
     let mut taken = Vec::new();

@@ -6,9 +6,12 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::{Cluster, ROOKERY, copy_directory};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::cluster::Cluster;
+use testkit::cluster::disks::copy_directory;
+
+use crate::program::ROOKERY;
 
 /// Returns all files below a directory, largest first.
 fn files(below: &Path) -> Vec<PathBuf> {
@@ -32,7 +35,7 @@ fn journal(cluster: &Cluster) -> PathBuf {
 
 /// Starts a node that must refuse its data directory. The log must contain `word`.
 async fn refused(cluster: &Cluster, name: &str, word: &str) {
-    refused_by(cluster, Command::new(ROOKERY), name, word).await;
+    refused_by(cluster, ROOKERY.command(), name, word).await;
 }
 
 async fn refused_by(cluster: &Cluster, program: Command, name: &str, word: &str) {
@@ -47,8 +50,8 @@ async fn refused_by(cluster: &Cluster, program: Command, name: &str, word: &str)
 }
 
 /// Starts a cluster of one node, stores messages and kills the node. Returns the recipient, too.
-async fn killed_with_messages(count: u64) -> (Cluster, crate::harness::User) {
-    let cluster = Cluster::start(1).await;
+async fn killed_with_messages(count: u64) -> (Cluster, testkit::cluster::User) {
+    let cluster = Cluster::start(ROOKERY, 1).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let mut a = Socket::login(&cluster.first_url(), &alice.token, "phone").await;
     for i in 1..=count {
@@ -58,7 +61,7 @@ async fn killed_with_messages(count: u64) -> (Cluster, crate::harness::User) {
     (cluster, bob)
 }
 
-async fn expect_messages(cluster: &Cluster, bob: &crate::harness::User, count: u64) {
+async fn expect_messages(cluster: &Cluster, bob: &testkit::cluster::User, count: u64) {
     let mut b = Socket::login(&cluster.first_url(), &bob.token, "phone").await;
     for n in 1..=count {
         assert_eq!(b.event("message").await["n"], n);
@@ -68,10 +71,10 @@ async fn expect_messages(cluster: &Cluster, bob: &crate::harness::User, count: u
 
 #[tokio::test]
 async fn the_data_of_another_cluster_is_refused_and_not_changed() {
-    let theirs = Cluster::start(2).await;
+    let theirs = Cluster::start(ROOKERY, 2).await;
     theirs.kill9_all();
-    let ours = Cluster::prepared(1, "");
-    copy_directory(&theirs.data("a"), &ours.data("a"));
+    let ours = Cluster::prepared(ROOKERY, 1, "");
+    copy_directory(&theirs.data("a"), &ours.data("a")).unwrap();
     let before: Vec<u64> =
         files(&ours.data("a")).iter().map(|path| path.metadata().unwrap().len()).collect();
     refused(&ours, "a", "members").await;
@@ -82,18 +85,18 @@ async fn the_data_of_another_cluster_is_refused_and_not_changed() {
 
 #[tokio::test]
 async fn the_data_of_another_node_is_refused() {
-    let cluster = Cluster::start(2).await;
+    let cluster = Cluster::start(ROOKERY, 2).await;
     cluster.kill9_all();
     fs::remove_dir_all(cluster.data("b")).unwrap();
-    copy_directory(&cluster.data("a"), &cluster.data("b"));
+    copy_directory(&cluster.data("a"), &cluster.data("b")).unwrap();
     refused(&cluster, "b", "node").await;
 }
 
 #[tokio::test]
 async fn a_directory_in_use_is_refused() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(ROOKERY, 1).await;
     // A second cluster with the same data directory and other ports.
-    let second = Cluster::prepared(1, "");
+    let second = Cluster::prepared(ROOKERY, 1, "");
     let text = fs::read_to_string(second.config_file()).unwrap();
     let (ours, theirs) = (second.data("a"), cluster.data("a"));
     let text = text.replace(ours.to_str().unwrap(), theirs.to_str().unwrap());
@@ -108,7 +111,7 @@ async fn a_directory_in_use_is_refused() {
 async fn an_older_program_refuses_the_data_of_a_newer_one_and_names_the_needed_version() {
     let (cluster, bob) = killed_with_messages(5).await;
     let needed = format!("install version {}", env!("CARGO_PKG_VERSION"));
-    let mut older = Command::new(ROOKERY);
+    let mut older = ROOKERY.command();
     older.env("ROOKERY_LEVEL_NEWEST", "1");
     refused_by(&cluster, older, "a", &needed).await;
     cluster.start_node("a");
@@ -158,7 +161,7 @@ async fn damage_inside_the_journal_is_an_error() {
 
 #[tokio::test]
 async fn lost_checkpoints_are_restored_from_other_nodes() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     traffic.goes_on(100).await;

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::client::socket::{Over, Socket};
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User, shared};
-use crate::socket::{Over, Socket};
+use crate::program::{ROOKERY, shared};
 
 /// Creates a user who sends the texts `1`, `2` … to `to`.
 async fn fill(cluster: &Cluster, to: &User, count: u64) -> User {
@@ -129,7 +130,7 @@ async fn a_pong_contains_the_time_and_the_newest_entry_number() {
 
 #[tokio::test]
 async fn delivered_messages_are_removed_without_history_days() {
-    let cluster = Cluster::with(1, "[mailbox]\nhistory_days = 0").await;
+    let cluster = Cluster::with(ROOKERY, 1, "[mailbox]\nhistory_days = 0").await;
     let url = cluster.first_url();
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let mut a = Socket::login(&url, &alice.token, "phone").await;

@@ -1,9 +1,9 @@
 //! Devices: each device of a user gets every message and has its own cursor.
 
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
 
-use crate::harness::shared;
-use crate::socket::Socket;
+use crate::program::shared;
 
 #[tokio::test]
 async fn every_device_gets_every_message_at_its_own_pace() {

@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::schema_check::examples_of;
+use testkit::client::socket::Socket;
+use testkit::client::web::{self, Answer, call, call_with};
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User};
-use crate::schema_check::examples_of;
-use crate::socket::Socket;
-use crate::web::{self, Answer, call, call_with};
+use crate::program::ROOKERY;
 
 /// Message id in the examples. The tests replace it by the id of a message that exists.
 const MID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -165,7 +166,7 @@ fn calls(document: &Value) -> Vec<(String, Method, &str, &Value)> {
 async fn stage() -> (Cluster, String, String) {
     let settings = "[limits]\nhttp_requests_per_second = 10000\n\
                     [turn]\nurls = [\"turn:127.0.0.1:3478\"]\nsecret = \"a-secret-for-tests\"";
-    let cluster = Cluster::with(1, settings).await;
+    let cluster = Cluster::with(ROOKERY, 1, settings).await;
     let url = cluster.first_url();
     let bob = web::register(&url, "bob").await;
     web::register(&url, "carol").await;

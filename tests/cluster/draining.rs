@@ -1,14 +1,16 @@
 //! Draining: an operator empties a node, takes this back, and asks which node can stop.
 
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::Cluster;
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, eventually};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::ROOKERY;
 
 #[tokio::test]
 async fn an_operator_empties_a_node_and_takes_it_back() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let alice = cluster.user("alice").await;
     let mut socket = Socket::login(&cluster.url("b"), &alice.token, "phone").await;
     let (code, text) = cluster.run(&["status", "--safe-to-stop", "b"]);
@@ -57,7 +59,7 @@ async fn an_operator_empties_a_node_and_takes_it_back() {
 
 #[tokio::test]
 async fn an_operator_follows_one_message() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let mut phone = Socket::login(&cluster.url("a"), &bob.token, "phone").await;
     Socket::login(&cluster.url("b"), &bob.token, "tablet").await.leave().await;

@@ -5,19 +5,20 @@ use std::fs;
 use std::time::Duration;
 
 use jsonwebtoken::Algorithm;
+use testkit::client::signer::Signer;
+use testkit::client::traffic::Traffic;
+use testkit::cluster::Cluster;
+use testkit::cluster::config_edit::edited_copy;
 use toml::{Table, Value};
 
 use crate::chat::{Chat, assert_nothing_moved};
-use crate::config_edit::edited_copy;
-use crate::harness::Cluster;
-use crate::signer::Signer;
+use crate::program::ROOKERY;
 use crate::sweep;
-use crate::traffic::Traffic;
 
 /// Name of the node with the edited file.
 const ODD: &str = "c";
-/// Time in which a node usually refuses a file.
-const REFUSED_WITHIN: Duration = Duration::from_secs(2);
+/// Time that the odd node runs after its start, unless it becomes ready or ends.
+const GRACE: Duration = Duration::from_secs(2);
 
 /// Values that differ from those of the other nodes. `node.a` is the section of the node `a`.
 const EDITS: &str = r#"
@@ -150,12 +151,12 @@ async fn edit_and_restore(chat: &Chat, traffic: &Traffic, edit: &str) {
     let cluster = &chat.cluster;
     cluster.kill9(ODD);
     cluster.start_node_with(ODD, &edited_copy(cluster, edit));
-    match tokio::time::timeout(REFUSED_WITHIN, cluster.exit(ODD)).await {
-        Ok(status) => {
+    match cluster.started_or_ended(ODD, GRACE).await {
+        Some(status) => {
             eprintln!("{edit}: exit code {:?}", status.code());
             assert!(matches!(status.code(), Some(2 | 3)), "{edit}: {status}");
         }
-        Err(_) => {
+        None => {
             traffic.goes_on(20).await;
             cluster.kill9(ODD);
         }
@@ -176,12 +177,12 @@ async fn edit_and_restore(chat: &Chat, traffic: &Traffic, edit: &str) {
 
 #[tokio::test]
 async fn nodes_with_edited_files_lose_no_data() {
-    let chat = Chat::start(Cluster::start(3).await).await;
+    let chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     let cluster = &chat.cluster;
     let dir = cluster.config_file().parent().unwrap().to_owned();
     let signer = Signer::new("k1", Algorithm::ES256);
     fs::write(dir.join("key.pem"), signer.pem()).unwrap();
-    fs::write(dir.join("keys.json"), crate::signer::jwks(&[&signer])).unwrap();
+    fs::write(dir.join("keys.json"), testkit::client::signer::jwks(&[&signer])).unwrap();
     let port = |url: String| url.rsplit(':').next().unwrap().parse::<u16>().unwrap();
     let (first, last) = (port(cluster.first_url()), port(cluster.url(ODD)));
     let edits = EDITS

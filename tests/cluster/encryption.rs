@@ -2,20 +2,18 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use rookery::client::encryption::{Approval, Encryption, Next, Notice, Protection};
 use rookery::client::{Acks, Client, Credential, Event, Options};
 use serde_json::json;
 use tempfile::TempDir;
+use testkit::client::socket::Socket;
+use testkit::cluster::{Cluster, User, unique};
+use testkit::deadline::PATIENCE;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 
-use crate::harness::{Cluster, User, scratch, shared, unique};
-use crate::socket::Socket;
-
-/// Time for a step of a test.
-const SOON: Duration = Duration::from_secs(60);
+use crate::program::{ROOKERY, shared};
 
 /// Client that encrypts its messages.
 struct Device {
@@ -33,7 +31,7 @@ impl Device {
         options.device = device.to_owned();
         options.acks = Acks::Manual;
         let (client, events) = Client::connect(options);
-        let keys = scratch();
+        let keys = ROOKERY.scratch();
         let path = keys.path().join("keys");
         let (encryption, notices) = Encryption::start(&client, &path, &user.name, device).unwrap();
         Self { client, encryption, events, notices, _keys: keys }
@@ -42,7 +40,7 @@ impl Device {
     /// Returns the next state of the device in the user's device chain.
     async fn approval(&mut self) -> Approval {
         loop {
-            match timeout(SOON, self.notices.recv()).await.unwrap().unwrap() {
+            match timeout(PATIENCE, self.notices.recv()).await.unwrap().unwrap() {
                 Notice::Device(approval) => return approval,
                 Notice::Failed(reason) => panic!("{reason}"),
                 Notice::Request(_) | Notice::NewKeys(_) | Notice::Readable(_) => {}
@@ -53,7 +51,7 @@ impl Device {
     /// Returns the name of the next device that asks for approval.
     async fn request(&mut self) -> String {
         loop {
-            let event = timeout(SOON, self.events.recv()).await.unwrap().unwrap();
+            let event = timeout(PATIENCE, self.events.recv()).await.unwrap().unwrap();
             self.encryption.open(event).await;
             while let Ok(notice) = self.notices.try_recv() {
                 if let Notice::Request(device) = notice {
@@ -76,18 +74,18 @@ impl Device {
                 }
             }
         };
-        timeout(SOON, found).await.unwrap()
+        timeout(PATIENCE, found).await.unwrap()
     }
 
     async fn send(&self, to: &User, text: &str) {
         let letter = self.client.letter(&to.conv(), "text", text);
-        timeout(SOON, self.encryption.send(letter)).await.unwrap().unwrap();
+        timeout(PATIENCE, self.encryption.send(letter)).await.unwrap().unwrap();
     }
 
     /// Returns the next message to the user or from another device of the user.
     async fn message(&mut self) -> (String, Protection) {
         loop {
-            let event = timeout(SOON, self.events.recv()).await.unwrap().unwrap();
+            let event = timeout(PATIENCE, self.events.recv()).await.unwrap().unwrap();
             let n = event.n();
             let opened = self.encryption.open(event).await;
             n.into_iter().for_each(|n| self.client.ack(n));
@@ -143,6 +141,26 @@ async fn nodes_store_no_text_of_an_encrypted_message() {
 }
 
 #[tokio::test]
+async fn a_message_that_claims_to_be_erased_loses_its_text() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let mut b = Device::start(&cluster, &bob, "phone");
+    let mut a = Socket::login(&cluster.first_url(), &ann.token, "phone").await;
+    a.send(&bob.conv(), "c1", "clear text").await;
+    let forged = loop {
+        let mut event = timeout(PATIENCE, b.events.recv()).await.unwrap().unwrap();
+        if let Event::Message { message, .. } = &mut event {
+            assert_eq!(message.body, "clear text");
+            message.erased = true;
+            break event;
+        }
+    };
+    let opened = b.encryption.open(forged).await;
+    let Some((Event::Message { message, .. }, _)) = opened else { panic!("{opened:?}") };
+    assert_eq!(message.body, "");
+}
+
+#[tokio::test]
 async fn a_new_device_reads_messages_after_its_approval() {
     let cluster = shared().await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
@@ -169,7 +187,7 @@ async fn a_new_device_reads_messages_after_its_approval() {
 
 #[tokio::test]
 async fn a_full_mailbox_delays_no_other_conversation() {
-    let cluster = Cluster::with(1, "[mailbox]\nentries_max = 16").await;
+    let cluster = Cluster::with(ROOKERY, 1, "[mailbox]\nentries_max = 16").await;
     let [ann, bob, eve] = [cluster.user("ann"), cluster.user("bob"), cluster.user("eve")];
     let (ann, bob, eve) = tokio::join!(ann, bob, eve);
     let mut devices = [&ann, &bob, &eve].map(|user| Device::start(&cluster, user, "phone"));

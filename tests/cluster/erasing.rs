@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web::{self, Answer};
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, User, eventually, shared};
-use crate::socket::Socket;
-use crate::web::{self, Answer};
+use crate::program::{ROOKERY, shared};
 
 /// Number of passive members. They make the group large.
 const PASSIVE: usize = 31;
@@ -165,7 +167,7 @@ async fn an_admin_without_a_copy_can_erase_a_message() {
 
 #[tokio::test]
 async fn a_message_disappears_on_time_also_for_offline_devices_and_after_a_restart() {
-    let cluster = Cluster::with(3, "[storage]\ncheckpoint_seconds = 1").await;
+    let cluster = Cluster::with(ROOKERY, 3, "[storage]\ncheckpoint_seconds = 1").await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let url = cluster.url("a");
     let mut a = Socket::login(&url, &ann.token, "phone").await;

@@ -3,14 +3,17 @@
 
 use std::time::Duration;
 
-use crate::harness::{Cluster, User, eventually};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
+
+use crate::program::ROOKERY;
 
 /// Starts three nodes and creates two users. `leader` leads the shard of the recipient, and another
 /// node leads that of the sender.
 async fn scene(leader: &str) -> (Cluster, User, User) {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let elsewhere = cluster.others(leader).remove(0);
     let alice = cluster.user_led_by("alice", &elsewhere).await;
     let bob = cluster.user_led_by("bob", leader).await;
@@ -71,7 +74,7 @@ fn show(what: &str, mut waited: Vec<Duration>) {
 
 #[tokio::test]
 async fn clients_of_other_nodes_continue_when_a_node_dies() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let mut pairs = Vec::new();
     for leader in ["a", "b", "c", "c"] {
         let (from, to) = (cluster.user("alice").await, cluster.user_led_by("bob", leader).await);
@@ -92,7 +95,7 @@ async fn clients_of_other_nodes_continue_when_a_node_dies() {
 
 #[tokio::test]
 async fn a_stopping_node_sends_its_clients_the_url_of_another_node() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let alice = cluster.user("alice").await;
     cluster.kill9("b");
     eventually("node a should report node b as down", || async {
@@ -124,7 +127,7 @@ async fn b_leads(cluster: &Cluster, so_many: impl Fn(u64) -> bool) {
 
 #[tokio::test]
 async fn a_restarted_node_leads_its_shards_again() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let half_its_share = |leads| leads >= 64 / 3 / 2;
     b_leads(&cluster, half_its_share).await;
     cluster.kill9("b");
@@ -135,7 +138,7 @@ async fn a_restarted_node_leads_its_shards_again() {
 
 #[tokio::test]
 async fn the_whole_cluster_can_be_killed_and_started_again() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     for _ in 0..2 {
@@ -150,7 +153,7 @@ async fn the_whole_cluster_can_be_killed_and_started_again() {
 
 #[tokio::test]
 async fn nodes_can_be_restarted_one_after_the_other() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     for name in cluster.names() {

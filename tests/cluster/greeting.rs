@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::client::socket::{JSON, MSGPACK, Socket};
+use testkit::client::web;
+use testkit::cluster::SECRET;
+use testkit::deadline::eventually;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::harness::{SECRET, eventually, shared};
-use crate::socket::{JSON, MSGPACK, Socket};
-use crate::web;
+use crate::program::shared;
 
 #[tokio::test]
 async fn hello_is_the_first_frame_and_contains_the_limits() {

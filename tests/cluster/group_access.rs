@@ -2,10 +2,12 @@
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, User, eventually, shared};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::{ROOKERY, shared};
 
 async fn login(cluster: &Cluster, node: &str, user: &User) -> Socket {
     Socket::login(&cluster.url(node), &user.token, "phone").await
@@ -120,7 +122,7 @@ async fn users_join_by_a_link_while_no_admin_is_online() {
 #[tokio::test]
 async fn links_outlive_a_restart_and_have_an_address() {
     let url = "https://chat.example.org/#join=";
-    let cluster = Cluster::with(1, &format!("[http]\ngroup_link_url = \"{url}\"")).await;
+    let cluster = Cluster::with(ROOKERY, 1, &format!("[http]\ngroup_link_url = \"{url}\"")).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let mut a = login(&cluster, "a", &ann).await;
     let group = create(&mut a, &[]).await;

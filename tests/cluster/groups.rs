@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User, shared};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::{ROOKERY, shared};
 
 /// Creates a group. Returns its conversation and its name.
 async fn create(socket: &mut Socket, title: &str, members: &[&User]) -> (String, String) {
@@ -247,7 +248,7 @@ async fn post(user: &User, urls: &[String], conv: &str, cid: &str) {
 #[tokio::test]
 async fn a_group_loses_no_message_when_nodes_are_killed() {
     const EACH: u64 = 150;
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let users = [cluster.user("ann").await, cluster.user("bob").await, cluster.user("cat").await];
     let mut a = Socket::login(&cluster.url("a"), &users[0].token, "phone").await;
     let (conv, _) = create(&mut a, "chaos", &[&users[1], &users[2]]).await;

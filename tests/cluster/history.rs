@@ -2,10 +2,12 @@
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web::call;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, User, eventually, shared};
-use crate::socket::Socket;
-use crate::web::call;
+use crate::program::{ROOKERY, shared};
 
 async fn get(url: &str, path: &str, user: &User) -> Value {
     let answer = call(Method::GET, &format!("{url}{path}"), Some(&user.token), None).await.unwrap();
@@ -247,7 +249,7 @@ async fn walk(url: &str, path: &str, user: &User) -> Vec<u64> {
 #[tokio::test]
 async fn history_on_disk_can_be_read_while_new_messages_arrive() {
     const STORED: u64 = 150;
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     cluster.ready().await;
     let (ann, bob, cat) =
         (cluster.user("ann").await, cluster.user("bob").await, cluster.user("cat").await);

@@ -6,9 +6,10 @@ use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::future::join_all;
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::web::{self, Answer};
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User, shared};
-use crate::web::{self, Answer};
+use crate::program::{ROOKERY, shared};
 
 /// Returns an entry of a device chain. Nodes do not check the signature.
 fn entry(user: &User, n: u64, previous: Option<&str>, change: &str) -> String {
@@ -100,7 +101,7 @@ async fn key_packages_are_given_out_once_each() {
 async fn no_key_package_is_given_out_twice_after_a_crash() {
     const USERS: usize = 9;
     const PACKAGES: usize = 16;
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let bob = cluster.user("bob").await;
     let names: Vec<String> = (10..10 + PACKAGES).map(|n| format!("cGFja{n}A")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

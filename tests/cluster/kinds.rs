@@ -3,10 +3,11 @@
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{User, unique};
 
-use crate::harness::{User, shared, unique};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::shared;
 
 /// Number of passive members. They make the group large.
 const PASSIVE: usize = 31;

@@ -3,10 +3,12 @@
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::capacity::{self, Load};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::ROOKERY;
 
 /// Number of passive members. They make the group large.
 const SILENT: usize = 30;
@@ -53,7 +55,8 @@ async fn posts(socket: &mut Socket, conv: &str, numbers: std::ops::Range<u64>) {
 
 #[tokio::test]
 async fn offline_members_of_a_large_group_get_all_messages_after_node_failures() {
-    let cluster = Cluster::with(3, "[storage]\ncheckpoint_seconds = 1").await;
+    let _share = capacity::reserve(Load::Heavy);
+    let cluster = Cluster::with(ROOKERY, 3, "[storage]\ncheckpoint_seconds = 1").await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let (cat, dan) = (connected_user(&cluster, "cat").await, connected_user(&cluster, "dan").await);
     let mut members = vec![bob.name.clone(), cat.name.clone(), dan.name.clone()];

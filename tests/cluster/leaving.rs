@@ -3,10 +3,11 @@
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web::call;
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User};
-use crate::socket::Socket;
-use crate::web::call;
+use crate::program::ROOKERY;
 
 /// Checks that a deleted user can neither receive messages nor log in.
 async fn is_gone(cluster: &Cluster, gone: &User, other: &mut Socket, cid: &str) {
@@ -28,7 +29,7 @@ async fn is_gone(cluster: &Cluster, gone: &User, other: &mut Socket, cid: &str) 
 
 #[tokio::test]
 async fn an_export_is_complete_and_a_deleted_account_stays_deleted() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     cluster.ready().await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;

@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::PATIENCE;
 
-use crate::harness::{Cluster, PATIENCE, User};
-use crate::socket::Socket;
+use crate::program::ROOKERY;
 
 /// Starts a cluster of one node with these settings and two users. The first user is connected.
 async fn pair(settings: &str) -> (Cluster, User, User, Socket) {
-    let cluster = Cluster::with(1, settings).await;
+    let cluster = Cluster::with(ROOKERY, 1, settings).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let a = Socket::login(&cluster.first_url(), &alice.token, "phone").await;
     (cluster, alice, bob, a)

@@ -4,23 +4,25 @@ use std::process::{Command, Stdio};
 
 use hyper::Method;
 use serde_json::json;
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{COOKIE, Cluster, SECRET};
+use testkit::deadline::eventually;
 
-use crate::harness::{COOKIE, Cluster, ROOKERY, SECRET, eventually};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::ROOKERY;
 
 /// Text of the messages. It occurs nowhere else.
 const BODY: &str = "xylophone at the quiet harbour";
 
 fn with_filter(filter: &str) -> Command {
-    let mut command = Command::new(ROOKERY);
+    let mut command = ROOKERY.command();
     command.env("RUST_LOG", filter);
     command
 }
 
 #[tokio::test]
 async fn the_most_detailed_log_has_no_message_password_or_token() {
-    let cluster = Cluster::prepared(3, "[storage]\ncheckpoint_seconds = 1");
+    let cluster = Cluster::prepared(ROOKERY, 3, "[storage]\ncheckpoint_seconds = 1");
     for name in cluster.names() {
         cluster.start_node_by(with_filter("trace"), &name);
     }
@@ -53,7 +55,7 @@ async fn the_most_detailed_log_has_no_message_password_or_token() {
 
 #[tokio::test]
 async fn sighup_applies_another_log_filter_and_ignores_an_invalid_file() {
-    let cluster = Cluster::prepared(1, "[process]\nlog = 'info'");
+    let cluster = Cluster::prepared(ROOKERY, 1, "[process]\nlog = 'info'");
     cluster.start_node_by(with_filter(""), "a");
     cluster.ready().await;
     let file = cluster.config_file();
@@ -76,7 +78,7 @@ async fn sighup_applies_another_log_filter_and_ignores_an_invalid_file() {
 
 #[tokio::test]
 async fn a_log_for_programs_has_one_json_object_per_line() {
-    let cluster = Cluster::prepared(1, "[process]\nlog_format = 'json'");
+    let cluster = Cluster::prepared(ROOKERY, 1, "[process]\nlog_format = 'json'");
     cluster.start_node_by(with_filter(""), "a");
     cluster.ready().await;
     let url = format!("{}/v1/export", cluster.url("a"));
@@ -93,7 +95,7 @@ async fn a_log_for_programs_has_one_json_object_per_line() {
 
 #[tokio::test]
 async fn a_misspelled_log_filter_is_refused() {
-    let cluster = Cluster::prepared(1, "");
+    let cluster = Cluster::prepared(ROOKERY, 1, "");
     let mut node = with_filter("debg");
     node.args(["node", "--name", "a", "--config"]).arg(cluster.config_file());
     let output = node.stdin(Stdio::null()).output().unwrap();
@@ -103,8 +105,9 @@ async fn a_misspelled_log_filter_is_refused() {
 
 #[tokio::test]
 async fn a_node_works_after_the_reader_of_its_log_has_ended() {
-    let cluster = Cluster::prepared(1, "");
-    let mut node = Command::new(ROOKERY)
+    let cluster = Cluster::prepared(ROOKERY, 1, "");
+    let mut node = ROOKERY
+        .command()
         .args(["node", "--name", "a", "--exit-with-stdin", "--config"])
         .arg(cluster.config_file())
         .stdin(Stdio::piped())

@@ -9,19 +9,10 @@
 )]
 
 mod chat;
-mod config_edit;
-mod disks;
-mod harness;
-mod ports;
-mod resource_limits;
-mod schema_check;
-#[path = "../../src/auth/signer.rs"]
-mod signer;
-mod socket;
+mod program;
 mod sweep;
-mod traffic;
-mod web;
 
+mod acceptance;
 mod agreement;
 mod archive;
 mod auth;
@@ -51,7 +42,6 @@ mod media_bucket;
 mod media_edge;
 mod media_limits;
 mod membership;
-mod mock_server;
 mod monitoring;
 mod msgpack;
 mod operator_page;

@@ -13,11 +13,13 @@ use futures_util::future::join_all;
 use http_body_util::Full;
 use hyper::{Method, Request};
 use serde_json::json;
+use testkit::client::web::{self, Answer};
+use testkit::cluster::{Cluster, User, unique};
+use testkit::deadline::eventually;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::harness::{Cluster, ROOKERY, User, eventually, unique};
-use crate::web::{self, Answer};
+use crate::program::ROOKERY;
 
 pub(crate) const MIB: usize = 1 << 20;
 
@@ -127,7 +129,7 @@ async fn cluster_with_quick_repair() -> Cluster {
 }
 
 async fn cluster_with_repair(settings: &[&str]) -> Cluster {
-    let cluster = Cluster::prepared(3, "");
+    let cluster = Cluster::prepared(ROOKERY, 3, "");
     for node in cluster.names() {
         start(&cluster, &node, settings);
     }
@@ -137,13 +139,13 @@ async fn cluster_with_repair(settings: &[&str]) -> Cluster {
 
 fn start(cluster: &Cluster, node: &str, more: &[&str]) {
     let mut command = Command::new("env");
-    command.arg("ROOKERY_FILES_REPAIR_MS=300").args(more).arg(ROOKERY);
+    command.arg("ROOKERY_FILES_REPAIR_MS=300").args(more).arg(ROOKERY.path);
     cluster.start_node_by(command, node);
 }
 
 #[tokio::test]
 async fn an_upload_continues_through_another_node() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (user, file) = (cluster.user("ann").await, File::new(20 * MIB));
     let [a, b, c] = ["a", "b", "c"].map(|node| cluster.media_url(node));
     let (path, _) = create(&a, &user, &file).await;
@@ -208,7 +210,7 @@ async fn an_emptied_disk_is_filled_again() {
 
 #[tokio::test]
 async fn a_clock_that_is_months_ahead_deletes_no_file() {
-    let cluster = Cluster::prepared(3, "");
+    let cluster = Cluster::prepared(ROOKERY, 3, "");
     let offset = cluster.data("a").with_file_name("clock");
     let clock = format!("ROOKERY_CLOCK_OFFSET_FILE={}", offset.display());
     for node in cluster.names() {
@@ -317,7 +319,7 @@ async fn a_node_that_fails_while_it_stores_a_file_costs_no_copy() {
 
 #[tokio::test]
 async fn the_hash_of_a_file_gives_neither_the_file_nor_its_id() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (ann, eve) = (cluster.user("ann").await, cluster.user("eve").await);
     let (a, b) = (cluster.media_url("a"), cluster.media_url("b"));
     let file = File::new(MIB);
@@ -352,7 +354,7 @@ async fn the_hash_of_a_file_gives_neither_the_file_nor_its_id() {
 
 #[tokio::test]
 async fn ten_uploads_of_one_file_leave_one_copy_on_each_storage_node() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let file = File::new(5 * MIB);
     let uploads = (0..10).map(async |at: usize| {
         let names = cluster.names();

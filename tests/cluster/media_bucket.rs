@@ -1,41 +1,49 @@
 //! Promise: with `[media.bucket]`, all nodes store files in one bucket, and any node continues an
 //! upload. The bucket is a mock of Amazon's, the Python program `moto_server`.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Child, Command, Stdio};
 
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{Method, Request};
 use serde_json::json;
+use testkit::client::web::{self, Answer};
+use testkit::cluster::Cluster;
+use testkit::cluster::ports::Block;
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, eventually};
 use crate::media::{File, MIB, ask, copies, create, offset, patch, upload};
-use crate::web::{self, Answer};
+use crate::program::ROOKERY;
 
 /// Mock of an object storage. Ends with the test.
-struct Storage(Child, SocketAddr);
+struct Storage {
+    process: Child,
+    address: SocketAddr,
+    _ports: Block,
+}
 
 impl Drop for Storage {
     fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let _ = self.process.kill();
+        let _ = self.process.wait();
     }
 }
 
 impl Storage {
     /// Starts the mock, if it is installed, with the empty bucket `files`.
     async fn start() -> Option<Self> {
-        let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let ports = Block::reserve();
+        let free = SocketAddr::from((Ipv4Addr::LOCALHOST, ports.port()));
         let program = std::env::var("MOTO_SERVER").unwrap_or_else(|_| "moto_server".to_owned());
         let mut command = Command::new(program);
         command.args(["-H", "127.0.0.1", "-p", &free.port().to_string()]);
         command.env("MOTO_S3_ALLOW_CROSSACCOUNT_ACCESS", "true");
         let Ok(child) = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn() else {
-            eprintln!("buckets were not tested: install the Python package moto[s3,server]");
+            testkit::skip("install the Python package moto[s3,server]");
             return None;
         };
-        let storage = Self(child, free);
+        let storage = Self { process: child, address: free, _ports: ports };
         eventually("the bucket should be created", || async {
             let request = Request::put(format!("http://{free}/files")).body(Full::default());
             web::send(request.unwrap()).await.ok().filter(|answer| answer.status == 200)
@@ -48,7 +56,7 @@ impl Storage {
         format!(
             "[media.bucket]\nurl = \"s3://files/chat\"\nkey_id = \"key\"\nsecret = \"secret\"\n\
              endpoint = \"http://{}\"\ndirect = {direct}\n",
-            self.1
+            self.address
         )
     }
 }
@@ -63,7 +71,7 @@ async fn follow(answer: &Answer) -> Answer {
 #[tokio::test]
 async fn files_are_in_the_bucket_and_uploads_continue_through_another_node() {
     let Some(storage) = Storage::start().await else { return };
-    let cluster = Cluster::with(3, &storage.settings(true)).await;
+    let cluster = Cluster::with(ROOKERY, 3, &storage.settings(true)).await;
     let (ann, eve) = (cluster.user("ann").await, cluster.user("eve").await);
     let [a, b, c] = ["a", "b", "c"].map(|node| cluster.media_url(node));
 
@@ -101,7 +109,7 @@ async fn files_are_in_the_bucket_and_uploads_continue_through_another_node() {
 #[tokio::test]
 async fn a_file_in_the_bucket_can_be_blocked_and_wrong_uploads_are_refused() {
     let Some(storage) = Storage::start().await else { return };
-    let cluster = Cluster::with(1, &storage.settings(false)).await;
+    let cluster = Cluster::with(ROOKERY, 1, &storage.settings(false)).await;
     let (ann, a) = (cluster.user("ann").await, cluster.media_url("a"));
     let file = File::new(9 * MIB);
     let id = upload(&a, &ann, &file).await;

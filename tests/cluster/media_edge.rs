@@ -11,10 +11,14 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::{Method, Request, Response};
 use serde_json::json;
+use testkit::client::mock_server;
+use testkit::client::web;
+use testkit::cluster::ports::Block;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, User, eventually, scratch};
 use crate::media::{File, ask, copies, upload};
-use crate::{mock_server, ports, web};
+use crate::program::ROOKERY;
 
 const MIB: usize = 1 << 20;
 
@@ -25,7 +29,7 @@ async fn put(node: &str, user: &User, file: &File) -> web::Answer {
 
 #[tokio::test]
 async fn a_hot_file_is_served_without_its_storage_nodes() {
-    let cluster = Cluster::with(3, "[media]\nhot_after = 2").await;
+    let cluster = Cluster::with(ROOKERY, 3, "[media]\nhot_after = 2").await;
     let (ann, file) = (cluster.user("ann").await, File::new(2 * MIB));
     let id = upload(&cluster.media_url("a"), &ann, &file).await;
     let stored = copies(&cluster, &id);
@@ -49,7 +53,7 @@ async fn a_hot_file_is_served_without_its_storage_nodes() {
 #[tokio::test]
 async fn a_hot_file_moves_to_the_content_delivery_network() {
     let settings = "[media]\nhot_after = 2\ncdn_url = 'http://127.0.0.1:9/files/'";
-    let cluster = Cluster::with(1, settings).await;
+    let cluster = Cluster::with(ROOKERY, 1, settings).await;
     let (ann, node) = (cluster.user("ann").await, cluster.media_url("a"));
     let file = File::new(1_000);
     let id = put(&node, &ann, &file).await.body["id"].as_str().unwrap().to_owned();
@@ -105,11 +109,12 @@ fn nginx(dir: &Path, port: u16, node: &str) -> Option<Nginx> {
 
 #[tokio::test]
 async fn nginx_caches_files_with_the_configuration_of_the_manual() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(ROOKERY, 1).await;
     let (ann, node) = (cluster.user("ann").await, cluster.media_url("a"));
-    let (dir, port) = (scratch(), ports::free_block());
+    let (dir, ports) = (ROOKERY.scratch(), Block::reserve());
+    let port = ports.port();
     let Some(_nginx) = nginx(dir.path(), port, &node) else {
-        eprintln!("not tested: this machine has no nginx");
+        testkit::skip("this machine has no nginx");
         return;
     };
     let file = File::new(5 * MIB);
@@ -147,7 +152,8 @@ async fn unencrypted_files_are_checked_once_before_their_first_download() {
             Response::builder().status(status).body(Full::default()).unwrap()
         }
     });
-    let cluster = Cluster::with(1, &format!("[media]\nscan_url = 'http://{scanner}/'")).await;
+    let cluster =
+        Cluster::with(ROOKERY, 1, &format!("[media]\nscan_url = 'http://{scanner}/'")).await;
     let (ann, node) = (cluster.user("ann").await, cluster.media_url("a"));
     let get = async |id: &str| {
         let url = format!("{node}/v1/media/{id}");

@@ -4,18 +4,19 @@
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::json;
+use testkit::client::web;
+use testkit::cluster::Cluster;
+use testkit::cluster::config_edit::edited_copy;
 
-use crate::config_edit::edited_copy;
-use crate::harness::{Cluster, shared};
 use crate::media::{File, ask};
-use crate::web;
+use crate::program::{ROOKERY, shared};
 
 const MIB: usize = 1 << 20;
 
 #[tokio::test]
 async fn sizes_and_amounts_are_limited() {
     let settings = "[media]\nsize_max_mib = 2\nuser_mib_per_day = 3";
-    let cluster = Cluster::with(1, settings).await;
+    let cluster = Cluster::with(ROOKERY, 1, settings).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let node = cluster.media_url("a");
     let put = async |user, file: File| {
@@ -35,7 +36,7 @@ async fn sizes_and_amounts_are_limited() {
 
 #[tokio::test]
 async fn a_node_whose_default_port_is_taken_runs_without_files() {
-    let cluster = Cluster::prepared(1, "");
+    let cluster = Cluster::prepared(ROOKERY, 1, "");
     let address = cluster.media_url("a").replace("http://", "");
     let _other_program = std::net::TcpListener::bind(&address).unwrap();
     cluster.start_all();
@@ -78,7 +79,8 @@ async fn strange_headers_are_refused_with_a_reason() {
 
 #[tokio::test]
 async fn web_pages_may_send_and_fetch_files() {
-    let cluster = Cluster::with(1, "[http]\ncors_origins = ['https://chat.example.org']").await;
+    let cluster =
+        Cluster::with(ROOKERY, 1, "[http]\ncors_origins = ['https://chat.example.org']").await;
     let (ann, node) = (cluster.user("ann").await, cluster.media_url("a"));
     let (file, upload) = ("a".repeat(32), "a".repeat(42));
     for (method, path) in [

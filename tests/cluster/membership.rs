@@ -3,22 +3,25 @@
 use std::cell::Cell;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::capacity::{self, Load};
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::client::web;
+use testkit::cluster::config_edit::edited;
+use testkit::cluster::ports::Block;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 use toml::Table;
 
-use crate::config_edit::edited;
-use crate::harness::{Cluster, ROOKERY, User, eventually};
 use crate::media::{self, File};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
-use crate::{ports, web};
+use crate::program::ROOKERY;
 
 /// Prepares five machines. Few shards keep the moves short.
 fn machines() -> Cluster {
-    let cluster = Cluster::prepared(5, "");
+    let cluster = Cluster::prepared(ROOKERY, 5, "");
     fs::write(cluster.config_file(), edited(&cluster, "cluster.shards = 8\nhttp.chat = true"))
         .unwrap();
     cluster
@@ -41,7 +44,7 @@ fn file(cluster: &Cluster, nodes: &str) -> PathBuf {
 
 /// Starts a node that knows the sections of these nodes.
 fn start(cluster: &Cluster, name: &str, knows: &str) {
-    let mut command = Command::new(ROOKERY);
+    let mut command = ROOKERY.command();
     command.env("ROOKERY_FILES_REPAIR_MS", "500");
     cluster.spawn_node(command, name, &file(cluster, knows));
 }
@@ -56,7 +59,7 @@ async fn create(nodes: &str) -> (Cluster, User, User) {
 
 /// Runs `rookery nodes` without blocking the traffic of the test.
 async fn nodes(cluster: &Cluster, words: &str) -> (Option<i32>, String) {
-    let mut command = tokio::process::Command::new(ROOKERY);
+    let mut command = tokio::process::Command::new(ROOKERY.path);
     command.arg("nodes").args(words.split_whitespace()).arg("--config").arg(cluster.config_file());
     let output =
         command.stdin(std::process::Stdio::null()).kill_on_drop(true).output().await.unwrap();
@@ -107,6 +110,7 @@ fn restart(cluster: &Cluster, name: &str, knows: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_grows_from_one_node_to_five_and_shrinks_to_another_one() {
+    let _share = capacity::reserve(Load::Heavy);
     let (cluster, alice, bob) = create("a").await;
     let photo = File::new(100_000);
     let id = media::upload(&cluster.media_url("a"), &alice, &photo).await;
@@ -156,6 +160,7 @@ async fn a_cluster_grows_from_one_node_to_five_and_shrinks_to_another_one() {
 
 #[tokio::test]
 async fn a_dead_node_is_replaced_and_refused_when_it_returns() {
+    let _share = capacity::reserve(Load::Heavy);
     let (cluster, alice, bob) = create("abc").await;
     let mut phone = Socket::login(&cluster.url("a"), &alice.token, "phone").await;
     phone.send(&bob.conv(), "c1", "before").await;
@@ -209,6 +214,7 @@ async fn a_dead_node_is_replaced_and_refused_when_it_returns() {
 
 #[tokio::test]
 async fn a_node_gets_another_name_and_another_address() {
+    let _share = capacity::reserve(Load::Heavy);
     let (cluster, ..) = create("abc").await;
     refused(&cluster, "rename b Berlin --yes", 2, "characters of a-z").await;
     begin(&cluster, "rename b berlin").await;
@@ -217,7 +223,8 @@ async fn a_node_gets_another_name_and_another_address() {
     settles(&cluster, "b", "a berlin c").await;
 
     cluster.kill9("b");
-    let address = format!("127.0.0.1:{}", ports::free_block());
+    let ports = Block::reserve();
+    let address = format!("127.0.0.1:{}", ports.port());
     let edit = format!("node.b = {{ name = 'berlin', cluster_listen = '{address}' }}");
     let moved = cluster.config_file().with_file_name("moved.toml");
     fs::write(&moved, edited(&cluster, &edit)).unwrap();
@@ -234,6 +241,7 @@ async fn a_node_gets_another_name_and_another_address() {
 
 #[tokio::test]
 async fn a_second_node_is_a_copy_without_a_vote() {
+    let _share = capacity::reserve(Load::Heavy);
     let (cluster, alice, bob) = create("a").await;
     // The new machine starts while the cluster is off, and finds it later.
     cluster.kill9("a");

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
 
-use crate::harness::shared;
-use crate::socket::Socket;
-use crate::web;
+use crate::program::shared;
 
 const ALERTS: &str = include_str!("../../ops/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../ops/dashboard.json");
@@ -64,6 +64,6 @@ fn prometheus_accepts_the_alerts() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/ops/alerts.yaml");
     match Command::new("promtool").args(["check", "rules", file]).output() {
         Ok(output) => assert!(output.status.success(), "{output:?}"),
-        Err(error) => eprintln!("skipped: promtool of Prometheus is missing ({error})"),
+        Err(error) => testkit::skip(&format!("promtool of Prometheus is missing ({error})")),
     }
 }

@@ -1,10 +1,10 @@
 //! Msgpack: both encodings carry the same frames.
 
 use serde_json::json;
+use testkit::client::socket::{MSGPACK, Socket};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::harness::shared;
-use crate::socket::{MSGPACK, Socket};
+use crate::program::shared;
 
 #[tokio::test]
 async fn a_msgpack_client_and_a_json_client_chat() {

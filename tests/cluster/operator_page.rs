@@ -1,14 +1,16 @@
 //! Operator's page: one node reports the figures of all nodes, and the missing parts of the cluster.
 
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::Cluster;
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, eventually};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::ROOKERY;
 
 #[tokio::test]
 async fn one_node_reports_the_figures_of_all_and_the_missing_parts() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let page = web::get(&format!("{}/", cluster.admin_url("a"))).await.unwrap();
     assert_eq!(page.status, 200);
     assert!(page.text.contains("operator/app.js"), "{}", page.text);

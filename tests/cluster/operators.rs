@@ -2,20 +2,22 @@
 
 use std::collections::BTreeSet;
 use std::io::Write;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::Cluster;
+use testkit::deadline::eventually;
 use tokio::time::{Instant, sleep_until};
 
-use crate::harness::{Cluster, ROOKERY, eventually, shared};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::{ROOKERY, shared};
 
 /// Runs `rookery user` with the configuration of a cluster, and this text as standard input.
 fn user(cluster: &Cluster, arguments: &[&str], input: &str) -> Output {
-    let mut command = Command::new(ROOKERY);
+    let mut command = ROOKERY.command();
     command.arg("user").args(arguments).arg("--config").arg(cluster.config_file());
     let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = pipes.spawn().unwrap();
@@ -48,7 +50,7 @@ async fn login(cluster: &Cluster, user: &str, password: &str) -> web::Answer {
 
 #[tokio::test]
 async fn an_operator_manages_accounts_while_registration_is_closed() {
-    let cluster = Cluster::prepared(3, "[admin]\naudit_log = 'audit.jsonl'");
+    let cluster = Cluster::prepared(ROOKERY, 3, "[admin]\naudit_log = 'audit.jsonl'");
     let file = cluster.config_file();
     let text = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, text.replace("open_registration = true", "")).unwrap();
@@ -140,7 +142,7 @@ async fn check_audit_log(cluster: &Cluster, token: &str) {
 
 #[tokio::test]
 async fn the_audit_log_has_refused_tokens_and_can_be_rotated() {
-    let cluster = Cluster::with(1, "[admin]\naudit_log = 'audit.jsonl'").await;
+    let cluster = Cluster::with(ROOKERY, 1, "[admin]\naudit_log = 'audit.jsonl'").await;
     let path = cluster.config_file().with_file_name("audit.jsonl");
     let url = format!("{}/v1/profile", cluster.first_url());
     let refused = async |path: &std::path::Path| {

@@ -7,11 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::capacity::{self, Load};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::{PATIENCE, eventually};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::harness::{Cluster, PATIENCE, User, eventually};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::ROOKERY;
 
 /// Maximum number of messages in flight on the node. Users with many messages share seven eighths
 /// of it.
@@ -167,8 +170,9 @@ impl Bystander {
 
 #[tokio::test]
 async fn refused_messages_are_retried_without_affecting_other_users() {
+    let _share = capacity::reserve(Load::Heavy);
     let settings = format!("[limits]\nsends_in_flight_max = {PLACES}");
-    let cluster = Cluster::with(1, &settings).await;
+    let cluster = Cluster::with(ROOKERY, 1, &settings).await;
     let node = cluster.names()[0].clone();
     let mut senders = Vec::new();
     for _ in 0..SENDERS {

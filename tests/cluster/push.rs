@@ -2,7 +2,7 @@
 //! node failures.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use aws_lc_rs::hmac;
@@ -11,17 +11,17 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::{Method, Request, Response};
 use serde_json::{Value, json};
-use tokio::sync::OnceCell;
-use tokio::time::{Instant, sleep};
+use testkit::client::mock_server;
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{Cluster, Shared, SharedCluster, User};
+use testkit::deadline::eventually;
+use tokio::time::Instant;
 
-use crate::harness::{Cluster, User, eventually};
-use crate::socket::Socket;
-use crate::{mock_server, web};
+use crate::program::ROOKERY;
 
 /// Delay before a notification. Long enough for an acknowledgement on a busy machine.
 const AFTER: Duration = Duration::from_secs(4);
-/// Time after which all due notifications have arrived.
-const SURELY: Duration = Duration::from_secs(9);
 const SECRET: &str = "a-secret-of-the-push-service";
 
 /// Received request.
@@ -115,17 +115,31 @@ impl Service {
         })
         .await
     }
+
+    /// Causes a notification on each node and waits for it. Each node sends its notifications in the
+    /// order of their times, so all that were due earlier have then arrived.
+    async fn wait_for_markers(&self, cluster: &Cluster) {
+        let sender = cluster.user_without_account("marker");
+        let mut socket = Socket::login(&cluster.url("a"), &sender.token, "phone").await;
+        let mut recipients = Vec::new();
+        for node in cluster.names() {
+            let user = cluster.user_led_by("marker", &node).await;
+            asleep(cluster, &user, "phone").await;
+            socket.send(&user.conv(), &user.name, "marker").await;
+            recipients.push(user);
+        }
+        for user in &recipients {
+            self.wait(user, 1).await;
+        }
+    }
 }
 
 /// Returns the cluster and the push service that are shared by all tests without node failures.
-async fn shared() -> &'static (Cluster, Service) {
-    static SHARED: OnceCell<(Cluster, Service)> = OnceCell::const_new();
-    SHARED
-        .get_or_init(|| async {
-            let (service, settings) = Service::start(AFTER);
-            (Cluster::with(3, &settings).await, service)
-        })
-        .await
+async fn shared() -> (Shared, &'static Service) {
+    static SERVICE: LazyLock<(Service, String)> = LazyLock::new(|| Service::start(AFTER));
+    static CLUSTER: SharedCluster = SharedCluster::new();
+    let (service, settings) = &*SERVICE;
+    (CLUSTER.get(ROOKERY, settings).await, service)
 }
 
 /// Connects a device once. The device is offline afterwards.
@@ -139,7 +153,7 @@ fn ids(heard: &[Heard]) -> BTreeSet<&str> {
 
 #[tokio::test]
 async fn an_offline_device_gets_one_notification_per_conversation() {
-    let (cluster, service) = shared().await;
+    let (ref cluster, service) = shared().await;
     let (ann, bob, cat) =
         (cluster.user("ann").await, cluster.user("bob").await, cluster.user("cat").await);
     asleep(cluster, &bob, "phone").await;
@@ -157,7 +171,7 @@ async fn an_offline_device_gets_one_notification_per_conversation() {
         requests.iter().all(|request| request.at >= began + AFTER),
         "a notification came too early"
     );
-    sleep(SURELY).await;
+    service.wait_for_markers(cluster).await;
     let requests = service.of(&bob);
     assert_eq!(requests.len(), 2, "{requests:?}");
     assert_eq!(ids(&requests).len(), 2);
@@ -204,7 +218,7 @@ async fn an_offline_device_gets_one_notification_per_conversation() {
 
 #[tokio::test]
 async fn a_device_that_acknowledges_gets_no_notification() {
-    let (cluster, service) = shared().await;
+    let (ref cluster, service) = shared().await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     asleep(cluster, &bob, "laptop").await;
     let mut b = Socket::login(&cluster.url("c"), &bob.token, "phone").await;
@@ -218,7 +232,7 @@ async fn a_device_that_acknowledges_gets_no_notification() {
         a.receipt("read", number + 1).await;
     }
     let requests = service.wait(&bob, 1).await;
-    sleep(SURELY).await;
+    service.wait_for_markers(cluster).await;
     assert_eq!(service.of(&bob).len(), 1, "only the laptop needs a notification");
     let fields = (&requests[0].body["device"], &requests[0].body["unread"]);
     assert_eq!(fields, (&json!("laptop"), &json!(0)), "the phone has read all messages");
@@ -227,7 +241,7 @@ async fn a_device_that_acknowledges_gets_no_notification() {
 
 #[tokio::test]
 async fn group_messages_cause_notifications_and_group_changes_do_not() {
-    let (cluster, service) = shared().await;
+    let (ref cluster, service) = shared().await;
     let (ann, bob, cat) =
         (cluster.user("ann").await, cluster.user("bob").await, cluster.user("cat").await);
     for user in [&ann, &bob, &cat] {
@@ -237,7 +251,7 @@ async fn group_messages_cause_notifications_and_group_changes_do_not() {
     let d = json!({"title": "push", "members": [bob.name, cat.name], "cid": "make"});
     let group = a.request("group.create", d).await.unwrap()["group"].clone();
     let conv = format!("g:{}", group.as_str().unwrap());
-    sleep(SURELY).await;
+    service.wait_for_markers(cluster).await;
     assert_eq!(
         service.of(&bob).len() + service.of(&cat).len(),
         0,
@@ -251,14 +265,14 @@ async fn group_messages_cause_notifications_and_group_changes_do_not() {
         assert_eq!((&body["conv"], &body["n"]), (&json!(conv), &json!(2)));
         assert!(!requests[0].text.contains("words"));
     }
-    sleep(SURELY).await;
+    service.wait_for_markers(cluster).await;
     let counts = [&ann, &bob, &cat].map(|user| service.of(user).len());
     assert_eq!(counts, [0, 1, 1]);
 }
 
 #[tokio::test]
 async fn failed_notifications_are_retried_and_refused_ones_are_not() {
-    let (cluster, service) = shared().await;
+    let (ref cluster, service) = shared().await;
     let (ann, bob, cat, dan) = (
         cluster.user("ann").await,
         cluster.user("bob").await,
@@ -279,7 +293,7 @@ async fn failed_notifications_are_retried_and_refused_ones_are_not() {
     let waits: Vec<Duration> = requests.windows(2).map(|two| two[1].at - two[0].at).collect();
     assert!(waits[0] >= Duration::from_millis(450) && waits[1] >= Duration::from_millis(1_600));
     assert!(waits[2] >= Duration::from_millis(2_900), "the node ignored `retry-after`: {waits:?}");
-    sleep(SURELY).await;
+    service.wait_for_markers(cluster).await;
     assert_eq!([&bob, &cat, &dan].map(|user| service.of(user).len()), [4, 1, 1]);
     let leader = cluster.leader_of(&cat.name, "a").await;
     let log = cluster.log(&leader);
@@ -288,7 +302,7 @@ async fn failed_notifications_are_retried_and_refused_ones_are_not() {
     // After 410, another conversation causes no notification until dan's device connects again.
     let mut c = Socket::login(&cluster.url("b"), &cat.token, "other").await;
     c.send(&dan.conv(), "c1", "hi").await;
-    sleep(AFTER + SURELY).await;
+    service.wait_for_markers(cluster).await;
     assert_eq!(service.of(&dan).len(), 1, "the service reported the device as gone");
     let mut d = Socket::login(&cluster.url("a"), &dan.token, "phone").await;
     let all = d.backlog().await;
@@ -302,7 +316,7 @@ async fn failed_notifications_are_retried_and_refused_ones_are_not() {
 #[tokio::test]
 async fn a_new_leader_sends_the_pending_notifications() {
     let (service, settings) = Service::start(Duration::from_secs(8));
-    let cluster = Cluster::with(3, &settings).await;
+    let cluster = Cluster::with(ROOKERY, 3, &settings).await;
     let bob = cluster.user_led_by("bob", "c").await;
     let ann = cluster.user_led_by("ann", "a").await;
     asleep(&cluster, &bob, "phone").await;
@@ -330,7 +344,7 @@ async fn a_new_leader_sends_the_pending_notifications() {
 #[tokio::test]
 async fn an_urgent_message_wakes_sleeping_devices_at_once() {
     let (service, settings) = Service::start(Duration::from_secs(600));
-    let cluster = Cluster::with(3, &settings).await;
+    let cluster = Cluster::with(ROOKERY, 3, &settings).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     asleep(&cluster, &bob, "phone").await;
     let _awake = Socket::login(&cluster.url("b"), &bob.token, "laptop").await;

@@ -4,13 +4,15 @@
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, ROOKERY, User, eventually};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
+use crate::program::ROOKERY;
 
 /// Log message of a node that must not join the cluster yet.
 const WAITS: &str = "this node lost its data";
@@ -50,7 +52,7 @@ async fn whole(cluster: &Cluster, asked: &str) {
     })
     .await;
     eventually("`rookery status` should find no error", || async {
-        let mut status = Command::new(ROOKERY);
+        let mut status = ROOKERY.command();
         status.args(["status", "--url", &cluster.admin_url(asked)]).stdout(Stdio::null());
         status.status().unwrap().success().then_some(())
     })
@@ -80,7 +82,7 @@ async fn fetch(cluster: &Cluster, via: &str, user: &User, count: u64) {
 
 #[tokio::test]
 async fn a_node_with_a_lost_disk_is_restored_and_votes_again() {
-    let cluster = Cluster::with(3, "[storage]\ncheckpoint_seconds = 1").await;
+    let cluster = Cluster::with(ROOKERY, 3, "[storage]\ncheckpoint_seconds = 1").await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let carol = cluster.user("carol").await;
     store(&cluster, "a", &alice, &carol, 150).await;
@@ -110,7 +112,7 @@ async fn a_node_with_a_lost_disk_is_restored_and_votes_again() {
 
 #[tokio::test]
 async fn a_restored_node_is_ready_when_it_votes_in_all_shards() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     store(&cluster, "a", &alice, &bob, 20).await;
     lose(&cluster, "c");
@@ -128,7 +130,7 @@ async fn a_restored_node_is_ready_when_it_votes_in_all_shards() {
 
 #[tokio::test]
 async fn all_disks_may_be_lost_one_after_another() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     for name in cluster.names() {
@@ -148,7 +150,7 @@ async fn all_disks_may_be_lost_one_after_another() {
 
 #[tokio::test]
 async fn a_node_with_a_damaged_journal_is_restored() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     traffic.goes_on(100).await;
@@ -177,7 +179,7 @@ async fn a_node_with_a_damaged_journal_is_restored() {
 
 #[tokio::test]
 async fn an_empty_node_and_an_outdated_node_form_no_majority() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let alice = cluster.user("alice").await;
     let bob = cluster.user("bob").await;
     cluster.kill9("c");
@@ -210,7 +212,7 @@ async fn an_empty_node_and_an_outdated_node_form_no_majority() {
 
 #[tokio::test]
 async fn temporarily_missing_disks_lose_no_data() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     store(&cluster, "a", &alice, &bob, 10).await;
     cluster.kill9_all();
@@ -232,7 +234,7 @@ async fn temporarily_missing_disks_lose_no_data() {
 
 #[tokio::test]
 async fn the_old_disk_of_a_replaced_node_is_refused() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     cluster.kill9("b");
     fs::rename(cluster.data("b"), aside(&cluster, "b")).unwrap();
     cluster.start_node("b");
@@ -251,7 +253,7 @@ async fn the_old_disk_of_a_replaced_node_is_refused() {
 
 #[tokio::test]
 async fn a_new_cluster_starts_even_if_nodes_are_killed_meanwhile() {
-    let cluster = Cluster::prepared(3, "");
+    let cluster = Cluster::prepared(ROOKERY, 3, "");
     cluster.start_node("a");
     says(&cluster, "a", "new data directory").await;
     cluster.start_node("b");

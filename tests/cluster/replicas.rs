@@ -4,13 +4,15 @@ use std::fs;
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::client::web::{self, PASSWORD};
+use testkit::cluster::config_edit::{edited, edited_copy};
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 
-use crate::config_edit::{edited, edited_copy};
-use crate::harness::{Cluster, User, eventually};
-use crate::socket::Socket;
+use crate::program::ROOKERY;
 use crate::sweep;
-use crate::traffic::Traffic;
-use crate::web::{self, PASSWORD};
 
 /// Accounts in shards of all nodes, with messages from each user to the next one.
 struct Accounts {
@@ -73,7 +75,7 @@ fn edit(cluster: &Cluster, replicas: u64) {
 
 /// Starts a cluster with this number of replicas.
 async fn start(replicas: u64) -> Cluster {
-    let cluster = Cluster::prepared(3, "[process]\ndrain_notice_s = 0");
+    let cluster = Cluster::prepared(ROOKERY, 3, "[process]\ndrain_notice_s = 0");
     edit(&cluster, replicas);
     cluster.start_all();
     cluster.ready().await;

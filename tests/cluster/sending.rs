@@ -2,10 +2,11 @@
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web::call;
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User, shared};
-use crate::socket::Socket;
-use crate::web::call;
+use crate::program::{ROOKERY, shared};
 
 /// Creates two users who are connected to two different nodes.
 async fn pair(cluster: &Cluster) -> (User, Socket, User, Socket) {
@@ -137,7 +138,7 @@ async fn an_accepted_cid_is_in_use_on_every_node() {
 /// Covers HTTP and several sockets, a restart of all nodes, and a user who has never connected.
 #[tokio::test]
 async fn a_cid_with_a_different_recipient_is_a_conflict_on_any_socket() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, mut a, bob, _b) = pair(&cluster).await;
     let carol = cluster.user("carol").await;
     let mut tablet = Socket::login(&cluster.url("c"), &alice.token, "tablet").await;

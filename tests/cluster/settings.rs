@@ -2,18 +2,22 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::Duration;
 
 use hyper::Method;
 use rookery::config::Config;
 use serde_json::json;
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::client::web;
+use testkit::cluster::disks::copy_directory;
+use testkit::cluster::ports::Block;
+use testkit::cluster::{Cluster, SECRET};
+use testkit::deadline::eventually;
 use tokio::time::Instant;
 
-use crate::harness::{Cluster, ROOKERY, SECRET, copy_directory, eventually, scratch};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
-use crate::{ports, web};
+use crate::program::ROOKERY;
 
 /// Writes a copy of the configuration with one text replaced.
 fn changed(cluster: &Cluster, from: &str, to: &str) -> PathBuf {
@@ -44,7 +48,7 @@ async fn says(cluster: &Cluster, name: &str, word: &str) {
 }
 
 fn status(cluster: &Cluster, name: &str) -> Output {
-    Command::new(ROOKERY).args(["status", "--url", &cluster.admin_url(name)]).output().unwrap()
+    ROOKERY.command().args(["status", "--url", &cluster.admin_url(name)]).output().unwrap()
 }
 
 /// Expects that `status` fails on a node, and names the problem.
@@ -58,7 +62,7 @@ async fn complains(cluster: &Cluster, name: &str, word: &str) {
 
 #[tokio::test]
 async fn a_node_with_other_shards_takes_no_part() {
-    let cluster = Cluster::prepared(3, "");
+    let cluster = Cluster::prepared(ROOKERY, 3, "");
     let odd = changed(&cluster, "[cluster]\n", "[cluster]\nshards = 32\n");
     cluster.start_node("a");
     cluster.start_node("b");
@@ -86,7 +90,7 @@ async fn a_node_with_other_shards_takes_no_part() {
 
 #[tokio::test]
 async fn one_node_with_a_shorter_history_deletes_nothing() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let alice = cluster.user("alice").await;
     cluster.terminate("c").await;
     let odd = changed(&cluster, "[auth]\n", "[mailbox]\nhistory_days = 0\n\n[auth]\n");
@@ -117,7 +121,7 @@ async fn one_node_with_a_shorter_history_deletes_nothing() {
 
 #[tokio::test]
 async fn a_wrong_cookie_is_named_once() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     cluster.kill9("c");
     let odd = changed(&cluster, "cookie = \"", "cookie = \"another-");
     cluster.start_node_with("c", &odd);
@@ -136,7 +140,7 @@ async fn a_wrong_cookie_is_named_once() {
 
 #[tokio::test]
 async fn a_node_that_does_not_encrypt_its_links_is_named() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     cluster.kill9("c");
     let odd = changed(&cluster, "[auth]\n", "[link]\nencrypted = false\n\n[auth]\n");
     cluster.start_node_with("c", &odd);
@@ -148,7 +152,7 @@ async fn a_node_that_does_not_encrypt_its_links_is_named() {
 
 #[tokio::test]
 async fn a_node_that_claims_the_number_of_another_does_not_disturb_it() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     cluster.kill9("c");
     fs::remove_dir_all(cluster.data("c")).unwrap();
@@ -175,13 +179,13 @@ async fn a_node_that_claims_the_number_of_another_does_not_disturb_it() {
 
 #[tokio::test]
 async fn an_older_copy_of_a_data_directory_is_refused() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     traffic.goes_on(50).await;
     let (data, older) = (cluster.data("b"), cluster.data("b").with_extension("older"));
     cluster.kill9("b");
-    copy_directory(&data, &older);
+    copy_directory(&data, &older).unwrap();
     cluster.start_node("b");
     cluster.node_ready("b").await;
     // Each node reports its progress once a second.
@@ -207,8 +211,9 @@ async fn an_older_copy_of_a_data_directory_is_refused() {
 
 #[tokio::test]
 async fn relative_data_directories_are_beside_the_configuration() {
-    let dir = scratch();
-    let port = ports::free_block();
+    let dir = ROOKERY.scratch();
+    let ports = Block::reserve();
+    let port = ports.port();
     let text = Config::dev(1, port, Path::new("data"), SECRET, "cookie-for-tests-only");
     fs::write(dir.path().join("cluster.toml"), text).unwrap();
     let url = format!("http://127.0.0.1:{port}");
@@ -217,7 +222,8 @@ async fn relative_data_directories_are_beside_the_configuration() {
         let working = dir.path().join(place);
         fs::create_dir(&working).unwrap();
         let log = fs::File::create(working.join("log")).unwrap();
-        let mut node = Command::new(ROOKERY)
+        let mut node = ROOKERY
+            .command()
             .args(["node", "--config", "../cluster.toml", "--name", "a"])
             .current_dir(&working)
             .stderr(log)

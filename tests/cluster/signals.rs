@@ -5,10 +5,11 @@ use std::time::Duration;
 use hyper::Method;
 use rookery::client::{Client, Credential, Event, Options};
 use serde_json::{Value, json};
+use testkit::client::socket::{MSGPACK, Over, Socket};
+use testkit::client::web;
+use testkit::cluster::{Cluster, User};
 
-use crate::harness::{Cluster, User, shared};
-use crate::socket::{MSGPACK, Over, Socket};
-use crate::web;
+use crate::program::shared;
 
 /// Time in which a wrong event would have arrived.
 const QUIET: Duration = Duration::from_millis(500);

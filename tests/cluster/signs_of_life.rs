@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::client::socket::{Over, Socket};
+use testkit::cluster::{Cluster, SECRET, User};
 
-use crate::harness::{Cluster, SECRET, User, shared};
-use crate::socket::{Over, Socket};
+use crate::program::shared;
 
 /// Time after which a client with the shortest heartbeat is closed if it is silent.
 const CLOSED_AFTER: Duration = Duration::from_secs(4);

@@ -1,14 +1,15 @@
 //! Sizes: clusters of one, two and five nodes work, and accept messages only with a majority.
 
 use serde_json::json;
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::cluster::Cluster;
 
-use crate::harness::Cluster;
-use crate::socket::Socket;
-use crate::traffic::Traffic;
+use crate::program::ROOKERY;
 
 /// Starts a cluster and sends messages from the first to the last node.
 async fn check(nodes: u16) -> Cluster {
-    let cluster = Cluster::start(nodes).await;
+    let cluster = Cluster::start(ROOKERY, nodes).await;
     let view = cluster.view("a").await;
     assert_eq!(view["nodes"].as_array().map(Vec::len), Some(usize::from(nodes)));
     for shard in view["shards"].as_array().unwrap() {

@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::PATIENCE;
 
-use crate::harness::{Cluster, PATIENCE, User, shared};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
+use crate::program::{ROOKERY, shared};
 
 /// Number of events that a node sends without an acknowledgement, as announced in `hello`.
 const WINDOW: u64 = 256;
@@ -90,7 +92,7 @@ async fn a_client_that_never_reads_is_disconnected_without_affecting_others() {
     /// Maximum growth of a node's memory, in bytes. Above the size of all copies of the messages,
     /// and far below unlimited growth.
     const GROWTH_MAX: u64 = 256 << 20;
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let (carol, dave) = (cluster.user("carol").await, cluster.user("dave").await);
     let traffic = Traffic::start(&carol, &[cluster.url("a")], &dave, &[cluster.url("b")]);

@@ -5,14 +5,18 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+use testkit::capacity::{self, Load};
+use testkit::cluster::Cluster;
+use testkit::cluster::disks::{SmallDisk, slowed};
+use testkit::cluster::resource_limits::Resource;
+
 use crate::chat::{Chat, assert_nothing_moved};
-use crate::disks::{SmallDisk, slowed};
-use crate::harness::{Cluster, ROOKERY};
-use crate::resource_limits::Resource;
+use crate::program::ROOKERY;
 use crate::sweep;
 
-/// Time in which a starved node usually ends by itself.
-const ENDS_WITHIN: Duration = Duration::from_secs(3);
+/// Time that a starved node runs after its start, unless it becomes ready or ends.
+const GRACE: Duration = Duration::from_secs(3);
 
 impl Chat {
     /// Starts all nodes with few resources, and kills those that do not end by themselves. Then
@@ -20,17 +24,17 @@ impl Chat {
     async fn survives(&mut self, what: &str, remedy: &str, command: impl Fn() -> Command) {
         let names = self.cluster.names();
         names.iter().for_each(|name| self.cluster.start_node_by(command(), name));
-        for name in &names {
-            let ended = tokio::time::timeout(ENDS_WITHIN, self.cluster.exit(name)).await;
+        let ends = join_all(names.iter().map(|name| self.cluster.started_or_ended(name, GRACE)));
+        for (name, ended) in names.iter().zip(ends.await) {
             match ended {
-                Ok(status) => {
+                Some(status) => {
                     let log = self.cluster.log(name);
                     let error = log.lines().rev().find(|line| line.starts_with("error: "));
                     let error = error.unwrap_or_else(|| panic!("{what}: no error in {log}"));
                     assert_eq!(status.code(), Some(1), "{what}: {error}");
                     assert!(error.contains(remedy), "{what}: {error}");
                 }
-                Err(_) => self.cluster.kill9(name),
+                None => self.cluster.kill9(name),
             }
             assert_nothing_moved(&self.cluster.data(name), what);
         }
@@ -39,10 +43,11 @@ impl Chat {
 
 #[tokio::test]
 async fn nodes_with_few_open_files_lose_no_data() {
-    let mut chat = Chat::start(Cluster::start(3).await).await;
+    let _share = capacity::reserve(Load::Heavy);
+    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     chat.cluster.kill9_all();
     for limit in sweep::values(vec![10, 22, 40, 56], 10..=64) {
-        let command = || Resource::Files.limited(limit, Path::new(ROOKERY));
+        let command = || Resource::Files.limited(limit, Path::new(ROOKERY.path));
         chat.survives(&format!("{limit} open files"), "raise the limit of open files", command)
             .await;
         chat.recovers().await;
@@ -51,14 +56,15 @@ async fn nodes_with_few_open_files_lose_no_data() {
 
 #[tokio::test]
 async fn nodes_with_few_threads_lose_no_data() {
-    if !Resource::Threads.can_be_limited(Path::new(ROOKERY)) {
-        eprintln!("skipped: cannot limit the threads of a program");
+    let _share = capacity::reserve(Load::Heavy);
+    if !Resource::Threads.can_be_limited(Path::new(ROOKERY.path)) {
+        testkit::skip("cannot limit the threads of a program");
         return;
     }
-    let mut chat = Chat::start(Cluster::start(3).await).await;
+    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     chat.cluster.kill9_all();
     for limit in sweep::values(vec![1, 16, 20, 30], 1..=40) {
-        let command = || Resource::Threads.limited(limit, Path::new(ROOKERY));
+        let command = || Resource::Threads.limited(limit, Path::new(ROOKERY.path));
         chat.survives(&format!("{limit} threads"), "raise the limit of threads", command).await;
         chat.recovers().await;
     }
@@ -66,12 +72,13 @@ async fn nodes_with_few_threads_lose_no_data() {
 
 #[tokio::test]
 async fn nodes_with_full_disks_lose_no_data() {
-    let cluster = Cluster::prepared(3, "");
+    let _share = capacity::reserve(Load::Heavy);
+    let cluster = Cluster::prepared(ROOKERY, 3, "");
     let disks = cluster.names().into_iter();
     let disks: Option<Vec<SmallDisk>> =
         disks.map(|name| SmallDisk::mount(&cluster.data(&name), 512)).collect();
     let Some(disks) = disks else {
-        eprintln!("skipped: mounting a small file system needs root rights");
+        testkit::skip("mounting a small file system needs root rights");
         return;
     };
     cluster.start_all();
@@ -84,7 +91,7 @@ async fn nodes_with_full_disks_lose_no_data() {
             disk.fill(free << 10).await.unwrap();
         }
         let what = format!("{free} KiB of free disk space");
-        chat.survives(&what, "free disk space", || Command::new(ROOKERY)).await;
+        chat.survives(&what, "free disk space", || ROOKERY.command()).await;
         disks.iter().for_each(|disk| disk.free().unwrap());
         chat.recovers().await;
     }
@@ -92,7 +99,8 @@ async fn nodes_with_full_disks_lose_no_data() {
 
 #[tokio::test]
 async fn nodes_with_slow_disks_start_and_lose_no_data() {
-    let mut chat = Chat::start(Cluster::start(3).await).await;
+    let _share = capacity::reserve(Load::Heavy);
+    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     chat.store(100, 20_000).await;
     for bytes_per_second in
         sweep::values([1_000_000], [1_000_000, 2_000_000, 4_000_000, 16_000_000])

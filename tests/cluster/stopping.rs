@@ -13,14 +13,16 @@ use hyper::Request;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use serde_json::json;
+use testkit::client::socket::{Over, Socket};
+use testkit::client::traffic::{Traffic, enter};
+use testkit::client::web;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::{PATIENCE, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::harness::{Cluster, PATIENCE, User, eventually};
-use crate::socket::{Over, Socket};
-use crate::traffic::{Traffic, enter};
-use crate::web;
+use crate::program::ROOKERY;
 
 /// Load balancer that asks `readyz` of each node regularly.
 #[derive(Clone, Default)]
@@ -104,7 +106,7 @@ async fn stay(url: String, user: User, moves: Arc<AtomicU64>, stop: Arc<AtomicBo
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_loses_no_request_and_moves_each_client_once() {
-    let cluster = Cluster::with(3, "[process]\ndrain_notice_s = 2").await;
+    let cluster = Cluster::with(ROOKERY, 3, "[process]\ndrain_notice_s = 2").await;
     let balancer = Balancer::start(&cluster);
     for url in cluster.urls() {
         balancer.says_ready(&url).await;
@@ -174,7 +176,7 @@ async fn knock(address: String, stop: Arc<AtomicBool>) -> Option<Vec<bool>> {
 
 #[tokio::test]
 async fn an_open_port_answers_while_a_node_stops_and_starts() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let alice = cluster.user("alice").await;
     // The kernel resets a connection that arrives between the last accept and the closing of the
     // port. That is rare. A port that stays open without accepting causes a reset in every round.
@@ -200,7 +202,8 @@ async fn an_open_port_answers_while_a_node_stops_and_starts() {
 
 #[tokio::test]
 async fn nodes_that_stop_together_do_not_wait_for_load_balancers() {
-    let cluster = Cluster::with(3, "[process]\ndrain_notice_s = 40\ndrain_timeout_s = 90").await;
+    let cluster =
+        Cluster::with(ROOKERY, 3, "[process]\ndrain_notice_s = 40\ndrain_timeout_s = 90").await;
     let balancer = Balancer::start(&cluster);
     for url in cluster.urls() {
         balancer.says_ready(&url).await;
@@ -216,7 +219,7 @@ async fn nodes_that_stop_together_do_not_wait_for_load_balancers() {
 
 #[tokio::test]
 async fn lost_shards_do_not_make_the_other_nodes_unready() {
-    let cluster = Cluster::prepared(3, "");
+    let cluster = Cluster::prepared(ROOKERY, 3, "");
     let file = cluster.config_file();
     let text = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, text.replace("[cluster]", "[cluster]\nreplicas = 1")).unwrap();

@@ -10,10 +10,12 @@ use std::time::Duration;
 
 use hyper::Method;
 use serde_json::{Value, json};
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::Cluster;
+use testkit::cluster::disks::copy_directory;
 
-use crate::harness::{Cluster, copy_directory};
-use crate::socket::Socket;
-use crate::web;
+use crate::program::ROOKERY;
 
 const PASSWORD: &str = "correct horse";
 const OLDEST: u32 = 3;
@@ -22,7 +24,14 @@ fn directory(format: u32) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cluster/format_{format}"))
 }
 
-async fn login(url: &str, user: &str) -> String {
+pub(crate) async fn register(url: &str, users: &[&str]) {
+    for user in users {
+        let account = json!({"user": user, "password": PASSWORD});
+        assert_eq!(web::post(&format!("{url}/v1/register"), &account).await.unwrap().status, 201);
+    }
+}
+
+pub(crate) async fn login(url: &str, user: &str) -> String {
     let account = json!({"user": user, "password": PASSWORD});
     let login = web::post(&format!("{url}/v1/login"), &account).await.unwrap();
     assert_eq!(login.status, 200, "{}", login.body);
@@ -36,8 +45,8 @@ async fn read(url: &str, token: &str, path: &str) -> Value {
 #[tokio::test]
 async fn data_of_each_format_opens_whole() {
     for format in (OLDEST..).take_while(|format| directory(*format).exists()) {
-        let cluster = Cluster::prepared(1, "");
-        copy_directory(&directory(format), &cluster.data("a"));
+        let cluster = Cluster::prepared(ROOKERY, 1, "");
+        copy_directory(&directory(format), &cluster.data("a")).unwrap();
         cluster.start_all();
         cluster.ready().await;
         let url = cluster.first_url();
@@ -65,12 +74,9 @@ async fn data_of_each_format_opens_whole() {
 #[tokio::test]
 #[ignore = "writes to the source tree"]
 async fn record_the_current_format() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(ROOKERY, 1).await;
     let url = cluster.first_url();
-    for user in ["alice", "bob", "carol"] {
-        let account = json!({"user": user, "password": PASSWORD});
-        assert_eq!(web::post(&format!("{url}/v1/register"), &account).await.unwrap().status, 201);
-    }
+    register(&url, &["alice", "bob", "carol"]).await;
     let mut bob = Socket::login(&url, &login(&url, "bob").await, "phone").await;
     let group = json!({"title": "Garden", "members": ["carol"], "cid": "garden"});
     let group = bob.request("group.create", group).await.unwrap();
@@ -90,8 +96,12 @@ async fn record_the_current_format() {
     cluster.kill9_all();
     let identity = fs::read_to_string(cluster.data("a").join("node.id")).unwrap();
     let format = identity.lines().next().unwrap().trim_start_matches("format = ").parse().unwrap();
-    let recorded = directory(format);
-    copy_directory(&cluster.data("a"), &recorded);
+    record(&cluster.data("a"), &directory(format));
+}
+
+/// Copies the data directory of a stopped node into the source tree.
+pub(crate) fn record(data: &Path, recorded: &Path) {
+    copy_directory(data, recorded).unwrap();
     // The journal reserves space, which is all zeros.
     let journal = recorded.join("journal/0000000000000001.raftlog");
     let mut bytes = fs::read(&journal).unwrap();

@@ -16,14 +16,16 @@ use rookery::client::{self, Credential, Event, Options};
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::{Value, json};
+use testkit::client::web::PASSWORD;
+use testkit::cluster::Cluster;
+use testkit::deadline::eventually;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::harness::{Cluster, eventually, scratch};
-use crate::web::PASSWORD;
+use crate::program::ROOKERY;
 
 /// Variable with the address of the node, for a process of its own.
 const URL: &str = "ROOKERY_TEST_URL";
@@ -76,12 +78,12 @@ async fn the_client_library_in_a_process_of_its_own() {
 
 #[tokio::test]
 async fn clients_connect_by_https_and_certificates_are_renewed() {
-    let dir = scratch();
+    let dir = ROOKERY.scratch();
     let at = |name: &str| dir.path().join(name).display().to_string();
     let certificate = renew(dir.path());
     let (public, private) = (at("certificate.pem"), at("key.pem"));
     let settings = format!("[tls]\ncertificate = \"{public}\"\nkey = \"{private}\"");
-    let cluster = Cluster::prepared(1, &settings);
+    let cluster = Cluster::prepared(ROOKERY, 1, &settings);
     cluster.start_all();
     let (url, trust) = (cluster.url("a"), trusting(&certificate));
     eventually("the node should answer by https", || async {

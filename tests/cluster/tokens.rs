@@ -6,12 +6,13 @@ use actors::clock;
 use hyper::Method;
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
+use testkit::client::signer::{Signer, jwks};
+use testkit::client::socket::Socket;
+use testkit::client::web::{self, Answer, PASSWORD};
+use testkit::cluster::{Cluster, unique};
 use tokio::time::{Instant, sleep_until};
 
-use crate::harness::{Cluster, scratch, shared, unique};
-use crate::signer::{Signer, jwks};
-use crate::socket::Socket;
-use crate::web::{self, Answer, PASSWORD};
+use crate::program::{ROOKERY, shared};
 
 /// Time after the answer of a revocation from which on the token is refused.
 const WITHIN: Duration = Duration::from_secs(1);
@@ -103,7 +104,7 @@ async fn a_removed_device_needs_a_new_login() {
 
 #[tokio::test]
 async fn a_logout_holds_after_all_nodes_have_crashed() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start(ROOKERY, 3).await;
     let (urls, bob) = (cluster.urls(), cluster.user("bob").await);
     let leader = cluster.leader_of(&bob.name, "a").await;
     let other = cluster.others(&leader).remove(0);
@@ -177,11 +178,11 @@ async fn a_newer_token_keeps_the_socket_open_and_can_be_revoked() {
 
 #[tokio::test]
 async fn a_logout_everywhere_refuses_older_tokens_of_an_issuer() {
-    let (signer, dir) = (Signer::new("k1", Algorithm::ES256), scratch());
+    let (signer, dir) = (Signer::new("k1", Algorithm::ES256), ROOKERY.scratch());
     let file = dir.path().join("jwks.json");
     std::fs::write(&file, jwks(&[&signer])).unwrap();
     let issuer = format!("[auth.issuer]\njwks = '{}'\naudience = 'chat'", file.display());
-    let cluster = Cluster::with(1, &issuer).await;
+    let cluster = Cluster::with(ROOKERY, 1, &issuer).await;
     let (url, name) = (cluster.first_url(), unique("carol"));
     let token = |issued_s: Option<u64>| {
         let now = clock::wall().0 / 1_000;

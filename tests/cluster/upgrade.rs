@@ -1,6 +1,11 @@
-//! Upgrade: an older and a newer version run side by side, and the release before the levels is
-//! followed by a start of all nodes together.
+//! Upgrade: an older and a newer version run side by side, and the data of each release opens whole.
+//!
+//! `release_786f994` has the data directories of three nodes of the first release, which had no
+//! levels. `record_the_first_release` shows their content.
 
+use std::ffi::OsString;
+use std::fs;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -8,30 +13,33 @@ use actors::clock;
 use hyper::Method;
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
+use tempfile::TempDir;
+use testkit::client::signer::{Signer, jwks};
+use testkit::client::socket::Socket;
+use testkit::client::traffic::Traffic;
+use testkit::client::web;
+use testkit::cluster::Cluster;
+use testkit::cluster::disks::copy_directory;
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, ROOKERY, eventually, scratch};
-use crate::signer::{Signer, jwks};
-use crate::socket::Socket;
-use crate::traffic::Traffic;
-use crate::web;
+use crate::program::ROOKERY;
+use crate::stored::{login, record, register};
 
 /// Path of the previous release. `.ci/build-previous` builds it.
 const PREVIOUS: &str = "ROOKERY_PREVIOUS";
 
 /// Returns this program, which raises the level after `steady_ms` without a restart.
 fn newer(steady_ms: u32) -> Command {
-    let mut program = Command::new(ROOKERY);
+    let mut program = ROOKERY.command();
     program.env("ROOKERY_LEVEL_STEADY_MS", steady_ms.to_string());
     program
 }
 
 /// Starts three nodes by this program, and lets one user write to another all the time.
 async fn in_use(program: impl Fn() -> Command) -> (Cluster, Traffic) {
-    let cluster = Cluster::prepared(3, "");
-    for name in cluster.names() {
-        cluster.start_node_by(program(), &name);
-    }
-    cluster.ready().await;
+    // No load balancer needs time to notice a stop.
+    let cluster = Cluster::prepared(ROOKERY, 3, "[process]\ndrain_notice_s = 0");
+    start_all(&cluster, program).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     (cluster, traffic)
@@ -45,6 +53,12 @@ async fn rises(cluster: &Cluster, level: u64) {
         })
         .await;
     }
+}
+
+async fn replace(cluster: &Cluster, name: &str, program: Command) {
+    assert_eq!(cluster.terminate(name).await.code(), Some(0), "{}", cluster.log(name));
+    cluster.start_node_by(program, name);
+    cluster.node_ready(name).await;
 }
 
 #[cfg(debug_assertions)]
@@ -63,12 +77,6 @@ mod side_by_side {
     /// Returns the newer version in even turns and the older one in odd turns. The level stays.
     fn version(turn: usize) -> Command {
         if turn.is_multiple_of(2) { newer(DAY_MS) } else { older() }
-    }
-
-    async fn replace(cluster: &Cluster, name: &str, program: Command) {
-        assert_eq!(cluster.terminate(name).await.code(), Some(0), "{}", cluster.log(name));
-        cluster.start_node_by(program, name);
-        cluster.node_ready(name).await;
     }
 
     #[tokio::test]
@@ -104,7 +112,7 @@ mod side_by_side {
         traffic.goes_on(50).await;
         for (name, program) in [("b", newer(DAY_MS)), ("c", older())] {
             cluster.kill9(name);
-            std::fs::remove_dir_all(cluster.data(name)).unwrap();
+            fs::remove_dir_all(cluster.data(name)).unwrap();
             cluster.start_node_by(program, name);
             cluster.node_ready(name).await;
             traffic.goes_on(50).await;
@@ -114,7 +122,7 @@ mod side_by_side {
 
     #[tokio::test]
     async fn the_status_names_the_node_that_delays_the_next_level() {
-        let cluster = Cluster::prepared(3, "");
+        let cluster = Cluster::prepared(ROOKERY, 3, "");
         cluster.start_node_by(newer(0), "a");
         cluster.start_node_by(older(), "b");
         cluster.start_node_by(newer(0), "c");
@@ -126,71 +134,174 @@ mod side_by_side {
             expected(&cluster.view("a").await).then_some(())
         })
         .await;
-        let mut status = Command::new(ROOKERY);
+        let mut status = ROOKERY.command();
         let status = status.args(["status", "--url", &cluster.admin_url("a")]).output().unwrap();
         let text = String::from_utf8(status.stdout).unwrap();
         assert!(text.contains("level 1; 2 waits for b"), "{text}");
     }
 }
 
-#[tokio::test]
-async fn all_nodes_of_the_previous_release_are_upgraded_together() {
-    let Some(previous) = std::env::var_os(PREVIOUS) else {
-        println!("skipped: {PREVIOUS} is not set; .ci/build-previous prints its value");
-        return;
-    };
-    let (cluster, traffic) = in_use(|| Command::new(&previous)).await;
-    traffic.goes_on(200).await;
+/// Returns the path of the previous release, or skips the test.
+fn previous() -> Option<OsString> {
+    let previous = std::env::var_os(PREVIOUS);
+    if previous.is_none() {
+        testkit::skip(&format!("{PREVIOUS} is not set; .ci/build-previous prints its value"));
+    }
+    previous
+}
+
+async fn stop_all(cluster: &Cluster) {
     cluster.names().iter().for_each(|name| cluster.tell_to_stop(name));
     for name in cluster.names() {
         assert_eq!(cluster.exit(&name).await.code(), Some(0), "{}", cluster.log(&name));
     }
-    for name in cluster.names() {
-        cluster.start_node_by(newer(500), &name);
-    }
+}
+
+async fn start_all(cluster: &Cluster, program: impl Fn() -> Command) {
+    cluster.names().iter().for_each(|name| cluster.start_node_by(program(), name));
     cluster.ready().await;
-    traffic.goes_on(100).await;
+}
+
+/// External issuer of tokens, with the user carol.
+struct Issuer {
+    settings: String,
+    carol: String,
+    _dir: TempDir,
+}
+
+impl Issuer {
+    fn new() -> Self {
+        let (signer, dir) = (Signer::new("k1", Algorithm::ES256), ROOKERY.scratch());
+        let file = dir.path().join("jwks.json");
+        fs::write(&file, jwks(&[&signer])).unwrap();
+        let settings = format!("[auth.issuer]\njwks = '{}'\naudience = 'chat'", file.display());
+        let end = clock::wall().after(Duration::from_secs(600)).0 / 1_000;
+        let carol = signer.sign(&json!({"sub": "carol", "aud": "chat", "exp": end}));
+        Self { settings, carol, _dir: dir }
+    }
+
+    async fn write_note(&self, cluster: &Cluster) {
+        let mut socket = Socket::login(&cluster.first_url(), &self.carol, "phone").await;
+        socket.send("u:carol", "m1", "note").await;
+    }
+
+    /// Checks carol's mailbox before and after the level has risen.
+    async fn assert_note_is_kept(&self, cluster: &Cluster) {
+        let page = format!("{}/v1/conversations", cluster.first_url());
+        for level in [None, Some(2)] {
+            if let Some(level) = level {
+                rises(cluster, level).await;
+            }
+            let list = web::call(Method::GET, &page, Some(&self.carol), None).await.unwrap();
+            assert!(list.text.contains("note"), "at level {level:?}: {list:?}");
+            let mut socket = Socket::connect(&cluster.first_url()).await;
+            assert_eq!(socket.auth(&self.carol, "phone", None).await["user"], "carol");
+        }
+    }
+}
+
+#[tokio::test]
+async fn nodes_of_the_previous_release_are_upgraded_in_turn_and_together() {
+    let Some(previous) = previous() else { return };
+    let (cluster, traffic) = in_use(|| Command::new(&previous)).await;
+    traffic.goes_on(200).await;
+    // The way back stays open, because the previous release knows the newest level.
+    for program in [ROOKERY.path.as_ref(), previous.as_os_str()] {
+        for name in cluster.names() {
+            replace(&cluster, &name, Command::new(program)).await;
+            traffic.goes_on(20).await;
+        }
+    }
+    stop_all(&cluster).await;
+    start_all(&cluster, || newer(500)).await;
     rises(&cluster, 2).await;
     traffic.goes_on(100).await;
-    cluster.kill9_all();
-    // The previous release refuses the data and leaves it as it is.
-    for name in cluster.names() {
-        cluster.start_node_by(Command::new(&previous), &name);
-        assert_eq!(cluster.exit(&name).await.code(), Some(3), "{}", cluster.log(&name));
-    }
-    cluster.start_all();
-    cluster.ready().await;
     traffic.finish().await;
 }
 
 #[tokio::test]
 async fn users_of_an_issuer_keep_their_mailbox_after_the_previous_release() {
-    let Some(previous) = std::env::var_os(PREVIOUS) else {
-        println!("skipped: {PREVIOUS} is not set; .ci/build-previous prints its value");
-        return;
-    };
-    let (signer, dir) = (Signer::new("k1", Algorithm::ES256), scratch());
-    let file = dir.path().join("jwks.json");
-    std::fs::write(&file, jwks(&[&signer])).unwrap();
-    let issuer = format!("[auth.issuer]\njwks = '{}'\naudience = 'chat'", file.display());
-    let cluster = Cluster::prepared(1, &issuer);
-    cluster.start_node_by(Command::new(&previous), "a");
-    cluster.ready().await;
-    let end = clock::wall().after(Duration::from_secs(600)).0 / 1_000;
-    let carol = signer.sign(&json!({"sub": "carol", "aud": "chat", "exp": end}));
-    let mut socket = Socket::login(&cluster.first_url(), &carol, "phone").await;
-    socket.send("u:carol", "m1", "note").await;
-    assert_eq!(cluster.terminate("a").await.code(), Some(0));
-    cluster.start_node_by(newer(500), "a");
-    cluster.ready().await;
-    let page = format!("{}/v1/conversations", cluster.first_url());
-    for level in [None, Some(2)] {
-        if let Some(level) = level {
-            rises(&cluster, level).await;
+    let Some(previous) = previous() else { return };
+    let issuer = Issuer::new();
+    let cluster = Cluster::prepared(ROOKERY, 1, &issuer.settings);
+    start_all(&cluster, || Command::new(&previous)).await;
+    issuer.write_note(&cluster).await;
+    stop_all(&cluster).await;
+    start_all(&cluster, || newer(500)).await;
+    issuer.assert_note_is_kept(&cluster).await;
+}
+
+mod first_release {
+    use super::*;
+
+    const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/release_786f994");
+    /// Number of messages that wait for bob.
+    const WAITING: u64 = 200;
+
+    /// Starts this program on the recorded data.
+    async fn upgraded(settings: &str) -> Cluster {
+        let cluster = Cluster::prepared(ROOKERY, 3, settings);
+        for name in cluster.names() {
+            copy_directory(&Path::new(RECORDED).join(&name), &cluster.data(&name)).unwrap();
         }
-        let list = web::call(Method::GET, &page, Some(&carol), None).await.unwrap();
-        assert!(list.text.contains("note"), "at level {level:?}: {list:?}");
-        let mut socket = Socket::connect(&cluster.first_url()).await;
-        assert_eq!(socket.auth(&carol, "phone", None).await["user"], "carol");
+        start_all(&cluster, || newer(500)).await;
+        cluster
+    }
+
+    async fn assert_bob_has_all_messages(cluster: &Cluster, device: &str) {
+        let token = login(&cluster.first_url(), "bob").await;
+        let mut bob = Socket::login(&cluster.first_url(), &token, device).await;
+        for n in 1..=WAITING {
+            let message = bob.event("message").await;
+            let found = (&message["n"], &message["d"]["seq"], &message["d"]["body"]);
+            assert_eq!(found, (&json!(n), &json!(n), &json!(format!("message {n}"))));
+        }
+    }
+
+    #[tokio::test]
+    async fn all_nodes_are_upgraded_together() {
+        let cluster = upgraded("").await;
+        assert_bob_has_all_messages(&cluster, "phone").await;
+        let (ann, dan) = (cluster.user("ann").await, cluster.user("dan").await);
+        let traffic = Traffic::start(&ann, &cluster.urls(), &dan, &cluster.urls());
+        traffic.goes_on(100).await;
+        rises(&cluster, 2).await;
+        traffic.goes_on(100).await;
+        cluster.kill9_all();
+        for name in cluster.names() {
+            // The first release refuses each other format than 3, and leaves the data as it is.
+            let identity = fs::read_to_string(cluster.data(&name).join("node.id")).unwrap();
+            assert!(identity.starts_with("format = 4\n"), "{identity}");
+        }
+        cluster.start_all();
+        cluster.ready().await;
+        traffic.finish().await;
+        assert_bob_has_all_messages(&cluster, "tablet").await;
+    }
+
+    #[tokio::test]
+    async fn users_of_an_issuer_keep_their_mailbox() {
+        let issuer = Issuer::new();
+        issuer.assert_note_is_kept(&upgraded(&issuer.settings).await).await;
+    }
+
+    /// Needs `ROOKERY_PREVIOUS=$(.ci/build-previous 786f994)`.
+    #[tokio::test]
+    #[ignore = "writes to the source tree"]
+    async fn record_the_first_release() {
+        let (first, issuer) = (previous().unwrap(), Issuer::new());
+        let cluster = Cluster::prepared(ROOKERY, 3, &issuer.settings);
+        start_all(&cluster, || Command::new(&first)).await;
+        let url = cluster.first_url();
+        register(&url, &["alice", "bob"]).await;
+        issuer.write_note(&cluster).await;
+        let mut alice = Socket::login(&url, &login(&url, "alice").await, "phone").await;
+        for n in 1..=WAITING {
+            alice.send("u:bob", &format!("m{n}"), &format!("message {n}")).await;
+        }
+        stop_all(&cluster).await;
+        for name in cluster.names() {
+            record(&cluster.data(&name), &Path::new(RECORDED).join(&name));
+        }
     }
 }

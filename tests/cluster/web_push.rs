@@ -13,10 +13,13 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::{Request, Response};
 use serde_json::{Value, json};
+use testkit::client::mock_server;
+use testkit::client::socket::Socket;
+use testkit::client::web;
+use testkit::cluster::{Cluster, User};
+use testkit::deadline::eventually;
 
-use crate::harness::{Cluster, User, eventually};
-use crate::socket::Socket;
-use crate::{mock_server, web};
+use crate::program::ROOKERY;
 
 /// Request that the push service has received.
 #[derive(Debug, Clone)]
@@ -156,7 +159,7 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     let (service, browser) = (Service::start(), Browser::new());
     let hosts = format!("web_hosts = [\"{}\"]", service.address);
     let settings = format!("[push]\nweb = true\npush_after = \"2s\"\n{hosts}");
-    let cluster = Cluster::with(3, &settings).await;
+    let cluster = Cluster::with(ROOKERY, 3, &settings).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
     let mut keys = Vec::new();

@@ -126,7 +126,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         check_owner(dir.path()).unwrap();
         if !geteuid().is_root() {
-            eprintln!("skipped: only root can give a directory to another user");
+            testbase::skip("only root can give a directory to another user");
             return;
         }
         chown(dir.path(), Some(12_345), None).unwrap();

@@ -8,7 +8,6 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
 
 /// Variable with the directory for the child process.
 pub(crate) const DIR: &str = "ROOKERY_POWER_CUT_DIR";
@@ -42,7 +41,7 @@ fn wait_stopped(child: u32) {
     let stat = format!("/proc/{child}/stat");
     let began = actors::clock::monotonic();
     while !std::fs::read_to_string(&stat).unwrap().contains(") T ") {
-        assert!(began.elapsed() < Duration::from_secs(10), "the child process did not stop");
+        assert!(began.elapsed() < testbase::PATIENCE, "the child process did not stop");
         std::thread::yield_now();
     }
 }
@@ -57,19 +56,18 @@ pub(crate) struct Device {
 
 impl Device {
     /// Creates and mounts the file system. If that fails, prints the reason and returns `None`.
-    #[expect(clippy::print_stderr, reason = "a skipped test must say so")]
     pub(crate) fn new() -> Option<Self> {
         let folder = tempfile::tempdir().unwrap();
         let (image, mount) = (folder.path().join("disk.img"), folder.path().join("mount"));
         std::fs::create_dir(&mount).unwrap();
         std::fs::File::create(&image).unwrap().set_len(256 << 20).unwrap();
         if !run("mkfs.ext4", &["-q", "-F", &text(&image)]) {
-            eprintln!("skipped: mkfs.ext4 failed or is not installed");
+            testbase::skip("mkfs.ext4 failed or is not installed");
             return None;
         }
         // The commit interval is long, so that ext4 does not commit by itself during the test.
         if !run("mount", &["-o", "loop,commit=300", &text(&image), &text(&mount)]) {
-            eprintln!("skipped: cannot mount a file; run as root, with loop devices");
+            testbase::skip("cannot mount a file; run as root, with loop devices");
             return None;
         }
         Some(Self { image, mount, folder })

@@ -9,13 +9,14 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use actors::clock::monotonic;
+use actors::cluster::Timing;
+use testbase::PATIENCE;
+use testbase::ports::Block;
 
-/// Maximum wait for an expected event.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 /// Environment variable that makes this binary run as a node. Contains the node's configuration.
 pub(crate) const ROLE: &str = "ROOKERY_LINKS_TEST";
 
-/// Lock that runs the tests one at a time, because they measure durations.
+/// Lock that runs the tests one at a time. The load of one could break the links of another.
 static ALONE: Mutex<()> = Mutex::new(());
 
 pub(crate) fn alone() -> MutexGuard<'static, ()> {
@@ -45,27 +46,28 @@ impl Node {
 
     /// Starts a node that connects to the others through `wire`.
     pub(crate) fn start_wired(cluster: &Cluster, me: u16, boot: u64, wire: &Wire) -> Self {
-        let mut seen = cluster.0.clone();
-        for (node, port) in &mut seen {
+        let mut seen = cluster.clone();
+        for (node, port) in &mut seen.ports {
             if *node != me {
                 *port = wire.to(*port);
             }
         }
-        Self::start(&Cluster(seen), me, boot)
+        Self::start(&seen, me, boot)
     }
 
     pub(crate) fn start_as(
-        ports: &Cluster,
+        nodes: &Cluster,
         me: u16,
         boot: u64,
         cluster: &str,
         cookie: &str,
     ) -> Self {
-        let peers = ports.0.iter().filter(|(node, _)| **node != me);
+        let peers = nodes.ports.iter().filter(|(node, _)| **node != me);
         let peers: Vec<_> = peers.map(|(node, port)| format!("{node}=127.0.0.1:{port}")).collect();
-        let listen = ports.0[&me];
+        let listen = nodes.ports[&me];
         let peers = peers.join(",");
-        let role = format!("{me};{boot};{cluster};{cookie};127.0.0.1:{listen};{peers}");
+        let suspect = nodes.suspect.as_millis();
+        let role = format!("{me};{boot};{cluster};{cookie};127.0.0.1:{listen};{peers};{suspect}");
         let mut process = Command::new(std::env::current_exe().unwrap())
             .args(["child", "--exact", "--nocapture", "--test-threads=1"])
             .env(ROLE, role)
@@ -129,26 +131,12 @@ impl Node {
 
     /// Waits until this node has received `count` packets of a class in order.
     pub(crate) fn wait_received(&mut self, from: u16, class: u16, count: u64) {
-        assert!(self.receives(from, class, count, |_| false));
-    }
-
-    /// Same as `wait_received`, but returns `false` if an event matches `ends`.
-    pub(crate) fn receives(
-        &mut self,
-        from: u16,
-        class: u16,
-        count: u64,
-        ends: impl Fn(&str) -> bool,
-    ) -> bool {
         let until = monotonic() + PATIENCE;
         loop {
             let report = self.ask(&format!("report {from} {class}"), "report");
             assert_eq!(report[1], 0, "packets out of order at node {}", self.me);
             if report[0] == count {
-                return true;
-            }
-            if self.events.iter().any(|event| ends(event)) {
-                return false;
+                return;
             }
             assert!(monotonic() < until, "received only {} of {count} packets", report[0]);
             self.breathe();
@@ -189,19 +177,31 @@ pub(crate) const QUEUED: usize = 2;
 pub(crate) const REFUSED: usize = 3;
 pub(crate) const UNREADY: usize = 4;
 
-/// Port of each node, by node id.
-pub(crate) struct Cluster(pub(crate) BTreeMap<u16, u16>);
+/// Settings that all nodes of a test share.
+#[derive(Clone)]
+pub(crate) struct Cluster {
+    /// Port of each node, by node id.
+    pub(crate) ports: BTreeMap<u16, u16>,
+    /// Time without any frame after which a peer is disconnected.
+    suspect: Duration,
+    _block: Arc<Block>,
+}
 
 impl Cluster {
+    /// Returns a cluster whose links outlast a pause of the machine.
     pub(crate) fn of(nodes: u16) -> Self {
-        let listeners: Vec<_> =
-            (0..nodes).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let ports = listeners.iter().map(|l| l.local_addr().unwrap().port());
-        Self((1..=nodes).zip(ports).collect())
+        let block = Arc::new(Block::reserve());
+        let ports = (1..=nodes).zip(block.port()..).collect();
+        Self { ports, suspect: PATIENCE, _block: block }
+    }
+
+    /// Returns a cluster that disconnects silent peers as a real one does.
+    pub(crate) fn with_failure_detector(nodes: u16) -> Self {
+        Self { suspect: Timing::default().suspect, ..Self::of(nodes) }
     }
 
     pub(crate) fn started(&self) -> Vec<Node> {
-        let boots = self.0.keys().map(|node| (*node, u64::from(*node) * 1_000));
+        let boots = self.ports.keys().map(|node| (*node, u64::from(*node) * 1_000));
         let mut nodes: Vec<_> = boots.map(|(node, boot)| Node::start(self, node, boot)).collect();
         let others = nodes.len() as u64 - 1;
         for node in &mut nodes {

@@ -3,6 +3,8 @@
 //! Each node is a separate process, because the transport's actor registries are global to a
 //! process. A test starts its own binary once per node. Both sides exchange lines over the node's
 //! standard input and output.
+//!
+//! These tests check the events. The tests of the rules in `src/cluster` check their times.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -14,7 +16,8 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use actors::clock::monotonic;
-use harness::{Cluster, Node, PATIENCE, QUEUED, REAPED, REFUSED, ROLE, UNREADY, UPS, Wire, alone};
+use harness::{Cluster, Node, QUEUED, REAPED, REFUSED, ROLE, UNREADY, UPS, Wire, alone};
+use testbase::PATIENCE;
 
 /// Entry point of the processes that `Node::start` creates. Does nothing in other test runs.
 #[test]
@@ -24,13 +27,6 @@ fn child() {
     }
 }
 
-/// Prints the time since `then`, and fails if it is not below `longest`.
-fn within(what: &str, then: Instant, longest: Duration) {
-    let took = since(then);
-    let _ = writeln!(std::io::stdout(), "{what} after {took:?}");
-    assert!(took < longest, "{what} after {took:?}, limit {longest:?}");
-}
-
 fn since(then: Instant) -> Duration {
     monotonic().saturating_duration_since(then)
 }
@@ -38,13 +34,6 @@ fn since(then: Instant) -> Duration {
 #[test]
 fn packets_flow_both_ways_in_order() {
     let _alone = alone();
-    // A pause of the whole machine can break a link and lose its packets. The test therefore has
-    // three attempts.
-    assert!((0..3).any(|_| packets_flow()), "a link broke in each of three attempts");
-}
-
-/// Returns `false` if a link broke. Panics if packets arrive out of order.
-fn packets_flow() -> bool {
     let cluster = Cluster::of(3);
     let mut nodes = cluster.started();
     for node in &mut nodes {
@@ -57,16 +46,15 @@ fn packets_flow() -> bool {
     }
     for (from, to) in [(1_u16, 2_usize), (2, 1), (3, 1), (1, 3)] {
         for (class, count) in [(1, 20_000), (0, 200), (2, 30)] {
-            if !nodes[to - 1].receives(from, class, count, |event| event.starts_with("down")) {
-                return false;
-            }
+            nodes[to - 1].wait_received(from, class, count);
         }
     }
-    nodes.iter_mut().all(|node| {
+    for node in &mut nodes {
         // The newest heartbeat to each peer may be unconfirmed.
         node.wait_status(QUEUED, |queued| queued < 1_000);
-        node.ask("status", "status")[REAPED] == 0
-    })
+        assert_eq!(node.ask("status", "status")[REAPED], 0);
+        assert!(!node.events.iter().any(|event| event.starts_with("down")), "a link broke");
+    }
 }
 
 #[test]
@@ -76,14 +64,10 @@ fn a_killed_peer_is_detected_and_reconnects_after_its_restart() {
     let mut nodes = cluster.started();
     for round in 0..5_u64 {
         nodes[0].forget();
-        let killed = monotonic();
         drop(nodes.pop());
         nodes[0].wait("down 2", PATIENCE);
-        within("killed peer detected", killed, Duration::from_secs(2));
-        let started = monotonic();
         nodes.push(Node::start(&cluster, 2, 77 + round));
         nodes[0].wait(&format!("up 2 {}", 77 + round), PATIENCE);
-        within("restarted peer connected", started, Duration::from_secs(3));
         nodes[1].wait_status(UPS, |up| up == 1);
         nodes[0].tell("send 2 100 250 1");
         nodes[1].tell("send 1 100 250 1");
@@ -95,16 +79,14 @@ fn a_killed_peer_is_detected_and_reconnects_after_its_restart() {
 #[test]
 fn a_frozen_peer_is_disconnected_and_memory_stays_bounded() {
     let _alone = alone();
-    let cluster = Cluster::of(2);
+    let cluster = Cluster::with_failure_detector(2);
     let mut nodes = cluster.started();
     for _ in 0..3 {
         nodes[0].forget();
         let before = nodes[0].ask("usage", "usage");
-        let frozen = monotonic();
         nodes[1].signal("-STOP");
         nodes[0].tell("flood 2 3000");
         nodes[0].wait("down 2", PATIENCE);
-        within("frozen peer disconnected", frozen, Duration::from_millis(2_500));
         let flooded = nodes[0].wait("flooded", PATIENCE);
         let counts: Vec<u64> = flooded.split(' ').skip(1).map(|n| n.parse().unwrap()).collect();
         assert!(counts[1] > 0, "no packet was refused for lack of credit: {flooded}");
@@ -112,10 +94,8 @@ fn a_frozen_peer_is_disconnected_and_memory_stays_bounded() {
         let after = nodes[0].ask("usage", "usage");
         assert!(after[0] < before[0] + 64 * 1024, "memory grew: {before:?} to {after:?}");
         assert!(after[2] <= before[2] + 1, "open files grew: {before:?} to {after:?}");
-        let thawed = monotonic();
         nodes[1].signal("-CONT");
         nodes[0].wait("up 2", PATIENCE);
-        within("resumed peer connected", thawed, Duration::from_secs(3));
         nodes[1].wait_status(UPS, |up| up == 1);
         nodes[0].wait_status(UPS, |up| up == 1);
         nodes[0].tell("send 2 100 250 1");
@@ -129,7 +109,7 @@ fn invalid_and_silent_connections_do_not_disturb_the_links() {
     let cluster = Cluster::of(2);
     let mut nodes = cluster.started();
     let before = nodes[0].ask("usage", "usage")[0];
-    let port = cluster.0[&1];
+    let port = cluster.ports[&1];
     let mut connections = Vec::new();
     for round in 0..300_u32 {
         let mut connection = TcpStream::connect(("127.0.0.1", port)).unwrap();
@@ -198,7 +178,7 @@ fn a_link_recovers_from_a_panic_and_other_links_stay_up() {
 #[test]
 fn a_network_partition_is_detected_and_the_link_recovers_after_it() {
     let _alone = alone();
-    let cluster = Cluster::of(2);
+    let cluster = Cluster::with_failure_detector(2);
     let wire = Wire::default();
     let mut nodes =
         [Node::start_wired(&cluster, 1, 1, &wire), Node::start_wired(&cluster, 2, 2, &wire)];
@@ -213,18 +193,15 @@ fn a_network_partition_is_detected_and_the_link_recovers_after_it() {
         for (node, other) in nodes.iter_mut().zip([2, 1]) {
             node.wait(&format!("down {other}"), PATIENCE);
         }
-        within("partition detected by both nodes", cut, Duration::from_millis(2_500));
         // The partition lasts long enough for connection attempts to fail at every stage.
         while since(cut) < Duration::from_secs(3) {
             nodes[0].breathe();
         }
         assert_eq!(nodes[0].ask("status", "status")[UPS], 0);
-        let healed = monotonic();
         wire.cut(false);
         for (node, other) in nodes.iter_mut().zip([2, 1]) {
             node.wait(&format!("up {other}"), PATIENCE);
         }
-        within("link restored at both nodes", healed, Duration::from_secs(3));
         let [left, right] = &mut nodes;
         flows(left, right, 2);
         flows(right, left, 1);
@@ -234,7 +211,7 @@ fn a_network_partition_is_detected_and_the_link_recovers_after_it() {
 #[test]
 fn links_recover_after_an_actor_is_killed() {
     let _alone = alone();
-    let cluster = Cluster::of(2);
+    let cluster = Cluster::with_failure_detector(2);
     let mut nodes = cluster.started();
     for _ in 0..10 {
         let (left, right) = nodes.split_at_mut(1);
@@ -280,6 +257,7 @@ fn flows(from: &mut Node, to: &mut Node, number: u16) {
 #[test]
 fn figures() {
     if std::env::var_os("ROOKERY_FIGURES").is_none() {
+        testbase::skip("a measurement: set ROOKERY_FIGURES to run it");
         return;
     }
     let _alone = alone();

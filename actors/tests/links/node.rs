@@ -84,7 +84,7 @@ impl Inbound for Recorder {
 
 /// Runs a node until its standard input ends.
 ///
-/// Format of `role`: `me;boot;cluster;cookie;listen;2=host:port,3=host:port`.
+/// Format of `role`: `me;boot;cluster;cookie;listen;2=host:port,3=host:port;suspect_ms`.
 pub(crate) fn run(role: &str) {
     let parts: Vec<&str> = role.split(';').collect();
     let me = NodeId(parts[0].parse().unwrap());
@@ -101,7 +101,10 @@ pub(crate) fn run(role: &str) {
         encrypts: true,
         listener: TcpListener::bind(parts[4]).unwrap(),
         peers: parts[5].split(',').filter(|p| !p.is_empty()).map(peer).collect(),
-        timing: Timing::default(),
+        timing: Timing {
+            suspect: Duration::from_millis(parts[6].parse().unwrap()),
+            ..Timing::default()
+        },
         runtime: None,
     };
     let recorder = Arc::new(Recorder { me, boot, seen: Mutex::default() });

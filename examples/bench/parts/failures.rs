@@ -79,7 +79,7 @@ pub(crate) async fn failover(stage: &Stage) -> anyhow::Result<Found> {
         let arguments = format!("--pairs 50 --rate {RATE} --warmup 2 --seconds {seconds}");
         let mut generator = Generator::start(stage, &nodes, &arguments)?;
         generator.until("measuring").await?;
-        nodes.kill(leader)?;
+        nodes.kill(leader);
         let report = generator.finish().await?;
         let gaps = [
             number(&report, "/longest_gap_ms/p50"),

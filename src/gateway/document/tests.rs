@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::{Value, json};
+use testkit::client::schema_check::ApiDocument;
 
 use super::asyncapi;
 use crate::codes::Code;
 use crate::gateway::wire::{EVENTS, Format, OPS, decode};
-use crate::schema_check::ApiDocument;
 
 /// Returns whether a node knows a request of this name.
 fn is_op(name: &str) -> bool {

@@ -14,12 +14,12 @@ use actors::packet::Presence;
 use proptest::prelude::{any, prop};
 use proptest::{prop_assert_eq, proptest};
 use serde_json::{Value, json};
+use testkit::client::schema_check::ApiDocument;
 
 use super::people::PeopleBody;
 use super::{Body, Code, Draft, Error, Format, Greeting, GroupBody, GroupRequest, Outgoing};
 use super::{Encoder, Login, PresenceRequest, Request, decode};
 use crate::group_links::GroupLinks;
-use crate::schema_check::ApiDocument;
 
 fn ask(text: &str) -> Result<Request, Error> {
     decode(Format::Json, text.as_bytes()).expect("a frame").request

@@ -6,9 +6,9 @@ use actors::ids::{Cid, GroupId, UserId};
 use axum::body::Body;
 use axum::http::{Request, header};
 use serde_json::{Value, json};
+use testkit::client::schema_check::{ApiDocument, examples_of};
 
 use super::{Stage, stage};
-use crate::schema_check::{ApiDocument, examples_of};
 
 /// Returns the document with the calls of all services.
 fn whole_document() -> ApiDocument {

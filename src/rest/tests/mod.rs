@@ -31,12 +31,12 @@ use axum::response::IntoResponse;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
+use testkit::client::schema_check::{ApiDocument, HttpAnswer};
 use tower::Service;
 
 use super::{Backend, Pending, Rest, Services, Sockets, router};
 use crate::auth::Tokens;
 use crate::config::Config;
-use crate::schema_check::{ApiDocument, HttpAnswer};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 

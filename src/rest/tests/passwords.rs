@@ -6,10 +6,10 @@ use actors::clock;
 use actors::ids::{Timestamp, UserId};
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
+use testkit::client::signer::{Signer, jwks};
 
 use super::{Played, Reply, SECRET, Stage, account, message, stage, stage_with};
 use crate::auth::Tokens;
-use crate::auth::signer::{Signer, jwks};
 use crate::config::{self, Config};
 
 const DAY: Duration = Duration::from_secs(86_400);

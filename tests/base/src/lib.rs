@@ -1,0 +1,20 @@
+//! Test base: the part of the test kit that needs no server, so that each package can use it.
+
+#![allow(clippy::expect_used, reason = "a failed test panics")]
+
+pub mod ports;
+
+use std::io::Write;
+use std::time::Duration;
+
+/// Timeout of every wait whose time is not the promise of the test. Long enough for a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Reports that the running test checks nothing on this machine. `.ci/run` fails unless the test is
+/// in `.ci/skips`.
+pub fn skip(reason: &str) {
+    let thread = std::thread::current();
+    let line = format!("\nSKIPPED {}: {reason}\n", thread.name().unwrap_or("unnamed test"));
+    // `eprintln` would be hidden, because the test passes.
+    std::io::stderr().write_all(line.as_bytes()).expect("standard error is open");
+}

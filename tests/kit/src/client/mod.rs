@@ -1,0 +1,9 @@
+//! Test clients: plain sockets and HTTP requests, independent of the project's client library, and
+//! mocks of the servers that a node calls.
+
+pub mod mock_server;
+pub mod schema_check;
+pub mod signer;
+pub mod socket;
+pub mod traffic;
+pub mod web;

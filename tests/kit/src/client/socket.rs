@@ -1,0 +1,341 @@
+//! Socket: WebSocket client of the cluster tests, independent of the project's client library.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use futures_util::{SinkExt, StreamExt};
+use serde_json::{Value, json};
+use tokio::net::{TcpSocket, TcpStream};
+use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+use tokio_tungstenite::tungstenite::http::HeaderValue;
+use tokio_tungstenite::tungstenite::{Error, Message};
+use tokio_tungstenite::{WebSocketStream, client_async};
+
+use super::schema_check::ApiDocument;
+use crate::deadline::PATIENCE;
+
+/// Names of the subprotocols.
+pub const JSON: &str = "rookery.v1.json";
+pub const MSGPACK: &str = "rookery.v1.msgpack";
+
+/// Name and version in the first frame of a node.
+const SERVER: &str = concat!("rookery/", env!("CARGO_PKG_VERSION"));
+
+/// Reason why no more frames arrive.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Over {
+    /// The node closed the socket with this code.
+    Closed(u16),
+    /// The connection broke.
+    Broken(String),
+    /// No frame arrived before the timeout.
+    Silent,
+}
+
+/// Client end of a WebSocket.
+pub struct Socket {
+    stream: WebSocketStream<TcpStream>,
+    msgpack: bool,
+    requests: u64,
+    /// Operation of each unanswered request, by id.
+    asked: BTreeMap<String, String>,
+    replies: BTreeMap<String, Value>,
+    events: VecDeque<Value>,
+    /// Whether the node has the version of this source tree, so that its document applies.
+    is_documented: bool,
+}
+
+/// Returns the WebSocket URL of a node.
+pub fn ws(url: &str) -> String {
+    format!("{}/v1/socket", url.replacen("http", "ws", 1))
+}
+
+/// Returns host and port of a node's URL.
+fn address(url: &str) -> &str {
+    url.strip_prefix("http://").expect("an HTTP URL")
+}
+
+impl Socket {
+    /// Connects without reading a frame. Returns the HTTP status of a refusal, or 0 without an HTTP
+    /// response.
+    pub async fn open(url: &str, subprotocol: Option<&str>) -> Result<Self, u16> {
+        let connect = async {
+            let stream = TcpStream::connect(address(url)).await.map_err(|_| 0_u16)?;
+            Self::upgrade(stream, url, subprotocol).await
+        };
+        tokio::time::timeout(PATIENCE, connect).await.unwrap_or(Err(0))
+    }
+
+    /// Connects with a small receive buffer, so that the kernel stores few unread bytes.
+    pub async fn narrow(url: &str) -> Self {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_recv_buffer_size(4 << 10).unwrap();
+        let stream = socket.connect(address(url).parse().unwrap()).await.unwrap();
+        Self::upgrade(stream, url, None).await.expect("the node accepts the socket")
+    }
+
+    async fn upgrade(stream: TcpStream, url: &str, subprotocol: Option<&str>) -> Result<Self, u16> {
+        let mut request = ws(url).into_client_request().unwrap();
+        if let Some(offered) = subprotocol {
+            let offered = HeaderValue::from_str(offered).unwrap();
+            request.headers_mut().insert("sec-websocket-protocol", offered);
+        }
+        stream.set_nodelay(true).unwrap();
+        match client_async(request, stream).await {
+            Ok((stream, response)) => {
+                let chosen = response.headers().get("sec-websocket-protocol");
+                assert_eq!(chosen.map(HeaderValue::as_bytes), subprotocol.map(str::as_bytes));
+                Ok(Self {
+                    stream,
+                    msgpack: subprotocol == Some(MSGPACK),
+                    requests: 0,
+                    asked: BTreeMap::new(),
+                    replies: BTreeMap::new(),
+                    events: VecDeque::new(),
+                    is_documented: true,
+                })
+            }
+            Err(Error::Http(response)) => Err(response.status().as_u16()),
+            Err(_) => Err(0),
+        }
+    }
+
+    /// Connects and reads `hello`.
+    pub async fn connect(url: &str) -> Self {
+        let mut socket = Self::open(url, None).await.expect("the node accepts the socket");
+        socket.expect_hello().await;
+        socket
+    }
+
+    /// Connects and authenticates. Delivery continues after the last entry that the device
+    /// acknowledged.
+    pub async fn login(url: &str, token: &str, device: &str) -> Self {
+        let mut socket = Self::connect(url).await;
+        socket.auth(token, device, None).await;
+        socket
+    }
+
+    /// Reads `hello` and returns its content.
+    pub async fn expect_hello(&mut self) -> Value {
+        let hello = self.next_event().await;
+        assert_eq!(hello["ev"], "hello", "{hello}");
+        hello["d"].clone()
+    }
+
+    /// Authenticates and returns the content of the `ok` reply.
+    pub async fn auth(&mut self, token: &str, device: &str, resume: Option<Value>) -> Value {
+        let mut d = json!({"token": token, "device": device});
+        if let Some(resume) = resume {
+            d["resume"] = resume;
+        }
+        self.request("auth", d).await.expect("authentication succeeds")
+    }
+
+    /// Sends a WebSocket message unchanged.
+    pub async fn write(&mut self, message: Message) -> Result<(), Over> {
+        self.stream.send(message).await.map_err(|error| Over::Broken(error.to_string()))
+    }
+
+    /// Sends a frame.
+    pub async fn frame(&mut self, frame: &Value) -> Result<(), Over> {
+        if let (Some(id), Some(op)) = (frame["id"].as_str(), frame["op"].as_str()) {
+            self.asked.insert(id.to_owned(), op.to_owned());
+        }
+        let message = match self.msgpack {
+            true => Message::Binary(rmp_serde::to_vec_named(frame).unwrap().into()),
+            false => Message::text(frame.to_string()),
+        };
+        self.write(message).await
+    }
+
+    /// Sends a request without an `id`.
+    pub async fn tell(&mut self, op: &str, d: Value) {
+        self.frame(&json!({"op": op, "d": d})).await.expect("the socket is open");
+    }
+
+    /// Acknowledges all entries up to `n`.
+    pub async fn ack(&mut self, n: u64) {
+        self.tell("ack", json!({"n": n})).await;
+    }
+
+    /// Sends a request and returns its id.
+    pub async fn ask(&mut self, op: &str, d: Value) -> Result<String, Over> {
+        self.requests += 1;
+        let id = format!("r{}", self.requests);
+        self.frame(&json!({"id": id, "op": op, "d": d})).await?;
+        Ok(id)
+    }
+
+    /// Waits for the reply to a request. Returns `err` of the reply as an error. Events stay in the
+    /// queue.
+    pub async fn reply(&mut self, id: &str) -> Result<Value, Value> {
+        loop {
+            if let Some(reply) = self.replies.remove(id) {
+                return match reply.get("ok") {
+                    Some(ok) => Ok(ok.clone()),
+                    None => Err(reply["err"].clone()),
+                };
+            }
+            self.read().await.unwrap_or_else(|over| panic!("no reply to {id}: {over:?}"));
+        }
+    }
+
+    /// Sends a request and waits for its reply.
+    pub async fn request(&mut self, op: &str, d: Value) -> Result<Value, Value> {
+        let id = self.ask(op, d).await.expect("the socket is open");
+        self.reply(&id).await
+    }
+
+    /// Sends a text message and returns the content of the `ok` reply.
+    pub async fn send(&mut self, to: &str, cid: &str, body: &str) -> Value {
+        let d = json!({"to": to, "cid": cid, "kind": "text", "body": body});
+        self.request("send", d).await.unwrap_or_else(|err| panic!("{cid} was refused: {err}"))
+    }
+
+    /// Sends a request that the node must refuse. Returns the error code.
+    pub async fn refused(&mut self, op: &str, d: Value) -> String {
+        let err = self.request(op, d).await.expect_err("this should be refused");
+        assert!(err["message"].is_string() && err["retry"].is_boolean(), "{err}");
+        err["code"].as_str().expect("a code").to_owned()
+    }
+
+    /// Returns the next event, or the reason why no event arrived.
+    pub async fn try_event(&mut self, within: Duration) -> Result<Value, Over> {
+        let next = async {
+            loop {
+                if let Some(event) = self.events.pop_front() {
+                    return Ok(event);
+                }
+                self.read().await?;
+            }
+        };
+        tokio::time::timeout(within, next).await.unwrap_or(Err(Over::Silent))
+    }
+
+    /// Returns the next event. Panics if no event arrives.
+    pub async fn next_event(&mut self) -> Value {
+        self.try_event(PATIENCE).await.unwrap_or_else(|over| panic!("no event: {over:?}"))
+    }
+
+    /// Returns the next event with this name and skips others.
+    pub async fn event(&mut self, ev: &str) -> Value {
+        loop {
+            let event = self.next_event().await;
+            if event["ev"] == ev {
+                return event;
+            }
+        }
+    }
+
+    /// Returns the next message in a conversation and skips all other events.
+    pub async fn event_about(&mut self, conv: &str) -> Value {
+        loop {
+            let event = self.next_event().await;
+            if event["ev"] == "message" && event["d"]["conv"] == conv {
+                return event;
+            }
+        }
+    }
+
+    /// Returns all numbered events before `caught_up`.
+    pub async fn backlog(&mut self) -> Vec<Value> {
+        let mut backlog = Vec::new();
+        loop {
+            let event = self.next_event().await;
+            if event["ev"] == "caught_up" {
+                return backlog;
+            }
+            assert!(event["n"].is_u64(), "{event}");
+            backlog.push(event);
+        }
+    }
+
+    /// Waits for a receipt in which `mark` (`delivered` or `read`) covers `seq`, and returns its
+    /// content.
+    pub async fn receipt(&mut self, mark: &str, seq: u64) -> Value {
+        loop {
+            let receipt = self.event("receipt").await;
+            if receipt["d"][mark].as_u64().is_some_and(|covered| covered >= seq) {
+                return receipt["d"].clone();
+            }
+        }
+    }
+
+    /// Waits until the node closes the socket, and returns the close code.
+    pub async fn expect_close(&mut self) -> u16 {
+        loop {
+            match self.read().await {
+                Ok(()) => {}
+                Err(Over::Closed(code)) => return code,
+                Err(over) => panic!("expected a close frame, got {over:?}"),
+            }
+        }
+    }
+
+    /// Closes the socket normally.
+    pub async fn leave(mut self) {
+        let _ = self.stream.close(None).await;
+    }
+
+    /// Returns a reply that has already been read, if any.
+    pub fn take_reply(&mut self) -> Option<(String, Value)> {
+        self.replies.pop_first()
+    }
+
+    /// Returns an event that has already been read, if any.
+    pub fn take_event(&mut self) -> Option<Value> {
+        self.events.pop_front()
+    }
+
+    /// Returns the error reply to a request without an `id`.
+    pub async fn stray_error(&mut self) -> Value {
+        self.reply("").await.expect_err("only errors have no id")
+    }
+
+    /// Reads one frame and puts it into the queue of replies or events.
+    pub async fn read(&mut self) -> Result<(), Over> {
+        let next = tokio::time::timeout(PATIENCE, self.stream.next()).await;
+        let frame: Value = match next {
+            Err(_) => return Err(Over::Silent),
+            Ok(None) => return Err(Over::Broken("end of stream".to_owned())),
+            Ok(Some(Err(error))) => return Err(Over::Broken(error.to_string())),
+            Ok(Some(Ok(Message::Close(frame)))) => {
+                return Err(Over::Closed(frame.map_or(1005, |frame| frame.code.into())));
+            }
+            Ok(Some(Ok(Message::Text(text)))) => {
+                assert!(!self.msgpack, "text frame on a msgpack socket: {text}");
+                serde_json::from_str(&text).expect("JSON")
+            }
+            Ok(Some(Ok(Message::Binary(bytes)))) => {
+                assert!(self.msgpack, "binary frame on a JSON socket");
+                rmp_serde::from_slice(&bytes).expect("msgpack")
+            }
+            Ok(Some(Ok(_))) => return Ok(()),
+        };
+        self.sort(frame);
+        Ok(())
+    }
+
+    /// Puts a frame into its queue. Checks the frame against the AsyncAPI document first, in all
+    /// tests.
+    fn sort(&mut self, frame: Value) {
+        static API: LazyLock<ApiDocument> =
+            LazyLock::new(|| ApiDocument::new(rookery::gateway::asyncapi()));
+        if frame["ev"] == "hello" {
+            self.is_documented = frame["d"]["server"] == SERVER;
+        }
+        let op = frame["re"].as_str().and_then(|id| self.asked.remove(id));
+        if self.is_documented {
+            API.wrong_with_frame(&frame, op.as_deref()).unwrap_or_else(|wrong| panic!("{wrong}"));
+        }
+        if frame.get("ev").is_some() {
+            self.events.push_back(frame);
+            return;
+        }
+        let id = frame.get("re").expect("a reply or an event").as_str().unwrap_or_default();
+        assert!(frame.get("ok").is_some() != frame.get("err").is_some(), "{frame}");
+        let twice = self.replies.insert(id.to_owned(), frame.clone());
+        assert!(twice.is_none() || id.is_empty(), "two replies to one request: {frame}");
+    }
+}

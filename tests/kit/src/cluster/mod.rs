@@ -1,0 +1,401 @@
+//! Cluster: real node processes on loopback.
+//!
+//! All nodes end with the test process.
+
+pub mod config_edit;
+pub mod disks;
+pub mod probe;
+mod process;
+mod program;
+pub mod resource_limits;
+mod shared;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Output, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use rookery::admin::AdminTokens;
+use rookery::config::Config;
+use rustix::process::{Pid, Signal};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::capacity::{self, Load, Share};
+use crate::client::web;
+use crate::deadline::eventually;
+use ports::Block;
+pub use process::NodeProcess;
+pub use program::Program;
+pub use shared::{Shared, SharedCluster};
+pub use testbase::ports;
+
+/// Secret that signs the tokens of the test clusters.
+pub const SECRET: &str = "tests-only-tests-only-tests-only-tests-only";
+
+/// Secret between the nodes of the test clusters.
+pub const COOKIE: &str = "cookie-for-tests-only-cookie-for-tests-only";
+
+/// Cluster with a directory and ports of its own.
+pub struct Cluster {
+    // Fields are dropped in this order: the nodes end before their resources are freed.
+    running: Mutex<BTreeMap<String, NodeProcess>>,
+    program: Program,
+    config: Config,
+    dir: TempDir,
+    _ports: Block,
+    share: Option<Arc<Share>>,
+}
+
+/// User with a valid token.
+#[derive(Debug, Clone)]
+pub struct User {
+    /// User name.
+    pub name: String,
+    /// Access token.
+    pub token: String,
+}
+
+impl User {
+    /// Returns the conversation with this user, from the point of view of others.
+    pub fn conv(&self) -> String {
+        format!("u:{}", self.name)
+    }
+}
+
+/// Returns a name that is unique in this test run.
+pub fn unique(name: &str) -> String {
+    static COUNT: AtomicU64 = AtomicU64::new(0);
+    format!("{name}-{}", COUNT.fetch_add(1, Ordering::Relaxed))
+}
+
+impl Cluster {
+    /// Starts a cluster and waits until it is ready.
+    pub async fn start(program: Program, nodes: u16) -> Self {
+        Self::with(program, nodes, "").await
+    }
+
+    /// Starts a cluster with additional settings and waits until it is ready.
+    pub async fn with(program: Program, nodes: u16, settings: &str) -> Self {
+        let cluster = Self::prepared(program, nodes, settings);
+        cluster.start_all();
+        cluster.ready().await;
+        cluster
+    }
+
+    /// Writes the configuration of a cluster, but starts no node. Blocks until the machine has room
+    /// for another cluster.
+    pub fn prepared(program: Program, nodes: u16, settings: &str) -> Self {
+        assert!(nodes <= ports::NODES_MAX);
+        let share = Some(capacity::reserve(Load::Light));
+        let (dir, ports) = (program.scratch(), Block::reserve());
+        let text = Config::dev(nodes, ports.port(), dir.path(), SECRET, COOKIE);
+        let file = dir.path().join("cluster.toml");
+        fs::write(&file, format!("{text}\n{settings}\n")).unwrap();
+        let config = Config::load(&file).unwrap_or_else(|error| panic!("{error}"));
+        Self { running: Mutex::default(), program, config, dir, _ports: ports, share }
+    }
+
+    /// Returns the token of the operator.
+    pub fn admin_token(&self) -> String {
+        AdminTokens::of(&self.config).newest().to_owned()
+    }
+
+    /// Starts all nodes that are not running.
+    pub fn start_all(&self) {
+        for name in self.names() {
+            if !self.lock().contains_key(&name) {
+                self.start_node(&name);
+            }
+        }
+    }
+
+    /// Runs a command with the configuration of this cluster. Returns its exit code and its output,
+    /// followed by its errors.
+    pub fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
+        let mut command = self.program.command();
+        command.args(arguments).arg("--config").arg(self.config_file()).stdin(Stdio::null());
+        let Output { status, stdout, stderr } = command.output().unwrap();
+        let text = [stdout, stderr].concat();
+        (status.code(), String::from_utf8(text).unwrap())
+    }
+
+    /// Returns the path of the configuration file.
+    pub fn config_file(&self) -> PathBuf {
+        self.dir.path().join("cluster.toml")
+    }
+
+    /// Returns the data directory of a node.
+    pub fn data(&self, name: &str) -> PathBuf {
+        self.node(name).data.clone()
+    }
+
+    /// Returns the log of a node.
+    pub fn log(&self, name: &str) -> String {
+        fs::read_to_string(self.log_file(name)).unwrap_or_default()
+    }
+
+    fn log_file(&self, name: &str) -> PathBuf {
+        self.dir.path().join(format!("{name}.log"))
+    }
+
+    /// Returns the names of all nodes, running or not.
+    pub fn names(&self) -> Vec<String> {
+        self.config.nodes.iter().map(|node| node.name.clone()).collect()
+    }
+
+    /// Returns the names of all other nodes.
+    pub fn others(&self, name: &str) -> Vec<String> {
+        self.names().into_iter().filter(|other| other != name).collect()
+    }
+
+    fn node(&self, name: &str) -> &rookery::config::Node {
+        self.config.node(name).expect("a node of this cluster").1
+    }
+
+    /// Returns the URL of a node for clients.
+    pub fn url(&self, name: &str) -> String {
+        self.node(name).url.clone()
+    }
+
+    /// Returns the URL of the first node for clients.
+    pub fn first_url(&self) -> String {
+        self.config.nodes[0].url.clone()
+    }
+
+    /// Returns the URLs of all nodes for clients.
+    pub fn urls(&self) -> Vec<String> {
+        self.config.nodes.iter().map(|node| node.url.clone()).collect()
+    }
+
+    /// Returns the URL of a node for files.
+    pub fn media_url(&self, name: &str) -> String {
+        self.node(name).media.as_ref().expect("a port for files").url.clone()
+    }
+
+    /// Returns the URL of a node for the operator.
+    pub fn admin_url(&self, name: &str) -> String {
+        self.node(name).admin_url()
+    }
+
+    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, NodeProcess>> {
+        self.running.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+
+    /// Starts a node and returns before the node is ready.
+    pub fn start_node(&self, name: &str) {
+        self.start_node_by(self.program.command(), name);
+    }
+
+    /// Starts a node with a configuration file of its own.
+    pub fn start_node_with(&self, name: &str, config: &Path) {
+        self.spawn_node(self.program.command(), name, config);
+    }
+
+    /// Starts a node through a command that ends with the path of the program. The command must
+    /// replace its process by the program.
+    pub fn start_node_by(&self, command: Command, name: &str) {
+        self.spawn_node(command, name, &self.config_file());
+    }
+
+    /// Starts a node through a command, with a configuration file of its own.
+    pub fn spawn_node(&self, command: Command, name: &str, config: &Path) {
+        let process = NodeProcess::spawn(command, name, config, &self.log_file(name));
+        let old = self.lock().insert(name.to_owned(), process.expect("the program starts"));
+        assert!(old.is_none(), "node {name} is already running");
+    }
+
+    fn with_process<T>(&self, name: &str, action: impl FnOnce(&mut NodeProcess) -> T) -> T {
+        action(self.lock().get_mut(name).unwrap_or_else(|| panic!("node {name} is not running")))
+    }
+
+    /// Returns the process of a running node.
+    pub fn process(&self, name: &str) -> Pid {
+        self.with_process(name, |process| process.pid())
+    }
+
+    fn signal(&self, name: &str, signal: Signal) {
+        assert!(self.with_process(name, |process| process.signal(signal)), "node {name} has ended");
+    }
+
+    /// Kills a node (SIGKILL) and waits until its process has ended.
+    pub fn kill9(&self, name: &str) {
+        let process = self.lock().remove(name);
+        assert!(process.is_some(), "node {name} is not running");
+    }
+
+    /// Kills all nodes at the same time (SIGKILL).
+    pub fn kill9_all(&self) {
+        let mut running = std::mem::take(&mut *self.lock());
+        for process in running.values_mut() {
+            process.signal(Signal::KILL);
+        }
+    }
+
+    /// Suspends a node (SIGSTOP).
+    pub fn stop(&self, name: &str) {
+        self.with_process(name, NodeProcess::suspend);
+    }
+
+    /// Resumes a suspended node (SIGCONT).
+    pub fn cont(&self, name: &str) {
+        self.signal(name, Signal::CONT);
+    }
+
+    /// Tells a node to reload its settings and keys (SIGHUP).
+    pub fn reload(&self, name: &str) {
+        self.signal(name, Signal::HUP);
+    }
+
+    /// Tells a node to stop (SIGTERM).
+    pub fn tell_to_stop(&self, name: &str) {
+        self.signal(name, Signal::TERM);
+    }
+
+    /// Stops a node (SIGTERM) and waits until its process has ended.
+    pub async fn terminate(&self, name: &str) -> ExitStatus {
+        self.tell_to_stop(name);
+        self.exit(name).await
+    }
+
+    /// Waits until the process of a node has ended.
+    pub async fn exit(&self, name: &str) -> ExitStatus {
+        let what = format!("node {name} should end");
+        let status = eventually(&what, || async { self.with_process(name, NodeProcess::status) });
+        let status = status.await;
+        self.lock().remove(name);
+        status
+    }
+
+    /// Waits until a starting node is ready, or has ended by itself. Returns the status of an ended
+    /// node.
+    pub async fn ready_or_ended(&self, name: &str) -> Option<ExitStatus> {
+        let ready = format!("{}/readyz", self.url(name));
+        let what = format!("node {name} should be ready or end");
+        let ended = eventually(&what, || async {
+            if let Some(status) = self.with_process(name, NodeProcess::status) {
+                return Some(Some(status));
+            }
+            web::get(&ready).await.is_ok_and(|answer| answer.status == 200).then_some(None)
+        });
+        let ended = ended.await;
+        if ended.is_some() {
+            self.lock().remove(name);
+        }
+        ended
+    }
+
+    /// Waits until a node has opened its data and its ports, or has ended by itself. Then waits up to
+    /// `grace` for its readiness or its end, because such a node may never become ready. Returns the
+    /// status of an ended node.
+    pub async fn started_or_ended(&self, name: &str, grace: Duration) -> Option<ExitStatus> {
+        eventually(&format!("node {name} should start or end"), || async {
+            let is_over = |process: &mut NodeProcess| {
+                process.status().is_some() || process.output().contains("node started")
+            };
+            self.with_process(name, is_over).then_some(())
+        })
+        .await;
+        tokio::time::timeout(grace, self.ready_or_ended(name)).await.ok().flatten()
+    }
+
+    /// Waits until every running node is ready and knows a leader for every shard.
+    pub async fn ready(&self) {
+        let names: Vec<String> = self.lock().keys().cloned().collect();
+        for name in names {
+            self.node_ready(&name).await;
+        }
+    }
+
+    /// Waits until a node is ready and knows a leader for every shard.
+    pub async fn node_ready(&self, name: &str) {
+        let (ready, admin) = (format!("{}/readyz", self.url(name)), self.admin_url(name));
+        eventually(&format!("node {name} should be ready"), || async {
+            let exited = self.lock().get_mut(name).and_then(NodeProcess::status);
+            assert!(exited.is_none(), "node {name} ended ({exited:?}):\n{}", self.log_tail(name));
+            let answer = web::get(&ready).await.ok()?;
+            let view = web::get(&format!("{admin}/admin/cluster")).await.ok()?.body;
+            let shards = view["shards"].as_array().filter(|shards| !shards.is_empty())?;
+            (answer.status == 200 && shards.iter().all(|shard| shard["leader"].is_string()))
+                .then_some(())
+        })
+        .await;
+    }
+
+    /// Returns the answer of a node to `GET /admin/cluster`.
+    pub async fn view(&self, name: &str) -> Value {
+        let url = format!("{}/admin/cluster", self.admin_url(name));
+        web::get(&url).await.expect("the node answers").body
+    }
+
+    /// Returns the node that leads the shard of a user, according to the running node `asked`.
+    pub async fn leader_of(&self, user: &str, asked: &str) -> String {
+        let url = format!("{}/admin/where?user={user}", self.admin_url(asked));
+        eventually("the user's shard should have a leader", || async {
+            web::get(&url).await.ok()?.body["leader"].as_str().map(str::to_owned)
+        })
+        .await
+    }
+
+    /// Creates an account with a unique name that begins with `name`.
+    pub async fn user(&self, name: &str) -> User {
+        self.user_via(name, &self.first_url()).await
+    }
+
+    /// Creates an account through the node at `url`.
+    pub async fn user_via(&self, name: &str, url: &str) -> User {
+        let name = unique(name);
+        let token = web::register(url, &name).await;
+        User { name, token }
+    }
+
+    /// Returns a user with a valid token, but without an account.
+    pub fn user_without_account(&self, name: &str) -> User {
+        let name = unique(name);
+        let user = actors::ids::UserId::parse(&name).expect("valid user name");
+        let tokens = rookery::auth::Tokens::new(SECRET, &self.config.cluster.name);
+        let token = tokens.issue(&user, Duration::from_secs(86_400)).expect("valid lifetime").token;
+        User { name, token }
+    }
+
+    /// Returns the resident memory of a node, in bytes.
+    pub fn memory(&self, name: &str) -> u64 {
+        self.with_process(name, |process| process.memory("status", "VmRSS")).expect("the node runs")
+    }
+
+    /// Creates an account in a shard that this node leads.
+    pub async fn user_led_by(&self, name: &str, leader: &str) -> User {
+        for _ in 0..1_000 {
+            let candidate = unique(name);
+            if self.leader_of(&candidate, leader).await == leader {
+                let token = web::register(&self.url(leader), &candidate).await;
+                return User { name: candidate, token };
+            }
+        }
+        panic!("node {leader} leads the shards of none of 1,000 users");
+    }
+
+    fn log_tail(&self, name: &str) -> String {
+        let log = self.log(name);
+        let lines: Vec<&str> = log.lines().collect();
+        lines[lines.len().saturating_sub(40)..].join("\n")
+    }
+
+    fn show_logs_of_failure(&self) {
+        if !std::thread::panicking() {
+            return;
+        }
+        for name in self.names() {
+            eprintln!("--- node {name} ---\n{}", self.log_tail(&name));
+        }
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.show_logs_of_failure();
+    }
+}

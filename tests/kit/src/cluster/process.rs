@@ -1,0 +1,93 @@
+//! Node process: one running node, which ends with the program that started it.
+
+use std::fs::{self, OpenOptions};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
+
+use rustix::io::retry_on_intr;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+
+/// Time between two checks whether a process has ended.
+const POLL: Duration = Duration::from_millis(20);
+
+/// Process of a node. Dropping it kills the node (SIGKILL) and waits for its end.
+#[derive(Debug)]
+pub struct NodeProcess {
+    child: Child,
+    log: PathBuf,
+    /// Length of the log before this start, in bytes.
+    log_start: usize,
+}
+
+impl NodeProcess {
+    /// Starts a node and returns before the node is ready. `command` is the program, or a command
+    /// that replaces its process by the program. The node's output is appended to `log`.
+    pub fn spawn(mut command: Command, name: &str, config: &Path, log: &Path) -> io::Result<Self> {
+        let file = OpenOptions::new().create(true).append(true).open(log)?;
+        let log_start = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
+        command.arg("node").arg("--config").arg(config);
+        // Standard input closes when this program ends for any reason. The node then ends too.
+        command.args(["--name", name, "--exit-with-stdin"]).stdin(Stdio::piped());
+        let child = command.stdout(file.try_clone()?).stderr(file).spawn()?;
+        Ok(Self { child, log: log.to_owned(), log_start })
+    }
+
+    /// Returns the log since this start.
+    #[must_use]
+    pub fn output(&self) -> String {
+        let log = fs::read(&self.log).unwrap_or_default();
+        String::from_utf8_lossy(log.get(self.log_start..).unwrap_or_default()).into_owned()
+    }
+
+    /// Returns the process id.
+    #[must_use]
+    pub fn pid(&self) -> Pid {
+        Pid::from_child(&self.child)
+    }
+
+    /// Sends a signal. Returns `false` if the process has ended.
+    pub fn signal(&mut self, signal: Signal) -> bool {
+        // The id of an ended process can belong to another one.
+        self.status().is_none() && kill_process(self.pid(), signal).is_ok()
+    }
+
+    /// Suspends the process (SIGSTOP), and waits until all its threads stand still.
+    pub fn suspend(&mut self) {
+        if self.signal(Signal::STOP) {
+            let states = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            retry_on_intr(|| waitid(WaitId::Pid(self.pid()), states)).expect("a child process");
+        }
+    }
+
+    /// Returns the exit status, or `None` while the process runs.
+    pub fn status(&mut self) -> Option<ExitStatus> {
+        self.child.try_wait().expect("the process is a child of this program")
+    }
+
+    /// Waits until the process has ended. Returns `None` after the timeout.
+    pub async fn ended(&mut self, timeout: Duration) -> Option<ExitStatus> {
+        let ended = async {
+            while self.status().is_none() {
+                tokio::time::sleep(POLL).await;
+            }
+        };
+        tokio::time::timeout(timeout, ended).await.ok().and_then(|()| self.status())
+    }
+
+    /// Returns a size in bytes from a file of the process in `/proc`, such as `VmRSS` in `status`.
+    pub fn memory(&self, file: &str, key: &str) -> io::Result<u64> {
+        let text = fs::read_to_string(format!("/proc/{}/{file}", self.pid()))?;
+        let line = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':'));
+        let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
+        kib.map(|kib| kib << 10).ok_or_else(|| io::Error::other(format!("no {key} in {file}")))
+    }
+}
+
+impl Drop for NodeProcess {
+    fn drop(&mut self) {
+        self.signal(Signal::KILL);
+        let _already_ended = self.child.wait();
+    }
+}

@@ -1,0 +1,195 @@
+//! Group model: checks of the order, the members and the receipts of a group.
+//!
+//! Some runs have one group.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actors::ids::{Cid, Conversation, GroupId, MessageId, Seq, UserId};
+use actors::message::What;
+use actors::message::group::{Call, News};
+
+/// Entry of the group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Fact {
+    Post(MessageId, UserId),
+    Change(UserId, News),
+}
+
+/// State of the group, combined from the logs of its members.
+#[derive(Debug)]
+pub(crate) struct GroupModel {
+    pub(crate) group: GroupId,
+    /// Entries by sequence number.
+    order: BTreeMap<u64, Fact>,
+    /// Newest entry of each member; `None` for former members.
+    place: BTreeMap<UserId, Option<u64>>,
+    /// Newest message that each member has acknowledged or read.
+    had: BTreeMap<UserId, Seq>,
+    /// Users removed by a committed request.
+    put_out: BTreeSet<UserId>,
+    ticks: BTreeMap<UserId, (Seq, Seq)>,
+}
+
+impl GroupModel {
+    /// Returns the group that `founder` will create.
+    pub(crate) fn of(founder: &UserId) -> Self {
+        Self {
+            group: GroupId::made_by(founder, &Cid::parse("club").unwrap()),
+            order: BTreeMap::new(),
+            place: BTreeMap::new(),
+            had: BTreeMap::new(),
+            put_out: BTreeSet::new(),
+            ticks: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn owner(&self) -> UserId {
+        UserId::of_group(&self.group)
+    }
+
+    pub(crate) fn conv(&self) -> Conversation {
+        Conversation::Group(self.group.clone())
+    }
+
+    /// Returns whether any user has received the creation of the group.
+    pub(crate) fn is_made(&self) -> bool {
+        !self.order.is_empty()
+    }
+
+    /// Returns whether the user is a member, according to the log of the user.
+    pub(crate) fn has(&self, user: &UserId) -> bool {
+        self.place.get(user).is_some_and(Option::is_some)
+    }
+
+    pub(crate) fn was_put_out(&self, user: &UserId) -> bool {
+        self.put_out.contains(user)
+    }
+
+    /// Records a committed group request.
+    pub(crate) fn committed(&mut self, call: &Call) {
+        if let Call::Remove(users) = call {
+            self.put_out.extend(users.iter().cloned());
+        }
+    }
+
+    /// Checks a new entry in the log of a user.
+    pub(crate) fn saw(&mut self, user: &UserId, what: &What) {
+        let (seq, fact) = match what {
+            What::GroupMessage { mid, from, seq, .. } => (seq.0, Fact::Post(*mid, from.clone())),
+            What::Sent { mid, seq, .. } => (seq.0, Fact::Post(*mid, user.clone())),
+            What::Group { seq, by, news, .. } => {
+                (seq.0, Fact::Change(by.clone(), News::clone(news)))
+            }
+            What::Receipt { delivered, read, .. } => return self.told(user, *delivered, *read),
+            other => panic!("not a group entry: {other:?}"),
+        };
+        let known = self.order.entry(seq).or_insert_with(|| fact.clone());
+        assert_eq!(*known, fact, "members received different entries at {seq}");
+        let place = self.place.entry(user.clone()).or_default();
+        if fact.brings(user) {
+            assert_eq!(*place, None, "{user} was already a member");
+        } else {
+            assert_eq!(*place, Some(seq - 1), "{user} received {seq} without the previous entry");
+        }
+        *place = (!fact.puts_out(user)).then_some(seq);
+    }
+
+    /// Records that a device of the user has this entry.
+    pub(crate) fn acknowledged(&mut self, user: &UserId, seq: Seq) {
+        let had = self.had.entry(user.clone()).or_default();
+        *had = seq.max(*had);
+    }
+
+    fn told(&mut self, user: &UserId, delivered: Seq, read: Seq) {
+        assert!(self.has(user), "a former member got a receipt");
+        assert!(read <= delivered, "more read than delivered");
+        let ticks = self.ticks.entry(user.clone()).or_default();
+        assert!(ticks.0 <= delivered && ticks.1 <= read, "the receipt decreased");
+        assert!(*ticks != (delivered, read), "the receipt has no change");
+        *ticks = (delivered, read);
+        for (other, since) in self.members() {
+            let had = self.had.get(&other).copied().unwrap_or_default().0.max(since);
+            let counts = other != *user && !self.put_out.contains(&other);
+            assert!(
+                !counts || delivered.0 <= had,
+                "{user} got a receipt for {delivered}: {other} has {had}"
+            );
+        }
+    }
+
+    /// Returns the current members, each with the sequence number of the entry that added them.
+    ///
+    /// Ignores entries after the first unknown one. A new member receives later entries, possibly
+    /// before the others have received all earlier ones.
+    fn members(&self) -> BTreeMap<UserId, u64> {
+        let mut members = BTreeMap::new();
+        let seen = (1..).zip(&self.order).take_while(|(at, (seq, _))| at == *seq);
+        for (_, (seq, fact)) in seen {
+            let (by, news) = match fact {
+                Fact::Change(by, news) => (by, news),
+                Fact::Post(_, from) => {
+                    assert!(members.contains_key(from), "{from} sent {seq} without being a member");
+                    continue;
+                }
+            };
+            match news {
+                News::Created { users, .. } | News::Added { users, .. } => {
+                    members.extend(users.iter().map(|user| (user.clone(), *seq)));
+                }
+                News::Removed(users) => members.retain(|user, _| !users.contains(user)),
+                News::Left => members.retain(|user, _| user != by),
+                News::Updated { .. } | News::Configured { .. } | News::Role { .. } => {}
+            }
+        }
+        members
+    }
+
+    /// Returns whether a message is at the acknowledged position.
+    pub(crate) fn holds(&self, seq: Seq, mid: MessageId, from: &UserId) -> bool {
+        self.order.get(&seq.0) == Some(&Fact::Post(mid, from.clone()))
+    }
+
+    /// Final check: every member has all entries, and every sender has all receipts.
+    pub(crate) fn at_the_end(&self) {
+        let (members, head) = (self.members(), self.order.keys().next_back().copied());
+        assert!(
+            head.is_none_or(|head| self.order.len() as u64 == head),
+            "some group entries never arrived"
+        );
+        for (user, place) in &self.place {
+            let should = members.get(user).and(head);
+            assert_eq!(*place, should, "{user} must have all group entries");
+        }
+        for (user, since) in &members {
+            let mut own = self.order.range(since..).filter(|(_, fact)| fact.is_by(user));
+            if let Some((newest, _)) = own.next_back()
+                && members.len() > 1
+            {
+                let reported = self.ticks.get(user).map_or(0, |ticks| ticks.0.0);
+                assert!(
+                    reported >= *newest,
+                    "the last receipt of {user} must cover {newest}: {reported}"
+                );
+            }
+        }
+    }
+}
+
+impl Fact {
+    fn brings(&self, user: &UserId) -> bool {
+        matches!(self, Self::Change(_, News::Created { users, .. } | News::Added { users, .. })
+            if users.contains(user))
+    }
+
+    fn puts_out(&self, user: &UserId) -> bool {
+        match self {
+            Self::Change(_, News::Removed(users)) => users.contains(user),
+            Self::Change(by, News::Left) => by == user,
+            _ => false,
+        }
+    }
+
+    fn is_by(&self, user: &UserId) -> bool {
+        matches!(self, Self::Post(_, from) if from == user)
+    }
+}

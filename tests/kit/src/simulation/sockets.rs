@@ -1,0 +1,181 @@
+//! Sockets: client connections of a simulated node, with the production session rules.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use actors::ids::{SessionId, UserId};
+use actors::inbox::{Inbox, inbox};
+use actors::message::Refusal;
+use actors::packet::{Answer, Question, Tell};
+use actors::router::Inbound;
+use actors::session::{Output as Told, RequestRef, Session};
+
+use super::environment::{At, Environment, Event, Plant, Up};
+use super::host::Who;
+use super::node::Node;
+
+/// Interval of the checks of a session, in microseconds.
+const SESSION_TICK: u64 = 200_000;
+
+/// Client connection.
+pub(crate) struct Socket {
+    session: Session,
+    id: SessionId,
+    frames: VecDeque<Frame>,
+    pub(crate) events: Inbox<Box<Inbound>>,
+    /// Number of events that `Node::ready` contains.
+    pub(crate) counted: usize,
+    client: usize,
+    pub(crate) connection: u64,
+    /// Unanswered requests: recipient, and round of the client.
+    asked: BTreeMap<RequestRef, (UserId, u32)>,
+    /// Lowest valid round of each conversation. The host refuses earlier rounds, as a gateway does
+    /// after a refusal.
+    rounds: BTreeMap<UserId, u32>,
+}
+
+pub(crate) enum Frame {
+    Client(Up),
+    Tick,
+}
+
+impl Node {
+    pub(crate) fn accept(&mut self, client: usize, connection: u64, env: &mut Environment) -> u64 {
+        let (sender, events) = inbox();
+        let id = self.router.open_session(sender);
+        let session = Session::new(id, env.shards, Arc::clone(&self.limits));
+        let (frames, asked, rounds) = (VecDeque::new(), BTreeMap::new(), BTreeMap::new());
+        let counted = 0;
+        let socket =
+            Socket { session, id, frames, events, counted, client, connection, asked, rounds };
+        self.sockets.insert(id.count, socket);
+        let tick = At::SessionTick(id.count);
+        env.after(SESSION_TICK, Event::Node(self.index, self.boot, tick));
+        id.count
+    }
+
+    pub(crate) fn frame(&mut self, count: u64, frame: Frame) {
+        if let Some(socket) = self.sockets.get_mut(&count) {
+            socket.frames.push_back(frame);
+            self.ready.push(Who::Frame(count));
+        }
+    }
+
+    /// Handles an event from the router.
+    pub(crate) fn event_turn(&mut self, count: u64, env: &mut Environment) {
+        let now = self.now();
+        let Some(socket) = self.sockets.get_mut(&count) else { return };
+        let Some(event) = socket.events.next() else { return };
+        socket.counted -= 1;
+        let says_free = env.plant == Plant::SaysFree;
+        self.session(count, env, |session, out| match *event {
+            Inbound::Tell(mut tell) => {
+                if says_free {
+                    say_free(&mut tell);
+                }
+                session.tell(tell, now, out);
+            }
+            Inbound::LeaderChanged(shard) => session.leader_changed(shard, now, out),
+            other => panic!("unexpected event: {other:?}"),
+        });
+    }
+
+    /// Handles a frame from the client, or the timer of the session.
+    pub(crate) fn frame_turn(&mut self, count: u64, env: &mut Environment) {
+        let now = self.now();
+        let Some(socket) = self.sockets.get_mut(&count) else { return };
+        let up = match socket.frames.pop_front() {
+            Some(Frame::Client(up)) => up,
+            Some(Frame::Tick) => {
+                let tick = At::SessionTick(count);
+                env.after(SESSION_TICK, Event::Node(self.index, self.boot, tick));
+                return self.session(count, env, |session, out| {
+                    if session.needs_tick() {
+                        session.tick(now, out);
+                    }
+                });
+            }
+            None => return,
+        };
+        if let Up::Send(request, send, round) = &up {
+            let to = send.to.owner();
+            if socket.rounds.get(&to).is_some_and(|now| round < now) {
+                let result = Err(Refusal::Unavailable);
+                let told = Told::Sent { request: *request, result };
+                let (client, connection) = (socket.client, socket.connection);
+                let frame = Event::Client(client, connection, Box::new(told));
+                return env.socket(client, false, frame);
+            }
+            socket.asked.insert(*request, (to, *round));
+        }
+        let gone = matches!(up, Up::Gone);
+        self.session(count, env, |session, out| match up {
+            Up::Ack(n) => session.ack(n, out).expect("clients only acknowledge received entries"),
+            Up::Read(conv, seq) => session.read(conv, seq, now, out).unwrap(),
+            Up::Alive => session.alive(now, out),
+            Up::Watch(request, users) => session.watch(request, users, now, out),
+            Up::Typing(to) => session.typing(&to, true, out),
+            Up::Send(request, send, _) => session.send(request, send, now, out),
+            Up::Call(request, group, call) => {
+                let (by, call) = (session.user().cloned().unwrap(), Box::new(call));
+                let question = Question::Group { by, call };
+                session.question_group(request, &group, question, now, out);
+            }
+            Up::Gone => session.close(out),
+        });
+        if gone && let Some(socket) = self.sockets.remove(&count) {
+            self.router.close_session(socket.id);
+        }
+    }
+
+    pub(crate) fn session(
+        &mut self,
+        count: u64,
+        env: &mut Environment,
+        act: impl FnOnce(&mut Session, &mut Vec<Told>),
+    ) {
+        let now = self.now();
+        let Some(socket) = self.sockets.get_mut(&count) else { return };
+        let mut out = Vec::new();
+        act(&mut socket.session, &mut out);
+        socket.session.check();
+        let mut out = VecDeque::from(out);
+        while let Some(output) = out.pop_front() {
+            match output {
+                Told::LeaderRequest(request) => {
+                    let shard = request.shard;
+                    if self.router.ask_leader(request).is_err() {
+                        let mut more = Vec::new();
+                        socket.session.leader_failed(shard, now, &mut more);
+                        out.extend(more);
+                    }
+                }
+                Told::Watch(shard) => self.router.watch(socket.id, shard),
+                Told::Unwatch(shard) => self.router.unwatch(socket.id, shard),
+                output => {
+                    if let Told::Sent { request, result } = &output {
+                        socket.answered(*request, result.is_err());
+                    }
+                    let frame = Event::Client(socket.client, socket.connection, Box::new(output));
+                    env.socket(socket.client, false, frame);
+                }
+            }
+        }
+    }
+}
+
+impl Socket {
+    fn answered(&mut self, request: RequestRef, refused: bool) {
+        if let Some((to, round)) = self.asked.remove(&request).filter(|_| refused) {
+            let now = self.rounds.entry(to).or_default();
+            *now = (*now).max(round + 1);
+        }
+    }
+}
+
+/// Planted bug: reports every `cid` as unused.
+fn say_free(tell: &mut Tell) {
+    if let Tell::Answer { answer: Ok(Answer::Cids { taken, .. }), .. } = tell {
+        taken.fill(false);
+    }
+}
