@@ -7,7 +7,7 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promise
 import { dirname, extname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { APP, Groups } from "./grouping.js";
+import { APP, Groups } from "./groups.js";
 import { licencesOf } from "./licences.js";
 import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 

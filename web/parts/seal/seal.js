@@ -11,7 +11,7 @@ import { EarlierMessages } from "./earlier.js";
 import { expire } from "./expiry.js";
 import { Invitations } from "./invitations.js";
 import { queue } from "./limiter.js";
-import { Marking } from "./marking.js";
+import { Marks } from "./marks.js";
 import { Readers } from "./readers.js";
 import { Receiving } from "./receiving.js";
 import { Sending } from "./sending.js";
@@ -42,7 +42,7 @@ class Session {
     this.conversations = new EncryptedConversations(this.vault, {
       name: globalThis.document && name, hasStore: !!store || "indexedDB" in globalThis,
     });
-    this.marking = new Marking(chat, this.vault, this.conversations);
+    this.marks = new Marks(chat, this.vault, this.conversations);
     this.directory = new Directory(this.vault, chat.call.bind(chat));
     this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
     this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
@@ -150,9 +150,9 @@ class Encryption {
   /** @param {Events["message"]} message */
   async open(message) {
     const { kind = "" } = message;
-    const { conversations, device, earlier, marking, receiving } = await this.#ready();
+    const { conversations, device, earlier, marks, receiving } = await this.#ready();
     if (kind === REQUEST) return void await device.requested(message);
-    if (!isEncrypted(message)) return marking.open(message);
+    if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
     return receiving.open(message).catch((error) => earlier.instead(message, error));
@@ -187,7 +187,7 @@ class Encryption {
   /** Finds out whether a conversation is encrypted. @param {Conv} conv @param {number} [maxAge] */
   async #check(conv, maxAge) {
     this.#checked.add(conv);
-    const { conversations, device, marking, readers } = await this.#ready();
+    const { conversations, device, marks, readers } = await this.#ready();
     await device.ready();
     const { reason, isOpen, newKeys } = await readers.of(conv, maxAge)
       // Messages cannot be sent, for example because a chain is forged.
@@ -197,7 +197,7 @@ class Encryption {
     /** @type {seal.ConversationState} */
     const next = { state: isOpen && !wasEncrypted ? "open" : "encrypted", reason, newKeys };
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
-    if (!isOpen && !wasEncrypted && device.keys) await marking.begin(conv);
+    if (!isOpen && !wasEncrypted && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);
     if (JSON.stringify(next) !== JSON.stringify(state?.peek())) state?.set(next);
   }

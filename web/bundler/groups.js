@@ -1,4 +1,4 @@
-// Grouping: keeps the number of the app's files small. esbuild puts modules into one file only if the same entry points
+// Groups: keep the number of the app's files small. esbuild puts modules into one file only if the same entry points
 // import them, which gives a hundred small files. Each module therefore gets an import of the groups that load before it.
 
 import { build } from "esbuild";

@@ -1,4 +1,4 @@
-// Marking: gives clear text in an encrypted conversation a mark. Nodes choose the dates, numbers and senders of such
+// Marks: shown on clear text in an encrypted conversation. Nodes choose the dates, numbers and senders of such
 // messages, so only the order of their arrival at this device decides.
 
 import { isUnencrypted } from "../../client/kinds.js";
@@ -12,7 +12,7 @@ import { isSame, storedRow } from "./rows.js";
 /** Number of older messages that are loaded before a conversation becomes encrypted. */
 const PAGE = 50;
 
-export class Marking {
+export class Marks {
   #chat;
   #vault;
   #conversations;
