@@ -10,6 +10,7 @@
 //! | [`deadline`] | waits for conditions |
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a failed test panics")]
+#![allow(clippy::print_stdout, reason = "a failed test shows its output")]
 #![allow(missing_docs, reason = "no published API: comments add only what a name leaves open")]
 
 pub mod capacity;
