@@ -2,7 +2,7 @@
 
 import { Wire } from "./connection.js";
 import { Refusal, offline } from "./http.js";
-import { UNSENT, isUnencrypted } from "./kinds.js";
+import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 
 /** @import { Data, OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
@@ -124,9 +124,21 @@ export class Leader {
     } else if (effect.do === "disconnected") this.#disconnected(effect);
     else if (effect.do === "fresh") this.#restart(effect.reason);
     else if (effect.do === "tell") {
+      if (effect.frame.ev === "sent") this.#confirmSilent(effect.frame.d);
       this.#queue.push(effect.frame);
       this.#drain();
     }
+  }
+
+  /**
+   * Confirms a silent message whose event `sent` has overtaken the reply. The event removes it from the outbox and may store
+   * no other row, so its sender would wait for ever.
+   *
+   * @param {{ cid: string, mid: string, seq: number, at: number }} sent
+   */
+  #confirmSilent({ cid, mid, seq, at }) {
+    const row = this.#data.tables.outbox.get(cid);
+    if (row && !row.mid && isSilent(row)) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, mid, seq, at } }]);
   }
 
   /** @param {Extract<Effect, { do: "disconnected" }>} event */

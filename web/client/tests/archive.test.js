@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import WebSocket from "ws";
+import { eventually } from "../../tests/eventually.js";
 import { allMessages, sendOnce } from "../rookery.js";
 import { isLive, open, skip, start } from "./cluster.js";
 
@@ -33,6 +35,26 @@ test("a repeated message is stored once, and all messages are found on every dev
     await later.close();
   } finally {
     await Promise.all([ann.close(), other.close()]);
+    await stop();
+  }
+});
+
+test("the event of a silent message confirms it, also before the reply of the node", { skip }, async () => {
+  class WithoutSendReplies extends WebSocket {
+    emit(name, data, ...rest) {
+      return name === "message" && JSON.parse(`${data}`).ok?.mid ? false : super.emit(name, data, ...rest);
+    }
+  }
+  const { urls: [url = ""], stop } = await start(1);
+  const ann = open(url, "ann", { WebSocket: WithoutSendReplies });
+  try {
+    await isLive(ann);
+    let sent;
+    void sendOnce(ann.talk("u:ann"), { kind: ".greeting", body: "" }, "silent").then((message) => { sent = message; });
+    await eventually(() => sent?.mid);
+    await eventually(() => ann.tables.outbox.size === 0);
+  } finally {
+    await ann.close();
     await stop();
   }
 });
