@@ -14,9 +14,10 @@ const SIGN_IN = ["client/sign-in.js", "client/memory-store.js"];
 /** Entries of the second group: the modules that nearly every visit needs after the first page. All others are rare. */
 const SESSION = [
   ...["call-start", "compose-menu", "device-line", "emoji-picker", "encryption", "faces", "gestures", "install", "invite",
-    "link-line", "message-menu", "notifications", "sheet", "story-strip", "talk-menu", "talk-view", "voice-recorder",
+    "link-line", "message-menu", "notifications", "sheet", "storage-line", "story-strip", "talk-menu", "talk-view", "voice-recorder",
   ].map((name) => `chat/${name}.js`),
-  ...["actions", "media/files", "media/open", "seal"].map((name) => `client/${name}.js`),
+  // Without `media/send`, a tab would lose its recording after an upgrade of the nodes.
+  ...["actions", "media/files", "media/open", "media/send", "seal"].map((name) => `client/${name}.js`),
 ];
 
 /** Names of the generated modules that import a whole group. */

@@ -50,6 +50,7 @@ function layout() {
   const lines = Promise.all([
     firstPage.then(() => import("./link-line.js")).then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat }))),
     viewing.then(() => import("./device-line.js")).then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat }))),
+    viewing.then(() => import("./storage-line.js")).then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
   ]).then(() => true, notLoaded);
   return { list, place, lines, app: el("div", { class: "app" }, line, list, place) };
 }
@@ -219,7 +220,7 @@ async function loadModules() {
   notify(chat);
   receiveCalls(chat);
   followInvites(chat);
-  await install().catch((error) => console.warn("cannot register the service worker:", error));
+  await install(chat).catch((error) => console.warn("cannot register the service worker:", error));
   await Promise.all([
     stories,
     // Deletes the opened files of erased messages, even if the user opens no other file.

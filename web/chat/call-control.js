@@ -1,5 +1,6 @@
 // Control of calls: a tab has at most one. Starts and answers calls, and refuses others meanwhile.
 
+import { beginBusy } from "./busy.js";
 import { GroupCall } from "./call-group.js";
 import { forget, running } from "./call-running.js";
 import { CallSession } from "./call-session.js";
@@ -49,7 +50,9 @@ export class CallControl {
     this.#view?.remove();
     this.#view = new CallView(call);
     const quiet = call.isCaller ? () => {} : this.#announce(call);
+    const endBusy = beginBusy();
     call.shown.subscribe(({ phase, others }) => {
+      if (phase === "ended") endBusy();
       if (phase !== "incoming") quiet();
       // Its last participant has left.
       if (phase === "ended" && call.shown.peek().since && !others.length) forget(call.conv, call.id);

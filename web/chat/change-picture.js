@@ -2,6 +2,7 @@
 
 import { chooseFiles } from "./attach.js";
 import { avatar } from "./avatar.js";
+import { busyWith } from "./busy.js";
 import { el } from "./element.js";
 import { icon } from "./icon.js";
 import { openMenu } from "./menu.js";
@@ -18,7 +19,7 @@ const FIELD = 280;
  *   save: (avatar: string) => Promise<unknown> }} options `save` stores the field of the profile. Empty removes it.
  */
 export function pictureButton({ chat, save, avatar: now = "", ...about }) {
-  const choose = () => chooseFiles("photo", ([file]) => file && void change(file));
+  const choose = () => chooseFiles("photo", ([file]) => file && void busyWith(change(file)));
   const button = el("button", { type: "button", class: "change-picture", "aria-label": now ? "Change photo" : "Add a photo",
     onclick: () => now ? openMenu(button, [
       { label: "Choose a photo", icon: "photo", run: choose },

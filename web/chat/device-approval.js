@@ -45,6 +45,7 @@ export class DeviceApproval extends LiveElement {
       el("p", { text: "Open Rookery on a device that you already use. It asks for these digits." }),
       digitBlocks(digits, "Digits of this device"),
       el("p", { class: "note", text: "Until then, this device cannot read your messages." }),
+      el("p", { class: "note", text: "If you have used Rookery in this browser before, the browser has deleted its messages and keys." }),
       el("button", { type: "button", class: "button plain small", "data-for": "anew", text: "I have no other device",
         onclick: () => void beginAnew(running) }),
     ];

@@ -4,6 +4,7 @@ import { exportChat } from "./archive/export.js";
 import { SafeNames } from "./archive/files.js";
 import { chooseTarget } from "./archive/save.js";
 import { avatar } from "./avatar.js";
+import { busyWith } from "./busy.js";
 import { el } from "./element.js";
 import { icon } from "./icon.js";
 import { closeSheet, sheetBar } from "./sheet.js";
@@ -81,7 +82,7 @@ export class ExportSheet extends HTMLElement {
         : total ? `${number.format(done)} of ${count(total, "file")}` : "";
     };
     try {
-      const result = await exportChat(this.chat, this.detail.conv, target, { title, withFiles, signal, onProgress });
+      const result = await busyWith(exportChat(this.chat, this.detail.conv, target, { title, withFiles, signal, onProgress }));
       await target.end();
       this.#done(result);
     } catch (problem) {

@@ -1,5 +1,7 @@
 // Recording of the microphone, with its loudness for a waveform.
 
+import { beginBusy } from "./busy.js";
+
 /** Formats in the order of preference. All browsers play the first one, and not all can record it. */
 const TYPES = ["audio/mp4;codecs=mp4a.40.2", "audio/webm;codecs=opus", "audio/ogg;codecs=opus", "audio/mp4"];
 /** Enough for speech. */
@@ -17,6 +19,7 @@ export class Recording {
   /** @type {Blob[]} */
   #pieces = [];
   #timer;
+  #endBusy;
   /** Recorded time before the last pause, and the time at which the present part began. */
   #before = 0;
   #since = performance.now();
@@ -42,6 +45,7 @@ export class Recording {
     void this.#audio.resume();
     this.#recorder.start();
     this.#timer = setInterval(() => this.#measure(), LEVEL_MS);
+    this.#endBusy = beginBusy();
   }
 
   /** Recorded time in milliseconds. */
@@ -82,6 +86,7 @@ export class Recording {
   /** Releases the microphone. */
   stop() {
     clearInterval(this.#timer);
+    this.#endBusy();
     for (const track of this.#stream.getTracks()) track.stop();
     void this.#audio.close().catch(() => {});
   }

@@ -1,6 +1,7 @@
 // Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
 
 import { filesOf, chooseFiles } from "./attach.js";
+import { busyWhileOpen, busyWith } from "./busy.js";
 import { disappearing } from "./disappearing.js";
 import { el, emit } from "./element.js";
 import { icon } from "./icon.js";
@@ -47,7 +48,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     onclick: () => chooseFiles(original ? "file" : "media", add) }, icon("add"));
   const form = el("form", { class: "send-foot", onsubmit: (/** @type {Event} */ event) => {
     event.preventDefault();
-    send();
+    void busyWith(send());
   } }, el("div", { class: "input" }, caption), el("button", { class: "send", "aria-label": "Send" }, icon("send")));
   const dialog = el("dialog", { class: "send-files", "aria-label": "Send files" },
     el("header", { class: "bar" }, el("button", { type: "button", class: "icon-button", "aria-label": "Close",
@@ -162,6 +163,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
   if (!items.length) return;
   document.body.append(dialog);
   dialog.showModal();
+  busyWhileOpen(dialog);
   if (matchMedia("(hover: hover)").matches) caption.focus();
 }
 

@@ -12,6 +12,9 @@ const USER = "[a-z0-9._\\-]{1,64}";
 /** Latin letters that Unicode does not divide into a letter and its mark. @type {Record<string, string>} */
 const LETTERS = { ı: "i", ß: "ss", æ: "ae", œ: "oe", ø: "o", ð: "d", đ: "d", ł: "l", þ: "th" };
 
+const EVICTED = "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. "
+  + "Another device of yours can then bring your messages back.";
+
 /** Fires `shown` when the form is there, and `signed-in` after a success. */
 export class SignIn extends HTMLElement {
   /** @type {Chat} Set before the element is connected. */
@@ -30,6 +33,7 @@ export class SignIn extends HTMLElement {
     this.replaceChildren(el("main", { class: "welcome-card" },
       el("span", { class: "logo" }),
       el("h1", { text: "Welcome to Rookery" }),
+      this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
       accounts.length > 0 && this.#demo(accounts),
       el("div", { class: "segments", role: "group", "aria-label": "Account" },
         ...[false, true].map((creates) => el("button", {

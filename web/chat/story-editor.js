@@ -1,6 +1,7 @@
 // Editor of a story: a text on a coloured background, or a photo or film with a caption, and who gets it.
 
 import { chooseFiles, filesOf } from "./attach.js";
+import { busyWhileOpen, busyWith } from "./busy.js";
 import { el, emit } from "./element.js";
 import { icon } from "./icon.js";
 import { audience, contacts, sendStory } from "./story-actions.js";
@@ -40,7 +41,7 @@ export async function openEditor(chat) {
   const send = el("button", { type: "submit", class: "send", "aria-label": "Send the story", title: "Send the story" }, icon("send"));
   const form = el("form", { class: "story-frame", onsubmit: (/** @type {Event} */ event) => {
     event.preventDefault();
-    void submit();
+    void busyWith(submit());
   } }, area, el("header", {}, el("div", { class: "story-head" }, tool("close", "Close", () => dialog.close()),
     el("h2", { class: "item-text", text: "New story" }), palette, remove,
     tool("photo", "Photo or video", () => chooseFiles("story", (files) => void take(files[0]))))),
@@ -136,5 +137,6 @@ export async function openEditor(chat) {
   });
   document.body.append(dialog);
   dialog.showModal();
+  busyWhileOpen(dialog);
   showText();
 }

@@ -9,6 +9,8 @@ import { Leader } from "./leader.js";
 import { List } from "./list.js";
 import { Answers, join, live, withActions } from "./live.js";
 import { People } from "./people.js";
+import { SideStore } from "./side-store.js";
+import { StorageState } from "./storage-state.js";
 import { Tabs } from "./tabs.js";
 import { GroupTalk, Talk } from "./talk.js";
 
@@ -26,6 +28,8 @@ const NOTICE_AFTER = 300;
 const STORE_WAIT = 5_000;
 /** Time in which a request waits for a connection. */
 const CONNECTION_WAIT = 60_000;
+/** Source of the storage failures that the tab with the socket reports. */
+const LEADER = "leader";
 
 /** @implements {rookery.Chat} */
 export class Client extends withActions(Object,
@@ -35,6 +39,8 @@ export class Client extends withActions(Object,
   /** @type {Live<{ user: string, device: string } | undefined>} */
   me = live(/** @type {{ user: string, device: string } | undefined} */ (undefined));
   link = live(/** @type {Link} */ ({ state: "opening" }));
+  storageState = new StorageState(this);
+  storage = this.storageState.state;
   people = new People(this);
   list = new List(this);
   person = this.people.person;
@@ -108,7 +114,7 @@ export class Client extends withActions(Object,
     const { store, label } = this.options;
     const name = `${this.name} ${user}`;
     let isShared = !store;
-    let data = new Data(store ?? indexedDbStore(name), this);
+    let data = store ? new Data(store, this) : new Data(indexedDbStore(name, () => this.#checkStore(data)), this, new SideStore(name));
     /** @type {Refusal | undefined} */
     let refusal;
     const loading = data.load();
@@ -125,20 +131,30 @@ export class Client extends withActions(Object,
     if (this.#closing.signal.aborted) return;
     // The application can have one store for all users.
     const old = user && data.session?.user !== user ? undefined : data.session;
-    if (!session.login && !old) return this.signedOut(false, refusal);
+    const evicted = old ? undefined : data.side?.device;
+    if (!session.login && !old) {
+      if (evicted) this.storage.set("evicted");
+      return this.signedOut(false, refusal);
+    }
     const device = old?.device ?? `web-${newCid().slice(-9)}`;
     session.device = { device, label };
     // A wrong password changes nothing for the present user.
     if (isNew) await session.get("start");
-    else session.token = old?.token ?? session.token;
+    else session.resume(old);
+    // The keys of that device are lost. While the cluster lists it, this device would wait for its approval.
+    if (isNew && evicted) {
+      await session.call("DELETE /v1/devices/{device}", { device: evicted })
+        .catch((error) => console.warn("rookery: cannot remove the evicted device:", error));
+    }
     this.#close();
+    this.storage.set("ok");
     if (data.session !== old) {
       await data.store?.erase();
       await data.load();
     }
     this.nodes.learn(old?.urls ?? []);
     /** @type {SessionRow} */
-    const row = { user: user ?? old?.user ?? "", device, token: session.token ?? "", urls: this.nodes.urls };
+    const row = { user: user ?? old?.user ?? "", device, token: session.token ?? "", urls: this.nodes.urls, clockAhead: session.clockAhead };
     this.data = data;
     this.session = session;
     this.remember(row.user);
@@ -146,10 +162,23 @@ export class Client extends withActions(Object,
     this.list.refresh();
     this.link.set({ state: "connecting" });
     if (isNew || !old) await data.commit([{ table: "self", key: "session", row }]);
+    // The chat may have ended while the store was full.
+    if (data !== this.data || this.#closing.signal.aborted) return;
+    if (data.side) data.side.device = device;
     if (isShared) {
       this.tabs = new Tabs(this, name);
       this.post({ isNew: true });
     } else this.lead(true);
+  }
+
+  /** Ends the session if the browser has deleted the database of the open chat. @param {Data} data */
+  async #checkStore(data) {
+    // A database that cannot be read may still have its rows.
+    const rows = await data.store?.read("self", { from: "session", to: "session" }).catch(() => {});
+    if (!rows || rows.length || data !== this.data) return;
+    this.#close();
+    this.storage.set("evicted");
+    await this.signedOut();
   }
 
   /** Returns a value that survives the page: first of this tab, then of this browser. Default: the user. */
@@ -178,9 +207,14 @@ export class Client extends withActions(Object,
     // This tab may have missed changes while it was frozen.
     await data.load().catch(() => {});
     if (data !== this.data || this.leader || this.#closing.signal.aborted || this.tabs?.isLeader === false) return;
-    if (this.session) this.session.token = data.session?.token ?? this.session.token;
+    this.session?.resume(data.session);
     this.list.refresh();
+    // These rows move to the database as soon as it has space.
+    const kept = data.side?.changes;
+    if (kept?.length) void data.commit(kept);
     this.leader = new Leader(this);
+    this.storageState.report(LEADER);
+    this.storageState.share();
   }
 
   /** Another tab or browser has the connection of this device. */
@@ -202,9 +236,10 @@ export class Client extends withActions(Object,
 
   /** Handles a notice of the tab with the socket, or of another tab. @param {Notice} notice */
   async noticed(notice) {
-    const { changes, frame, link, isNew, isReload, isEnd } = notice;
+    const { changes, frame, link, storage, isNew, isReload, isEnd } = notice;
     if (changes) {
       this.data.apply(changes);
+      if (changes.some(({ key }) => key === "session")) this.session?.resume(this.data.session);
       for (const { table, row } of changes) if (table === "outbox" && row) this.leader?.submit(row);
     }
     if (frame) this.people.signalled(frame);
@@ -213,7 +248,11 @@ export class Client extends withActions(Object,
       this.link.set({ ...link, refusal: link.refusal && new Refusal(link.refusal) });
       if (link.state === "live") this.people.watchAll();
     }
-    if (isNew && this.leader) this.post(this.#linkNotice);
+    if (storage) this.storageState.report(LEADER, storage.failure);
+    if (isNew && this.leader) {
+      this.post(this.#linkNotice);
+      this.storageState.share();
+    }
     if (isReload) this.#reopen();
     if (isEnd) this.signedOut();
   }
@@ -240,6 +279,8 @@ export class Client extends withActions(Object,
     this.tabs = undefined;
     this.lead(false);
     this.people.stop();
+    this.data.close();
+    this.storageState.report(LEADER);
   }
 
   /** Stops everything, and shows nothing of the user any more. */

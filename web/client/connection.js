@@ -10,6 +10,8 @@ import { Rules } from "./rules/rules.js";
 
 /** Time after which an attempt to open a socket has failed, in milliseconds. */
 const DIAL_TIMEOUT = 10_000;
+/** Age from which a token of the cluster is renewed, in seconds. The user can then stay away for nearly its whole life. */
+const RENEW_AFTER = 86_400;
 
 /** Access token of this device. */
 export class Session {
@@ -17,6 +19,10 @@ export class Session {
   #pending;
   /** Token of this session, or of an earlier one. @type {string | undefined} */
   token;
+  /** Time by which the clock of this device was ahead of the cluster's when the token was issued, in milliseconds. */
+  clockAhead = 0;
+  /** Last token that the cluster has refused to renew. @type {string | undefined} */
+  #final;
 
   /** @param {Nodes} nodes @param {any} [login] `Login` of the application. @param {{ device: string, label?: string }} device */
   constructor(nodes, login, device = { device: "" }) {
@@ -40,19 +46,37 @@ export class Session {
     }
   }
 
+  /** Continues with a stored token, if there is one. @param {{ token: string, clockAhead?: number }} [stored] */
+  resume(stored) {
+    if (!stored) return;
+    this.token = stored.token;
+    this.clockAhead = stored.clockAhead ?? 0;
+  }
+
   /**
    * Returns the token. Gets another one if there is none, if it has ended, or if it was refused.
    *
-   * @param {"start" | "ends" | "refused"} why With `ends`, a token that ends soon is replaced, too.
+   * @param {"start" | "ends" | "refused"} why With `ends`, a token that ends soon or is a day old is replaced, too.
    */
   async get(why) {
-    const { iat, exp = Infinity } = this.claims;
-    // An application can have tokens of some minutes.
-    const margin = why === "ends" ? Math.min(exp - iat, 6_000_000) / 5 : 0;
-    if (this.token && why !== "refused" && !((exp - margin) * 1_000 < Date.now())) return this.token;
+    if (this.token && !this.#isDue(why)) return this.token;
     // A call and a socket that need a token at the same time get the same one.
     this.#pending ??= this.#get(why).finally(() => { this.#pending = undefined; });
     return (this.token = await this.#pending);
+  }
+
+  /** Whether the token must be replaced. @param {"start" | "ends" | "refused"} why */
+  #isDue(why) {
+    if (why === "refused") return true;
+    const { iat, exp = Infinity } = this.claims;
+    const now = (Date.now() - this.clockAhead) / 1_000;
+    // The clock of this device may be wrong, so only a node ends a session.
+    if (why === "start") return this.isRenewable && exp < now;
+    if (this.token === this.#final) return false;
+    // An application can have tokens of some minutes.
+    if (exp - Math.min(exp - iat, 6_000_000) / 5 < now) return true;
+    // A clock that was set back hides the age of the token.
+    return typeof this.login?.token !== "function" && Math.abs(now - iat) > RENEW_AFTER;
   }
 
   /** @param {"start" | "ends" | "refused"} why @returns {Promise<string>} */
@@ -60,9 +84,27 @@ export class Session {
     const { token, user, password, register } = this.login ?? {};
     if (typeof token === "function") return token(why);
     if (token && !this.token) return token;
-    if (why === "ends") return (await this.nodes.call("POST /v1/token", {}, this.token)).token;
+    if (why === "ends") return this.#issued(await this.#renew());
     if (!password) throw new Refusal({ code: "unauthenticated", message: "the session has ended; sign in again" });
-    return (await import("./sign-in.js")).signIn(this.nodes, { user, password, ...this.device }, register);
+    return this.#issued(await (await import("./sign-in.js")).signIn(this.nodes, { user, password, ...this.device }, register));
+  }
+
+  async #renew() {
+    const { token } = this;
+    try {
+      return (await this.nodes.call("POST /v1/token", {}, token)).token;
+    } catch (error) {
+      // The token is of another issuer, or its login is too old.
+      if (/^(forbidden|unauthenticated)$/.test(/** @type {Refusal} */ (error).code)) this.#final = token;
+      throw error;
+    }
+  }
+
+  /** Takes a token that the cluster has just issued. @param {string} token */
+  #issued(token) {
+    this.token = token;
+    this.clockAhead = Date.now() - this.claims.iat * 1_000 || 0;
+    return token;
   }
 
   /** Makes a call with the token. @template {keyof Calls} C @param {C} call @param {Calls[C]["given"]} given */

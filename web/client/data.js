@@ -1,5 +1,8 @@
 // Data: rows that all tabs hold in memory, and the store behind them in IndexedDB.
 
+import { SideStore, isWritten } from "./side-store.js";
+import { WriteQueue } from "./write-queue.js";
+
 /** @import { Conv, Key, Position, Profile, Store } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Row } from "./kinds.js" */
@@ -27,7 +30,11 @@
  * @typedef {Row & { cid: string, read?: number }} OutboxRow
  */
 
-/** Session of this device. @typedef {{ user: string, device: string, token: string, urls: string[] }} SessionRow */
+/**
+ * Session of this device. `clockAhead`: time by which the device's clock was ahead when the token was issued.
+ *
+ * @typedef {{ user: string, device: string, token: string, urls: string[], clockAhead?: number }} SessionRow
+ */
 
 /**
  * Row to write, or to delete without `row`. `isOld` marks a message of the history. Only the tab that has asked for it
@@ -50,14 +57,30 @@ export class Data {
   #chat;
   /** Whether rows have changed since `load` began. */
   #hasChanged = false;
+  /** Changes that are shown, but not stored yet. @type {Set<Change[]>} */
+  #unstored = new Set();
+  #queue;
 
   /**
    * @param {Store} [store] Missing while no user is signed in.
-   * @param {Pick<Client, "changed" | "post">} [chat] Shows all changes, and tells the other tabs of them.
+   * @param {Pick<Client, "changed" | "post" | "storageState">} [chat] Shows all changes, and tells the other tabs of them.
+   * @param {SideStore} [side] Keeps unsent messages while the store is full.
    */
-  constructor(store, chat) {
+  constructor(store, chat, side) {
     this.store = store;
+    this.side = side;
     this.#chat = chat;
+    this.#queue = store && new WriteQueue(store, (failure) => chat?.storageState.report(this, failure));
+  }
+
+  /** Whether the end of the page would lose a text of the user. */
+  get hasUnsaved() {
+    return [...this.#unstored].some((changes) => changes.some((change) => change.row && isWritten(change)));
+  }
+
+  /** Whether the file of a message is not uploaded yet. */
+  get isUploading() {
+    return [...this.tables.outbox.values()].some(({ progress, refusal }) => progress !== undefined && !refusal);
   }
 
   /** @returns {SessionRow | undefined} */
@@ -85,17 +108,28 @@ export class Data {
     }));
     // The rows that were read can lack these changes.
     if (this.#hasChanged) return this.load();
+    for (const changes of [this.side?.changes ?? [], ...this.#unstored]) this.#set(changes);
   }
 
-  /** Shows all rows, and writes all or none. @param {Change[]} changes */
-  async commit(changes) {
+  /**
+   * Shows all rows, and writes all or none. Waits while the store is full.
+   *
+   * @param {Change[]} changes
+   * @param {AbortSignal} [signal] Gives up the wait.
+   */
+  async commit(changes, signal) {
     this.apply(changes);
+    const rows = changes.map(({ table, key, row }) => ({ table, key, row: row !== undefined && table in this.tables ? [key, row] : row }));
+    let isKept = false;
+    this.#unstored.add(changes);
     try {
-      await this.store?.write(changes.map(({ table, key, row }) =>
-        ({ table, key, row: row !== undefined && table in this.tables ? [key, row] : row })));
+      if (await this.#queue?.write(rows, { signal, divert: () => (isKept = !!this.side?.keep(changes)) })) this.side?.drop(changes);
+      else if (!isKept) return;
     } catch (error) {
-      // The disk is full, or the browser forbids storage. The chat goes on with the data in memory.
+      // The store can never take these rows. They must not stop all later ones.
       console.warn("rookery: cannot store messages:", error);
+    } finally {
+      this.#unstored.delete(changes);
     }
     this.#chat?.post({ changes });
   }
@@ -103,12 +137,22 @@ export class Data {
   /** @param {Change[]} changes */
   apply(changes) {
     this.#hasChanged = true;
+    this.#set(changes);
+    this.#chat?.changed(changes);
+  }
+
+  /** Gives up the writes that wait for space. */
+  close() {
+    this.#queue?.close();
+  }
+
+  /** @param {Change[]} changes */
+  #set(changes) {
     for (const { table, key, row } of changes) {
       const rows = /** @type {Map<any, any> | undefined} */ (this.tables[/** @type {"talks"} */ (table)]);
       if (row === undefined) rows?.delete(key);
       else rows?.set(key, row);
     }
-    this.#chat?.changed(changes);
   }
 }
 
@@ -118,8 +162,12 @@ const result = (request) => new Promise((resolve, reject) => {
   request.onerror = () => reject(request.error);
 });
 
-/** @param {string} name @returns {Store} */
-export function indexedDbStore(name) {
+/**
+ * @param {string} name
+ * @param {() => void} [onClosed] Called when the browser has ended the connection, for example to delete the database.
+ * @returns {Store}
+ */
+export function indexedDbStore(name, onClosed) {
   /** @type {Promise<IDBDatabase> | undefined} */
   let opening;
 
@@ -128,9 +176,10 @@ export function indexedDbStore(name) {
     request.onupgradeneeded = () => request.result.createObjectStore("rows");
     const db = await result(request);
     // Browsers can end a connection at any time, and another tab may erase the database.
-    db.onclose = db.onversionchange = () => {
+    db.onclose = db.onversionchange = (/** @type {Event} */ { type }) => {
       db.close();
       opening = undefined;
+      if (type === "close") onClosed?.();
     };
     return db;
   };
@@ -164,9 +213,14 @@ export function indexedDbStore(name) {
     async write(changes) {
       const transaction = await begin("readwrite");
       const rows = transaction.objectStore("rows");
-      for (const { table, key, row } of changes) {
-        if (row === undefined) rows.delete(full(table, key));
-        else rows.put(row, full(table, key));
+      try {
+        for (const { table, key, row } of changes) {
+          if (row === undefined) rows.delete(full(table, key));
+          else rows.put(row, full(table, key));
+        }
+      } catch (error) {
+        transaction.abort();
+        throw error;
       }
       // The rows are then stored even if the page closes at once.
       transaction.commit();
@@ -176,6 +230,7 @@ export function indexedDbStore(name) {
       });
     },
     async erase() {
+      new SideStore(name).erase();
       (await opening)?.close();
       opening = undefined;
       for (const part of ["", " files"]) await result(indexedDB.deleteDatabase(name + part));

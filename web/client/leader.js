@@ -27,6 +27,9 @@ export class Leader {
   #queue = [];
   #isBusy = false;
   #isOver = false;
+  #end = new AbortController();
+  /** Write of received events, while it runs. @type {Promise<void> | undefined} */
+  #storing;
   #isListed = true;
   #epoch = "";
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -46,6 +49,8 @@ export class Leader {
     clearTimeout(this.#startTimer);
     // Begins at the newest event. Older messages are loaded when the user wants to see them.
     if (!this.#data.position) await this.#list();
+    // A new connection acknowledges its position.
+    if (this.#storing) await this.#storing;
     if (this.#isOver || !session) return;
     this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#hear(effect));
     this.#reviewClearText();
@@ -63,6 +68,7 @@ export class Leader {
   /** Stops without a trace: another tab has taken over, or the chat was closed. */
   stop() {
     this.#isOver = true;
+    this.#end.abort();
     this.#hangUp();
   }
 
@@ -123,11 +129,16 @@ export class Leader {
       this.#renewToken();
     } else if (effect.do === "disconnected") this.#disconnected(effect);
     else if (effect.do === "fresh") this.#restart(effect.reason);
-    else if (effect.do === "tell") {
-      if (effect.frame.ev === "sent") this.#confirmSilent(effect.frame.d);
-      this.#queue.push(effect.frame);
-      this.#drain();
-    }
+    else if (effect.do === "tell") this.#receive(effect.frame);
+  }
+
+  /** @param {Frame} frame */
+  #receive(frame) {
+    // Calls go on while the numbered events wait for space.
+    if (this.#chat.storageState.isBlocked && !frame.n && frame.ev !== "caught_up") return this.#chat.share({ frame });
+    if (frame.ev === "sent") this.#confirmSilent(frame.d);
+    this.#queue.push(frame);
+    this.#drain();
   }
 
   /**
@@ -194,7 +205,9 @@ export class Leader {
         if (read !== undefined && this.#wire?.rules.isReported(conv, read)) inbox.put("outbox", cid);
       }
       if (n) inbox.put("self", "position", { n, epoch: this.#epoch });
-      await this.#data.commit(inbox.changes);
+      await (this.#storing = this.#data.commit(inbox.changes, this.#end.signal));
+      this.#storing = undefined;
+      if (this.#isOver) break;
       if (n) this.#wire?.run((rules) => rules.ack(n));
       const { state, node } = chat.link.value;
       for (const row of inbox.arrived) if (state === "live" || row.at > Date.now() - FRESH) chat.arrived(row);
@@ -214,7 +227,8 @@ export class Leader {
     if (!token || this.#isOver) return;
     if (token !== old) this.#wire?.run((rules) => rules.renewToken(token));
     const row = this.#data.session;
-    if (row?.token !== token) this.#data.commit([{ table: "self", key: "session", row: { ...row, token, urls: nodes.urls } }]);
+    const next = { ...row, token, urls: nodes.urls, clockAhead: session?.clockAhead };
+    if (row?.token !== token) this.#data.commit([{ table: "self", key: "session", row: next }]);
     clearTimeout(this.#tokenTimer);
     this.#tokenTimer = setTimeout(() => this.#renewToken(), RENEW_EVERY);
   }

@@ -76,10 +76,18 @@ export interface Link {
   readonly node?: string;
 }
 
+/** State of the storage on this device. */
+export type StorageState =
+  | "ok"
+  | "full" //    messages wait until there is space: none is lost or acknowledged
+  | "failing" // the same, but the store refuses writes for another reason
+  | "evicted"; // the browser has deleted messages and keys, so a login is needed
+
 export interface Chat {
   /** Signed-in user and device; undefined until a login. */
   readonly me: Live<{ readonly user: string; readonly device: string } | undefined>;
   readonly link: Live<Link>;
+  readonly storage: Live<StorageState>;
   /** All conversations: pinned ones first, then the one with the newest message. */
   readonly conversations: Live<readonly Conversation[]>;
   /** Number of unread messages in all conversations that are neither muted nor archived, for a badge. */
@@ -473,6 +481,7 @@ export interface Store {
   read(table: string, range: { from: Key; to: Key; newestFirst?: boolean; limit?: number }): Promise<unknown[]>;
   /**
    * Writes all rows or none; an undefined `row` removes. Resolves when the data will survive the end of the program.
+   * A rejected write is repeated each second.
    */
   write(rows: readonly { table: string; key: Key; row?: unknown }[]): Promise<void>;
   erase(): Promise<void>;

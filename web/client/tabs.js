@@ -11,7 +11,7 @@ import { Answers } from "./live.js";
  * Notice or request to the other tabs of the same user. All values can be cloned.
  *
  * @typedef {{ changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
- *   ask?: number, request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
+ *   storage?: { failure?: "full" | "failing" }, ask?: number, request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
  */
 
 /** Request for the tab with the socket. @typedef {[op: string, d?: unknown, isRepeatable?: boolean]} Request */

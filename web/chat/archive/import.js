@@ -4,6 +4,7 @@
 // only the missing ones.
 
 import { allMessages, sendOnce } from "../../client/archive.js";
+import { busyWith } from "../busy.js";
 import { importOf } from "../imported.js";
 import { typeOf } from "./files.js";
 import { divided, letterFor } from "./letters.js";
@@ -86,7 +87,7 @@ export class Import extends EventTarget {
     window.addEventListener("beforeunload", warn);
     const leave = this.#chat.me.subscribe((me) => me?.user === this.user || this.stop());
     try {
-      await this.#run();
+      await busyWith(this.#run());
       this.#change({ state: "done" });
     } catch (problem) {
       this.#change(this.#stop.signal.aborted ? { state: "stopped" } : { state: "failed", problem });

@@ -19,6 +19,8 @@ const DAY = 86_400_000;
 const REMEMBERED = 30 * DAY;
 /** Time after which a written file without a message is deleted. Its message may not be stored yet. */
 const ORPHANED = 3_600_000;
+/** Pause before another attempt to store a written file. */
+const STORE_AGAIN = 5_000;
 /** Time for another tab to hand over a file. */
 const TAB_WAIT = 2_000;
 /** Size of all opened files that are kept, in bytes. Less if the browser has little space. */
@@ -108,7 +110,20 @@ class Files {
   put(key, content) {
     this.#written.set(key, content);
     // The upload does not wait for it.
-    void this.#write("written", key, { key, at: Date.now(), content });
+    if (this.#store) void this.#keepWritten(key, content);
+  }
+
+  /** Stores a written file as soon as there is space, unless it is uploaded before. @param {string} key @param {Blob} content */
+  async #keepWritten(key, content) {
+    const chat = this.#chat;
+    const isWanted = () => this.#written.get(key) === content
+      && [...chat.tables.outbox.values()].some((row) => (row.key ?? row.cid) === key && row.progress !== undefined);
+    while (!await this.#write("written", key, { key, at: Date.now(), content })) {
+      await new Promise((resolve) => setTimeout(resolve, STORE_AGAIN));
+      if (!isWanted()) break;
+      chat.storageState.report(content, "full");
+    }
+    chat.storageState.report(content);
   }
 
   /** @param {string} key @returns {Promise<Blob | undefined>} */

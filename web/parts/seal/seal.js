@@ -38,7 +38,9 @@ class Session {
    */
   constructor(chat, { user, device }, store, changed, { isPublic }) {
     const name = `${chat.name} ${user} seal`;
-    this.vault = new Vault(store ?? indexedDbStore(name), store ? undefined : name, changed);
+    this.vault = new Vault(store ?? indexedDbStore(name), store ? undefined : name, changed,
+      // An application can use this file with an older library.
+      (failure) => chat.storageState?.report(this, failure));
     this.conversations = new EncryptedConversations(this.vault, {
       name: globalThis.document && name, hasStore: !!store || "indexedDB" in globalThis,
     });

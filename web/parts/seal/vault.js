@@ -1,15 +1,19 @@
 // Vault: the stored keys of this device, which all tabs share.
 
+import { WriteQueue } from "../../client/write-queue.js";
 import { queue } from "./limiter.js";
 
 /** @import { Key, Store } from "../../client/rookery.js" */
+/** @import { Failure } from "../../client/write-queue.js" */
 /** @typedef {{ table: string, key: Key, row?: unknown }} Change */
 
 /** Larger than all keys. */
 const LAST = "\uffff";
+const ENDED = "the encryption has ended";
 
 export class Vault {
   #store;
+  #writes;
   #name;
   #changed;
   #isClosed = false;
@@ -22,9 +26,11 @@ export class Vault {
    * @param {Store} store
    * @param {string} [name] Name for the other tabs. Missing if the store belongs to this tab alone.
    * @param {() => void} [changed] Called after each change by any tab.
+   * @param {(failure?: Failure) => void} [blocked] Called when writes wait for the store, and when they go on.
    */
-  constructor(store, name, changed = () => {}) {
+  constructor(store, name, changed = () => {}, blocked = undefined) {
     this.#store = store;
+    this.#writes = new WriteQueue(store, blocked);
     this.#name = name;
     this.#changed = changed;
     if (!name) return;
@@ -34,7 +40,7 @@ export class Vault {
 
   /** After the user has signed out, nothing may be read or stored: that would create the deleted database again. */
   get #open() {
-    if (this.#isClosed) throw new Error("the encryption has ended");
+    if (this.#isClosed) throw new Error(ENDED);
     return this.#store;
   }
 
@@ -57,9 +63,9 @@ export class Vault {
     return this.#open.read(table, { from: "", to });
   }
 
-  /** Writes all rows or none. @param {Change[]} changes */
+  /** Writes all rows or none. Waits while the store is full. @param {Change[]} changes */
   async write(changes) {
-    await this.#open.write(changes);
+    if (this.#isClosed || !await this.#writes.write(changes)) throw new Error(ENDED);
     this.#channel?.postMessage(0);
     this.#changed();
   }
@@ -91,6 +97,7 @@ export class Vault {
 
   close() {
     this.#isClosed = true;
+    this.#writes.close();
     this.#channel?.close();
     this.#changed = () => {};
   }

@@ -1,0 +1,38 @@
+// Storage state: whether this device can store messages and keys, in this tab and in the tab with the socket.
+
+import { live } from "./live.js";
+
+/** @import { StorageState as State } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+/** @import { Failure } from "./write-queue.js" */
+
+export class StorageState {
+  state = live(/** @type {State} */ ("ok"));
+  #chat;
+  /** Failures by their source: a store of this tab, or the tab with the socket. @type {Map<unknown, Failure>} */
+  #failures = new Map();
+
+  /** @param {Pick<Client, "leader" | "post">} chat */
+  constructor(chat) {
+    this.#chat = chat;
+  }
+
+  /** Whether a write waits. */
+  get isBlocked() {
+    return this.#failures.size > 0;
+  }
+
+  /** Records the failure of a source, or its end. @param {unknown} source @param {Failure} [failure] */
+  report(source, failure) {
+    if (this.#failures.get(source) === failure) return;
+    if (failure) this.#failures.set(source, failure);
+    else this.#failures.delete(source);
+    this.state.set([...this.#failures.values()][0] ?? "ok");
+    this.share();
+  }
+
+  /** Tells the other tabs, if this one has the socket. */
+  share() {
+    if (this.#chat.leader) this.#chat.post({ storage: { failure: [...this.#failures.values()][0] } });
+  }
+}

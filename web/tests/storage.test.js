@@ -1,0 +1,109 @@
+// Tests of what a browser keeps: with a full storage, after an eviction, and when the page is updated.
+
+import assert from "node:assert/strict";
+import { browserTest, enterPassword, installed, isStored, messages, ready, say, talkTo, TICK } from "./browser.js";
+import { eventually } from "./eventually.js";
+
+/** @import { Page } from "playwright-core" */
+
+/** Lets all databases of a profile refuse new rows. Chromium notices a smaller quota only after some time. @param {Page} page @param {boolean} isFull */
+const setFull = (page, isFull) => page.evaluate((text) => localStorage.setItem("full", text), isFull ? "yes" : "");
+
+function refuseWhileFull() {
+  const { put } = IDBObjectStore.prototype;
+  IDBObjectStore.prototype.put = function (...given) {
+    if (localStorage.getItem("full")) throw new DOMException("", "QuotaExceededError");
+    return put.apply(this, given);
+  };
+}
+
+/** @param {Page} page @param {string} text */
+const row = (page, text) => messages(page).filter({ hasText: text });
+
+browserTest("a full storage loses no message, and an eviction is explained", async (visit) => {
+  const context = await visit.profile();
+  await context.addInitScript(refuseWhileFull);
+  const ann = await context.newPage();
+  await ann.goto(visit.url);
+  const [bob] = await Promise.all([visit.join("Bob"), visit.register(ann, "Ann")]);
+  // Chromium does not promise to keep the storage of a new page.
+  await ann.getByRole("status").filter({ hasText: "install Rookery" }).getByRole("button", { name: "Got it" }).click();
+  await talkTo(bob, visit.user("ann"));
+  await say(bob, "With space");
+  await ann.getByRole("link", { name: /Bob.*With space/ }).click();
+  await row(bob, "With space").getByRole("img", { name: "Read" }).waitFor();
+
+  await setFull(ann, true);
+  await say(bob, "Received while full");
+  await say(ann, "Written while full");
+  const full = ann.getByText("The storage is full.");
+  await full.waitFor();
+  await ann.reload();
+  await row(ann, "Written while full").waitFor();
+  await full.waitFor();
+  await row(bob, "Received while full").getByRole("img", { name: "Sent" }).waitFor();
+  assert.equal(await ann.getByText(/Not readable|Not sent/).count(), 0);
+
+  await setFull(ann, false);
+  await row(ann, "Received while full").waitFor();
+  await row(bob, "Written while full").waitFor();
+  await full.waitFor({ state: "detached" });
+  for (const text of ["Received while full", "Written while full"]) await eventually(() => isStored(ann, text, "messages"));
+  await eventually(() => ann.evaluate(() => !JSON.stringify(localStorage).includes("side row")));
+
+  await (await context.newCDPSession(ann)).send("Storage.clearDataForOrigin", { origin: visit.url, storageTypes: "indexeddb" });
+  const evicted = ann.getByRole("alert").filter({ hasText: "This browser has deleted the messages and keys" });
+  await evicted.waitFor();
+  await ann.reload();
+  await evicted.waitFor();
+  await enterPassword(ann, visit.user("ann"));
+  await ready(ann);
+  // The lost device cannot approve this one, which therefore begins with keys of its own.
+  await talkTo(ann, visit.user("bob"));
+  await say(ann, "With new keys");
+  await row(bob, "With new keys").waitFor();
+});
+
+browserTest("an update waits for a recording and its upload in another tab, and keeps unsent texts", async (visit) => {
+  // The policy of the page allows only one address for the worker. Another address plays the next version.
+  const ann = await visit.join("Ann", { options: { bypassCSP: true } });
+  await installed(ann);
+  await ann.goto("about:blank");
+  await ann.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
+  await ready(ann);
+  await ann.getByRole("button", { name: "Record a voice message" }).click();
+  await ann.getByRole("group", { name: "Voice message" }).getByText(/0:0[1-9]/).waitFor();
+  await ann.evaluate(() => {
+    // The upload waits until the test lets it go on.
+    const { send } = XMLHttpRequest.prototype, { fetch } = window;
+    const allowed = new Promise((allow) => Object.assign(window, { allow }));
+    XMLHttpRequest.prototype.send = function (body) { void allowed.then(() => send.call(this, body)); };
+    window.fetch = async (...given) => {
+      if (String(given[0]).includes("/v1/uploads")) await allowed;
+      return fetch(...given);
+    };
+    return navigator.serviceWorker.register("sw.js?next").then(() => {});
+  });
+  await eventually(() => ann.evaluate(async () => !!(await navigator.serviceWorker.getRegistration())?.waiting));
+
+  const second = await ann.context().newPage();
+  await second.goto(ann.url());
+  await ready(second);
+  const askForUpdate = async () => {
+    await eventually(async () => {
+      await second.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+      return second.getByRole("button", { name: "Reload" }).isVisible();
+    });
+    await second.getByRole("button", { name: "Reload" }).dispatchEvent("click");
+    await second.getByText("Rookery reloads when your call, recording or upload is over.").waitFor({ state: "attached" });
+  };
+  await askForUpdate();
+  await ann.getByRole("button", { name: "Send", exact: true }).click();
+  await messages(second).first().waitFor();
+  await askForUpdate();
+
+  await ann.getByRole("textbox", { name: "Message" }).fill("Half a sentence");
+  await Promise.all([ann.waitForEvent("load"), ann.evaluate(() => /** @type {any} */ (window).allow())]);
+  await messages(ann).getByRole("img", { name: TICK }).waitFor();
+  await eventually(async () => await ann.getByRole("textbox", { name: "Message" }).inputValue() === "Half a sentence");
+}, { hasServiceWorker: true });
