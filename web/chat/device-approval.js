@@ -97,7 +97,7 @@ export class DeviceApproval extends LiveElement {
   async #refuse(device, name) {
     if (!await ask({
       title: `Log out ${name}?`,
-      text: "Somebody else may know your password. Change it under Settings, Account.",
+      text: "That device then deletes its messages. Somebody else may know your password. Change it under Settings, Account.",
       choices: [{ value: "out", label: "Log out", danger: true }],
     })) return;
     try {
@@ -136,7 +136,9 @@ export function digitBlocks(digits, label) {
 async function beginAnew(running) {
   if (!await ask({
     title: "Have you lost all other devices?",
-    text: "Do this only if you cannot open Rookery on any other device. Earlier encrypted messages stay unreadable here, unless your contacts' devices send them again. "
+    text: "Do this only if you cannot open Rookery on any other device. "
+      + "Encrypted messages that you wrote on your other devices stay unreadable here. "
+      + "Your contacts can send theirs of the last 30 days again. "
       + "Your contacts see that your keys are new. Your other devices must be approved again.",
     choices: [{ value: "anew", label: "Begin anew", danger: true }],
   })) return;

@@ -120,8 +120,8 @@ export class MessageRow extends HTMLElement {
     }
     if (isLine) {
       const text = message.change ? changeText(message.change, context.nameOf, context.me)
-        : all.length > 1 ? `${all.length} messages are not readable on this device yet. Other devices must send them again.`
-        : `${UNREADABLE}. Another device must send it again.`;
+        : all.length > 1 ? `${all.length} messages are not readable on this device. They appear only if another device still has them.`
+        : `${UNREADABLE}. It appears only if another device still has it.`;
       this.append(el("div", { class: "change-line" }, el("span", { title: exactTime(message.at) },
         message.change ? null : icon("lock"), text)));
       return;

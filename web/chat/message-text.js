@@ -260,7 +260,7 @@ export function isUnreadable({ kind, erased }) {
 }
 
 /** Text in place of such a message. */
-export const UNREADABLE = "Not readable on this device yet";
+export const UNREADABLE = "Not readable on this device";
 
 /**
  * Emoji for a message with a file or about a call, for notifications. They show no icons.

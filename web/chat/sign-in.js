@@ -15,6 +15,9 @@ const LETTERS = { ı: "i", ß: "ss", æ: "ae", œ: "oe", ø: "o", ð: "d", đ: "
 const EVICTED = "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. "
   + "Another device of yours can then bring your messages back.";
 
+const LOGGED_OUT = "You were logged out, for example because of a new password. Sign in again: "
+  + "the messages that are stored on this device are kept.";
+
 /** Fires `shown` when the form is there, and `signed-in` after a success. */
 export class SignIn extends HTMLElement {
   /** @type {Chat} Set before the element is connected. */
@@ -34,6 +37,7 @@ export class SignIn extends HTMLElement {
       el("span", { class: "logo" }),
       el("h1", { text: "Welcome to Rookery" }),
       this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
+      this.chat.link.value.refusal?.code === "unauthenticated" && el("p", { class: "note", role: "status", text: LOGGED_OUT }),
       accounts.length > 0 && this.#demo(accounts),
       el("div", { class: "segments", role: "group", "aria-label": "Account" },
         ...[false, true].map((creates) => el("button", {

@@ -3,7 +3,6 @@
 
 /** @import { Chat, Conversation, GroupTalk, Message, Ops, Profile, Refusal, Settings, Talk } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Change } from "./data.js" */
 /** @import { History } from "./history.js" */
 /** @import { Row } from "./kinds.js" */
 /** @import * as talks from "./talk.js" */
@@ -26,29 +25,24 @@ export async function signOut(chat, { evenUnsent } = {}) {
   if (!evenUnsent && [...chat.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal)) {
     throw new chat.Refusal({ code: "conflict", message: "some messages are not sent yet", retry: true });
   }
+  const { data } = chat;
   const { device = "" } = chat.me.value ?? {};
   // Without a connection, at least the data of this device is deleted.
   await chat.call("DELETE /v1/devices/{device}", { device }).catch(() => {});
-  await chat.signedOut(true);
+  await chat.signedOut(true, undefined, data);
+}
+
+/** @param {Client} chat @param {{ keepData?: boolean }} [options] */
+export async function logoutEverywhere(chat, { keepData } = {}) {
+  await chat.ready;
+  const { data } = chat;
+  await chat.call("POST /v1/logout", { everywhere: true });
+  await (keepData ? chat.revoked() : chat.signedOut(true, undefined, data));
 }
 
 /** @param {Client} chat */
-export async function logoutEverywhere(chat) {
-  await chat.call("POST /v1/logout", { everywhere: true });
-  await chat.signedOut(true);
-}
-
-/** The log of the user begins anew: deletes all received data, and keeps what the user has written. @param {Client} chat */
-export async function forget(chat) {
-  const { data } = chat;
-  /** @type {Change[]} */
-  const kept = [];
-  for (const table of /** @type {const} */ (["self", "outbox", "drafts"])) {
-    for (const [key, row] of data.tables[table]) if (key !== "position") kept.push({ table, key, row });
-  }
-  await data.store?.erase();
-  await data.commit(kept);
-  chat.share({ isReload: true });
+export async function logoutOthers(chat) {
+  await chat.call("POST /v1/logout/others", {});
 }
 
 /** @param {Client} chat @param {string} old @param {string} next */

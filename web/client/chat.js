@@ -28,13 +28,17 @@ const NOTICE_AFTER = 300;
 const STORE_WAIT = 5_000;
 /** Time in which a request waits for a connection. */
 const CONNECTION_WAIT = 60_000;
+/** Time for which a logout waits until its token is deleted from a full store. */
+const LOGOUT_WAIT = 1_000;
+/** Reason for a logout that keeps the data. */
+const REVOKED = { code: "unauthenticated", message: "this device was logged out; sign in again" };
 /** Source of the storage failures that the tab with the socket reports. */
 const LEADER = "leader";
 
 /** @implements {rookery.Chat} */
 export class Client extends withActions(Object,
-  "openFile", "fileUrl", "takeOver", "signOut", "logoutEverywhere", "changePassword", "profile", "settings",
-  "block", "devices", "removeDevice", "forget", "signal", "createGroup", "joinGroup",
+  "openFile", "fileUrl", "takeOver", "signOut", "logoutEverywhere", "logoutOthers", "changePassword", "profile", "settings",
+  "block", "devices", "removeDevice", "signal", "createGroup", "joinGroup",
 ) {
   /** @type {Live<{ user: string, device: string } | undefined>} */
   me = live(/** @type {{ user: string, device: string } | undefined} */ (undefined));
@@ -103,6 +107,7 @@ export class Client extends withActions(Object,
   /** @param {Login} [login] @param {boolean} [isNew] Whether to check the password. */
   async #start(login, isNew) {
     const session = new Session(this.nodes, login);
+    session.isTyped = !!isNew && !!login && "password" in login;
     let user = this.remembered();
     if (login) user = "user" in login ? login.user : await (await import("./sign-in.js")).userOf(this, session);
     if (user || this.options.store) await this.#open(user, session, isNew);
@@ -132,14 +137,14 @@ export class Client extends withActions(Object,
     // The application can have one store for all users.
     const old = user && data.session?.user !== user ? undefined : data.session;
     const evicted = old ? undefined : data.side?.device;
-    if (!session.login && !old) {
+    if (!session.login && !old?.token) {
       if (evicted) this.storage.set("evicted");
-      return this.signedOut(false, refusal);
+      return this.signedOut(false, old ? new Refusal(REVOKED) : refusal);
     }
     const device = old?.device ?? `web-${newCid().slice(-9)}`;
     session.device = { device, label };
     // A wrong password changes nothing for the present user.
-    if (isNew) await session.get("start");
+    if (isNew || data.session !== old) await session.get("start");
     else session.resume(old);
     // The keys of that device are lost. While the cluster lists it, this device would wait for its approval.
     if (isNew && evicted) {
@@ -253,6 +258,7 @@ export class Client extends withActions(Object,
       this.post(this.#linkNotice);
       this.storageState.share();
     }
+    // A tab of an older version has deleted the stored rows.
     if (isReload) this.#reopen();
     if (isEnd) this.signedOut();
   }
@@ -262,16 +268,35 @@ export class Client extends withActions(Object,
     return this.#start(login, true);
   }
 
-  /** The session has ended. @param {boolean} [isErased] Whether to delete the data. @param {Refusal} [refusal] */
-  async signedOut(isErased, refusal) {
-    const { store } = this.data;
+  /** The token was revoked. Messages and keys stay, but are shown only after the next login. */
+  async revoked() {
+    const { data, session } = this;
+    if (!session) return;
+    this.lead(false);
+    const row = data.session;
+    // Another tab may have stored a newer login.
+    if (row?.token === session.token) {
+      await data.commit([{ table: "self", key: "session", row: { ...row, token: "" } }], AbortSignal.timeout(LOGOUT_WAIT));
+      this.post({ isEnd: true });
+    }
+    if (session === this.session) await this.signedOut(false, new Refusal(REVOKED));
+  }
+
+  /**
+   * The session has ended.
+   *
+   * @param {boolean} [isErased] Whether to delete the data.
+   * @param {Refusal} [refusal]
+   * @param {Data} [data] Data of the session, if a node may have ended the session in the meantime.
+   */
+  async signedOut(isErased = false, refusal, { store } = this.data) {
     if (isErased) this.post({ isEnd: true });
     this.#close();
     if (isErased) {
       this.remember();
       await store?.erase();
     }
-    this.link.set({ state: "signed-out", refusal });
+    this.link.set({ state: "signed-out", refusal, isErased });
   }
 
   #stop() {
@@ -307,6 +332,8 @@ export class Client extends withActions(Object,
 
   /** Decrypts received messages in place. @template {Row | Frame} T @param {T[]} received @param {boolean} [areEvents] */
   async unseal(received, areEvents) {
+    // All pages of the cluster pass here. `Inbox` does the same for events.
+    if (!areEvents) for (const row of received) Object.assign(row, { era: this.data.era });
     if (this.options.seal) await (await import("./seal.js")).open(this, received, !areEvents);
     return received;
   }

@@ -21,6 +21,8 @@ export class Session {
   token;
   /** Time by which the clock of this device was ahead of the cluster's when the token was issued, in milliseconds. */
   clockAhead = 0;
+  /** Whether a person has entered the password. Only that person may then replace a refused token. */
+  isTyped = false;
   /** Last token that the cluster has refused to renew. @type {string | undefined} */
   #final;
 
@@ -249,6 +251,8 @@ export class Wire {
         trace?.("in", frame);
         if (this.#socket === socket) this.run((rules) => rules.arrived(frame));
       };
+      // `close` follows each error. Without a handler, the package `ws` would end the program.
+      socket.onerror = () => {};
       socket.onclose = ({ code, reason }) => {
         clearTimeout(timeout);
         trace?.("closed", { code, reason });

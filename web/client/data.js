@@ -5,7 +5,7 @@ import { WriteQueue } from "./write-queue.js";
 
 /** @import { Conv, Key, Position, Profile, Store } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Row } from "./kinds.js" */
+/** @import { Past, Row } from "./kinds.js" */
 
 /**
  * Entry of the conversation list. Only the tab with the socket writes these rows.
@@ -22,6 +22,9 @@ import { WriteQueue } from "./write-queue.js";
  * @property {number} delivered Newest own `seq` that reached the others.
  * @property {number} read Newest own `seq` that the others have read.
  * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, starred?: string[] }} [state]
+ * @property {number} [stateAt] Time of the message that has set `state`.
+ * @property {Past} [past] Positions in earlier eras.
+ * @property {number} [pastUnread] Messages that were unread at the end of their era.
  */
 
 /**
@@ -48,7 +51,7 @@ export class Data {
    * - `people`: profiles, with the time of their request. Groups are stored by their conversation.
    * - `drafts`: unsent text of each conversation.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
-   * - `self`: `session` and `position`.
+   * - `self`: `session`, `position` and `log`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, self: Map<string, any> }}
@@ -97,6 +100,15 @@ export class Data {
   /** @returns {Position | undefined} */
   get position() {
     return this.tables.self.get("position");
+  }
+
+  /** Era of the present log, and its newest event when this device began to follow it. @returns {{ era: number, head: number }} */
+  get log() {
+    return this.tables.self.get("log") ?? { era: 0, head: 0 };
+  }
+
+  get era() {
+    return this.log.era;
   }
 
   /** Reads the tables that are held in memory. @returns {Promise<void>} */

@@ -45,8 +45,9 @@ export class History {
 
   /** @returns {Context} */
   get context() {
-    const { delivered, read } = this.chat.data.talk(this.conv);
-    return { me: this.chat.user, delivered, read, starred: this.state.starred ?? [] };
+    const { data, user } = this.chat;
+    const { delivered, read, past } = data.talk(this.conv);
+    return { me: user, delivered, read, era: data.era, past, starred: this.state.starred ?? [] };
   }
 
   /** @param {Row} row @returns {Message} */

@@ -7,10 +7,10 @@ import { isBefore, isSilent, isValidEdit, placeOf, timeOf } from "./kinds.js";
 /** @import { Row } from "./kinds.js" */
 
 /** Returns a message without its content. @param {Row} row @returns {Row} */
-const stripped = ({ conv, mid, n, seq, at, from, cid, key }) => ({ conv, mid, n, seq, at, from, cid, key, erased: true });
+const stripped = ({ conv, mid, n, seq, era, at, from, cid, key }) => ({ conv, mid, n, seq, era, at, from, cid, key, erased: true });
 
 /** Returns the number of unread messages. @param {TalkRow} talk */
-export const unreadOf = ({ unread, recent }) => unread + recent.length;
+export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
 
 /** Collects the changes of one transaction. */
 export class Inbox {
@@ -53,16 +53,17 @@ export class Inbox {
    */
   add({ n, ev, d }, stored) {
     const me = this.#me;
+    const { era } = this.#data;
     const { conv, mid, seq, at, cid } = d;
-    if (ev === "message") {
-      // A message to oneself also arrives as `sent`.
-      return d.from === me || this.message({ ...d, n });
-    }
+    // A message to oneself also arrives as `sent`.
+    if (ev === "message" && d.from === me) return true;
+    if (stored && (ev === "message" || ev === "sent")) return this.#renumber(stored, { ...d, n, era });
+    if (ev === "message") return this.message({ ...d, n, era });
     if (ev === "sent") {
       const written = this.#data.tables.outbox.get(cid);
       this.put("outbox", cid);
       /** @type {Row} */
-      const row = { ...(written ?? d), mid, seq, at, n, from: me, sealed: undefined, refusal: undefined };
+      const row = { ...(written ?? d), mid, seq, at, n, era, from: me, sealed: undefined, refusal: undefined };
       return this.message(d.erased ? stripped(row) : row);
     }
     if (ev === "receipt") {
@@ -72,7 +73,7 @@ export class Inbox {
     } else if (ev === "read") this.read(conv, seq);
     else if (ev === "group") this.#group(d, n);
     else if (ev === "erased" || ev === "expired") {
-      const row = stored ?? this.changes.find((change) => change.row?.mid === mid)?.row;
+      const row = this.changes.find((change) => change.table === "messages" && change.row?.mid === mid)?.row ?? stored;
       const message = "nobody fetched this message in time";
       const gone = (/** @type {Row} */ old) => (ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", message } });
       if (row) this.put("messages", [conv, placeOf(row)], gone(row));
@@ -100,7 +101,9 @@ export class Inbox {
     const talk = this.talk(conv);
     // Everything from the first received message on is stored here.
     if (!this.#data.tables.floors.has(conv) && !this.#changes.has(`floors ${conv}`)) this.put("floors", conv, row.n);
-    const isNew = seq > talk.received && !isOwn;
+    const isRepeated = this.#isRepeated(row);
+    if (isRepeated) this.#carryMarks(row, this.#data.era - 1, seq);
+    const isNew = seq > talk.received && !isOwn && !isRepeated;
     if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
     if (isEntry) {
       talk.at = Math.max(talk.at, at);
@@ -115,11 +118,57 @@ export class Inbox {
     return true;
   }
 
+  /**
+   * Gives a stored message the numbers of the present log. It keeps its content: its key is used up, or it was erased later.
+   *
+   * @param {Row} stored @param {Row} repeated
+   */
+  #renumber(stored, { n, seq, era, erased }) {
+    const { conv, mid = "", from, cid, reply_to: target = "" } = stored;
+    const row = { ...erased && !isSilent(stored) ? stripped(stored) : stored, n, seq, era };
+    if (isSilent(row)) this.put("notes", [conv, target, mid], row);
+    else {
+      this.put("messages", [conv, placeOf(stored)]);
+      this.put("messages", [conv, placeOf(row)], row);
+    }
+    const isOwn = from === this.#me;
+    if (isOwn && cid) this.put("outbox", cid);
+    const talk = this.talk(conv);
+    const { last } = talk;
+    if (last?.mid === mid && !row.erased) talk.last = { ...last, n, seq, era };
+    else if (!isSilent(row) && (!last || !isBefore(row, last))) Object.assign(talk, { last: row, at: Math.max(talk.at, row.at) });
+    if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
+    this.#carryMarks(row, stored.era ?? 0, stored.seq);
+    return true;
+  }
+
+  /** Whether the present log has taken a message or a change from the log before it. @param {Pick<Row, "conv" | "n" | "at">} row */
+  #isRepeated({ conv, n = 0, at }) {
+    const { era, head } = this.#data.log;
+    return n <= head && at <= (this.#data.talk(conv).past?.[era - 1]?.at ?? 0);
+  }
+
+  /**
+   * Keeps what an earlier era knew about a message: that it was delivered or read.
+   *
+   * @param {Row} row @param {number} era @param {number} oldSeq `seq` of the message in that era.
+   */
+  #carryMarks({ conv, from, seq }, era, oldSeq) {
+    const talk = this.talk(conv);
+    const past = talk.past?.[era];
+    for (const mark of from === this.#me ? /** @type {const} */ (["delivered", "read"]) : /** @type {const} */ (["readUpTo"])) {
+      if (past && oldSeq <= past[mark]) talk[mark] = Math.max(talk[mark], seq);
+    }
+  }
+
   /** Settings of a conversation, which the user's devices send to each other. @param {Row} row */
-  #state({ seq, body = "" }) {
+  #state({ seq, at, body = "" }) {
     const { conv, ...state } = JSON.parse(body);
     const talk = this.talk(conv);
-    if (!(/** @type {any} */ (talk.state)?.seq > seq)) talk.state = { ...state, seq };
+    const known = talk.state?.seq;
+    // Settings of an earlier era have no number.
+    const isOutdated = known === 0 ? at < (talk.stateAt ?? 0) : (known ?? 0) > seq;
+    if (!isOutdated) Object.assign(talk, { state: { ...state, seq }, stateAt: at });
   }
 
   /** Marks messages as read. @param {Conv} conv @param {number} seq */
@@ -135,11 +184,14 @@ export class Inbox {
   #group(change, n) {
     const { conv, seq, at, by, title, users } = change;
     const talk = this.talk(conv);
-    // The change is stored after the last message.
-    const row = { conv, mid: `${timeOf(talk.last?.mid ?? "0000000000")}.${seq}`, n, seq, at, from: by, kind: "group", change };
-    this.put("messages", [conv, placeOf(row)], row);
     talk.received = Math.max(talk.received, seq);
     talk.title = title ?? talk.title;
+    if (this.#isRepeated({ conv, n, at })) return;
+    const { era } = this.#data;
+    // The change is stored after the last message.
+    const mid = `${timeOf(talk.last?.mid ?? "0000000000")}.${seq}${era ? `.${era}` : ""}`;
+    const row = { conv, mid, n, seq, era, at, from: by, kind: "group", change };
+    this.put("messages", [conv, placeOf(row)], row);
     const isLeft = change.change === "left" && by === this.#me;
     if (isLeft || users?.includes(this.#me)) {
       talk.at = Math.max(talk.at, at);

@@ -15,6 +15,7 @@ import { Refusal } from "./http.js";
  * @property {string} [mid] Missing while no node has the message.
  * @property {number} [n]
  * @property {number} seq {@link UNSENT} while no node has the message.
+ * @property {number} [era] Log to which `n` and `seq` belong: see `eras.js`. Default: 0.
  * @property {number} at
  * @property {string} from
  * @property {string} [cid]
@@ -34,10 +35,20 @@ import { Refusal } from "./http.js";
  */
 
 /**
- * Positions in a conversation that decide about check marks, and the messages that the user has starred.
+ * Positions in a conversation that decide about check marks, and the messages that the user has starred. `past` has the
+ * positions of the eras before `era`.
  *
- * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[] }} Context
+ * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[], era?: number, past?: Past }} Context
  */
+
+/**
+ * Last positions of a conversation in each earlier era. `at`: time of its newest message or change then.
+ *
+ * @typedef {Record<number, { at: number, readUpTo: number, delivered: number, read: number } | undefined>} Past
+ */
+
+/** Distance between the places of two eras. Larger than each `n`. */
+const ERA_STEP = 1e12;
 
 /** `seq` of a message that no node has. Larger than all others, and stores can keep it as JSON. */
 export const UNSENT = 1e15;
@@ -47,11 +58,18 @@ export const keyOf = (row) => row.key ?? row.cid ?? row.mid ?? "";
 
 /**
  * Returns the place of a message in the store of its conversation: by time, then by number. Ids of messages begin with
- * their time, but have a random order within a millisecond.
+ * their time, but have a random order within a millisecond. Changes of a group share the time of the message before them, so
+ * they need their era, too.
  *
  * @param {Row} row
  */
-export const placeOf = ({ mid, n = 0 }) => timeOf(mid) + `${n}`.padStart(16, "0");
+export const placeOf = ({ mid, n = 0, era = 0, change }) => timeOf(mid) + `${(change ? era * ERA_STEP : 0) + n}`.padStart(16, "0");
+
+/** Whether two values belong to the same log, so that their numbers can be compared. @param {{ era?: number }} a @param {{ era?: number }} b */
+export const isSameEra = (a, b) => (a.era ?? 0) === (b.era ?? 0);
+
+/** Compares messages of one sender, or of one group. @param {Row} a @param {Row} b */
+const bySeq = (a, b) => (isSameEra(a, b) || a.seq === UNSENT || b.seq === UNSENT ? 0 : a.at - b.at) || a.seq - b.seq;
 
 /** Returns the time in the id of a message. @param {string} [mid] */
 export const timeOf = (mid = "") => mid.slice(0, 10);
@@ -76,7 +94,7 @@ export const isValidEdit = (edit, row) => edit.from === row.from && (!isUnencryp
  * @param {Row} b
  */
 export function isBefore(a, b) {
-  if (a.conv[0] === "g" || a.from === b.from) return a.seq < b.seq;
+  if (a.conv[0] === "g" || a.from === b.from) return bySeq(a, b) < 0;
   return a.at === b.at ? a.from < b.from : a.at < b.at;
 }
 
@@ -118,7 +136,10 @@ function pollOf(body, votes) {
 }
 
 /** @param {Row} row @param {Context} context @returns {Message["state"]} */
-export function stateOf({ conv, from, seq, refusal }, { me, delivered, read }) {
+export function stateOf(row, context) {
+  const { conv, from, seq, era = 0, refusal } = row;
+  const { me, past } = context;
+  const { delivered = 0, read = 0 } = (isSameEra(row, context) ? context : past?.[era]) ?? {};
   if (from !== me) return "received";
   if (refusal) return "refused";
   if (seq === UNSENT) return "waiting";
@@ -142,7 +163,7 @@ export function project(row, notes, context) {
   const erased = !!row.erased || (expiresAt ?? Infinity) <= Date.now();
   const { body = "", client, reply_to: replyTo, edited } = erased ? /** @type {Partial<Row>} */ ({}) : row;
   // A user's own messages are numbered in their order.
-  const sorted = erased ? [] : [...notes].sort((a, b) => a.seq - b.seq);
+  const sorted = erased ? [] : [...notes].sort(bySeq);
   /** Returns the last message of each user. */
   const newest = (/** @type {string} */ silent) =>
     [...new Map(sorted.filter((note) => note.kind === silent).map((note) => [note.from, note])).values()];

@@ -1,6 +1,7 @@
 // Leader: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
 import { Wire } from "./connection.js";
+import { beginEra, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 
@@ -16,6 +17,11 @@ const DAY = 86_400_000;
 const RENEW_EVERY = 60_000;
 /** Age of a message that is still worth a notification. */
 const FRESH = 60_000;
+/** Reason text that makes close code 4304 certain. Older nodes also send this code for a revoked token. */
+const REMOVED = "device removed";
+
+/** Whether an event changes a message of an earlier event. @param {Frame} frame */
+const isAboutMessage = ({ ev }) => ev === "erased" || ev === "expired";
 
 export class Leader {
   #chat;
@@ -31,7 +37,10 @@ export class Leader {
   /** Write of received events, while it runs. @type {Promise<void> | undefined} */
   #storing;
   #isListed = true;
-  #epoch = "";
+  /** Reply to the last login. */
+  #welcome = { n: 0, head: 0, epoch: "" };
+  /** Whether the cluster has another log than the store. */
+  #isLost = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #startTimer;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -51,7 +60,7 @@ export class Leader {
     if (!this.#data.position) await this.#list();
     // A new connection acknowledges its position.
     if (this.#storing) await this.#storing;
-    if (this.#isOver || !session) return;
+    if (this.#isOver || this.#isLost || !session) return;
     this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#hear(effect));
     this.#reviewClearText();
     for (const row of this.#data.tables.outbox.values()) this.submit(row);
@@ -104,6 +113,7 @@ export class Leader {
     if (read !== undefined) {
       const inbox = this.#chat.inbox();
       inbox.read(conv, read);
+      delete inbox.talk(conv).pastUnread;
       this.#data.commit(inbox.changes);
       return wire.run((rules) => rules.read(conv, read));
     }
@@ -117,14 +127,14 @@ export class Leader {
     if (progress !== undefined) return import("./media/send.js").then((part) => part.upload(this.#chat, cid));
     if (this.#chat.options.seal && !sealed) return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
     wire.send(/** @type {Letter} */ ({ to: conv, cid, ...letter, ...sealed }))
-      .then((ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at }), ({ fault }) => change({ refusal: fault }));
+      .then((ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era }), ({ fault }) => change({ refusal: fault }));
   }
 
   /** @param {Effect} effect */
   #hear(effect) {
     if (this.#isOver) return;
     if (effect.do === "connected") {
-      this.#epoch = effect.epoch;
+      this.#welcome = effect;
       this.#chat.share({ link: { state: "catching-up", node: effect.node } });
       this.#renewToken();
     } else if (effect.do === "disconnected") this.#disconnected(effect);
@@ -149,12 +159,14 @@ export class Leader {
    */
   #confirmSilent({ cid, mid, seq, at }) {
     const row = this.#data.tables.outbox.get(cid);
-    if (row && !row.mid && isSilent(row)) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, mid, seq, at } }]);
+    if (row && !row.mid && isSilent(row)) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, mid, seq, at, era: this.#data.era } }]);
   }
 
   /** @param {Extract<Effect, { do: "disconnected" }>} event */
   #disconnected({ why, retryIn }) {
-    const { fault, code } = /** @type {{ fault?: Fault, code?: number }} */ (why);
+    // This tab has hung up itself.
+    if (why.is === "asked") return;
+    const { fault, code, reason } = /** @type {{ fault?: Fault, code?: number, reason?: string }} */ (why);
     if (retryIn === undefined) {
       this.#hangUp();
       if (code === 4305) {
@@ -163,15 +175,17 @@ export class Leader {
         return;
       }
       const { session } = this.#chat;
-      if (fault?.code === "unauthenticated" && session?.isRenewable && session.token) {
+      if (fault?.code === "unauthenticated" && session?.isRenewable && !session.isTyped && session.token) {
         // The stored token is of no use any more, but the application has given a password or a function.
         session.token = undefined;
         return this.#start();
       }
-      // 4304: the device was removed. 4101: the application has no newer token.
-      if (code === 4304 || code === 4101 || /^un|gone/.test(fault?.code ?? "")) {
-        return this.#chat.signedOut(code === 4304, fault && new Refusal(fault));
-      }
+      const refusal = fault && new Refusal(fault);
+      // Only the removal of this device or of the account deletes the data.
+      if ((code === 4304 && reason === REMOVED) || fault?.code === "gone") return this.#chat.signedOut(true, refusal);
+      if (code === 4303 || code === 4304) return this.#chat.revoked();
+      // 4101: the application has no newer token.
+      if (code === 4101 || fault?.code.startsWith("un")) return this.#chat.signedOut(false, refusal);
       this.#startTimer = setTimeout(() => this.#start(), LONG_PAUSE);
     }
     this.#chat.share({ link: { state: "connecting", retryAt: Date.now() + (retryIn ?? LONG_PAUSE), refusal: fault } });
@@ -185,8 +199,9 @@ export class Leader {
       const batch = this.#queue.splice(0);
       const chat = this.#chat;
       // Events about messages that are already stored.
-      const stored = await Promise.all(batch.map(({ ev, d }) => (/^erased|^expired/.test(ev ?? "") ? chat.talk(d.conv).storedRow(d.mid) : undefined)));
-      await chat.unseal(batch, true);
+      const stored = await Promise.all(batch.map((frame) =>
+        (isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRow(frame.d.mid) : repeatedRow(chat, frame))));
+      await chat.unseal(batch.filter((frame, i) => !stored[i] || isAboutMessage(frame)), true);
       // The next leader gets these events again.
       if (this.#isOver) break;
       const inbox = chat.inbox();
@@ -204,7 +219,7 @@ export class Leader {
       for (const { cid, conv, read } of this.#data.tables.outbox.values()) {
         if (read !== undefined && this.#wire?.rules.isReported(conv, read)) inbox.put("outbox", cid);
       }
-      if (n) inbox.put("self", "position", { n, epoch: this.#epoch });
+      if (n && !this.#isLost) inbox.put("self", "position", { n, epoch: this.#welcome.epoch });
       await (this.#storing = this.#data.commit(inbox.changes, this.#end.signal));
       this.#storing = undefined;
       if (this.#isOver) break;
@@ -216,7 +231,14 @@ export class Leader {
         if (!this.#isListed) this.#list();
       }
     }
+    if (this.#isLost && !this.#isOver) await this.#changeLog();
     this.#isBusy = false;
+  }
+
+  async #changeLog() {
+    await beginEra(this.#chat, this.#welcome, this.#end.signal);
+    this.#isLost = false;
+    this.#start();
   }
 
   /** Renews the token in time, and stores it for the next start. */
@@ -238,8 +260,9 @@ export class Leader {
     // The oldest events were deleted. The others follow, and then the list has the positions of all conversations.
     if (reason !== "unknown_epoch") return void (this.#isListed = false);
     this.#hangUp();
-    this.#queue = [];
-    this.#chat.forget();
+    // The queue can have the only copy of the last messages of the old log, so they are stored first.
+    this.#isLost = true;
+    this.#drain();
   }
 
   /** Loads the conversation list. The socket works without it, and then sends the whole log. */

@@ -1376,6 +1376,8 @@ export interface Calls {
   "POST /v1/login": { given: LoginRequest; ok: TokenResponse };
   /** Revokes the access token of this request, or all tokens of the user. */
   "POST /v1/logout": { given: LogoutRequest | null; ok: void };
+  /** Revokes all access tokens of the user, except those of this login. */
+  "POST /v1/logout/others": { given: {}; ok: void };
   /** Returns the address of the media service, for uploads and downloads of files. */
   "GET /v1/media": { given: {}; ok: Information };
   /** Returns a file, or a part of it. */

@@ -45,7 +45,10 @@ export interface ChatOptions {
   login?: Login;
   /** Name of this device in the list of devices: `Firefox on Linux`. Default: the names of browser and system. */
   label?: string;
-  /** Local storage. Default: IndexedDB where it exists, else memory. */
+  /**
+   * Local storage. Default: IndexedDB where it exists, else memory. A store holds one user, and the login of another user
+   * empties it. So give each user a store of their own.
+   */
   store?: Store;
   /** Encrypts and decrypts the content of messages. Without it, the content is sent as it is. */
   seal?: Seal;
@@ -74,6 +77,11 @@ export interface Link {
   readonly refusal?: Refusal;
   /** Connected node, when live. */
   readonly node?: string;
+  /**
+   * When signed out: whether the stored data is deleted, because the user has asked for that, or the device or the account
+   * was removed. Otherwise the data is there again after `signIn`.
+   */
+  readonly isErased?: boolean;
 }
 
 /** State of the storage on this device. */
@@ -112,8 +120,9 @@ export interface Chat {
   settings(changes?: Partial<Settings>): Promise<Settings>;
   readonly blocked: Live<ReadonlySet<string>>;
   block(user: string, on?: boolean): Promise<void>;
-  /** Devices of the user: at most eight. Removing a device frees its place for another. */
+  /** Devices of the user: at most eight. */
   devices(): Promise<readonly Device[]>;
+  /** Frees the place of a device. If the device is connected, it deletes its messages and keys: warn the user before. */
   removeDevice(device: string): Promise<void>;
   /**
    * Returns the content of a file, from this device or from the cluster. A file that was changed on the way is refused.
@@ -155,16 +164,24 @@ export interface Chat {
   /** Makes any call of the HTTP API: `call("GET /v1/users/{user}/profile", { user: "bob" })`. */
   call<C extends keyof Calls>(call: C, given: Calls[C]["given"]): Promise<Calls[C]["ok"]>;
 
-  /** Signs in. Rejects with a {@link Refusal}: `unauthenticated` means a wrong name or password. */
+  /**
+   * Signs in. Rejects with a {@link Refusal}: `unauthenticated` means a wrong name or password. The password replaces no
+   * revoked token: the user must enter it again.
+   */
   signIn(login: Login): Promise<void>;
   /**
    * Removes this device from the cluster, and deletes everything that is stored here. Rejects while messages are
    * unsent, unless `evenUnsent` is set.
    */
   signOut(options?: { evenUnsent?: boolean }): Promise<void>;
-  /** Ends the sessions of all devices, also of this one. Everything that is stored here is deleted. */
-  logoutEverywhere(): Promise<void>;
-  /** Changes the password. All other devices must sign in again. */
+  /**
+   * Ends the sessions of all devices, also of this one. The other devices keep their data. Everything that is stored here is
+   * deleted, unless `keepData` is set: warn the user before.
+   */
+  logoutEverywhere(options?: { keepData?: boolean }): Promise<void>;
+  /** Ends the sessions of all other devices. They keep their data, and must sign in again. */
+  logoutOthers(): Promise<void>;
+  /** Changes the password. All other devices keep their data, and must sign in again. */
   changePassword(old: string, next: string): Promise<void>;
   /**
    * Connects now. Called automatically when the browser comes online or a tab becomes visible. In React Native, call it

@@ -43,12 +43,18 @@ export async function userOf(chat, session) {
   return user;
 }
 
-/** Loads the conversation list. A device without a position begins there. @param {Client} chat */
+/**
+ * Loads the conversation list. A device without a position begins there. Another one takes only the positions: its own
+ * messages are older and more complete than those of the cluster.
+ *
+ * @param {Client} chat
+ */
 export async function loadConversations(chat) {
   const { data } = chat;
   /** @type {string | undefined} */
   let cursor;
   let start;
+  const isFirst = !data.position;
   do {
     const page = await chat.call("GET /v1/conversations", { limit: 200, cursor });
     start ??= page;
@@ -59,14 +65,15 @@ export async function loadConversations(chat) {
     for (const { conv, last, title, name, avatar, unread, received, read_up_to: readUpTo, delivered, read } of page.conversations) {
       // A conversation without a readable message keeps its place in the list.
       at = last?.at ?? at - 1;
-      Object.assign(inbox.talk(/** @type {Conv} */ (conv)), { at, last: last ?? undefined, title, unread, recent: [], received, readUpTo, delivered, read });
-      inbox.put("floors", conv, start.n + 1);
+      const talk = Object.assign(inbox.talk(/** @type {Conv} */ (conv)), { title, unread, recent: [], received, readUpTo, delivered, read });
+      if (isFirst || !talk.at) Object.assign(talk, { at, last: last ?? undefined });
+      if (isFirst) inbox.put("floors", conv, start.n + 1);
       if (name || avatar) inbox.put("people", conv.slice(2), { name, avatar, at: 0 });
     }
     await data.commit(inbox.changes);
   } while (cursor);
   // The settings of all conversations are silent notes to oneself.
   const notes = chat.talk(`u:${chat.user}`);
-  for (let pages = 0, before; pages < 10 && before !== 0; pages++) before = (await notes.fetch({ limit: 200, before })).next ?? 0;
+  for (let pages = 0, before; pages < 10 && before !== 0 && notes.floor; pages++) before = (await notes.fetch({ limit: 200, before })).next ?? 0;
   if (start.epoch && !data.position) await data.commit([{ table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);
 }

@@ -2,7 +2,7 @@
 
 import { History } from "./history.js";
 import { unreadOf } from "./inbox.js";
-import { UNSENT, isBefore, isSilent, isStarred, letterOf, stateOf } from "./kinds.js";
+import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, stateOf } from "./kinds.js";
 import { live, withActions } from "./live.js";
 
 /** @import * as rookery from "./rookery.js" */
@@ -24,6 +24,9 @@ const DRAFT_AFTER = 400;
 const DAY = 86_400_000;
 
 /** Message: its stored row, and the last form that the user has seen. @typedef {{ row: Row, item?: Message }} Entry */
+
+/** Whether a message arrived before another one. @param {Row} row @param {Row} other */
+const isOlder = (row, other) => (isSameEra(row, other) ? (row.n ?? Infinity) < (other.n ?? 0) : row.at < other.at);
 
 /** @implements {rookery.Talk} */
 export class Talk extends withActions(History,
@@ -122,7 +125,7 @@ export class Talk extends withActions(History,
   #show() {
     const { user, tables } = this.chat;
     if (this.#lineAfter < Infinity) {
-      const first = this.entries.find(({ row }) => row.from !== user && !row.change && row.seq > this.#lineAfter);
+      const first = this.entries.find(({ row }) => row.from !== user && !row.change && row.seq > this.#readUpTo(row));
       this.firstUnread.set(first && this.#item(first));
     }
     const unsent = [];
@@ -140,6 +143,13 @@ export class Talk extends withActions(History,
     if (items.length !== old.length || items.some((item, i) => item !== old[i])) this.messages.set(items);
     clearTimeout(this.#expiryTimer);
     if (nextExpiry < Infinity) this.#expiryTimer = setTimeout(() => this.#show(), Math.min(nextExpiry - Date.now(), DAY));
+  }
+
+  /** Returns the `seq` up to which the user had read the era of a message when the conversation was opened. @param {Row} row */
+  #readUpTo(row) {
+    if (isSameEra(row, this.chat.data)) return this.#lineAfter;
+    const { past, pastUnread } = this.#talk;
+    return (pastUnread ? past?.[row.era ?? 0]?.readUpTo : undefined) ?? Infinity;
   }
 
   /** @param {Entry} entry @returns {Message} */
@@ -161,9 +171,10 @@ export class Talk extends withActions(History,
     if (!this.#isOpen) return;
     /** @type {Row[]} */
     const rows = [];
+    const [first] = this.entries;
     for (const { table, row, isOld } of changes) {
       if (row?.conv !== this.conv) continue;
-      if (table === "messages" && !isOld && !(row.n < (this.entries[0]?.row.n ?? 0))) rows.push(row);
+      if (table === "messages" && !isOld && (!first || this.known.has(row.mid) || !isOlder(row, first.row))) rows.push(row);
       if (table === "notes") this.note(row);
       this.#refresh(row.reply_to);
     }
@@ -211,17 +222,19 @@ export class Talk extends withActions(History,
 
   /** @param {Message} [upTo] */
   read(upTo) {
-    const { received, readUpTo } = this.#talk;
+    const { received, readUpTo, pastUnread } = this.#talk;
     let seq = received;
     if (upTo) {
       const at = this.entries.findIndex(({ row }) => row.mid === upTo.mid);
       // The user's own messages to another one have numbers of their own.
-      const isCounted = (/** @type {Entry} */ { row }) => this.conv[0] === "g" || row.from !== this.chat.user;
+      const isCounted = (/** @type {Entry} */ { row }) =>
+        isSameEra(row, this.chat.data) && (this.conv[0] === "g" || row.from !== this.chat.user);
       seq = this.entries.slice(0, at + 1).findLast(isCounted)?.row.seq ?? 0;
     }
     const cid = `read ${this.conv}`;
-    if (seq > Math.max(readUpTo, this.chat.tables.outbox.get(cid)?.read ?? 0)) {
-      this.chat.write({ conv: this.conv, cid, read: seq, seq: UNSENT, at: Date.now(), from: "" });
+    const reported = Math.max(readUpTo, this.chat.tables.outbox.get(cid)?.read ?? 0);
+    if (seq > reported || pastUnread) {
+      this.chat.write({ conv: this.conv, cid, read: Math.max(seq, reported), seq: UNSENT, at: Date.now(), from: "" });
     }
   }
 
@@ -257,7 +270,8 @@ export class GroupTalk extends withActions(Talk, "load", "add", "remove", "role"
   /** @override @param {Change[]} changes */
   changed(changes) {
     super.changed(changes);
-    if (!changes.some(({ row }) => row?.change && row.conv === this.conv)) return;
+    // A restore of the cluster can undo changes of the group.
+    if (!changes.some(({ key, row }) => key === "log" || (row?.change && row.conv === this.conv))) return;
     this.changes++;
     if (this.group.isWatched) this.load();
   }

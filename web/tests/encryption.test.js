@@ -106,8 +106,8 @@ browserTest("a new device gets the earlier messages after its approval", async (
   await remember(bob, visit.user("bob"), visit.user("ann"), 2_000);
 
   const { page: phone, digits } = await newDevice(visit, visit.user("bob"));
-  await phone.getByRole("link", { name: /Ann.*Not readable on this device yet/ }).click();
-  await messages(phone).filter({ hasText: "2 messages are not readable on this device yet" }).waitFor();
+  await phone.getByRole("link", { name: /Ann.*Not readable on this device/ }).click();
+  await messages(phone).filter({ hasText: "2 messages are not readable on this device" }).waitFor();
   await say(phone, "Too early");
   await messages(phone).filter({ hasText: "Too early" }).getByText("This device is not approved yet.").waitFor();
 
@@ -158,7 +158,7 @@ browserTest("a message from a time without any device comes again, once the send
   await phone.goto(visit.url);
   await signIn(phone, visit.user("bob"));
   await phone.getByRole("link", { name: /Ann/ }).click();
-  await messages(phone).filter({ hasText: "not readable on this device yet" }).waitFor();
+  await messages(phone).filter({ hasText: "not readable on this device" }).waitFor();
   await ann.getByRole("status").filter({ hasText: "Bob has new keys" }).getByRole("button", { name: "OK" }).click();
   await messages(phone).filter({ hasText: "While you were away" }).waitFor();
 }, { nodes: 3 });

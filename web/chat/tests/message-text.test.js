@@ -58,6 +58,6 @@ test("a change of a group is told from the point of view of the user", () => {
 
 test("a message for other devices shows nothing of its encrypted body", () => {
   const message = /** @type {any} */ ({ kind: "mls", body: "AAEC", mentions: [] });
-  assert.equal(preview(message, String, "ann"), "Not readable on this device yet");
+  assert.equal(preview(message, String, "ann"), "Not readable on this device");
   assert.equal(preview({ ...message, erased: true }, String, "ann"), "Message deleted");
 });

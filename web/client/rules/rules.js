@@ -299,6 +299,8 @@ export class Rules {
     const isFresh = this.#events.attach(welcome);
     this.effects.push({ do: "connected", node: this.#node, n, head, epoch, resumed });
     if (isFresh) this.effects.push({ do: "fresh", n, reason });
+    // The new log gives the same numbers to other messages.
+    if (isFresh && reason === "unknown_epoch") this.#reports.clear();
     this.#writeSends(this.#outbox.next());
     for (const [conv, report] of [...this.#reports].sort(([a], [b]) => (a < b ? -1 : 1))) this.#report(conv, report);
     this.#requests.send();

@@ -1,12 +1,13 @@
 // Cluster: a real cluster for tests. The environment variable ROOKERY names its program, if it is not in `target`.
 
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import WebSocket from "ws";
 import { DEADLINE } from "../../tests/eventually.js";
 import { builtPages } from "../../tests/pages.js";
@@ -62,7 +63,12 @@ ${settings}`);
  */
 export async function start(nodes, settings = "", { isDefault, previous, pages } = {}) {
   const nothing = async () => {};
-  if (process.env.ROOKERY_URL) return { urls: process.env.ROOKERY_URL.split(","), data: "", output: () => "", kill: nothing, processes: async () => [], down: nothing, up: nothing, upgrade: nothing, stop: nothing };
+  if (process.env.ROOKERY_URL) {
+    return {
+      urls: process.env.ROOKERY_URL.split(","), data: "", output: () => "", kill: nothing, processes: async () => [], down: nothing,
+      up: nothing, upgrade: nothing, stop: nothing, command: async () => "", backup: async () => "", restore: nothing,
+    };
+  }
   const data = await realpath(await mkdtemp(join(tmpdir(), "rookery-web-")));
   const { first: port, release } = await reservePorts();
   const options = ["dev", "--empty", "--nodes", `${nodes}`, "--port", `${port}`, "--data", data];
@@ -110,9 +116,28 @@ export async function start(nodes, settings = "", { isDefault, previous, pages }
     const view = await (await fetch(`http://127.0.0.1:${port + 100 + asked}/admin/cluster`)).json();
     return view.nodes.map((/** @type {{ pid: number }} */ node) => node.pid);
   };
+  const names = [..."abcde".slice(0, nodes)];
+  /** Runs a command of the program with the configuration of this cluster, and returns its output. @param {string[]} given */
+  const command = async (...given) => (await promisify(execFile)(running, [...given, "--config", join(data, "cluster.toml")])).stdout;
   return {
     urls,
     data,
+    command,
+    /** Saves the data of all nodes, and returns the archive. The nodes stop meanwhile. */
+    async backup() {
+      await end();
+      const archive = await mkdtemp(join(data, "backup-"));
+      await promisify(execFile)(running, ["archive", ...names.flatMap((name) => ["--data", join(data, name)]), "--to", archive]);
+      await run();
+      return archive;
+    },
+    /** Replaces the data of all nodes. @param {string} archive Result of `backup`. */
+    async restore(archive) {
+      await end();
+      for (const name of names) await rm(join(data, name), { recursive: true });
+      await command("restore", "--from", archive, ...names.flatMap((name) => ["--name", name]));
+      await run();
+    },
     /** Returns all that `dev` has printed. */
     output: () => text,
     processes,

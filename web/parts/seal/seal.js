@@ -14,6 +14,7 @@ import { queue } from "./limiter.js";
 import { Marks } from "./marks.js";
 import { Readers } from "./readers.js";
 import { Receiving } from "./receiving.js";
+import { Restores } from "./restores.js";
 import { Sending } from "./sending.js";
 import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
@@ -52,8 +53,16 @@ class Session {
     this.sending = new Sending(this.device, this.vault, this.directory, this.readers, this.invitations, this.conversations);
     this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.sending);
     this.receiving = new Receiving(this.device, this.vault, this.directory, this.invitations, () => this.earlier.look());
+    this.restores = new Restores(chat, this.device, this.vault, this.directory);
     this.expiry = setInterval(() => this.#expire(), EXPIRE_EVERY);
     this.#expire();
+  }
+
+  /** The chat has received all events. */
+  connected() {
+    this.restores.follow().then(() => this.earlier.look(), (error) => {
+      if (!this.device.isOver) console.warn("rookery: cannot renew the keys after a restore:", error);
+    });
   }
 
   #expire() {
@@ -79,6 +88,8 @@ class Encryption {
   #options;
   /** Missing while no user is signed in. @type {Live<Session | undefined>} */
   #session = live(/** @type {Session | undefined} */ (undefined));
+  /** Newest session, also after its end. @type {Session | undefined} */
+  #last;
   /** @type {Map<Conv, Live<seal.ConversationState>>} */
   #states = new Map();
   /** Conversations whose state is up to date. @type {Set<Conv>} */
@@ -98,10 +109,10 @@ class Encryption {
     const inOrder = queue();
     this.#ends = [
       chat.me.subscribe((me) => this.#follow(me)),
-      chat.link.subscribe(({ state }) => {
-        if (state === "live") this.#session.peek()?.earlier.look();
+      chat.link.subscribe(({ state, isErased }) => {
+        if (state === "live") this.#session.peek()?.connected();
         else this.#session.peek()?.readers.disconnected();
-        if (state === "signed-out") this.#signedOut();
+        if (state === "signed-out") this.#signedOut(isErased);
       }),
       // Only one tab gets these events.
       chat.on("confirmed", (message) => inOrder(() => this.open(message))),
@@ -118,19 +129,24 @@ class Encryption {
     session.device.state.subscribe(this.device.set);
     session.device.requests.subscribe(this.requests.set);
     session.earlier.state.subscribe(this.earlier.set);
+    this.#last = session;
     this.#session.set(session);
     this.#changed();
   }
 
-  async #signedOut() {
-    const session = this.#session.peek();
+  /** After the end of a session, the user can sign in again and continue. After `signOut`, nothing may remain. @param {boolean} [isErased] */
+  async #signedOut(isErased) {
+    const session = this.#last;
     this.#session.set(undefined);
-    // After the end of a session, the user can sign in again and continue. After `signOut`, nothing may remain.
-    const { store } = this.#chat.options;
-    const isErased = store ? !(await store.read("self", { from: "session", to: "session" })).length : !this.#chat.remembered();
-    if (!isErased) return;
+    if (!(isErased ?? await this.#isStoreEmpty())) return;
     session?.conversations.eraseCopy();
     await session?.vault.erase();
+  }
+
+  /** Whether the chat has deleted its data. Older libraries do not report this. */
+  async #isStoreEmpty() {
+    const { store } = this.#chat.options;
+    return store ? !(await store.read("self", { from: "session", to: "session" })).length : !this.#chat.remembered();
   }
 
   async #ready() {
@@ -144,8 +160,9 @@ class Encryption {
 
   /** @param {Conv} conv @param {{ kind: string, body: string }} content */
   async close(conv, content) {
-    const { device, sending } = await this.#ready();
+    const { device, restores, sending } = await this.#ready();
     await device.ready();
+    await restores.follow();
     return sending.close(conv, content);
   }
 

@@ -1,0 +1,71 @@
+// Eras: keeps the messages of a device when the user's log begins anew, for example after a restore of the cluster.
+//
+// A new log repeats the messages of its backup, and gives the numbers of the lost ones to new messages. So each stored row
+// names its era: the number of logs that this device has followed before. `n` and `seq` are compared only within an era,
+// and times between eras. A repeated message moves to the new era. A lost one stays in its own.
+
+import { unreadOf } from "./inbox.js";
+import { isSameEra } from "./kinds.js";
+
+/** @import { Conv, Position } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+/** @import { Inbox } from "./inbox.js" */
+/** @import { Row } from "./kinds.js" */
+/** @import { Frame } from "./rules/effects.js" */
+
+/**
+ * Drops all positions of the old log, and no message.
+ *
+ * @param {Client} chat @param {Position & { head: number }} log Start of the new log, and its newest event.
+ * @param {AbortSignal} signal Aborted when another tab takes over.
+ */
+export async function beginEra(chat, { n, epoch, head }, signal) {
+  const { data } = chat;
+  const { talks, floors, outbox } = data.tables;
+  const convs = /** @type {Conv[]} */ ([...new Set([...talks.keys(), ...floors.keys(), ...[...outbox.values()].map(({ conv }) => conv)])]);
+  const newest = await Promise.all(convs.map((conv) => chat.talk(conv).stored({ newestFirst: true, limit: 1 })));
+  if (signal.aborted) return;
+  const inbox = chat.inbox();
+  settleOutbox(chat, inbox);
+  const times = convs.map((conv, i) => Math.max(inbox.talk(conv).at, newest[i][0]?.at ?? 0));
+  const latest = times.reduce((a, b) => Math.max(a, b), 0);
+  for (const [i, conv] of convs.entries()) {
+    const talk = inbox.talk(conv);
+    const { readUpTo, delivered, read, past, state, stateAt = latest } = talk;
+    Object.assign(talk, {
+      past: { ...past, [data.era]: { at: times[i], readUpTo, delivered, read } }, pastUnread: unreadOf(talk),
+      unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0,
+    }, state && { state: { ...state, seq: 0 }, stateAt });
+    // The socket delivers all that the cluster has, so the store alone has the whole history.
+    inbox.put("floors", conv, 0);
+  }
+  inbox.put("self", "log", { era: data.era + 1, head });
+  inbox.put("self", "position", { n, epoch });
+  await data.commit(inbox.changes, signal);
+}
+
+/** Stores the rows of the outbox that have numbers of the old log. Their events may never come. @param {Client} chat @param {Inbox} inbox */
+function settleOutbox(chat, inbox) {
+  for (const { sealed, ...row } of chat.tables.outbox.values()) {
+    if (row.read !== undefined) inbox.read(row.conv, row.read);
+    else if (row.mid) {
+      chat.emit("confirmed", { ...row, ...sealed });
+      inbox.message({ ...row, n: (chat.data.position?.n ?? 0) + 1 });
+    } else continue;
+    inbox.put("outbox", row.cid);
+  }
+}
+
+/**
+ * Returns the stored row of the message in an event, if an earlier log has delivered it.
+ *
+ * @param {Client} chat @param {Frame} event @returns {Promise<Row | undefined>}
+ */
+export async function repeatedRow(chat, { ev, d }) {
+  if (!chat.data.era || (ev !== "message" && ev !== "sent")) return;
+  const { conv, mid, reply_to: target } = d;
+  const key = [conv, target, mid];
+  const notes = /** @type {Row[]} */ (target ? await chat.data.store?.read("notes", { from: key, to: key }) ?? [] : []);
+  const row = notes[0] ?? await chat.talk(conv).storedRow(mid);
+  return row && !isSameEra(row, chat.data) ? row : undefined;
+}
