@@ -13,7 +13,7 @@ const SIGN_IN = ["client/sign-in.js", "client/memory-store.js"];
 
 /** Entries of the second group: the modules that nearly every visit needs after the first page. All others are rare. */
 const SESSION = [
-  ...["call-start", "compose-menu", "device-line", "emoji-picker", "encryption", "faces", "gestures", "install", "invite",
+  ...["call-start", "compose-menu", "device-line", "disappearing", "emoji-picker", "encryption", "faces", "gestures", "install", "invite",
     "link-line", "message-menu", "notifications", "sheet", "storage-line", "story-strip", "talk-menu", "talk-view", "voice-recorder",
   ].map((name) => `chat/${name}.js`),
   // Without `media/send`, a tab would lose its recording after an upgrade of the nodes.

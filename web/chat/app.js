@@ -214,12 +214,13 @@ document.addEventListener("keydown", (event) => {
 async function loadModules() {
   const stories = import("./story-strip.js").catch(notLoaded);
   void encryption();
-  const [{ notify }, { followInvites }, { install }, { receiveCalls }] = await Promise.all([
-    import("./notifications.js"), import("./invite.js"), import("./install.js"), import("./call-start.js"),
+  const [{ notify }, { followInvites }, { install }, { receiveCalls }, { shareChoices }] = await Promise.all([
+    import("./notifications.js"), import("./invite.js"), import("./install.js"), import("./call-start.js"), import("./disappearing.js"),
   ]);
   notify(chat);
   receiveCalls(chat);
   followInvites(chat);
+  shareChoices(chat);
   await install(chat).catch((error) => console.warn("cannot register the service worker:", error));
   await Promise.all([
     stories,

@@ -2,13 +2,12 @@
 
 import { filesOf } from "./attach.js";
 import { tintOf } from "./avatar.js";
-import { duration } from "./dates.js";
 import { disappearing } from "./disappearing.js";
 import { el, emit, LiveElement } from "./element.js";
 import { icon } from "./icon.js";
 import { MentionList, mentionsIn } from "./mention-list.js";
 import { previewNodes } from "./message-nodes.js";
-import { bodyWith, mediaOf, writtenText } from "./message-text.js";
+import { bodyWith, duration, mediaOf, writtenText } from "./message-text.js";
 import { toastError } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Chat} Chat */
@@ -57,7 +56,7 @@ export class ComposeBox extends LiveElement {
       else this.#submit();
     });
     form.replaceChildren(tool("add", "Add", (at) => void import("./compose-menu.js").then(({ openComposeMenu }) =>
-      openComposeMenu(this, talk, at, () => this.#label()))),
+      openComposeMenu(this, talk, at))),
     el("div", { class: "input" }, this.#input, tool("smile", "Emoji", (at) =>
       void import("./emoji-picker.js").then(({ emojiPicker }) => emojiPicker(at, (emoji) => this.#insert(emoji))))),
     this.#send);
@@ -105,6 +104,7 @@ export class ComposeBox extends LiveElement {
       this.#resize();
     });
     this.watch(talk.messages, () => this.#label());
+    this.watch(talk.timer, () => this.#label());
     this.#resize();
   }
 

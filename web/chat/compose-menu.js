@@ -14,9 +14,8 @@ const MOST_OPTIONS = 12;
  * @param {import("./compose-box.js").ComposeBox} input
  * @param {Talk} talk
  * @param {Element} at
- * @param {() => void} changed Called after a change of the time after which messages disappear.
  */
-export function openComposeMenu(input, talk, at, changed) {
+export function openComposeMenu(input, talk, at) {
   const choose = (/** @type {"media" | "camera" | "file"} */ source) =>
     chooseFiles(source, (files) => void input.attach(files, source === "file"));
   openMenu(at, [
@@ -27,7 +26,7 @@ export function openComposeMenu(input, talk, at, changed) {
     "-",
     { label: "Poll", icon: "poll", run: () => void sendPoll(input, talk) },
     { label: "Payment request", icon: "money", run: () => emit(input, "open-sheet", { name: "payment", conv: talk.conv }) },
-    { label: "Disappearing messages", icon: "timer", run: () => void askDisappearing(talk).then(changed) },
+    { label: "Disappearing messages", icon: "timer", run: () => void askDisappearing(talk) },
   ]);
 }
 

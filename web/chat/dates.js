@@ -84,16 +84,3 @@ export function presence({ online, lastSeen }) {
   const day = dayName(lastSeen);
   return `last seen ${day === "Today" || day === "Yesterday" ? day.toLowerCase() : day} at ${clockTime(lastSeen)}`;
 }
-
-/**
- * Length of a time in words, for disappearing messages.
- *
- * @param {number} seconds
- */
-export function duration(seconds) {
-  for (const [length, unit] of /** @type {const} */ ([[86_400, "day"], [3_600, "hour"], [60, "minute"]])) {
-    const count = Math.round(seconds / length);
-    if (seconds >= length) return `${count} ${unit}${count === 1 ? "" : "s"}`;
-  }
-  return `${seconds} seconds`;
-}

@@ -1,32 +1,44 @@
-// The time after which the messages of a conversation disappear.
+// The time after which the messages of a conversation disappear, also where an older version of the page has chosen it.
 
-/** @typedef {import("../client/rookery.js").Talk} Talk */
+/** @import { Conv, Talk } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
+
+/** Begin of the keys under which such a page has stored its choices. */
+const CHOICE = "disappearing ";
 
 /**
- * The chosen time in seconds, or 0. A choice of this user holds until a newer message has another time. Everybody in the
- * conversation therefore follows the latest choice, also on other devices.
+ * The time in seconds, or 0. Such a page sends no setting, so a conversation without one follows its newest message.
  *
  * @param {Talk} talk
  * @returns {number}
  */
 export function disappearing(talk) {
-  const chosen = /** @type {{ seconds: number, at: number }} */ (
-    JSON.parse(localStorage.getItem(keyOf(talk)) ?? '{"seconds":0,"at":0}'));
-  const newest = talk.messages.value.findLast(({ change, kind, state }) =>
-    !change && (kind === "text" || kind === "media") && state !== "refused");
-  if (!newest || newest.erased || newest.at <= chosen.at) return chosen.seconds;
-  return newest.expiresAt ? Math.round((newest.expiresAt - newest.at) / 1_000) : 0;
+  const seconds = talk.timer.value;
+  if (seconds !== undefined) return seconds;
+  const newest = talk.messages.value.findLast(({ kind, state }) => (kind === "text" || kind === "media") && state !== "refused");
+  return newest?.expiresAt && !newest.erased ? Math.round((newest.expiresAt - newest.at) / 1_000) : 0;
 }
 
-/**
- * @param {Talk} talk
- * @param {number} seconds 0 ends it.
- */
-export function setDisappearing(talk, seconds) {
-  localStorage.setItem(keyOf(talk), JSON.stringify({ seconds, at: Date.now() }));
+/** Makes settings of the stored choices for all listed conversations. @param {import("../client/rookery.js").Chat} chat */
+export function shareChoices(chat) {
+  chat.link.subscribe(({ state }) => {
+    // The key of a choice names no account. A conversation outside the list may be that of another one.
+    if (state === "live") for (const { conv } of chat.conversations.value) shareChoice(chat, conv);
+  });
 }
 
-/** @param {Talk} talk */
-function keyOf({ conv }) {
-  return `disappearing ${conv}`;
+/** Conversations whose choice this page has sent. @type {Set<Conv>} */
+const shared = new Set();
+
+/** Makes a setting of a stored choice. It has the time of the choice, so that later changes win. @param {import("../client/rookery.js").Chat} chat @param {Conv} conv */
+export function shareChoice(chat, conv) {
+  const stored = localStorage.getItem(CHOICE + conv);
+  if (!stored || shared.has(conv)) return;
+  shared.add(conv);
+  const client = /** @type {Client} */ (chat);
+  const { seconds, at } = JSON.parse(stored);
+  client.talk(conv).sendTimer({ ttl_s: seconds, at, by: client.user, seq: 0 }).then(
+    () => localStorage.removeItem(CHOICE + conv),
+    // The next start of the page tries again.
+    (/** @type {unknown} */ error) => console.warn("cannot share the time for disappearing messages:", error));
 }

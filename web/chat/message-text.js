@@ -225,6 +225,19 @@ export function lengthOf(ms) {
 }
 
 /**
+ * Length of a time in words, for disappearing messages.
+ *
+ * @param {number} seconds
+ */
+export function duration(seconds) {
+  for (const [length, unit] of /** @type {const} */ ([[86_400, "day"], [3_600, "hour"], [60, "minute"]])) {
+    const count = Math.round(seconds / length);
+    if (seconds >= length) return `${count} ${unit}${count === 1 ? "" : "s"}`;
+  }
+  return `${seconds} seconds`;
+}
+
+/**
  * Returns a call of which a message tells. Other programs may have written it.
  *
  * @param {Message} message
@@ -323,7 +336,7 @@ function requestText(body) {
 }
 
 /**
- * Tells the change of a group in a sentence.
+ * Tells the change of a group or of the timer in a sentence.
  *
  * @param {NonNullable<Message["change"]>} change
  * @param {NameOf} nameOf
@@ -341,6 +354,9 @@ export function changeText(change, nameOf, me) {
         ? `${by} joined by the group link`
         : `${by} added ${names(change.users)}`;
     case "removed": return `${by} removed ${names(change.users)}`;
+    case "timer":
+      if (change.repeated) return `${by} shared this chat’s setting: ${change.ttl_s ? `messages disappear after ${duration(change.ttl_s)}` : "disappearing messages are off"}`;
+      return change.ttl_s ? `${by} set messages to disappear after ${duration(change.ttl_s)}` : `${by} turned off disappearing messages`;
     case "left": return `${by} left the group`;
     case "role": {
       const who = change.user === me ? "you" : nameOf(change.user);

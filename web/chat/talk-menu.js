@@ -1,9 +1,9 @@
 // Settings of one conversation: mute, pin, archive, and the time after which its messages disappear.
 
-import { duration } from "./dates.js";
-import { disappearing, setDisappearing } from "./disappearing.js";
+import { disappearing } from "./disappearing.js";
 import { el, emit } from "./element.js";
 import { openMenu } from "./menu.js";
+import { duration } from "./message-text.js";
 import { ask } from "./sheet.js";
 import { toast, toastError } from "./toast.js";
 
@@ -86,11 +86,11 @@ export async function askDisappearing(talk) {
       el("input", { type: "radio", name: "seconds", value: String(seconds), checked: seconds === now }))));
   const answer = await ask({
     title: "Disappearing messages",
-    text: "Messages that are sent from now on disappear for everyone after this time.",
+    text: "Messages that are sent from now on disappear for everyone after this time. Earlier messages stay.",
     content: list,
     choices: [{ value: "set", label: "Set" }],
   });
   if (!answer) return;
   const seconds = Number(list.querySelector("input:checked")?.getAttribute("value"));
-  setDisappearing(talk, seconds);
+  if (seconds !== (talk.timer.value ?? (now ? undefined : 0))) talk.setTimer(seconds).catch(toastError);
 }

@@ -5,10 +5,12 @@ import { avatar } from "./avatar.js";
 import { CallButtons } from "./call-buttons.js";
 import { ComposeBox } from "./compose-box.js";
 import { presence } from "./dates.js";
+import { shareChoice } from "./disappearing.js";
 import { el, emit, LiveElement } from "./element.js";
 import { EncryptionNote, KeyNotice } from "./encryption-card.js";
 import { icon } from "./icon.js";
 import { MessageList } from "./message-list.js";
+import { TimerButton } from "./timer-button.js";
 import "./payment-card.js";
 import "./story-quote.js";
 
@@ -43,10 +45,12 @@ export class TalkView extends LiveElement {
       el("button", { type: "button", class: `icon-button ${name}`, title: label, "aria-label": label,
         onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
 
+    shareChoice(chat, conv);
     const bar = el("header", { class: "bar" },
       tool("back", "Back to the list", () => emit(this, "close-talk")),
       el("button", { type: "button", class: "identity", onclick: open }, this.#face,
         el("span", { class: "item-text" }, this.#title, this.#status)),
+      Object.assign(new TimerButton(), { talk }),
       ...user === me || !navigator.mediaDevices ? [] : [Object.assign(new CallButtons(), { conv })],
       tool("search", "Search in this conversation", () => emit(this, "open-sheet", { name: "search", conv })),
       tool("more", "Actions", (at) => void this.#menu(at, open)));

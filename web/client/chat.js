@@ -4,7 +4,7 @@ import { Session } from "./connection.js";
 import { Data, indexedDbStore } from "./data.js";
 import { Nodes, Refusal, offline } from "./http.js";
 import { Inbox } from "./inbox.js";
-import { UNSENT, newCid } from "./kinds.js";
+import { UNSENT, isSilent, newCid } from "./kinds.js";
 import { Leader } from "./leader.js";
 import { List } from "./list.js";
 import { Answers, join, live, withActions } from "./live.js";
@@ -391,11 +391,14 @@ export class Client extends withActions(Object,
   // Messages
 
   /** Stores a message and sends it. @param {Letter} letter @returns {Promise<Message>} */
-  send({ to, ...letter }) {
+  send({ to, ttl_s, ...letter }) {
     const sent = this.#sends.wait(letter.cid);
     sent.catch(() => {});
     const row = { ...letter, conv: /** @type {Conv} */ (to), at: Date.now(), seq: UNSENT };
-    const write = () => this.write({ ...row, from: this.user });
+    const write = () => {
+      const ttl = ttl_s ?? (isSilent(row) ? 0 : this.talk(to).timer.value);
+      return this.write({ ...row, ...ttl && { ttl_s: ttl }, from: this.user });
+    };
     // With a signed-in user, the message is visible when this function returns.
     if (this.me.value) write();
     else this.ready.then(write);
@@ -425,7 +428,7 @@ export class Client extends withActions(Object,
   changed(changes) {
     /** @type {Set<Conv>} */
     const convs = new Set();
-    for (const { table, key, row, conv = row?.conv } of changes) {
+    for (const { table, key, row, sent = row, conv = sent?.conv } of changes) {
       const name = /** @type {string} */ (key);
       if (table === "people") {
         this.people.show(name);
@@ -433,8 +436,8 @@ export class Client extends withActions(Object,
       } else if (table === "drafts") convs.add(/** @type {Conv} */ (name));
       else if (conv) convs.add(conv);
       if (table === "messages" && row) this.talk(row.conv).typed(row.from, false);
-      if (row?.cid && (row.refusal || row.seq < UNSENT)) {
-        this.#sends.arrived(row.cid, { err: row.refusal, ok: this.talk(row.conv).project(row) });
+      if (sent?.cid && (sent.refusal || sent.seq < UNSENT)) {
+        this.#sends.arrived(sent.cid, { err: sent.refusal, ok: this.talk(sent.conv).project(sent) });
       }
     }
     // The settings of all conversations are in one.

@@ -6,6 +6,7 @@ import { WriteQueue } from "./write-queue.js";
 /** @import { Conv, Key, Position, Profile, Store } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Past, Row } from "./kinds.js" */
+/** @import { Timer } from "./timer.js" */
 
 /**
  * Entry of the conversation list. Only the tab with the socket writes these rows.
@@ -21,7 +22,10 @@ import { WriteQueue } from "./write-queue.js";
  * @property {number} readUpTo Newest `seq` that the user has read.
  * @property {number} delivered Newest own `seq` that reached the others.
  * @property {number} read Newest own `seq` that the others have read.
- * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, starred?: string[] }} [state]
+ * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, starred?: string[], timer?: Timer }} [state]
+ * @property {Timer} [timer] Setting for disappearing messages.
+ * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.
+ * @property {number} [missedAt] Time of the last message that has caused a repetition of the timer.
  * @property {number} [stateAt] Time of the message that has set `state`.
  * @property {Past} [past] Positions in earlier eras.
  * @property {number} [pastUnread] Messages that were unread at the end of their era.
@@ -41,9 +45,10 @@ import { WriteQueue } from "./write-queue.js";
 
 /**
  * Row to write, or to delete without `row`. `isOld` marks a message of the history. Only the tab that has asked for it
- * shows it. `conv` names the conversation of a deleted row, if it is to be shown without it.
+ * shows it. `conv` names the conversation of a deleted row, if it is to be shown without it. `sent` is the
+ * confirmed form of a row that leaves the outbox.
  *
- * @typedef {{ table: string, key: Key, row?: any, isOld?: boolean, conv?: Conv }} Change
+ * @typedef {{ table: string, key: Key, row?: any, isOld?: boolean, conv?: Conv, sent?: Row }} Change
  */
 
 export class Data {

@@ -1,6 +1,7 @@
 // History: messages of one conversation, from the store of this device and from the cluster.
 
 import { isSilent, placeOf, project, timeOf } from "./kinds.js";
+import { timerIn } from "./timer.js";
 
 /** @import { Calls, Conv, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -132,7 +133,7 @@ export class History {
     // The page may continue the part that is complete.
     if (!range.after && (range.before ?? Infinity) >= this.floor) inbox.put("floors", conv, more ? next : 0);
     await data.commit(inbox.changes);
-    return { rows: rows.filter((row) => !isSilent(row)), more, next };
+    return { rows: rows.filter((row) => !isSilent(row) || timerIn(row)?.isRepeated === false), more, next };
   }
 
   reset() {

@@ -1,13 +1,17 @@
 // Inbox: changes of the stored rows that follow from received events.
 
 import { isBefore, isSilent, isValidEdit, placeOf, timeOf } from "./kinds.js";
+import { TIMER, readTimer, replaces, timerIn } from "./timer.js";
 
 /** @import { Conv, Key } from "./rookery.js" */
 /** @import { Change, Data, TalkRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
 
-/** Returns a message without its content. @param {Row} row @returns {Row} */
-const stripped = ({ conv, mid, n, seq, era, at, from, cid, key }) => ({ conv, mid, n, seq, era, at, from, cid, key, erased: true });
+/** Time between two repetitions of a timer for senders who do not follow it, in milliseconds. */
+const REPEAT_EVERY = 600_000;
+
+/** Returns a message without its content. By `ttl_s`, a message that has disappeared differs from a deleted one. @param {Row} row @returns {Row} */
+const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s, erased: true });
 
 /** Returns the number of unread messages. @param {TalkRow} talk */
 export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
@@ -61,10 +65,12 @@ export class Inbox {
     if (ev === "message") return this.message({ ...d, n, era });
     if (ev === "sent") {
       const written = this.#data.tables.outbox.get(cid);
-      this.put("outbox", cid);
       /** @type {Row} */
       const row = { ...(written ?? d), mid, seq, at, n, era, from: me, sealed: undefined, refusal: undefined };
-      return this.message(d.erased ? stripped(row) : row);
+      const sent = d.erased ? stripped(row) : row;
+      // This event can overtake the reply to `send`, and a silent message may leave no other row.
+      this.#changes.set(`outbox ${cid}`, { table: "outbox", key: cid, sent });
+      return this.message(sent);
     }
     if (ev === "receipt") {
       const talk = this.talk(conv);
@@ -76,7 +82,8 @@ export class Inbox {
       const row = this.changes.find((change) => change.table === "messages" && change.row?.mid === mid)?.row ?? stored;
       const message = "nobody fetched this message in time";
       const gone = (/** @type {Row} */ old) => (ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", message } });
-      if (row) this.put("messages", [conv, placeOf(row)], gone(row));
+      // Nobody can hide a change of the timer.
+      if (row && row.kind !== TIMER) this.put("messages", [conv, placeOf(row)], gone(row));
       const talk = this.talk(conv);
       if (talk.last && talk.last.mid === mid) talk.last = gone(talk.last);
     } else return ev === "none";
@@ -95,6 +102,7 @@ export class Inbox {
     const isEntry = !isSilent(row);
     if (isEntry) this.put("messages", [conv, placeOf(row)], row, isOld);
     else if (kind === ".state" && isOwn && conv === `u:${from}`) this.#state(row);
+    else if (timerIn(row)) this.#timer(row, isOld);
     else if (target) this.put("notes", [conv, target, mid], row);
     else return false;
     if (isOld) return true;
@@ -106,6 +114,7 @@ export class Inbox {
     const isNew = seq > talk.received && !isOwn && !isRepeated;
     if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
     if (isEntry) {
+      if (!isOwn) this.#compareWithTimer(talk, row);
       talk.at = Math.max(talk.at, at);
       if (!talk.last || !isBefore(row, talk.last)) talk.last = row;
       if (isNew && seq > talk.readUpTo) {
@@ -126,7 +135,7 @@ export class Inbox {
   #renumber(stored, { n, seq, era, erased }) {
     const { conv, mid = "", from, cid, reply_to: target = "" } = stored;
     const row = { ...erased && !isSilent(stored) ? stripped(stored) : stored, n, seq, era };
-    if (isSilent(row)) this.put("notes", [conv, target, mid], row);
+    if (isSilent(row) && row.kind !== TIMER) this.put("notes", [conv, target, mid], row);
     else {
       this.put("messages", [conv, placeOf(stored)]);
       this.put("messages", [conv, placeOf(row)], row);
@@ -169,6 +178,29 @@ export class Inbox {
     // Settings of an earlier era have no number.
     const isOutdated = known === 0 ? at < (talk.stateAt ?? 0) : (known ?? 0) > seq;
     if (!isOutdated) Object.assign(talk, { state: { ...state, seq }, stateAt: at });
+    const timer = readTimer(state.timer, at);
+    if (timer && replaces(conv, timer, talk.timer)) talk.timer = timer;
+  }
+
+  /** Setting for disappearing messages. It never changes stored messages. @param {Row} row @param {boolean} [isOld] */
+  #timer(row, isOld) {
+    const { conv } = row;
+    const { timer, isRepeated } = /** @type {NonNullable<ReturnType<typeof timerIn>>} */ (timerIn(row));
+    const talk = this.talk(conv);
+    const old = talk.timer;
+    const isNewer = replaces(conv, timer, old);
+    if (isNewer) talk.timer = timer;
+    if (!isOld && !(old && replaces(conv, old, timer))) talk.owedBy = undefined;
+    // A repetition is news only for a device whose setting it changes.
+    if (!isRepeated || (isNewer && timer.ttl_s !== (old?.ttl_s ?? 0))) this.put("messages", [conv, placeOf(row)], row, isOld);
+  }
+
+  /** Notes that the sender of a message may lack the timer. @param {TalkRow} talk @param {Row} row */
+  #compareWithTimer(talk, { ttl_s = 0, at, erased }) {
+    const { timer, missedAt = 0 } = talk;
+    if (!timer || erased || ttl_s === timer.ttl_s || at < Math.max(timer.at, missedAt + REPEAT_EVERY)) return;
+    talk.owedBy ??= timer.by;
+    talk.missedAt = at;
   }
 
   /** Marks messages as read. @param {Conv} conv @param {number} seq */
@@ -192,6 +224,8 @@ export class Inbox {
     const mid = `${timeOf(talk.last?.mid ?? "0000000000")}.${seq}${era ? `.${era}` : ""}`;
     const row = { conv, mid, n, seq, era, at, from: by, kind: "group", change };
     this.put("messages", [conv, placeOf(row)], row);
+    // New members cannot read the message that has set the timer.
+    if (change.change === "added" && talk.timer?.ttl_s && !users.includes(this.#me)) talk.owedBy = users.includes(by) ? talk.timer.by : by;
     const isLeft = change.change === "left" && by === this.#me;
     if (isLeft || users?.includes(this.#me)) {
       talk.at = Math.max(talk.at, at);

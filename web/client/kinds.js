@@ -2,6 +2,7 @@
 // that a node gets, computed from a draft.
 
 import { Refusal } from "./http.js";
+import { timerIn } from "./timer.js";
 
 /** @import { Conv, Draft, Events, Message } from "./rookery.js" */
 /** @import { Letter } from "./rules/effects.js" */
@@ -149,6 +150,13 @@ export function stateOf(row, context) {
 /** @param {Row} row @param {Context} context */
 export const isStarred = ({ mid = "" }, { starred }) => starred.includes(mid);
 
+/** Returns the line for a message about disappearing messages. @param {Row} row @returns {Message["change"]} */
+function timerChangeOf(row) {
+  const { conv, seq, at, from: by } = row;
+  const found = timerIn(row);
+  return found && { conv, seq, at, by, change: "timer", ttl_s: found.timer.ttl_s, repeated: found.isRepeated };
+}
+
 /**
  * Returns the message for the user.
  *
@@ -158,8 +166,10 @@ export const isStarred = ({ mid = "" }, { starred }) => starred.includes(mid);
  * @returns {Message}
  */
 export function project(row, notes, context) {
-  const { conv, from, at, mid, kind = "", refusal, change, ttl_s } = row;
-  const expiresAt = ttl_s ? at + ttl_s * 1_000 : undefined;
+  const { conv, from, at, mid, kind = "", refusal, ttl_s } = row;
+  const change = row.change ?? timerChangeOf(row);
+  // The time of an unsent message has not begun.
+  const expiresAt = ttl_s && !change ? (row.seq === UNSENT ? Math.max(at, Date.now()) : at) + ttl_s * 1_000 : undefined;
   const erased = !!row.erased || (expiresAt ?? Infinity) <= Date.now();
   const { body = "", client, reply_to: replyTo, edited } = erased ? /** @type {Partial<Row>} */ ({}) : row;
   // A user's own messages are numbered in their order.

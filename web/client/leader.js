@@ -4,6 +4,7 @@ import { Wire } from "./connection.js";
 import { beginEra, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
+import { TimerKeeper } from "./timer-keeper.js";
 
 /** @import { Data, OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
@@ -31,6 +32,9 @@ export class Leader {
   #wire;
   /** @type {Frame[]} */
   #queue = [];
+  /** Messages that wait for the missed events, by `cid`, with the timer of their conversation before these. @type {Map<string, number | undefined>} */
+  #held = new Map();
+  #timers;
   #isBusy = false;
   #isOver = false;
   #end = new AbortController();
@@ -50,6 +54,7 @@ export class Leader {
   constructor(chat) {
     this.#chat = chat;
     this.#data = chat.data;
+    this.#timers = new TimerKeeper(chat);
     this.#start();
   }
 
@@ -78,6 +83,7 @@ export class Leader {
   stop() {
     this.#isOver = true;
     this.#end.abort();
+    this.#timers.stop();
     this.#hangUp();
   }
 
@@ -101,7 +107,7 @@ export class Leader {
     // A timer that is late means that the browser has frozen this tab.
     if (op === "delay") return wire?.delay ?? 0;
     // False if a node may have the message already.
-    if (op === "withdraw") return wire?.rules.withdraw(d) ?? true;
+    if (op === "withdraw") return (wire?.rules.withdraw(d) ?? true) || this.#held.delete(d);
     if (!wire) throw offline();
     return wire.ask(op, d, isRepeatable);
   }
@@ -125,9 +131,26 @@ export class Leader {
     // The cluster knows a `cid` for 30 days. An older message could arrive twice.
     if (at < Date.now() - 29 * DAY) return change({ refusal: { code: "unavailable", message: "not sent for a month" } });
     if (progress !== undefined) return import("./media/send.js").then((part) => part.upload(this.#chat, cid));
+    if (this.#chat.link.value.state !== "live") return void (this.#held.has(cid) || this.#held.set(cid, this.#data.talk(conv).timer?.ttl_s));
     if (this.#chat.options.seal && !sealed) return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
     wire.send(/** @type {Letter} */ ({ to: conv, cid, ...letter, ...sealed }))
       .then((ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era }), ({ fault }) => change({ refusal: fault }));
+  }
+
+  /** Sends the messages that were written without a connection. A timer that was set meanwhile holds for them. */
+  #release() {
+    const { outbox } = this.#data.tables;
+    for (const [cid, before] of this.#held) {
+      let row = outbox.get(cid);
+      if (!row) continue;
+      const ttl = this.#data.talk(row.conv).timer?.ttl_s;
+      if (ttl && ttl !== before && !isSilent(row) && ttl < (row.ttl_s ?? Infinity)) {
+        row = { ...row, ttl_s: ttl };
+        this.#data.commit([{ table: "outbox", key: cid, row }]);
+      }
+      this.submit(row);
+    }
+    this.#held.clear();
   }
 
   /** @param {Effect} effect */
@@ -146,20 +169,8 @@ export class Leader {
   #receive(frame) {
     // Calls go on while the numbered events wait for space.
     if (this.#chat.storageState.isBlocked && !frame.n && frame.ev !== "caught_up") return this.#chat.share({ frame });
-    if (frame.ev === "sent") this.#confirmSilent(frame.d);
     this.#queue.push(frame);
     this.#drain();
-  }
-
-  /**
-   * Confirms a silent message whose event `sent` has overtaken the reply. The event removes it from the outbox and may store
-   * no other row, so its sender would wait for ever.
-   *
-   * @param {{ cid: string, mid: string, seq: number, at: number }} sent
-   */
-  #confirmSilent({ cid, mid, seq, at }) {
-    const row = this.#data.tables.outbox.get(cid);
-    if (row && !row.mid && isSilent(row)) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, mid, seq, at, era: this.#data.era } }]);
   }
 
   /** @param {Extract<Effect, { do: "disconnected" }>} event */
@@ -229,7 +240,9 @@ export class Leader {
       if (batch.some(({ ev }) => ev === "caught_up")) {
         chat.share({ link: { state: "live", node } });
         if (!this.#isListed) this.#list();
-      }
+        this.#release();
+        this.#timers.look([...this.#data.tables.talks.values()].map(({ conv }) => conv));
+      } else if (state === "live") this.#timers.look(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
     }
     if (this.#isLost && !this.#isOver) await this.#changeLog();
     this.#isBusy = false;

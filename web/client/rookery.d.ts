@@ -224,6 +224,13 @@ export interface Talk {
   /** First message that was unread when the conversation was opened: the place for a line. */
   readonly firstUnread: Live<Message | undefined>;
   readonly typing: Live<readonly string[]>;
+  /** Seconds after which new messages disappear, on all sides and devices. 0 if switched off, undefined if never set. */
+  readonly timer: Live<number | undefined>;
+  /**
+   * Sets the time after which later messages of all participants disappear: 5 to 2,592,000 seconds, or 0 for never. Earlier
+   * messages stay. Everybody sees the change as a message with `change`.
+   */
+  setTimer(seconds: number): Promise<void>;
 
   /**
    * Sends a message now, or when there is a connection. The message appears in `messages` at once and is stored on this
@@ -312,8 +319,8 @@ export interface Message {
   readonly progress?: number;
   /** Reason, if refused. */
   readonly refusal?: Refusal;
-  /** Change of the group, to be shown as a line. Set when this is not a message. */
-  readonly change?: Events["group"];
+  /** Change of the group or of the timer, to be shown as a line. Set when this is not a message. */
+  readonly change?: Events["group"] | TimerChange;
 
   /** Reactions, the first one first. Each user has one at most. `unencrypted`: one came as clear text in an encrypted conversation. */
   readonly reactions: readonly { readonly emoji: string; readonly users: readonly string[]; readonly unencrypted?: boolean }[];
@@ -338,6 +345,14 @@ export interface Message {
   readonly gapAfter: boolean;
 }
 
+/** Change of `Talk.timer`. */
+export interface TimerChange extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
+  readonly change: "timer";
+  readonly ttl_s: number;
+  /** Whether `by` has only passed on an earlier change that this device had missed. */
+  readonly repeated: boolean;
+}
+
 export interface Draft {
   /** Default: `text`. */
   kind?: string;
@@ -345,7 +360,7 @@ export interface Draft {
   replyTo?: Message | string;
   /** Data for your own program, at most 1 KiB. */
   client?: object;
-  /** Time after which the message disappears for everyone, in seconds: 5 to 2,592,000. */
+  /** Time after which the message disappears for everyone, in seconds: 5 to 2,592,000, or 0 for never. Default: `Talk.timer`. */
   ttl?: number;
   /** Mentioned users. They are notified although they have muted the conversation. */
   mentions?: readonly string[];

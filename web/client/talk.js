@@ -1,9 +1,11 @@
 // Talk: the messages of one conversation that are loaded, what the user does in it, and the members of a group.
 
 import { History } from "./history.js";
+import { Refusal } from "./http.js";
 import { unreadOf } from "./inbox.js";
 import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, stateOf } from "./kinds.js";
 import { live, withActions } from "./live.js";
+import { TIMER, isTtl, replaces, timerIn } from "./timer.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Conv, Draft, Group, Message } from "./rookery.js" */
@@ -59,6 +61,11 @@ export class Talk extends withActions(History,
   firstUnread = live(/** @type {Message | undefined} */ (undefined));
   /** @type {Live<readonly string[]>} */
   typing = live(/** @type {readonly string[]} */ ([]));
+  /** @type {Live<number | undefined>} */
+  timer = live(/** @type {number | undefined} */ (undefined), (isWatched) => {
+    this.#showTimer();
+    if (isWatched) void this.chat.ready.then(() => this.#showTimer());
+  });
 
   get #talk() {
     return this.chat.data.talk(this.conv);
@@ -125,7 +132,7 @@ export class Talk extends withActions(History,
   #show() {
     const { user, tables } = this.chat;
     if (this.#lineAfter < Infinity) {
-      const first = this.entries.find(({ row }) => row.from !== user && !row.change && row.seq > this.#readUpTo(row));
+      const first = this.entries.find(({ row }) => row.from !== user && !row.change && !isSilent(row) && row.seq > this.#readUpTo(row));
       this.firstUnread.set(first && this.#item(first));
     }
     const unsent = [];
@@ -160,6 +167,16 @@ export class Talk extends withActions(History,
     return (entry.item = { ...this.project(row), gapAfter: this.gaps.has(row.mid) });
   }
 
+  /** Shows the stored timer, or the user's unsent change of it. */
+  #showTimer() {
+    let { timer } = this.#talk;
+    for (const row of this.chat.tables.outbox.values()) {
+      const found = row.conv === this.conv && !row.refusal && timerIn(row);
+      if (found && (!found.isRepeated || replaces(this.conv, found.timer, timer))) ({ timer } = found);
+    }
+    this.timer.set(timer?.ttl_s);
+  }
+
   /** Computes a message again. @param {string | undefined} mid */
   #refresh(mid) {
     const entry = this.known.get(mid);
@@ -168,6 +185,7 @@ export class Talk extends withActions(History,
 
   /** Shows changed rows of this conversation. @param {Change[]} changes */
   changed(changes) {
+    if (this.timer.isWatched) this.#showTimer();
     if (!this.#isOpen) return;
     /** @type {Row[]} */
     const rows = [];
@@ -204,6 +222,8 @@ export class Talk extends withActions(History,
     this.gaps.clear();
     this.#isOpen = false;
     this.messages.set([]);
+    this.timer.set(undefined);
+    if (this.timer.isWatched) void this.chat.ready.then(() => this.#showTimer());
     if (this.messages.isWatched) this.#open(true);
   }
 
@@ -218,6 +238,24 @@ export class Talk extends withActions(History,
   /** @param {string | Draft} draft @param {object} [more] Further fields of the stored row. */
   post(draft, more) {
     return this.chat.send({ ...letterOf(this.conv, draft), ...more });
+  }
+
+  /** @param {number} seconds */
+  async setTimer(seconds) {
+    if (!isTtl(seconds)) throw new Refusal({ code: "bad_request", message: "the time must be 0, or 5 to 2,592,000 whole seconds" });
+    await this.sendTimer({ ttl_s: seconds });
+  }
+
+  /** Sends a change of the timer, or repeats a setting. @param {object} body */
+  async sendTimer(body) {
+    const letter = letterOf(this.conv, { kind: TIMER, body: JSON.stringify(body) });
+    try {
+      await this.chat.send(letter);
+    } catch (error) {
+      // The user sees no row from which to send it again.
+      await this.chat.data.commit([{ table: "outbox", key: letter.cid, conv: this.conv }]);
+      throw error;
+    }
   }
 
   /** @param {Message} [upTo] */

@@ -69,6 +69,7 @@ export function letterFor(message, { people, me, file, replyTo, now }) {
     : { body: text };
   return {
     ...content, client: { import: data, ...(forwarded && { forwarded }) }, ...(replyTo && { replyTo }),
-    ...(expiresAt && { ttl: Math.min(Math.max(Math.round((expiresAt - now) / 1_000), 5), 2_592_000) }),
+    // The timer of the conversation is not for earlier messages.
+    ttl: expiresAt ? Math.min(Math.max(Math.round((expiresAt - now) / 1_000), 5), 2_592_000) : 0,
   };
 }
