@@ -150,6 +150,8 @@ export class Talk extends withActions(History,
     if (items.length !== old.length || items.some((item, i) => item !== old[i])) this.messages.set(items);
     clearTimeout(this.#expiryTimer);
     if (nextExpiry < Infinity) this.#expiryTimer = setTimeout(() => this.#show(), Math.min(nextExpiry - Date.now(), DAY));
+    // A program in Node.js must end after `close`.
+    Object(this.#expiryTimer).unref?.();
   }
 
   /** Returns the `seq` up to which the user had read the era of a message when the conversation was opened. @param {Row} row */
