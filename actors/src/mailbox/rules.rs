@@ -230,6 +230,9 @@ impl Mailbox {
     /// Begins a new epoch. Clients then load the log again. Only for a mailbox that is not in use.
     pub(crate) fn renew(&mut self, epoch: Epoch) {
         self.epoch = epoch;
+        if let Some(access) = self.access.used() {
+            access.skip_lost();
+        }
         if let Some(keys) = self.keys.used() {
             keys.forget_single();
         }

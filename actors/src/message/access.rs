@@ -19,6 +19,8 @@ const REMOVED_MAX: usize = 128;
 const ENDED_MAX: usize = 1_024;
 /// Maximum number of logins that a mailbox remembers for each device.
 const LOGINS_MAX: usize = 4;
+/// Numbers of revocations that a restore skips: more than a user reaches between backup and restore.
+const SKIPPED_BY_RESTORE: u32 = 1 << 16;
 /// Maximum length of a device's label in bytes.
 pub const LABEL_BYTES_MAX: usize = 64;
 
@@ -244,6 +246,12 @@ impl Access {
         self.forget_oldest(now);
     }
 
+    /// Skips the numbers of the revocations that a restore has lost. Tokens carry these numbers, and
+    /// would otherwise seem to be newer than the next revocations.
+    pub(crate) const fn skip_lost(&mut self) {
+        self.revocations = self.revocations.saturating_add(SKIPPED_BY_RESTORE);
+    }
+
     /// Forgets the login of a device that was silent for too long. Its tokens stay valid.
     pub fn forget(&mut self, device: &DeviceId) {
         self.used.retain(|used| used.device != *device);
@@ -333,6 +341,18 @@ mod tests {
     }
 
     const REVOKED: Result<(), Refusal> = Err(Refusal::Revoked);
+
+    #[test]
+    fn a_login_after_the_backup_is_valid_and_can_be_revoked_after_the_restore() {
+        let (mut restored, mut lost) = (Access::new(), Access::new());
+        (1..=3).for_each(|id| lost.revoke(Revocation::Login(LoginId(id)), Timestamp(id)));
+        let grant = login(&lost, 4);
+        restored.skip_lost();
+        assert_eq!(restored.check(&grant, None), Ok(()));
+        restored.revoke(Revocation::All { except: None }, Timestamp(5));
+        assert_eq!(restored.check(&grant, None), REVOKED);
+        assert_eq!(restored.check(&login(&restored, 5), None), Ok(()));
+    }
 
     #[test]
     fn a_logout_ends_one_login_or_all() {
