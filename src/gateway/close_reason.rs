@@ -91,8 +91,9 @@ impl CloseReason {
             Self::TokenExpired => 4101,
             Self::BadFrame(_) => 4300,
             Self::TooBig => 4302,
-            Self::AuthenticationFailed => 4303,
-            Self::DeviceRemoved | Self::Revoked => 4304,
+            Self::AuthenticationFailed | Self::Revoked => 4303,
+            // Clients delete their messages and keys after this code.
+            Self::DeviceRemoved => 4304,
             Self::Replaced => 4305,
             Self::TooManyDevices => 4306,
             Self::TooManyConnections => 4307,
@@ -111,6 +112,7 @@ impl CloseReason {
             Self::TooBig => "frame larger than frame_bytes_max",
             Self::AuthenticationFailed => "authentication failed",
             Self::NoAuth => "no auth within auth_deadline_ms",
+            // Clients compare this text, because older nodes also send 4304 for revoked tokens.
             Self::DeviceRemoved => "device removed",
             Self::Revoked => "access token revoked",
             Self::Replaced => "replaced by a newer connection of this device",

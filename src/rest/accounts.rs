@@ -161,7 +161,7 @@ pub(super) async fn renew(
 /// that token sets a new password without `old`, also for a user who has none yet.
 ///
 /// Revokes all other access tokens of the user, except those of the same login, and closes their
-/// WebSockets with code 4304. With `keep_others: true`, all tokens stay valid. Fails with 403
+/// WebSockets with code 4303. With `keep_others: true`, all tokens stay valid. Fails with 403
 /// `forbidden` if `old` is wrong, and with 409 `conflict` if another request changed the password
 /// at the same time. If the answer was lost, a repeated request gets 403, because `old` is no
 /// longer the current password.

@@ -72,7 +72,7 @@ async fn an_operator_manages_accounts_while_registration_is_closed() {
     let bob = bob.body["token"].as_str().unwrap();
     let mut phone = Socket::login(&cluster.url("b"), bob, "phone").await;
     done(&cluster, &["lock", "bob"], "");
-    assert_eq!(phone.expect_close().await, 4304);
+    assert_eq!(phone.expect_close().await, 4303);
     assert!(done(&cluster, &["show", "bob"], "").contains("locked"));
     done(&cluster, &["unlock", "bob"], "");
     assert!(done(&cluster, &["show", "bob"], "").contains("active"));
@@ -182,7 +182,7 @@ async fn a_locked_user_is_refused_everywhere_within_a_second() {
     assert_eq!(statuses(&cluster, &ann.token).await, [200, 200, 200]);
     done(&cluster, &["lock", &ann.name], "");
     let locked = Instant::now();
-    assert_eq!(phone.expect_close().await, 4304);
+    assert_eq!(phone.expect_close().await, 4303);
     sleep_until(locked + Duration::from_secs(1)).await;
     assert_eq!(statuses(&cluster, &ann.token).await, [403, 403, 403]);
     for url in &urls {

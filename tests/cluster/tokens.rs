@@ -68,7 +68,7 @@ async fn a_thief_is_locked_out_by_a_new_password() {
     let changed = call(&urls[0], Method::POST, "/v1/password", &mine, Some(body)).await;
     assert_eq!(changed.status, 204, "{changed:?}");
     let answered = Instant::now();
-    assert_eq!(thief.expect_close().await, 4304);
+    assert_eq!(thief.expect_close().await, 4303);
     is_refused_everywhere(&urls, &bob.token, "thief", answered).await;
     laptop.request("device.list", json!({})).await.expect("the own login stays");
     assert_eq!(status(&urls[1], &mine).await, 200);
@@ -173,7 +173,7 @@ async fn a_newer_token_keeps_the_socket_open_and_can_be_revoked() {
     let other = json!({"token": ann.token, "device": "phone"});
     assert_eq!(socket.refused("auth", other).await, "bad_request");
     assert_eq!(call(&urls[1], Method::POST, "/v1/logout", &next, None).await.status, 204);
-    assert_eq!(socket.expect_close().await, 4304);
+    assert_eq!(socket.expect_close().await, 4303);
 }
 
 #[tokio::test]
@@ -198,7 +198,7 @@ async fn a_logout_everywhere_refuses_older_tokens_of_an_issuer() {
     let everywhere = Some(json!({"everywhere": true}));
     let out = call(&url, Method::POST, "/v1/logout", &old, everywhere).await;
     assert_eq!(out.status, 204, "{out:?}");
-    assert_eq!(socket.expect_close().await, 4304);
+    assert_eq!(socket.expect_close().await, 4303);
     is_refused_everywhere(std::slice::from_ref(&url), &old, "phone", Instant::now()).await;
     assert_eq!(status(&url, &undated).await, 200, "a token without `iat` has no age");
     assert_eq!(status(&url, &token(Some(now + 5))).await, 200, "a newer token");

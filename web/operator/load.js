@@ -10,8 +10,8 @@ import { number, size } from "./format.js";
 const CLOSED = new Map([
   ["4001", "node was stopping"], ["4002", "client was silent"], ["4008", "client read too slowly"],
   ["4009", "too many refused messages"], ["4010", "no shard leader"], ["4101", "token expired"],
-  ["4300", "invalid frame"], ["4302", "frame too large"], ["4303", "authentication failed"],
-  ["4304", "device removed or logged out"], ["4305", "newer socket of the same device"],
+  ["4300", "invalid frame"], ["4302", "frame too large"], ["4303", "authentication failed or logged out"],
+  ["4304", "device or account removed"], ["4305", "newer socket of the same device"],
   ["4306", "too many devices"], ["4307", "too many sockets of one user"],
 ]);
 const REFUSED = new Map([["full", "node full or stopping"], ["too_fast", "too many at once"],
