@@ -126,6 +126,14 @@ pub async fn logout(url: &str, token: &str, everywhere: bool) -> Result<(), Fail
     call(url, Method::POST, "/v1/logout", Some(token), Some(&body)).await
 }
 
+/// Revokes all tokens of the user, except those of this login. The devices keep their messages.
+///
+/// # Errors
+/// `not_found` from a node that is too old for this call. [`Failed`] lists the other errors.
+pub async fn logout_others(url: &str, token: &str) -> Result<(), Failed> {
+    call(url, Method::POST, "/v1/logout/others", Some(token), None).await
+}
+
 /// Returns the user's devices. Works without a free place for another device.
 ///
 /// # Errors

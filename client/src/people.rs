@@ -1,13 +1,28 @@
-//! People: requests about blocked users, privacy settings and the user's profile.
+//! People: requests about blocked users, privacy settings, the user's profile and the user's logins.
 //!
-//! Promises  to repeat each request for one minute, until a node replies.
+//! Promises  to repeat each request of the WebSocket for one minute, until a node replies.
 
 use serde_json::{Value, json};
 
 use super::handle::{Client, parse};
+use super::http::{self, Failed};
 use super::protocol::{Fault, LastSeen, Profile};
 
 impl Client {
+    /// Logs the user out on all other devices. They keep their messages, and need the password to
+    /// connect again.
+    ///
+    /// # Errors
+    /// `unavailable` without a connection, or the error of the node.
+    pub async fn logout_others(&self) -> Result<(), Fault> {
+        let (urls, token) = self.access().await?;
+        let url = urls.first().map_or("", String::as_str);
+        http::logout_others(url, &token).await.map_err(|failed| match failed {
+            Failed::Refused(fault) => fault,
+            failed => Fault::here("unavailable", &failed.to_string(), true),
+        })
+    }
+
     /// Blocks a user, who then cannot send messages to this user or see their presence and typing.
     /// Common groups are not affected.
     ///

@@ -249,6 +249,13 @@ impl Chain {
         sign(&unsigned, &unsigned, device, key)
     }
 
+    /// Returns whether a node with this chain accepts these entries as the beginning of a new one.
+    pub(crate) fn precedes(&self, entries: &[String]) -> bool {
+        let before = self.newest().map_or_else(|| NOTHING_BEFORE.to_owned(), hash);
+        let first = entries.first().and_then(|entry| Entry::parse(entry));
+        first.is_some_and(|first| first.before == before)
+    }
+
     /// Returns the next entry, signed by one device. An `add` entry needs a second signature.
     pub(crate) fn next(
         &self,

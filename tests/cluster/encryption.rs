@@ -3,11 +3,13 @@
 use std::fs;
 use std::path::Path;
 
+use hyper::Method;
 use rookery::client::encryption::{Approval, Encryption, Next, Notice, Protection};
 use rookery::client::{Acks, Client, Credential, Event, Options};
 use serde_json::json;
 use tempfile::TempDir;
 use testkit::client::socket::Socket;
+use testkit::client::web::call;
 use testkit::cluster::{Cluster, User, unique};
 use testkit::deadline::PATIENCE;
 use tokio::sync::mpsc::Receiver;
@@ -75,6 +77,19 @@ impl Device {
             }
         };
         timeout(PATIENCE, found).await.unwrap()
+    }
+
+    /// Drops all messages up to an event, as if this device had been offline.
+    async fn skip_to(&mut self, is_wanted: impl Fn(&Event) -> bool) {
+        loop {
+            let event = timeout(PATIENCE, self.events.recv()).await.unwrap().unwrap();
+            if is_wanted(&event) {
+                return;
+            }
+            if event.n().is_none() {
+                self.encryption.open(event).await;
+            }
+        }
     }
 
     async fn send(&self, to: &User, text: &str) {
@@ -212,4 +227,45 @@ async fn a_full_mailbox_delays_no_other_conversation() {
         () = a.send(&eve, "passes") => {}
     }
     assert_eq!(e.message().await, ("passes".to_owned(), Protection::Encrypted));
+}
+
+#[tokio::test]
+async fn a_conversation_goes_on_after_a_restore_that_loses_its_keys() {
+    let (cluster, dir) = (Cluster::start(ROOKERY, 1).await, ROOKERY.scratch());
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let mut b = Device::start(&cluster, &bob, "phone");
+    assert_eq!(b.approval().await, Approval::Active);
+    let (data, saved) = (cluster.data("a"), dir.path().join("saved"));
+    cluster.terminate("a").await;
+    let mut archive = ROOKERY.command();
+    archive.arg("archive").arg("--data").arg(&data).arg("--to").arg(&saved);
+    assert!(archive.output().unwrap().status.success());
+    cluster.start_all();
+    cluster.ready().await;
+
+    // The backup has neither this device, nor its chain, nor its invitation.
+    let mut a = Device::start(&cluster, &ann, "laptop");
+    assert_eq!(a.approval().await, Approval::Active);
+    a.send(&bob, "lost").await;
+    a.send(&bob, "lost, too").await;
+    b.skip_to(|event| matches!(event, Event::Message { .. })).await;
+    cluster.terminate("a").await;
+    fs::remove_dir_all(&data).unwrap();
+    let (code, text) = cluster.run(&["restore", "--from", saved.to_str().unwrap(), "--name", "a"]);
+    assert_eq!(code, Some(0), "{text}");
+    cluster.start_all();
+    cluster.ready().await;
+
+    for device in [&mut a, &mut b] {
+        device.client.reconnect();
+        device.skip_to(|event| matches!(event, Event::Fresh { .. })).await;
+    }
+    let chain = format!("{}/v1/users/{}/devices", cluster.first_url(), ann.name);
+    let entries = async || call(Method::GET, &chain, Some(&bob.token), None).await.unwrap().body;
+    let appended = async { while entries().await["entries"] == json!([]) {} };
+    timeout(PATIENCE, appended).await.unwrap();
+    a.send(&bob, "after the restore").await;
+    assert_eq!(b.message().await, ("after the restore".to_owned(), Protection::Encrypted));
+    // The invitation and the message have the first numbers again.
+    a.skip_to(|event| matches!(event, Event::Ticks { marks, .. } if marks.sent == 2)).await;
 }

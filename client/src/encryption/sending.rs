@@ -9,7 +9,7 @@ use rookery_e2ee::{Outgoing, Refusal, Sealed};
 use super::{Encryption, Shared, refused};
 use crate::clock;
 use crate::media::MediaError;
-use crate::protocol::{Accepted, Fault, Letter};
+use crate::protocol::{Accepted, Fault, Letter, Resume};
 
 /// Attempts to get a key package of a user who has just begun to use encryption.
 const PACKAGE_ATTEMPTS: usize = 4;
@@ -53,6 +53,7 @@ impl Shared {
     async fn sealed(&self, letter: Letter) -> Result<Letter, Fault> {
         self.wait_until_registered().await;
         let members = self.members_of(&letter.to).await?;
+        self.follow_epoch().await?;
         let mut attempts = 0;
         loop {
             let outgoing = Outgoing {
@@ -89,6 +90,13 @@ impl Shared {
                 }
             }
         }
+    }
+
+    /// Tells the rules the epoch of the user's log, which changes with a restore of the cluster.
+    async fn follow_epoch(&self) -> Result<(), Fault> {
+        let Some(Resume { epoch, .. }) = self.client.position().await else { return Ok(()) };
+        let is_known = self.lock().rules().epoch() == Some(&epoch);
+        if is_known { Ok(()) } else { self.change(|rules| rules.learn_epoch(&epoch)) }
     }
 
     /// Returns the members of a group. Empty for other conversations.

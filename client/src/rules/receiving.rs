@@ -6,6 +6,7 @@ use super::{Effect, LOGIN_TIMEOUT, Phase, Purpose, Rules, increment};
 use crate::events::{Event, Why};
 use crate::outbox::Refusal;
 use crate::protocol::{Accepted, Entry, Fault, Frame, Hello, Reply, Signal, Welcome};
+use crate::watermarks::{ReadReports, Watermarks};
 
 impl Rules {
     /// Handles a frame from the node.
@@ -136,6 +137,11 @@ impl Rules {
         fx.push(Effect::Tell(Event::Connected { node, n, head, resumed }));
         if fresh {
             let reason = welcome.reason.clone().unwrap_or_else(|| "unknown_epoch".to_owned());
+            if reason == "unknown_epoch" {
+                // The new log gives the same numbers to other messages.
+                self.watermarks = Watermarks::default();
+                self.read_reports = ReadReports::default();
+            }
             fx.push(Effect::Tell(Event::Fresh { n, reason }));
         }
         let mut sends = Vec::new();

@@ -81,7 +81,7 @@ impl Rules {
         #[rustfmt::skip]
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, earlier, requests,
-            encrypted, chains: _, fetched: _, welcomes: _,
+            encrypted, epoch, chains: _, fetched: _, welcomes: _,
         } = self;
         let mut changes = Changes::default();
         changes.field(&["user"], &old.user, user)?;
@@ -106,6 +106,7 @@ impl Rules {
         changes.map(&["members"], &old.members, members)?;
         changes.map(&["requests"], &old.requests, requests)?;
         changes.field(&["encrypted"], &old.encrypted, encrypted)?;
+        changes.field(&["epoch"], &old.epoch, epoch)?;
         earlier.changes_since(&old.earlier, &mut changes)?;
         Ok(changes.list)
     }

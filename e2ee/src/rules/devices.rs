@@ -84,6 +84,7 @@ impl Rules {
         entries: &[String],
         now: Duration,
     ) -> Result<Keys, ChainError> {
+        let entries = if user == self.user { self.own_served(entries) } else { entries };
         let mut chain = Chain::verify(user, entries);
         let mut keys = if entries.is_empty() { Keys::None } else { Keys::Expected };
         if let (Ok(valid), Some(trust)) = (&chain, self.trust.get_mut(user)) {
@@ -113,6 +114,29 @@ impl Rules {
             }
         }
         result
+    }
+
+    /// Returns the served entries that belong to the user's present chain.
+    ///
+    /// A restored cluster can serve the chain from before the user began anew. An active device then
+    /// appends the present chain again. If the cluster has no chain that the present one can follow,
+    /// the device forgets the present one, and begins another.
+    fn own_served<'a>(&mut self, served: &'a [String]) -> &'a [String] {
+        let Some(Trust { entries: known, .. }) = self.trust.get(&self.user) else { return served };
+        if served.first() == known.first() {
+            return served;
+        }
+        let has_device = |chain: Chain| chain.key(&self.device) == Some(&self.key.public());
+        if !Chain::verify(&self.user, known).is_ok_and(has_device) {
+            return served;
+        }
+        if Chain::verify(&self.user, served).is_ok_and(|chain| chain.precedes(known)) {
+            return &[];
+        }
+        if served.is_empty() {
+            self.trust.remove(&self.user);
+        }
+        served
     }
 
     /// Creates new keys if another device has removed this one. A chain accepts each key only once.

@@ -19,6 +19,22 @@ const LEFT_OUT_AGAIN: Duration = Duration::from_secs(60 * 60);
 const INVITATION_MAX: usize = 24 * 1_024;
 
 impl Rules {
+    /// Returns the epoch from the last call of [`Rules::learn_epoch`].
+    #[must_use]
+    pub fn epoch(&self) -> Option<&str> {
+        self.epoch.as_deref()
+    }
+
+    /// Takes the epoch of the user's log. Call it before [`Rules::seal`].
+    ///
+    /// Another epoch means that the cluster was restored, and may have lost invitations. So the next
+    /// message of each conversation begins a new group. The present groups stay readable.
+    pub fn learn_epoch(&mut self, epoch: &str) {
+        if self.epoch.replace(epoch.to_owned()).is_some_and(|known| known != epoch) {
+            self.groups.values_mut().for_each(|group| group.made_at = Duration::ZERO);
+        }
+    }
+
     /// Returns the newest group of a stream, if it still has the right members and keys.
     pub(super) fn usable_group(
         &self,

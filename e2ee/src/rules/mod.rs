@@ -87,6 +87,9 @@ pub struct Rules {
     requests: BTreeMap<String, String>,
     /// Conversations that were encrypted before.
     encrypted: BTreeSet<String>,
+    /// Epoch of the user's log when this device last sent a message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    epoch: Option<String>,
     /// Device chains that a node has sent, by user.
     #[serde(skip)]
     chains: BTreeMap<String, Loaded>,
@@ -188,6 +191,7 @@ impl Rules {
             earlier: Earlier::default(),
             requests: BTreeMap::new(),
             encrypted: BTreeSet::new(),
+            epoch: None,
             chains: BTreeMap::new(),
             fetched: BTreeMap::new(),
             welcomes: BTreeMap::new(),
