@@ -11,6 +11,7 @@
 //! |---|---|
 //! | 1 | Data without a level: the rules and formats of release 0.1.0, commit 786f994 |
 //! | 2 | The expiry clock counts elapsed time (`shard::expiry_clock`). Accepted times follow a clock that is set back. A full outbox refuses changes of a group's members. Large groups send silent messages as copies. Reading on one device is in the log for the others. A user without a password can get one. Erased users of an issuer keep their mark. Groups have links, and can let only admins post. Messages can be erased, and disappear. Devices have push subscriptions, receive signals, and have keys for encryption. The cluster map can change. Batches, shard heads and mailbox heads begin with their level |
+//! | 3 | Devices have a long-lived key package |
 //!
 //! Rules for a new level:
 //!
@@ -40,7 +41,7 @@ use crate::mutant::{Mutant, is_planted};
 /// Oldest level that this program reads and follows.
 pub const OLDEST: u8 = 1;
 /// Newest level that this program knows.
-pub const NEWEST: u8 = 2;
+pub const NEWEST: u8 = 3;
 
 /// Environment variable of debug builds: newest level that the program knows. With it, a program
 /// acts like an older one in tests.
@@ -240,8 +241,8 @@ impl KnownLevels {
         }
     }
 
-    /// Returns the next level of a shard that has level `level`, if the shard may rise now. A shard
-    /// without any command rises at once, because no older program has data in it.
+    /// Returns the newest level that all nodes know, if a shard that has level `level` may rise to it
+    /// now. A shard without any command rises at once, because no older program has data in it.
     #[must_use]
     pub fn next(&self, level: u8, is_new: bool, now: Duration) -> Option<u8> {
         let known = self.known();
@@ -249,8 +250,7 @@ impl KnownLevels {
             return Some(known.newest).filter(|newest| *newest > level);
         }
         let steady = is_new || now.saturating_sub(known.since) >= known.steady;
-        let common = known.common().filter(|common| *common > level && steady)?;
-        Some(if is_new { common } else { level + 1 })
+        known.common().filter(|common| *common > level && steady)
     }
 }
 
@@ -298,15 +298,15 @@ mod tests {
         levels.reported(NodeId(3), 1, at(10));
         assert_eq!(levels.next(1, false, at(9_000)), None, "one node knows only level 1");
         levels.reported(NodeId(3), NEWEST, at(10_000));
-        assert_eq!(levels.next(1, true, at(10_000)), Some(2), "a new shard rises at once");
+        assert_eq!(levels.next(1, true, at(10_000)), Some(NEWEST), "a new shard rises at once");
         assert_eq!(levels.next(1, false, at(10_599)), None);
-        assert_eq!(levels.next(1, false, at(10_600)), Some(2));
-        assert_eq!(levels.next(2, false, at(10_600)), None, "this is the newest level");
+        assert_eq!(levels.next(1, false, at(10_600)), Some(NEWEST));
+        assert_eq!(levels.next(NEWEST, false, at(10_600)), None, "this is the newest level");
         levels.lost(NodeId(2), at(10_700));
         assert_eq!(levels.next(1, true, at(20_000)), None, "a node is unreachable");
         levels.reported(NodeId(2), NEWEST, at(20_000));
         assert_eq!(levels.next(1, false, at(20_599)), None, "the time begins again");
-        assert_eq!(levels.next(1, false, at(20_600)), Some(2));
+        assert_eq!(levels.next(1, false, at(20_600)), Some(NEWEST));
     }
 
     #[test]
@@ -314,6 +314,6 @@ mod tests {
         let levels = KnownLevels::new(NEWEST, []);
         assert_eq!(levels.next(1, true, Duration::ZERO), Some(NEWEST));
         assert_eq!(levels.next(1, false, STEADY - Duration::from_secs(1)), None);
-        assert_eq!(levels.next(1, false, STEADY), Some(2));
+        assert_eq!(levels.next(1, false, STEADY), Some(NEWEST));
     }
 }

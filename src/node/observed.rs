@@ -395,6 +395,10 @@ impl rest::Backend for Router {
         Box::pin(self.ask(user, question, within))
     }
 
+    fn now(&self) -> actors::ids::Timestamp {
+        self.agreed()
+    }
+
     fn unknown_of(
         &self,
         users: Vec<actors::ids::UserId>,

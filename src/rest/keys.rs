@@ -10,7 +10,7 @@ use actors::message::keys::{Call, ChainEntry, PACKAGE_BYTES_MAX, Package, SINGLE
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
@@ -18,7 +18,7 @@ use base64::engine::general_purpose::STANDARD;
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Authenticated, Caller};
 use super::problem::Problem;
@@ -53,6 +53,11 @@ struct ReplaceKeysRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = String)]
     last: Option<&'a RawValue>,
+    /// Package with a longer lifetime, for times when the others have expired. Send it only if the
+    /// supply of the device has the field `long`. An upload without it deletes the stored one.
+    #[serde(borrow)]
+    #[schema(value_type = Option<String>)]
+    long: Option<&'a RawValue>,
 }
 
 /// Supply of key packages of a device.
@@ -62,6 +67,23 @@ struct KeysLeftResponse {
     single: usize,
     /// Whether the device has a package for the time after these.
     last: bool,
+    /// Whether the device has a long-lived package. Missing while the cluster cannot store one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    long: Option<bool>,
+    /// Cluster clock, in milliseconds since the Unix epoch. Only with the parameter `time`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    server_time_ms: Option<u64>,
+}
+
+/// Query parameter of the supply.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Extras {
+    /// `true` adds the cluster clock to the answer, for the lifetimes of new packages.
+    #[param(value_type = Option<bool>)]
+    time: Option<String>,
 }
 
 /// Key packages of a user.
@@ -69,6 +91,8 @@ struct KeysLeftResponse {
 struct TakeKeysResponse {
     /// One package of each device in the device chain. Devices without packages are missing.
     keys: Vec<DeviceKey>,
+    /// Cluster clock, for the lifetimes of packages, in milliseconds since the Unix epoch.
+    server_time_ms: u64,
 }
 
 /// Key package of a device.
@@ -79,6 +103,10 @@ struct DeviceKey {
     device: String,
     /// The package, in Base64.
     package: String,
+    /// Long-lived package of the device, in Base64. Use it only if `package` is not valid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    long: Option<String>,
 }
 
 /// Returns the device chain of a user.
@@ -157,10 +185,14 @@ pub(super) async fn replace(
 ) -> Result<Response, Problem> {
     let device = input::name("device", DeviceId::parse(&device))?;
     let (bytes, _permit) = rest.body(request).await?;
-    let ReplaceKeysRequest { single, last } = input::object(&bytes)?;
+    let ReplaceKeysRequest { single, last, long } = input::object(&bytes)?;
     let single = packages_in(single)?;
     let last = package("last", &input::text("last", last)?)?;
-    change(&rest, &user, Call::Replace { device, single, last }).await
+    let call = match input::optional_text("long", long)? {
+        Some(long) => Call::ReplaceWithLong { device, single, last, long: package("long", &long)? },
+        None => Call::Replace { device, single, last },
+    };
+    change(&rest, &user, call).await
 }
 
 /// Returns how many key packages one of the caller's devices has left.
@@ -169,23 +201,30 @@ pub(super) async fn replace(
     path = "/v1/devices/{device}/keys",
     operation_id = "count_keys",
     tag = "keys",
-    params(("device" = Device, Path, description = "Name of the device.", example = "phone")),
+    params(("device" = Device, Path, description = "Name of the device.", example = "phone"), Extras),
     responses((status = 200, description = "The supply of packages.", body = KeysLeftResponse)),
 )]
 pub(super) async fn left(
     State(rest): State<Arc<Rest>>,
     Path(device): Path<String>,
+    Query(Extras { time }): Query<Extras>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
+    // Without the time, an unchanged supply keeps its `ETag`.
+    let time = time.map_or(Ok(false), |time| time.parse());
+    let wants_time = time.map_err(|_| Problem::field("time", "must be `true` or `false`"))?;
     let device = input::name("device", DeviceId::parse(&device))?;
     let question = Question::KeysLeft(device);
-    let left = match rest.backend.ask(&UserId::of_keys(&user), question, rest.timeout).await {
-        Ok(Answer::KeysLeft(left)) => left,
-        Ok(_) | Err(Refusal::NotFound) => None,
+    let answer = rest.backend.ask(&UserId::of_keys(&user), question, rest.timeout).await;
+    let (left, long) = match answer {
+        Ok(Answer::KeysLeftWithLong(left, long)) => (left, Some(long)),
+        Ok(Answer::KeysLeft(left)) => (left, None),
+        Ok(_) | Err(Refusal::NotFound) => (None, None),
         Err(refusal) => return Err(refusal.into()),
     };
-    let answer = KeysLeftResponse { single: left.unwrap_or(0), last: left.is_some() };
-    Ok(Json(answer).into_response())
+    let (single, last) = (left.unwrap_or(0), left.is_some());
+    let server_time_ms = wants_time.then(|| rest.backend.now().0);
+    Ok(Json(KeysLeftResponse { single, last, long, server_time_ms }).into_response())
 }
 
 /// Takes one key package of each device of a user.
@@ -216,15 +255,20 @@ pub(super) async fn take(
     let (owner, call) =
         (UserId::of_keys(&user), Call::Take { request: rand::rng().random(), except });
     let packages = match rest.backend.ask(&owner, Question::Keys(call), rest.timeout).await {
-        Ok(Answer::Keys(packages)) => packages,
+        Ok(Answer::KeysWithLong(packages)) => packages,
+        Ok(Answer::Keys(packages)) => {
+            packages.into_iter().map(|(device, package)| (device, package, None)).collect()
+        }
         Ok(_) | Err(Refusal::NotFound) => Vec::new(),
         Err(refusal) => return Err(refusal.into()),
     };
-    let key = |(device, package): (DeviceId, Package)| DeviceKey {
+    let key = |(device, package, long): (DeviceId, Package, Option<Package>)| DeviceKey {
         device: device.to_string(),
         package: STANDARD.encode(package),
+        long: long.map(|long| STANDARD.encode(long)),
     };
-    Ok(Json(TakeKeysResponse { keys: packages.into_iter().map(key).collect() }).into_response())
+    let (keys, server_time_ms) = (packages.into_iter().map(key).collect(), rest.backend.now().0);
+    Ok(Json(TakeKeysResponse { keys, server_time_ms }).into_response())
 }
 
 async fn change(rest: &Rest, user: &UserId, call: Call) -> Result<Response, Problem> {

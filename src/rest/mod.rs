@@ -46,7 +46,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::clock;
-use actors::ids::{Conversation, MessageId, UserId};
+use actors::ids::{Conversation, MessageId, Timestamp, UserId};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Question};
@@ -104,6 +104,9 @@ pub trait Backend: Send + Sync {
         question: Question,
         within: Duration,
     ) -> Pending<'a, Result<Answer, Refusal>>;
+
+    /// Returns the time of the cluster clock.
+    fn now(&self) -> Timestamp;
 
     /// Returns one of these users that has no mailbox; `None` if all have.
     fn unknown_of(

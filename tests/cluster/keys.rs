@@ -24,19 +24,32 @@ fn entry(user: &User, n: u64, previous: Option<&str>, change: &str) -> String {
     format!("rookery device 1\nuser {name}\nn {n}\nbefore {before}\n{change}\nsign phone AAAA\n")
 }
 
-async fn call(url: &str, method: Method, path: &str, by: &User, body: Option<Value>) -> Answer {
+pub(crate) async fn call(
+    url: &str,
+    method: Method,
+    path: &str,
+    by: &User,
+    body: Option<Value>,
+) -> Answer {
     let answer = web::call(method, &format!("{url}{path}"), Some(&by.token), body.as_ref()).await;
     answer.expect("an answer")
 }
 
 /// Adds the device `phone` and stores its packages.
-async fn publish(url: &str, user: &User, single: &[&str]) {
+pub(crate) async fn publish(url: &str, user: &User, single: &[&str]) {
     let first = entry(user, 1, None, "add phone ed25519:AAAA");
     let added = call(url, Method::POST, "/v1/devices", user, Some(json!({"entry": first}))).await;
     assert_eq!(added.status, 204, "{}", added.text);
     let keys = json!({"single": single, "last": "TEFTVA=="});
     let stored = call(url, Method::PUT, "/v1/devices/phone/keys", user, Some(keys)).await;
     assert_eq!(stored.status, 204, "{}", stored.text);
+}
+
+/// Returns the body of an answer without the cluster's time, which it must have.
+fn without_time(Answer { mut body, .. }: Answer) -> Value {
+    let time = body.as_object_mut().unwrap().remove("server_time_ms");
+    assert!(time.and_then(|ms| ms.as_u64()).is_some_and(|ms| ms > 1_700_000_000_000), "{body}");
+    body
 }
 
 #[tokio::test]
@@ -73,16 +86,18 @@ async fn key_packages_are_given_out_once_each() {
     let url = cluster.url("a");
     let keys = "/v1/devices/phone/keys";
     publish(&url, &ann, &["b25l", "dHdv"]).await;
-    let left = async || call(&cluster.url("b"), Method::GET, keys, &ann, None).await.body;
-    assert_eq!(left().await, json!({"single": 2, "last": true}));
+    let supply = format!("{keys}?time=true");
+    let left =
+        async || without_time(call(&cluster.url("b"), Method::GET, &supply, &ann, None).await);
+    assert_eq!(left().await, json!({"single": 2, "last": true, "long": false}));
 
     let path = format!("/v1/users/{}/keys", ann.name);
     let take = async || call(&cluster.url("c"), Method::POST, &path, &bob, None).await;
     for package in ["b25l", "dHdv", "TEFTVA==", "TEFTVA=="] {
         let expected = json!({"keys": [{"device": "phone", "package": package}]});
-        assert_eq!(take().await.body, expected);
+        assert_eq!(without_time(take().await), expected);
     }
-    assert_eq!(left().await, json!({"single": 0, "last": true}));
+    assert_eq!(left().await, json!({"single": 0, "last": true, "long": false}));
 
     let long = "A".repeat(8_000);
     for bad in [
@@ -91,6 +106,7 @@ async fn key_packages_are_given_out_once_each() {
         json!({"single": [long], "last": "TEFTVA=="}),
         json!({"single": vec!["b25l"; 33], "last": "TEFTVA=="}),
         json!({"single": []}),
+        json!({"single": [], "last": "TEFTVA==", "long": "no base64"}),
     ] {
         let refused = call(&url, Method::PUT, keys, &ann, Some(bad)).await;
         assert_eq!((refused.status, &refused.body["code"]), (400, &json!("bad_request")));

@@ -10,6 +10,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use actors::clock;
+use actors::level::NEWEST;
 use hyper::Method;
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
@@ -22,6 +23,7 @@ use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 use testkit::deadline::eventually;
 
+use crate::keys::{call, publish};
 use crate::program::ROOKERY;
 use crate::stored::{login, record, register};
 
@@ -46,7 +48,7 @@ async fn in_use(program: impl Fn() -> Command) -> (Cluster, Traffic) {
 }
 
 /// Waits until all shards have this level.
-async fn rises(cluster: &Cluster, level: u64) {
+async fn rises(cluster: &Cluster, level: u8) {
     for name in cluster.names() {
         eventually(&format!("node {name} should report level {level}"), || async {
             (cluster.view(&name).await["level"]["current"] == level).then_some(())
@@ -93,7 +95,7 @@ mod side_by_side {
         for name in cluster.names() {
             replace(&cluster, &name, newer(500)).await;
         }
-        rises(&cluster, 2).await;
+        rises(&cluster, NEWEST).await;
         traffic.goes_on(50).await;
         // The way back is closed now.
         cluster.kill9("b");
@@ -188,7 +190,7 @@ impl Issuer {
     /// Checks carol's mailbox before and after the level has risen.
     async fn assert_note_is_kept(&self, cluster: &Cluster) {
         let page = format!("{}/v1/conversations", cluster.first_url());
-        for level in [None, Some(2)] {
+        for level in [None, Some(NEWEST)] {
             if let Some(level) = level {
                 rises(cluster, level).await;
             }
@@ -205,7 +207,7 @@ async fn nodes_of_the_previous_release_are_upgraded_in_turn_and_together() {
     let Some(previous) = previous() else { return };
     let (cluster, traffic) = in_use(|| Command::new(&previous)).await;
     traffic.goes_on(200).await;
-    // The way back stays open, because the previous release knows the newest level.
+    // The way back stays open, because the level rises only after ten minutes.
     for program in [ROOKERY.path.as_ref(), previous.as_os_str()] {
         for name in cluster.names() {
             replace(&cluster, &name, Command::new(program)).await;
@@ -214,9 +216,42 @@ async fn nodes_of_the_previous_release_are_upgraded_in_turn_and_together() {
     }
     stop_all(&cluster).await;
     start_all(&cluster, || newer(500)).await;
-    rises(&cluster, 2).await;
+    rises(&cluster, NEWEST).await;
     traffic.goes_on(100).await;
     traffic.finish().await;
+}
+
+#[tokio::test]
+async fn key_packages_of_the_previous_release_stay_and_long_lived_ones_wait_for_their_level() {
+    let Some(previous) = previous() else { return };
+    let cluster = Cluster::prepared(ROOKERY, 3, "[process]\ndrain_notice_s = 0");
+    start_all(&cluster, || Command::new(&previous)).await;
+    rises(&cluster, 2).await;
+    let (ann, bob, url) = (cluster.user("ann").await, cluster.user("bob").await, cluster.url("a"));
+    publish(&url, &ann, &["b25l", "dHdv"]).await;
+    let (own, foreign) = ("/v1/devices/phone/keys", format!("/v1/users/{}/keys", ann.name));
+    let has_long = async || call(&url, Method::GET, own, &ann, None).await.body["long"].clone();
+    let take = async || call(&url, Method::POST, &foreign, &bob, None).await.body["keys"].clone();
+    let keys = json!({"single": ["bmV3"], "last": "TEFTVA==", "long": "TE9ORw=="});
+    let upload = async || call(&url, Method::PUT, own, &ann, Some(keys.clone())).await.status;
+
+    replace(&cluster, "a", newer(0)).await;
+    assert_eq!((has_long().await, upload().await), (Value::Null, 503));
+    assert_eq!(take().await, json!([{"device": "phone", "package": "b25l"}]));
+
+    for name in ["b", "c"] {
+        replace(&cluster, name, newer(0)).await;
+    }
+    rises(&cluster, NEWEST).await;
+    assert_eq!(take().await, json!([{"device": "phone", "package": "dHdv"}]));
+    assert_eq!((has_long().await, upload().await), (json!(false), 204));
+    stop_all(&cluster).await;
+    start_all(&cluster, || newer(0)).await;
+    assert_eq!(has_long().await, true);
+    for package in ["bmV3", "TEFTVA=="] {
+        let expected = json!([{"device": "phone", "package": package, "long": "TE9ORw=="}]);
+        assert_eq!(take().await, expected);
+    }
 }
 
 #[tokio::test]
@@ -265,7 +300,7 @@ mod first_release {
         let (ann, dan) = (cluster.user("ann").await, cluster.user("dan").await);
         let traffic = Traffic::start(&ann, &cluster.urls(), &dan, &cluster.urls());
         traffic.goes_on(100).await;
-        rises(&cluster, 2).await;
+        rises(&cluster, NEWEST).await;
         traffic.goes_on(100).await;
         cluster.kill9_all();
         for name in cluster.names() {

@@ -179,8 +179,8 @@ impl Change {
             | Self::EraseMessage { .. }
             | Self::EndMessages(_)
             | Self::Subscribe { .. }
-            | Self::EndSubscription(_)
-            | Self::Keys { .. } => level >= 2,
+            | Self::EndSubscription(_) => level >= 2,
+            Self::Keys { call, .. } => level >= call.level(),
             Self::Group { call, .. } => level >= call.level(),
             _ => true,
         }

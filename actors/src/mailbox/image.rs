@@ -260,7 +260,7 @@ fn save_head(mailbox: &Mailbox, stored: &mut Stored, level: u8, changes: &mut Ch
             codec::append(&mut bytes, &mailbox.subscriptions);
         }
         if has_keys {
-            codec::append(&mut bytes, mailbox.keys());
+            append_keys(&mut bytes, mailbox);
         }
     }
     let chunks = bytes.chunks(CHUNK_BYTES);
@@ -272,6 +272,15 @@ fn save_head(mailbox: &Mailbox, stored: &mut Stored, level: u8, changes: &mut Ch
         changes.deletes.push(chunk_key(&mailbox.owner, at));
     }
     stored.chunks = count;
+}
+
+/// Appends the key directory, and then its long-lived packages if it has any. Only level 3 has some.
+fn append_keys(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
+    let keys = mailbox.keys();
+    codec::append(bytes, keys);
+    if !keys.long.is_empty() {
+        codec::append(bytes, &keys.long);
+    }
 }
 
 fn groups(mailbox: &Mailbox) -> Groups {
@@ -349,7 +358,7 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
         codec::append(&mut bytes, &mailbox.subscriptions);
     }
     if !mailbox.keys().is_unused() {
-        codec::append(&mut bytes, mailbox.keys());
+        append_keys(&mut bytes, mailbox);
     }
     mailbox.ledger.from(0).for_each(|row| codec::append(&mut bytes, row));
     mailbox.cids.from(0).for_each(|row| codec::append(&mut bytes, row));

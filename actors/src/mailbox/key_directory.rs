@@ -1,7 +1,8 @@
 //! Key directory: the device chain of a user and the key packages of the devices.
 //!
 //! It has a mailbox of its own (`UserId::of_keys`), so that the mailbox for messages stays small and
-//! the keys leave memory while nobody needs them.
+//! the keys leave memory while nobody needs them. Nothing in it expires: a device stays in the chain,
+//! with its packages, however long it is away.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -23,6 +24,10 @@ pub struct KeyDirectory {
     packages: BTreeMap<DeviceId, Available>,
     /// Packages of the last requests, by their random number.
     taken: VecDeque<(u128, Packages)>,
+    /// Long-lived package of each device that has one. Since level 3. A checkpoint has them in a
+    /// part of their own.
+    #[serde(skip)]
+    pub(super) long: BTreeMap<DeviceId, Package>,
 }
 
 /// Packages of a device that nobody has taken.
@@ -35,8 +40,12 @@ struct Available {
 }
 
 impl Empty for KeyDirectory {
-    const EMPTY: &'static Self =
-        &Self { chain: Vec::new(), packages: BTreeMap::new(), taken: VecDeque::new() };
+    const EMPTY: &'static Self = &Self {
+        chain: Vec::new(),
+        packages: BTreeMap::new(),
+        taken: VecDeque::new(),
+        long: BTreeMap::new(),
+    };
 
     fn is_unused(&self) -> bool {
         self == Self::EMPTY
@@ -54,6 +63,12 @@ impl KeyDirectory {
     #[must_use]
     pub fn left(&self, device: &DeviceId) -> Option<usize> {
         self.packages.get(device).map(|available| available.single.len())
+    }
+
+    /// Returns the long-lived package of a device.
+    #[must_use]
+    pub fn long(&self, device: &DeviceId) -> Option<&Package> {
+        self.long.get(device)
     }
 
     /// Returns the packages that a request has taken, unless it was long ago.
@@ -82,30 +97,41 @@ impl KeyDirectory {
     }
 
     fn apply(&mut self, user: &UserId, call: Call) -> Result<(), Refusal> {
+        let mut result = Ok(());
         match call {
-            Call::Append(entry) => self.append(user, entry),
+            Call::Append(entry) => result = self.append(user, entry),
             Call::Replace { device, single, last } => {
-                let upload = hash(&single, &last);
-                if self.packages.get(&device).is_some_and(|known| known.upload == upload) {
-                    // A repeated request. Some of its packages may be taken already, and nobody else
-                    // must get them.
-                    return Ok(());
-                }
-                // A device can store its packages shortly before it is in the chain.
-                if self.packages.len() >= 2 * DEVICES_MAX {
-                    let devices = self.devices(user);
-                    self.packages.retain(|device, _| devices.contains(device));
-                }
-                self.packages.insert(device, Available { upload, single: single.into(), last });
-                Ok(())
+                // The device deletes the private keys of all packages that it has replaced.
+                self.long.remove(&device);
+                self.replace(user, device, single, last);
+            }
+            Call::ReplaceWithLong { device, single, last, long } => {
+                self.long.insert(device.clone(), long);
+                self.replace(user, device, single, last);
             }
             Call::Take { request, except } => {
                 if self.taken(request).is_none() {
                     self.take(user, request, except.as_ref());
                 }
-                Ok(())
             }
         }
+        self.long.retain(|device, _| self.packages.contains_key(device));
+        result
+    }
+
+    fn replace(&mut self, user: &UserId, device: DeviceId, single: Vec<Package>, last: Package) {
+        let upload = hash(&single, &last);
+        if self.packages.get(&device).is_some_and(|known| known.upload == upload) {
+            // A repeated request. Some of its packages may be taken already, and nobody else must
+            // get them.
+            return;
+        }
+        // A device can store its packages shortly before it is in the chain.
+        if self.packages.len() >= 2 * DEVICES_MAX {
+            let devices = self.devices(user);
+            self.packages.retain(|device, _| devices.contains(device));
+        }
+        self.packages.insert(device, Available { upload, single: single.into(), last });
     }
 
     fn append(&mut self, user: &UserId, entry: Box<str>) -> Result<(), Refusal> {
@@ -162,7 +188,8 @@ impl KeyDirectory {
             available.flat_map(|available| available.single.iter().chain([&available.last]));
         let taken =
             self.taken.iter().flat_map(|(_, packages)| packages).map(|(_, package)| package);
-        chain.chain(available.chain(taken).map(|package| FIXED + package.len())).sum()
+        let packages = available.chain(taken).chain(self.long.values());
+        chain.chain(packages.map(|package| FIXED + package.len())).sum()
     }
 }
 
@@ -195,9 +222,10 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::ids::Epoch;
+    use crate::ids::{Epoch, Timestamp};
     use crate::level::NEWEST;
     use crate::mailbox::image::{self, Opening, Stored};
+    use crate::mailbox::rules::{Now, Policy};
     use crate::message::keys::tests::entry;
 
     fn device(name: &str) -> DeviceId {
@@ -211,6 +239,11 @@ mod tests {
     fn replace(name: &str, single: &[&str]) -> Call {
         let single = single.iter().map(|name| package(name)).collect();
         Call::Replace { device: device(name), single, last: package("last") }
+    }
+
+    fn replace_with_long(name: &str) -> Call {
+        let (single, last, long) = (vec![package("a")], package("last"), package("long"));
+        Call::ReplaceWithLong { device: device(name), single, last, long }
     }
 
     /// Returns a directory with these devices, and its newest entry.
@@ -273,8 +306,26 @@ mod tests {
     }
 
     #[test]
+    fn a_long_lived_package_stays_for_years_until_it_is_replaced_or_its_device_is_removed() {
+        let (mut mailbox, newest) = directory(&["phone", "laptop"]);
+        mailbox.change_keys(replace_with_long("phone")).unwrap();
+        mailbox.change_keys(replace_with_long("laptop")).unwrap();
+        let wall = Timestamp(u64::MAX / 2);
+        let now = Now { level: NEWEST, wall, cautious: wall, policy: Policy::default(), large: 2 };
+        mailbox.expire(now, &mut Vec::new());
+        assert_eq!(take(&mut mailbox, 1, None).len(), 2);
+        assert_eq!(mailbox.keys().long(&device("phone")), Some(&package("long")));
+
+        mailbox.change_keys(replace("phone", &["b"])).unwrap();
+        let removal = entry("bob", 3, Some(&newest), "remove laptop");
+        mailbox.change_keys(Call::Append(removal)).unwrap();
+        assert_eq!(mailbox.keys().long, BTreeMap::new());
+    }
+
+    #[test]
     fn a_checkpoint_has_the_directory() {
-        let (mut mailbox, _) = directory(&["phone"]);
+        let (mut mailbox, _) = directory(&["phone", "laptop"]);
+        mailbox.change_keys(replace_with_long("laptop")).unwrap();
         mailbox.change_keys(replace("phone", &["a", "b"])).unwrap();
         take(&mut mailbox, 1, None);
         let changes = image::save(&mut mailbox, &mut Stored::default(), NEWEST);

@@ -16,6 +16,8 @@ pub const ENTRIES_MAX: usize = 256;
 pub const PACKAGE_BYTES_MAX: usize = 4_096;
 /// Maximum number of single-use packages of a device.
 pub const SINGLE_MAX: usize = 32;
+/// First level at which a device can have a long-lived package.
+pub const LONG_LEVEL: u8 = 3;
 
 /// `before` of the very first entry of a user.
 const NO_ENTRY: &str = "0000000000000000000000000000000000000000000000000000000000000000";
@@ -47,16 +49,38 @@ pub enum Call {
         /// Device whose package is not needed, because it is the one that asks.
         except: Option<DeviceId>,
     },
+    /// Replaces the key packages of a device, and stores a long-lived one. Since level 3.
+    ReplaceWithLong {
+        /// The device.
+        device: DeviceId,
+        /// Packages that are given out once each.
+        single: Vec<Package>,
+        /// Package that is given out when no other is left.
+        last: Package,
+        /// Package that is given out beside each other one, in case that one has expired.
+        long: Package,
+    },
 }
 
 impl Call {
+    /// Returns the first level that knows this call.
+    #[must_use]
+    pub const fn level(&self) -> u8 {
+        match self {
+            Self::Append(_) | Self::Replace { .. } | Self::Take { .. } => 2,
+            Self::ReplaceWithLong { .. } => LONG_LEVEL,
+        }
+    }
+
     /// Approximate size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
+        let sum = |packages: &[Package]| packages.iter().map(|one| one.len()).sum::<usize>();
         match self {
             Self::Append(entry) => entry.len(),
-            Self::Replace { single, last, .. } => {
-                single.iter().map(|package| package.len()).sum::<usize>() + last.len()
+            Self::Replace { single, last, .. } => sum(single) + last.len(),
+            Self::ReplaceWithLong { single, last, long, .. } => {
+                sum(single) + last.len() + long.len()
             }
             Self::Take { .. } => 0,
         }

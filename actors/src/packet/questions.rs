@@ -235,6 +235,10 @@ pub enum Answer {
     KeysLeft(Option<usize>),
     /// One key package of each device.
     Keys(keys::Packages),
+    /// Like `KeysLeft`, and whether the device has a long-lived package. Since level 3.
+    KeysLeftWithLong(Option<usize>, bool),
+    /// Like `Keys`, with the long-lived package of each device that has one. Since level 3.
+    KeysWithLong(Vec<(DeviceId, keys::Package, Option<keys::Package>)>),
 }
 
 impl Answer {

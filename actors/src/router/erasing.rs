@@ -107,23 +107,26 @@ impl Router {
 
     /// Refuses a request that the leader's program does not know. Returns whether it did.
     pub(super) fn refuse_too_new(&self, leader: NodeId, asked: &LeaderRequest) -> bool {
-        let tell = match &asked.ask {
+        let (level, tell) = match &asked.ask {
             Ask::Send { position, send } if send.content.needs_level_2() => {
                 let (to, position) = (asked.user.clone(), *position);
-                Tell::Sent { to, position, result: Err(Refusal::Upgrading) }
+                (2, Tell::Sent { to, position, result: Err(Refusal::Upgrading) })
             }
-            Ask::Question {
-                request,
-                question:
+            Ask::Question { request, question } => {
+                let level = match question {
                     Question::EraseMessage { .. }
                     | Question::Subscribe { .. }
                     | Question::EndSubscription(_)
                     | Question::Signal(_)
-                    | Question::ChangeMap(_),
-            } => Tell::Answer { request: *request, answer: Err(Refusal::Upgrading) },
+                    | Question::ChangeMap(_) => 2,
+                    Question::Keys(call) => call.level(),
+                    _ => return false,
+                };
+                (level, Tell::Answer { request: *request, answer: Err(Refusal::Upgrading) })
+            }
             _ => return false,
         };
-        let is_too_new = !self.levels().may_know(leader, 2);
+        let is_too_new = !self.levels().may_know(leader, level);
         if is_too_new {
             self.tell(self.me(), ToSession { session: asked.session, tell });
         }

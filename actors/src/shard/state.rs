@@ -314,9 +314,13 @@ impl State {
             | Change::Connect { epoch, .. }
             | Change::LogIn { epoch, .. }
             | Change::Open { epoch }
-            | Change::Keys { call: keys::Call::Append(_) | keys::Call::Replace { .. }, epoch }
-                if !self.knows(&user) =>
-            {
+            | Change::Keys {
+                call:
+                    keys::Call::Append(_)
+                    | keys::Call::Replace { .. }
+                    | keys::Call::ReplaceWithLong { .. },
+                epoch,
+            } if !self.knows(&user) => {
                 self.create(&user, *epoch);
             }
             Change::Group { call, epoch, .. }

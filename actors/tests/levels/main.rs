@@ -37,7 +37,10 @@ type Log = (Vec<Vec<u8>>, Vec<u64>);
 type Disk = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Logs and samples of each released level, from level 1 on.
-const RELEASED: [(&[u8], &str); 1] = [(include_bytes!("level-1.log"), include_str!("level-1.txt"))];
+const RELEASED: [(&[u8], &str); 2] = [
+    (include_bytes!("level-1.log"), include_str!("level-1.txt")),
+    (include_bytes!("level-2.log"), include_str!("level-2.txt")),
+];
 
 /// Returns each level with its logs and samples: those of the releases, and the newest one.
 fn levels() -> Vec<(u8, Vec<Log>, String)> {
@@ -46,9 +49,9 @@ fn levels() -> Vec<(u8, Vec<Log>, String)> {
         (level, codec::decode_whole(log).unwrap(), samples.to_owned())
     };
     let mut levels: Vec<_> = released.map(read).collect();
-    if levels.len() < usize::from(NEWEST) {
-        levels.push((NEWEST, recording::logs(NEWEST, ENTRIES), recording::samples(NEWEST)));
-    }
+    let unreleased = (1..=NEWEST).skip(RELEASED.len());
+    let record = |level| (level, recording::logs(level, ENTRIES), recording::samples(level));
+    levels.extend(unreleased.map(record));
     levels
 }
 
@@ -67,7 +70,7 @@ fn apply(state: &mut State, entry: &[u8]) {
 #[test]
 fn a_recorded_log_leads_to_the_same_state() {
     for (level, logs, samples) in levels() {
-        if level == NEWEST && std::env::var_os("ROOKERY_RECORD").is_some() {
+        if usize::from(level) > RELEASED.len() && std::env::var_os("ROOKERY_RECORD").is_some() {
             let file = format!("{}/tests/levels/level-{level}", env!("CARGO_MANIFEST_DIR"));
             std::fs::write(format!("{file}.log"), codec::encode(&logs)).unwrap();
             std::fs::write(format!("{file}.txt"), samples).unwrap();

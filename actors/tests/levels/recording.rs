@@ -14,7 +14,7 @@ use actors::ids::{
 use actors::mailbox::change::Change;
 use actors::mailbox::rules::Policy;
 use actors::message::group::{Call, LinkHash, Posters};
-use actors::message::{Content, Extra, Send, people};
+use actors::message::{Content, Extra, Send, keys, people};
 use actors::packet::{Enclosed, Envelope, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
@@ -120,6 +120,25 @@ fn access_calls() -> [Call; 4] {
     [all, admins, Call::Link(Some(link)), Call::Join(link)]
 }
 
+/// Returns the changes of a key directory that a level knows.
+fn key_changes(level: u8) -> Vec<Change> {
+    let device = DeviceId::parse("phone").unwrap();
+    let package = |text: &str| keys::Package::from(text.as_bytes());
+    let first = format!(
+        "rookery device 1\nuser ann\nn 1\nbefore {:064}\nadd phone ed25519:AAAA\nsign phone AAAA\n",
+        0
+    );
+    let (single, last) = (vec![package("one"), package("two")], package("last"));
+    let calls = [
+        keys::Call::Append(first.into()),
+        keys::Call::Replace { device: device.clone(), single: single.clone(), last: last.clone() },
+        keys::Call::Take { request: 7, except: None },
+        keys::Call::ReplaceWithLong { device, single, last, long: package("long") },
+    ];
+    let known = calls.into_iter().filter(|call| call.level() <= level);
+    known.map(|call| Change::Keys { call, epoch: Epoch::new(BEGIN, 6) }).collect()
+}
+
 /// Returns a message. Some are repeated, and some reuse the id of another one.
 fn message(chance: &mut Chance, wall: Timestamp, sent: &mut u64) -> (UserId, Change) {
     let to = chance.user();
@@ -211,6 +230,11 @@ fn run(level: u8, entries: usize) -> Vec<Shard> {
         let change = Change::Group { by: user("ann"), call, epoch };
         let at = usize::from(shard_of(&owner, SHARDS).0);
         shards[at].apply(wall, Duration::ZERO, vec![Command::Mailbox(owner, change)]);
+    }
+    let directory = UserId::of_keys(&user("ann"));
+    for change in key_changes(level) {
+        let commands = vec![Command::Mailbox(directory.clone(), change)];
+        shards[usize::from(shard_of(&directory, SHARDS).0)].apply(wall, Duration::ZERO, commands);
     }
     while shards.iter().any(|shard| shard.log.0.len() < entries) {
         let step = if chance.one_in(300) { 40 * 3_600_000 } else { chance.below(1_800_000) };
@@ -305,6 +329,7 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
         changes.push(Change::EndSubscription("{}".into()));
     }
     changes.extend(people.map(Change::People));
+    changes.extend(key_changes(level));
     let changes = changes.into_iter().map(|change| Command::Mailbox(bob.clone(), change));
     let mut commands: Vec<Command> = changes.collect();
     commands.push(Command::Taken { by: ShardId(1), upto: 70_000 });

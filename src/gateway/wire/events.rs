@@ -131,7 +131,9 @@ impl From<Answer> for Body {
             | Answer::Credentials(_)
             | Answer::DeviceChain(_)
             | Answer::KeysLeft(_)
+            | Answer::KeysLeftWithLong(..)
             | Answer::Keys(_)
+            | Answer::KeysWithLong(_)
             | Answer::Sessions(_)
             | Answer::Access(_)
             | Answer::Cids { .. }

@@ -81,6 +81,10 @@ impl Played {
 }
 
 impl Backend for Played {
+    fn now(&self) -> Timestamp {
+        actors::clock::wall()
+    }
+
     fn ask<'a>(
         &'a self,
         user: &'a UserId,

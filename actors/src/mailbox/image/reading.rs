@@ -57,7 +57,13 @@ impl Optional {
             return Ok(Self::default());
         }
         let (subscriptions, rest) = codec::decode_start(bytes)?;
-        let keys = if rest.is_empty() { KeyDirectory::default() } else { codec::decode(rest)? };
+        if rest.is_empty() {
+            return Ok(Self { subscriptions, ..Self::default() });
+        }
+        let (mut keys, rest): (KeyDirectory, _) = codec::decode_start(rest)?;
+        if !rest.is_empty() {
+            keys.long = codec::decode(rest)?;
+        }
         Ok(Self { subscriptions, keys })
     }
 }

@@ -33,17 +33,28 @@ impl ShardLeader {
         (user, question): &(UserId, Question),
     ) -> Result<Answer, Refusal> {
         let mailbox = replica.state().mailbox(user).ok_or(Refusal::NotFound)?;
+        let (directory, knows_long) = (mailbox.keys(), replica.state().level() >= keys::LONG_LEVEL);
         Ok(match question {
             Question::Blocked => Answer::Blocked(mailbox.blocked()),
             Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
             Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),
             Question::Settings => Answer::Settings(mailbox.settings()),
             Question::Profile { by } => Answer::Profile(Box::new(mailbox.profile_for(by))),
-            Question::DeviceChain => Answer::DeviceChain(mailbox.keys().chain().to_vec()),
-            Question::KeysLeft(device) => Answer::KeysLeft(mailbox.keys().left(device)),
+            Question::DeviceChain => Answer::DeviceChain(directory.chain().to_vec()),
+            Question::KeysLeft(device) if knows_long => {
+                Answer::KeysLeftWithLong(directory.left(device), directory.long(device).is_some())
+            }
+            Question::KeysLeft(device) => Answer::KeysLeft(directory.left(device)),
             Question::KeysTaken(request) => {
-                let taken = mailbox.keys().taken(*request).ok_or(Refusal::Unavailable)?;
-                Answer::Keys(taken.clone())
+                let taken = directory.taken(*request).ok_or(Refusal::Unavailable)?.clone();
+                if !knows_long {
+                    return Ok(Answer::Keys(taken));
+                }
+                let with_long = taken.into_iter().map(|(device, package)| {
+                    let long = directory.long(&device).cloned();
+                    (device, package, long)
+                });
+                Answer::KeysWithLong(with_long.collect())
             }
             _ => Answer::Done,
         })
