@@ -47,6 +47,7 @@ export function startEncryption(chat) {
     // Settings such as pinned conversations are for all devices of the user, also for those without approval.
     close: async (conv, content) => (content.kind === ".state" ? content : (await starting).close(conv, content)),
     open: (message) => open(starting, message),
+    ready: starting,
   };
   return seal;
 }

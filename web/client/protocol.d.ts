@@ -809,6 +809,8 @@ export type DeviceChainResponse = {
 export type DeviceKey = {
   /** Name of the device. */
   device: DeviceId;
+  /** Long-lived package of the device, in Base64. Use it only if `package` is not valid. */
+  long?: string;
   /** The package, in Base64. */
   package: string;
 };
@@ -890,6 +892,10 @@ export type Kept = {
 export type KeysLeftResponse = {
   /** Whether the device has a package for the time after these. */
   last: boolean;
+  /** Whether the device has a long-lived package. Missing while the cluster cannot store one. */
+  long?: boolean;
+  /** Cluster clock, in milliseconds since the Unix epoch. Only with the parameter `time`. */
+  server_time_ms?: number;
   /** Number of packages that were not given out. */
   single: number;
 };
@@ -1016,6 +1022,8 @@ export type RegisterRequest = {
 export type ReplaceKeysRequest = {
   /** Package that is given out whenever no other is left. */
   last: string;
+  /** Package with a longer lifetime, for times when the others have expired. Send it only if the supply of the device has the field `long`. An upload without it deletes the stored one. */
+  long?: string | null;
   /** Packages that are given out once each: at most 32, in Base64, of at most 4 KiB. */
   single: string[];
 };
@@ -1068,6 +1076,8 @@ export type StoredFile = {
 export type TakeKeysResponse = {
   /** One package of each device in the device chain. Devices without packages are missing. */
   keys: DeviceKey[];
+  /** Cluster clock, for the lifetimes of packages, in milliseconds since the Unix epoch. */
+  server_time_ms: number;
 };
 
 /** Access token of a user. */
@@ -1283,6 +1293,8 @@ export interface Calls {
   "GET /v1/devices/{device}/keys": { given: {
     /** Name of the device. */
     device: DeviceId;
+    /** `true` adds the cluster clock to the answer, for the lifetimes of new packages. */
+    time?: boolean;
   }; ok: KeysLeftResponse };
   /** Replaces the key packages of one of the caller's devices. */
   "PUT /v1/devices/{device}/keys": { given: {

@@ -12,8 +12,12 @@ const HIDDEN = { kind: ".sealed", body: "" };
 /** Age from which an erased message that this device has never had can be a story: a day, less the difference of clocks. */
 const STORY_OVER = 23 * 3_600_000;
 
-/** Last encryption of each conversation. Its messages are encrypted one after another. @type {Map<string | undefined, Promise<unknown>>} */
-const previous = new Map();
+/**
+ * Last encryption of each conversation of a chat. Its messages are encrypted one after another.
+ *
+ * @type {WeakMap<Client, Map<string | undefined, Promise<unknown>>>}
+ */
+const turns = new WeakMap();
 
 /**
  * Encrypts a message of the outbox, stores the result, and submits it. The caller imports this file for each message, and
@@ -23,6 +27,9 @@ const previous = new Map();
  */
 export function close(chat, cid, leader) {
   const conv = chat.data.tables.outbox.get(cid)?.conv;
+  const previous = turns.get(chat) ?? new Map();
+  turns.set(chat, previous);
+  /** @type {Promise<unknown>} */
   const last = previous.get(conv) ?? Promise.resolve();
   previous.set(conv, last.then(() => encrypt(chat, oldest(chat, conv) ?? cid)).then((row) => row && leader.submit(row)));
 }
@@ -35,7 +42,8 @@ function oldest({ data }, conv) {
 }
 
 /** Returns the row to send, if the user has not withdrawn it. @param {Client} chat @param {string} cid */
-async function encrypt({ options: { seal }, data }, cid) {
+async function encrypt(chat, cid) {
+  const { options: { seal }, data } = chat;
   const { outbox } = data.tables;
   const wanted = outbox.get(cid);
   // After a new login, a message can be submitted again while it waits here.
@@ -46,6 +54,8 @@ async function encrypt({ options: { seal }, data }, cid) {
     const { conv, kind = "", body = "" } = wanted;
     result = { sealed: await seal.close(conv, { kind, body }) };
   } catch (error) {
+    // The end of the chat has interrupted the encryption. The next start repeats it.
+    if (!chat.leader || chat.data !== data) return;
     const { message: reason = error, isDowngrade } = Object(error);
     result = { refusal: { code: "unavailable", message: `the message was not encrypted: ${reason}`, isDowngrade } };
   }
@@ -61,7 +71,8 @@ async function encrypt({ options: { seal }, data }, cid) {
  * Decrypts received messages in their order. A message that cannot be decrypted stays as it is.
  *
  * The encryption can keep copies of contents. The event `confirmed` has an own message as the nodes have it, and `erased`
- * the id of a message whose copies must be deleted.
+ * the id of a message whose copies must be deleted. `regrouped` has a change of a group, and `placed` an own message to a
+ * group, both in the order of the log.
  *
  * @param {Client} chat
  * @param {(Row | Frame)[]} received Messages, or events of the log.
@@ -71,13 +82,15 @@ export async function open(chat, received, areRows) {
   const { options: { seal }, data, user } = chat;
   for (const entry of received) {
     const { ev, d: row = entry } = /** @type {Frame} */ (areRows ? {} : entry);
-    if (ev === "erased") chat.emit(ev, row.mid);
+    if (ev === "erased") await tell(chat, ev, row.mid);
+    if (ev === "group") await tell(chat, "regrouped", row);
     // A message to oneself also arrives as `sent`.
     if (ev && ev !== "sent" && (ev !== "message" || row.from === user)) continue;
     // The outbox has the content. A node must not get any other message past the encryption by naming a `cid`.
     const written = ev === "sent" && data.tables.outbox.get(row.cid ?? "");
     if (written) {
-      chat.emit("confirmed", { ...row, ...written.sealed, from: user });
+      await tell(chat, "confirmed", { ...row, ...written.sealed, from: user });
+      if (row.conv[0] === "g") await tell(chat, "placed", row);
       continue;
     }
     if (row.erased) {
@@ -96,7 +109,22 @@ export async function open(chat, received, areRows) {
     } catch (error) {
       console.warn("rookery: cannot decrypt a message:", error);
     }
+    if (ev === "sent" && row.conv[0] === "g") await tell(chat, "placed", row);
   }
+}
+
+/**
+ * Tells the encryption of an event of the log, and waits until it has stored the consequences. After the acknowledgement, no
+ * node sends the event again.
+ *
+ * @param {Client} chat @param {string} event @param {unknown} value
+ */
+async function tell(chat, event, value) {
+  await chat.options.seal?.ready;
+  /** @type {Promise<unknown>[]} */
+  const tasks = [];
+  chat.emit(event, value, (/** @type {Promise<unknown>} */ task) => tasks.push(task));
+  await Promise.all(tasks).catch((error) => console.warn(`rookery: the encryption cannot store the event ${event}:`, error));
 }
 
 /**

@@ -11,6 +11,7 @@ import { CONTENT_MAX, KEEP_FOR } from "./streams.js";
 /** @import { Client } from "../../client/chat.js" */
 /** @import { History } from "../../client/history.js" */
 /** @import { Row } from "../../client/kinds.js" */
+/** @import { ClusterClock } from "./clock.js" */
 /** @import { Content } from "./contents.js" */
 /** @import { Earlier, Wanted } from "./missing.js" */
 /** @import { Change, Vault } from "./vault.js" */
@@ -26,12 +27,14 @@ export class Accepting {
   #grown = new Set();
   #chat;
   #vault;
+  #clock;
   #me;
 
-  /** @param {Client} chat @param {Vault} vault @param {string} me */
-  constructor(chat, vault, me) {
+  /** @param {Client} chat @param {Vault} vault @param {ClusterClock} clock @param {string} me */
+  constructor(chat, vault, clock, me) {
     this.#chat = chat;
     this.#vault = vault;
+    this.#clock = clock;
     this.#me = me;
   }
 
@@ -72,7 +75,7 @@ export class Accepting {
         this.#grown.add(message.conv);
       } else {
         // The chat asks for the content when it loads the message.
-        const until = Date.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
+        const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
         changes.push({ table: "contents", key: [mid, from], row: { by: from, kind, body } }, endRow([mid, from], until));
         return;
       }

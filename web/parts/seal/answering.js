@@ -3,7 +3,7 @@
 import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./missing.js";
 import { storeText } from "./files.js";
 import { readable } from "./rows.js";
-import { CONTENT_MAX, groupRows, streamOf } from "./streams.js";
+import { CONTENT_MAX, expiredGroupRows, streamOf } from "./streams.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
@@ -63,7 +63,7 @@ export class Answering {
     const recent = new Set((await this.#vault.all("given", from)).filter((row) => row.at > now - AGAIN).map(({ mid }) => mid));
     const mids = question.mids.filter((mid) => !recent.has(mid) && !(from === me && this.#isSent(mid, at)));
     const streams = new Set([streamOf(me, `u:${from}`, me)]);
-    const messages = (await Promise.all(mids.map((mid) => this.#find({ from, conv }, mid, now, streams)))).flatMap((found) => found ?? []);
+    const messages = (await Promise.all(mids.map((mid) => this.#find({ from, conv }, mid, streams)))).flatMap((found) => found ?? []);
     if (from === me) await this.#addStored(messages, mids);
     if (!messages.length) return;
     await this.#renewSoon(streams);
@@ -81,21 +81,21 @@ export class Answering {
   #renewSoon(streams) {
     return this.#vault.locked(async () => {
       const rows = (await Promise.all([...streams].map((stream) => this.#vault.all("groups", stream)))).flat();
-      await this.#vault.write(groupRows(rows.map((row) => ({ ...row, since: 0 }))));
+      await this.#vault.write(expiredGroupRows(rows));
     });
   }
 
   /**
    * Returns a message that the user may have, and adds its stream.
    *
-   * @param {{ from: string, conv: Conv }} question @param {string} mid @param {number} now @param {Set<string>} streams
+   * @param {{ from: string, conv: Conv }} question @param {string} mid @param {Set<string>} streams
    * @returns {Promise<Earlier | undefined>}
    */
-  async #find(question, mid, now, streams) {
+  async #find(question, mid, streams) {
     const { key } = await this.#vault.get("mids", mid) ?? {};
     /** @type {ContentRow | undefined} */
     const row = key && await this.#vault.get("contents", key);
-    if (!row || !isFor(question, this.#device.user, row, now)) return;
+    if (!row || !isFor(question, this.#device.user, row, this.#directory.clock.now())) return;
     streams.add(row.stream);
     return { mid, kind: row.kind, body: row.body };
   }
@@ -105,7 +105,7 @@ export class Answering {
     const missing = new Set(mids);
     for (const { mid } of messages) missing.delete(mid);
     if (!missing.size) return;
-    for await (const page of readable(this.#chat)) {
+    for await (const page of readable(this.#chat, this.#directory.clock.now())) {
       messages.push(...page.filter(({ mid }) => missing.delete(mid)));
       if (!missing.size) return;
     }
@@ -123,7 +123,7 @@ export class Answering {
     if (at + ALL_EVERY > Date.now()) return at + ALL_EVERY;
     const pages = [];
     let isAnswered = false;
-    for await (const page of readable(this.#chat)) {
+    for await (const page of readable(this.#chat, this.#directory.clock.now())) {
       const rest = page.filter(({ mid }) => !this.#isSent(mid, asked));
       isAnswered ||= rest.length < page.length;
       pages.push(new Blob(rest.map(lineOf)));

@@ -21,12 +21,12 @@ export const EARLIER = ".earlier";
 /**
  * Returns the rows to write for a content.
  *
- * @param {string} body Encrypted body. @param {ContentRow} row @param {number} [expires] @returns {Promise<Change[]>}
+ * @param {string} body Encrypted body. @param {ContentRow} row @param {number} now @param {number} [expires] @returns {Promise<Change[]>}
  */
-export async function contentRows(body, row, expires = Infinity) {
+export async function contentRows(body, row, now, expires = Infinity) {
   const key = await hashOf(body);
   const until = expires < Infinity ? expires : undefined;
-  return [{ table: "contents", key, row: { ...row, ...row.kind === EARLIER && { body: "" }, until } }, endRow(key, Math.min(expires, Date.now() + KEEP_FOR)), ...midRows(key, row.mid)];
+  return [{ table: "contents", key, row: { ...row, ...row.kind === EARLIER && { body: "" }, until } }, endRow(key, Math.min(expires, now + KEEP_FOR)), ...midRows(key, row.mid)];
 }
 
 /** Row that deletes a content at the end of its time. @param {Key} key @param {number} until @returns {Change} */

@@ -4,17 +4,14 @@ import { live } from "../../client/live.js";
 import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./chain.js";
 import { insist } from "./directory.js";
 import { hashOf } from "./encoding.js";
-import { createPackage } from "./mls.js";
 import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
-import { KEEP_FOR } from "./streams.js";
+import { Supply } from "./supply.js";
 
 /** @import { Events, Refusal } from "../../client/rookery.js" */
 /** @import { Keys } from "./chain.js" */
 /** @import { Devices, Directory } from "./directory.js" */
-/** @import { OwnPackage } from "./mls.js" */
 /** @import { DeviceState } from "./seal.js" */
 /** @import { Vault } from "./vault.js" */
-/** Stored key package. `since`: time of its creation. @typedef {OwnPackage & { isLast: boolean, since: number }} PackageRow */
 /** Request of a device to be approved. @typedef {{ device: string, key: string, text: string, at: number }} RequestRow */
 
 /** Kind of the message by which a device asks the others for approval. Its body is an entry of the device chain. */
@@ -34,11 +31,8 @@ const ALONE_AFTER = 1_500;
 const REPEAT_WAIT = 30_000;
 /** Entries that a visitor of a public account tries to append in one look. */
 const VISITOR_ATTEMPTS = 6;
-/** Single-use key packages: number after an upload, and number below which more are uploaded. */
-const PACKAGES = 8;
-const PACKAGES_MIN = 4;
-/** Age at which the last-resort package is replaced. */
-const RENEW_AFTER = 7 * DAY;
+/** Age from which a request for approval is ignored. */
+const REQUEST_FOR = 7 * DAY;
 
 export class OwnDevice {
   state = live(/** @type {DeviceState} */ ({ state: "starting" }));
@@ -78,6 +72,7 @@ export class OwnDevice {
     this.#vault = vault;
     this.#directory = directory;
     this.#isPublic = isPublic;
+    this.supply = new Supply(this, vault, directory);
     this.started = this.#start();
   }
 
@@ -160,7 +155,7 @@ export class OwnDevice {
       this.#waitingSince = isActive ? 0 : this.#waitingSince || Date.now();
       wait = isActive ? CHECK_EVERY : Date.now() < this.#waitingSince + LATER ? LOOK_EVERY : LATER_EVERY;
       if (isActive) {
-        await this.refill();
+        await this.supply.refill();
         await this.#show({ state: "active" });
         await this.#removeUnlisted();
       }
@@ -271,27 +266,7 @@ export class OwnDevice {
 
   /** A key package was used up. */
   used() {
-    this.refill().catch((error) => this.isOver || console.warn("rookery: cannot upload new keys:", error));
-  }
-
-  /** Uploads key packages if the cluster has few, or if the last one is old. */
-  async refill() {
-    const { device } = this;
-    const { single, last } = await insist(() => this.#directory.call("GET /v1/devices/{device}/keys", { device }));
-    const now = Date.now();
-    /** @type {PackageRow[]} */
-    const rows = await this.#vault.all("packages");
-    const present = rows.filter(({ isLast }) => isLast).sort((a, b) => b.since - a.since)[0];
-    const isFresh = last && present?.since > now - RENEW_AFTER;
-    if (isFresh && single >= PACKAGES_MIN) return;
-    const create = async (/** @type {boolean} */ isLast) => ({ ...await createPackage(this.id, this.keys, now), isLast, since: now });
-    const added = await Promise.all(Array.from({ length: PACKAGES }, () => create(false)));
-    const next = isFresh ? present : await create(true);
-    // Messages can still arrive that were encrypted with the old one.
-    const old = isFresh ? [] : rows.filter(({ isLast, until }) => isLast && until > now + KEEP_FOR)
-      .map((row) => ({ ...row, until: now + KEEP_FOR }));
-    await this.#vault.write([...added, next, ...old].map((row) => ({ table: "packages", key: row.ref, row })));
-    await this.#directory.call("PUT /v1/devices/{device}/keys", { device, single: added.map(({ value }) => value), last: next.value });
+    this.supply.refill().catch((error) => this.isOver || console.warn("rookery: cannot upload new keys:", error));
   }
 
   // Other devices
@@ -301,7 +276,11 @@ export class OwnDevice {
     const entry = readEntry(body);
     const { user, verb, device, key } = entry;
     const isOwn = from === this.user && conv === `u:${from}` && user === from && verb === "add";
-    if (!isOwn || device === this.device || at < Date.now() - RENEW_AFTER) return;
+    if (!isOwn || device === this.device) return;
+    const isOld = () => at < this.#directory.clock.now() - REQUEST_FOR;
+    // The clock of this device may have been changed since the last reading.
+    if (isOld()) await insist(() => this.supply.read());
+    if (isOld()) return;
     const old = await this.#vault.get("requests", device);
     if (old?.at > at) return;
     await this.#vault.write([{ table: "requests", key: device, row: { device, key, text: body, at } }]);
@@ -310,6 +289,7 @@ export class OwnDevice {
 
   /** Shows the stored state of this device, and the devices that wait for approval. */
   async show() {
+    await this.#directory.clock.load();
     const { device: present, ...state } = await this.#vault.get("self", "state") ?? {};
     if (present === this.device) {
       // Another tab can have renewed them.

@@ -1,6 +1,7 @@
 // Directory: the device chains of all users, as the nodes serve them and as this device trusts them.
 
 import { continues, devicesOf } from "./chain.js";
+import { ClusterClock } from "./clock.js";
 import { random, toHex } from "./encoding.js";
 import { limiter } from "./limiter.js";
 
@@ -73,6 +74,7 @@ export class Directory {
     this.#vault = vault;
     /** Makes any call of the HTTP API. */
     this.call = call;
+    this.clock = new ClusterClock(vault);
   }
 
   /** @param {string} user @returns {Promise<Devices | undefined>} */
@@ -121,7 +123,8 @@ export class Directory {
 
   /** Time since the last answer of a node. @param {string} user @param {Devices} [known] */
   #ageOf(user, known) {
-    return Date.now() - (known?.at ?? this.#without.get(user) ?? 0);
+    // A clock that was set back must not keep a chain from being loaded again.
+    return Math.abs(Date.now() - (known?.at ?? this.#without.get(user) ?? 0));
   }
 
   /** @param {string} user @param {Devices} [known] */

@@ -6,6 +6,7 @@ import { Answering } from "./answering.js";
 import { readEntry } from "./chain.js";
 import { insist } from "./directory.js";
 import { random, toHex } from "./encoding.js";
+import { Memberships } from "./memberships.js";
 import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./missing.js";
 import { countDevices } from "./public-account.js";
 import { readableContent } from "./rows.js";
@@ -70,7 +71,8 @@ export class EarlierMessages {
     this.#vault = vault;
     this.#directory = directory;
     this.#sending = sending;
-    this.#accepting = new Accepting(chat, vault, device.user);
+    this.#accepting = new Accepting(chat, vault, directory.clock, device.user);
+    this.memberships = new Memberships(vault, device.user);
     this.#answering = new Answering(chat, device, vault, directory, (conv, content) => this.#post(conv, content));
     device.state.subscribe(({ state }) => { if (state === "active") this.look(); });
   }
@@ -97,7 +99,8 @@ export class EarlierMessages {
 
   /** Handles questions and answers, and asks for missing messages. @param {number} [wait] */
   look(wait = 0) {
-    const at = Date.now() + Math.min(wait, LOOK_EVERY);
+    // This clock runs like the timer, also when the user sets the clock of the device.
+    const at = performance.now() + Math.min(wait, LOOK_EVERY);
     if (at >= this.#lookAt || this.#device.isOver) return;
     this.#lookAt = at;
     clearTimeout(this.#timer);
@@ -105,7 +108,7 @@ export class EarlierMessages {
       this.#lookAt = Infinity;
       // One tab at a time does this.
       this.#vault.alone("earlier", () => this.#work());
-    }, at - Date.now());
+    }, at - performance.now());
   }
 
   stop() {
@@ -224,7 +227,7 @@ export class EarlierMessages {
     const question = await this.#question();
     const given = {
       now: Date.now(), hasOthers: countDevices(await this.#directory.known(user)) > 1,
-      allSince: question && question.state !== "done" ? question.at : undefined,
+      allSince: question && question.state !== "done" ? question.at : undefined, isApart: await this.memberships.separation(),
     };
     /** @type {Wanted[]} */
     const rows = [];
@@ -235,13 +238,14 @@ export class EarlierMessages {
     const { questions, next } = questionsOf(rows, user, given);
     const asked = new Set(questions.flatMap(({ mids }) => mids));
     if (!asked.size) return next;
-    const changed = rows.filter(({ mid }) => asked.has(mid)).map((row) => ({ ...row, tries: row.tries + 1, at: given.now }));
-    await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
     for (const { conv, mids } of questions) {
       // For example, the keys of a contact are new, and the user has not agreed.
       await this.#post(conv, { kind: MISSING, body: JSON.stringify({ mids }) })
         .catch((error) => console.warn("rookery: cannot ask for missing messages:", error));
     }
+    // A question counts only now, because the page can close before it has left.
+    const changed = rows.filter(({ mid }) => asked.has(mid)).map((row) => ({ ...row, tries: row.tries + 1, at: given.now }));
+    await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
     return Math.min(next, given.now + RETRY_AFTER);
   }
 

@@ -58,11 +58,12 @@ export const isWanted = ({ kind, body = "", reply_to: target, ttl_s: ttl }) =>
  * Returns the questions that are due, and the time of the next one.
  *
  * @param {readonly Wanted[]} rows @param {string} me
- * @param {{ now: number, hasOthers: boolean, allSince?: number }} given `hasOthers`: whether the user has other devices.
- *   `allSince`: time of an open question for all messages.
+ * @param {{ now: number, hasOthers: boolean, allSince?: number, isApart?: (conv: Conv, user: string) => boolean }} given
+ *   `hasOthers`: whether the user has other devices. `allSince`: time of an open question for all messages. `isApart`: whether
+ *   a question in a group would not reach a user.
  * @returns {{ questions: { conv: Conv, mids: string[] }[], next: number }}
  */
-export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity }) {
+export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity, isApart }) {
   /** @type {Map<Conv, string[][]>} */
   const convs = new Map();
   let next = Infinity;
@@ -74,7 +75,7 @@ export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity }) 
       next = Math.min(next, due);
       continue;
     }
-    const to = isOwn ? /** @type {Conv} */ (`u:${me}`) : conv;
+    const to = isOwn || isApart?.(conv, from) ? /** @type {Conv} */ (`u:${from}`) : conv;
     const parts = convs.get(to) ?? [[]];
     convs.set(to, parts);
     if (parts[parts.length - 1].length === IDS) parts.push([]);
@@ -143,8 +144,8 @@ export const turnOf = (devices, own, asking) =>
   Math.max(0, devices.filter((device) => device !== asking).sort().indexOf(own)) * TURN;
 
 /**
- * Whether a device hands out a message. Another user gets only the messages that the user of this device has sent to this
- * conversation, and in a group only those from the time of the membership.
+ * Whether a device hands out a message. Another user gets only the messages that the user of this device has sent to
+ * that user, or to a group in the time of that user's membership.
  *
  * @param {{ from: string, conv: Conv }} question @param {string} me
  * @param {Pick<ContentRow, "kind" | "stream" | "users" | "until">} message @param {number} now
@@ -152,8 +153,10 @@ export const turnOf = (devices, own, asking) =>
 export function isFor({ from, conv }, me, { kind, stream, users, until = Infinity }, now) {
   if (isInternal(kind) || until <= now) return false;
   if (from === me) return true;
-  if (conv[0] === "g") return stream === conv && !!users?.includes(from);
-  return conv === `u:${from}` && stream === `${me}>${from}`;
+  const isDirect = conv === `u:${from}`;
+  // After one of both has left the group, the question comes directly.
+  if (stream.startsWith("g:")) return (isDirect || stream === conv) && !!users?.includes(from);
+  return isDirect && stream === `${me}>${from}`;
 }
 
 /** Whether an answer counts: that of the own user, or of the sender. @param {string} answering @param {string} me @param {string} sender */

@@ -4,25 +4,28 @@
 // and only the keys of its messages remain. Each member has its own ones, so that a message changes little, also in a
 // group of hundreds.
 
-import { createCommit } from "ts-mls/createCommit.js";
-import { createGroup, joinGroup as join } from "ts-mls/clientState.js";
+import { createGroupInfoWithRatchetTree } from "ts-mls/createCommit.js";
+import { applyProposals, createGroup, joinGroup as join, nextEpochContext } from "ts-mls/clientState.js";
 import { encode } from "ts-mls/codec/tlsEncoder.js";
 import { getCiphersuiteFromName } from "ts-mls/crypto/ciphersuite.js";
 import { getCiphersuiteImpl } from "ts-mls/crypto/getCiphersuiteImpl.js";
 import { deriveTreeSecret } from "ts-mls/crypto/kdf.js";
-import { verifyFramedContentSignature } from "ts-mls/framedContent.js";
+import { createConfirmationTag, createContentCommitSignature, verifyFramedContentSignature } from "ts-mls/framedContent.js";
 import { decodeGroupContext, groupContextEncoder } from "ts-mls/groupContext.js";
 import {
   decodeKeyPackage, encodeKeyPackage, generateKeyPackageWithKey, makeKeyPackageRef, verifyKeyPackage,
 } from "ts-mls/keyPackage.js";
+import { initializeEpoch } from "ts-mls/keySchedule.js";
 import { decodeMlsMessage, encodeMlsMessage } from "ts-mls/message.js";
 import { protectApplicationData } from "ts-mls/messageProtection.js";
 import {
   decodePrivateMessageContent, decryptSenderData, privateContentAADEncoder, toAuthenticatedContent,
 } from "ts-mls/privateMessage.js";
-import { deriveKey, deriveNonce } from "ts-mls/secretTree.js";
+import { createSecretTree, deriveKey, deriveNonce } from "ts-mls/secretTree.js";
 import { emptyPskIndex } from "ts-mls/pskIndex.js";
-import { decryptGroupInfo, decryptGroupSecrets } from "ts-mls/welcome.js";
+import { treeHashRoot } from "ts-mls/treeHash.js";
+import { leafWidth, toLeafIndex } from "ts-mls/treemath.js";
+import { decryptGroupInfo, decryptGroupSecrets, encryptGroupInfo, encryptGroupSecrets } from "ts-mls/welcome.js";
 import { ratchetTreeFromExtension } from "ts-mls/groupInfo.js";
 import { fromBase64, textOf, toBase64, toHex, utf8 } from "./encoding.js";
 import { withPauses } from "./pauses.js";
@@ -47,7 +50,8 @@ import { withPauses } from "./pauses.js";
  * @typedef {{ id: string, context: string, senderSecret: string, leaf: number }} Group
  */
 /**
- * Key package of this device with its private keys. `ref` is the name by which a Welcome refers to it.
+ * Key package of this device with its private keys. `ref` is the name by which a Welcome refers to it, and `until` the end
+ * of its lifetime.
  *
  * @typedef {{ ref: string, value: string, init: string, leaf: string, until: number }} OwnPackage
  */
@@ -58,8 +62,12 @@ import { withPauses } from "./pauses.js";
  */
 
 const DAY = 86_400;
-/** Lifetime of a key package, in seconds. */
-const LIFETIME = 90 * DAY;
+/** Lifetime of a key package, in seconds before and after its creation. Older clients refuse more than 90 days. */
+const USUAL = { before: 3_600, after: 90 * DAY - 3_600 };
+/** The same for the long-lived package. Its early start is for libraries that compare it with a wrong clock. */
+const LONG = { before: 400 * DAY, after: 400 * DAY };
+/** Longest remaining lifetime that is accepted, in seconds. */
+const REMAINING_MAX = 430 * DAY;
 /** Skipped messages of one member whose keys are kept, and number of messages that can be missing in a row. */
 const SKIPPED = 1_000;
 const GAP = 10_000;
@@ -86,12 +94,12 @@ function read(decode, text) {
 const idOf = (credential) => (credential.credentialType === "basic" ? textOf(credential.identity) : "");
 
 /** @param {string} id @param {Keys} keys @param {number} now In milliseconds. */
-async function generate(id, { publicKey, privateKey }, now) {
-  const from = BigInt(Math.floor(now / 1_000) - 3_600);
+async function generate(id, { publicKey, privateKey }, now, { before, after } = USUAL) {
+  const time = Math.floor(now / 1_000);
   return generateKeyPackageWithKey(
     { credentialType: "basic", identity: utf8(id) },
     { versions: ["mls10"], ciphersuites: [SUITE], extensions: [], proposals: [], credentials: ["basic"] },
-    { notBefore: from, notAfter: from + BigInt(LIFETIME) }, [],
+    { notBefore: BigInt(time - before), notAfter: BigInt(time + after) }, [],
     { signKey: fromBase64(privateKey), publicKey: fromBase64(publicKey) }, await suite(),
   );
 }
@@ -102,28 +110,29 @@ export const refOf = async (text) => toHex(await makeKeyPackageRef(read(decodeKe
 /**
  * Creates a key package of this device.
  *
- * @param {string} id @param {Keys} keys @param {number} now @returns {Promise<OwnPackage>}
+ * @param {string} id @param {Keys} keys @param {number} now @param {boolean} [isLong] @returns {Promise<OwnPackage>}
  */
-export async function createPackage(id, keys, now) {
-  const { publicPackage, privatePackage } = await generate(id, keys, now);
+export async function createPackage(id, keys, now, isLong) {
+  const lifetime = isLong ? LONG : USUAL;
+  const { publicPackage, privatePackage } = await generate(id, keys, now, lifetime);
   const value = toBase64(encodeKeyPackage(publicPackage));
   return {
     ref: await refOf(value), value, init: toBase64(privatePackage.initPrivateKey), leaf: toBase64(privatePackage.hpkePrivateKey),
-    until: now + LIFETIME * 1_000,
+    until: now + lifetime.after * 1_000,
   };
 }
 
 /**
- * Reads and checks the key package of another device.
+ * Reads and checks the key package of another device. Its lifetime may begin in the future: older clients use their own clock,
+ * and only the end limits the use of stolen keys.
  *
  * @param {string} text @param {number} now @returns {Promise<ForeignPackage>}
  */
 export async function readPackage(text, now) {
   const value = read(decodeKeyPackage, text);
   const { leafNode, cipherSuite } = value;
-  const { notBefore, notAfter } = leafNode.lifetime;
-  const time = BigInt(Math.floor(now / 1_000));
-  const isValid = cipherSuite === SUITE && notBefore <= time && time <= notAfter && notAfter - notBefore <= LIFETIME + DAY
+  const remaining = Number(leafNode.lifetime.notAfter) - now / 1_000;
+  const isValid = cipherSuite === SUITE && remaining > 0 && remaining <= REMAINING_MAX
     && await verifyKeyPackage(value, (await suite()).signature);
   if (!isValid) throw new Error("a key package is invalid");
   return { id: idOf(leafNode.credential), key: toBase64(leafNode.signaturePublicKey), value };
@@ -155,13 +164,47 @@ export async function create(groupId, id, keys, packages, now) {
   const { publicPackage, privatePackage } = await generate(id, keys, now);
   const state = await createGroup(utf8(groupId), publicPackage, privatePackage, [], cipherSuite);
   if (!packages.length) return stored(state);
-  const { newState, welcome } = await createCommit({ state, cipherSuite }, {
-    ratchetTreeExtension: true,
-    extraProposals: packages.map(({ value }) => ({ proposalType: "add", add: { keyPackage: value } })),
-  });
-  if (!welcome) throw new Error("no invitation for the other devices");
+  const { next, welcome } = await addMembers(state, packages.map(({ value }) => value));
   const message = encodeMlsMessage({ version: "mls10", wireformat: "mls_welcome", welcome });
-  return { ...stored(newState), welcome: toBase64(message) };
+  return { ...stored(next), welcome: toBase64(message) };
+}
+
+/**
+ * Adds all members to a new group, by a commit without a path (RFC 9420, section 12.4.1). The library's `createCommit` has the
+ * same steps, but compares the lifetimes with the clock of this device.
+ *
+ * @param {ClientState} state @param {Package[]} packages
+ */
+async function addMembers(state, packages) {
+  const cipherSuite = await suite();
+  const { hash, hpke, kdf, signature: signer } = cipherSuite;
+  const leafIndex = toLeafIndex(state.privatePath.leafIndex);
+  /** @type {import("ts-mls").ProposalOrRef[]} */
+  const proposals = packages.map((keyPackage) => ({ proposalOrRefType: "proposal", proposal: { proposalType: "add", add: { keyPackage } } }));
+  // With `false`, the library checks everything in the packages except their lifetimes.
+  const { tree, pskSecret } = await applyProposals(state, proposals, leafIndex, emptyPskIndex, false, cipherSuite);
+  const { signature, framedContent } = await createContentCommitSignature(
+    state.groupContext, "mls_private_message", { proposals, path: undefined }, { senderType: "member", leafIndex }, new Uint8Array(),
+    state.signaturePrivateKey, signer,
+  );
+  const groupContext = await nextEpochContext(
+    state.groupContext, "mls_private_message", framedContent, signature, await treeHashRoot(tree, hash), state.confirmationTag, hash,
+  );
+  const { keySchedule, joinerSecret, welcomeSecret, encryptionSecret } =
+    await initializeEpoch(state.keySchedule.initSecret, new Uint8Array(kdf.size), groupContext, pskSecret, kdf);
+  const tag = await createConfirmationTag(keySchedule.confirmationKey, groupContext.confirmedTranscriptHash, hash);
+  const info = await createGroupInfoWithRatchetTree(groupContext, tag, state, tree, [], cipherSuite);
+  const encryptedGroupInfo = await encryptGroupInfo(info, welcomeSecret, cipherSuite);
+  const secrets = await Promise.all(packages.map(async (each) => {
+    const key = await hpke.importPublicKey(each.initKey);
+    const { enc, ct } = await encryptGroupSecrets(key, encryptedGroupInfo, { joinerSecret, pathSecret: undefined, psks: [] }, hpke);
+    return { newMember: await makeKeyPackageRef(each, hash), encryptedGroupSecrets: { kemOutput: enc, ciphertext: ct } };
+  }));
+  const secretTree = await createSecretTree(leafWidth(tree.length), encryptionSecret, kdf);
+  return {
+    next: { ...state, groupContext, keySchedule, secretTree, ratchetTree: tree },
+    welcome: { cipherSuite: groupContext.cipherSuite, secrets, encryptedGroupInfo },
+  };
 }
 
 /**

@@ -52,7 +52,7 @@ export class Packages {
     }
     /** @type {PackagesRow[]} */
     const rows = await this.#vault.all("fetched", stream);
-    const kept = new Map(rows.filter(({ at }) => at > Date.now() - KEPT).map((row) => [row.user, row.packages]));
+    const kept = new Map(rows.filter(({ at }) => at > this.#directory.clock.now() - KEPT).map((row) => [row.user, row.packages]));
     let isOver = false;
     const loading = [...wanted].map(([user, keys]) =>
       this.#limited(async () => (isOver ? [] : this.#load(stream, user, keys, kept.get(user)))));
@@ -82,12 +82,14 @@ export class Packages {
    * @param {string[]} [kept] Packages that were loaded before.
    */
   async #load(stream, user, keys, kept = []) {
-    const usable = await read(kept, keys);
+    const { clock } = this.#directory;
+    const usable = await read(kept, keys, clock.now());
     if (usable.length === keys.size) return usable;
     const answer = await insist(() => this.#take(user));
-    const packages = answer.keys.map((key) => key.package);
-    await this.#vault.write([{ table: "fetched", key: [stream, user], row: { stream, user, at: Date.now(), packages } }]);
-    return read(packages, keys);
+    await clock.set(answer);
+    const packages = answer.keys.flatMap((key) => (key.long ? [key.package, key.long] : key.package));
+    await this.#vault.write([{ table: "fetched", key: [stream, user], row: { stream, user, at: clock.now(), packages } }]);
+    return read(packages, keys, clock.now());
   }
 
   /** Makes a request, and repeats it as often as the nodes ask for a pause. @param {string} user */
@@ -108,15 +110,19 @@ export class Packages {
   /** Records which devices have no package. @param {string[]} ids @param {ReadonlySet<string>} present */
   async #record(ids, present) {
     const known = new Map((await this.#vault.all("absent")).map((row) => [row.id, row]));
-    const now = Date.now();
+    const now = this.#directory.clock.now();
     await this.#vault.write(ids.filter((id) => known.has(id) || !present.has(id)).map((id) => ({
       table: "absent", key: id, row: present.has(id) ? undefined : { id, since: known.get(id)?.since ?? now, at: now },
     })));
   }
 }
 
-/** Returns the valid packages. Nodes can invent packages, but no keys of the device chain. @param {string[]} texts @param {ReadonlyMap<string, string>} keys */
-async function read(texts, keys) {
-  const found = await Promise.all(texts.map((text) => readPackage(text, Date.now()).catch(() => undefined)));
-  return found.flatMap((each) => (each && keys.get(each.id) === each.key ? each : []));
+/**
+ * Returns the first valid package of each device. Nodes can invent packages, but no keys of the device chain.
+ *
+ * @param {string[]} texts @param {ReadonlyMap<string, string>} keys @param {number} now
+ */
+async function read(texts, keys, now) {
+  const found = await Promise.all(texts.map((text) => readPackage(text, now).catch(() => undefined)));
+  return [...keys].flatMap(([id, key]) => found.find((each) => each?.id === id && each.key === key) ?? []);
 }

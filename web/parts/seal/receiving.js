@@ -72,7 +72,7 @@ export class Receiving {
       // The list of conversations and the log can bring a message at the same time.
       const stored = await storedContent(this.#vault, stream, body, mid);
       if (stored) return stored;
-      const now = Date.now();
+      const now = this.#directory.clock.now();
       /** @type {GroupRow[]} */
       const rows = await this.#vault.all("groups", stream);
       /** @type {Change[]} */
@@ -97,7 +97,7 @@ export class Receiving {
       const tasks = taskRows({ mid, conv, from }, device, content);
       await this.#vault.write([
         ...changes, ...senderRows(group.id, [device]),
-        ...await contentRows(body, { ...content, stream, mid, users }, at + ttl * 1_000), ...tasks,
+        ...await contentRows(body, { ...content, stream, mid, users }, now, at + ttl * 1_000), ...tasks,
       ]);
       if (!held) this.#device.used();
       if (tasks.length) this.#asked();

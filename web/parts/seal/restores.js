@@ -2,7 +2,7 @@
 //
 // The cluster may have lost invitations, key packages, entries of the device chain, and whole devices.
 
-import { groupRows } from "./streams.js";
+import { expiredGroupRows } from "./streams.js";
 
 /** @import { Client } from "../../client/chat.js" */
 /** @import { OwnDevice } from "./device.js" */
@@ -62,7 +62,7 @@ export class Restores {
     const own = await this.#directory.known(this.#device.user);
     /** @type {RestoreRow} */
     const row = { era, at: Date.now(), unseen: [...own?.active.keys() ?? []] };
-    await this.#vault.write([...groupRows(groups.map((group) => ({ ...group, since: 0 }))), { table: "self", key: "restore", row }]);
+    await this.#vault.write([...expiredGroupRows(groups), { table: "self", key: "restore", row }]);
     return true;
   }
 }

@@ -49,10 +49,9 @@ function earlierOf({ mid, kind, body, conv, from, at, seq, n, reply_to, client, 
 /**
  * Returns all readable messages of this device, page by page. Silent ones come after those that they are about.
  *
- * @param {Client} chat @returns {AsyncGenerator<Earlier[]>}
+ * @param {Client} chat @param {number} now @returns {AsyncGenerator<Earlier[]>}
  */
-export async function* readable({ data }) {
-  const now = Date.now();
+export async function* readable({ data }, now) {
   const earlier = (/** @type {Row[]} */ rows) => rows.flatMap((row) => earlierOf(row, now) ?? []);
   // The newest message of a conversation can be in the list alone.
   yield earlier([...data.tables.talks.values()].flatMap(({ last }) => last ?? []));

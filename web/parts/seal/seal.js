@@ -8,7 +8,7 @@ import { EncryptedConversations } from "./conversations.js";
 import { OwnDevice, REQUEST } from "./device.js";
 import { Directory } from "./directory.js";
 import { EarlierMessages } from "./earlier.js";
-import { expire } from "./expiry.js";
+import { Expiry } from "./expiry.js";
 import { Invitations } from "./invitations.js";
 import { queue } from "./limiter.js";
 import { Marks } from "./marks.js";
@@ -24,8 +24,6 @@ import { Vault } from "./vault.js";
 /** @import { Live } from "../../client/live.js" */
 /** @import * as seal from "./seal.js" */
 
-/** Interval in which old keys and the contents of disappeared messages are deleted, in milliseconds. */
-const EXPIRE_EVERY = 3_600_000;
 /** Age from which the keys of a conversation are loaded again when it is opened, in milliseconds. */
 const OPENED = 60_000;
 /** Time in which several changes are shown together. */
@@ -54,8 +52,7 @@ class Session {
     this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.sending);
     this.receiving = new Receiving(this.device, this.vault, this.directory, this.invitations, () => this.earlier.look());
     this.restores = new Restores(chat, this.device, this.vault, this.directory);
-    this.expiry = setInterval(() => this.#expire(), EXPIRE_EVERY);
-    this.#expire();
+    this.expiry = new Expiry(chat, this.device, this.vault, this.directory.clock);
   }
 
   /** The chat has received all events. */
@@ -65,12 +62,8 @@ class Session {
     });
   }
 
-  #expire() {
-    expire(this.vault, Date.now()).catch((error) => console.warn("rookery: cannot delete old keys:", error));
-  }
-
   stop() {
-    clearInterval(this.expiry);
+    this.expiry.stop();
     this.earlier.stop();
     this.device.stop();
     this.invitations.stop();
@@ -107,6 +100,12 @@ class Encryption {
     this.#options = options;
     // Only its confirmation gives the copy of an own message an id, so the erasure must not overtake it.
     const inOrder = queue();
+    /** Handles an event of the log. The chat acknowledges it afterwards. @param {string} event @param {(session: Session, value: any) => Promise<unknown>} handle */
+    const on = (event, handle) => chat.on(event, (value, waitFor) => {
+      const task = inOrder(async () => handle(await this.#ready(), value));
+      waitFor?.(task);
+      return task;
+    });
     this.#ends = [
       chat.me.subscribe((me) => this.#follow(me)),
       chat.link.subscribe(({ state, isErased }) => {
@@ -115,8 +114,13 @@ class Encryption {
         if (state === "signed-out") this.#signedOut(isErased);
       }),
       // Only one tab gets these events.
-      chat.on("confirmed", (message) => inOrder(() => this.open(message))),
-      chat.on("erased", (mid) => inOrder(async () => forgetContent((await this.#ready()).vault, mid))),
+      on("confirmed", (_, message) => this.open(message)),
+      on("erased", ({ vault }, mid) => forgetContent(vault, mid)),
+      on("regrouped", ({ earlier, readers }, change) => {
+        readers.disconnected();
+        return earlier.memberships.changed(change);
+      }),
+      on("placed", ({ earlier }, message) => earlier.memberships.sent(message)),
     ];
   }
 

@@ -78,7 +78,8 @@ export class Sending {
     return this.#vault.locked(async () => {
       const own = await this.#vault.get("senders", senderKey(group.id, group.leaf));
       const { sender, message } = await encrypt(group, own, this.#device.keys, packed);
-      await this.#vault.write([...senderRows(group.id, [sender]), ...await contentRows(message, { ...content, stream, users })]);
+      const copy = await contentRows(message, { ...content, stream, users }, this.#directory.clock.now());
+      await this.#vault.write([...senderRows(group.id, [sender]), ...copy]);
       return { kind: content.kind[0] === "." ? ".mls" : "mls", body: message };
     });
   }
@@ -103,7 +104,7 @@ export class Sending {
     const row = newestOf(await this.#vault.all("groups", stream));
     if (!row) return;
     const [members, absences] = await Promise.all([this.#vault.get("members", row.group.id), this.#vault.all("absent")]);
-    return isPresent(row, members, devices, absences, Date.now()) ? row : undefined;
+    return isPresent(row, members, devices, absences, this.#directory.clock.now()) ? row : undefined;
   }
 
   /** Creates the next group of a stream. @param {string} stream @param {Reading} reading @returns {Promise<GroupRow>} */
@@ -113,7 +114,7 @@ export class Sending {
     // The missing devices may have no packages. Then the present group is still the right one.
     const present = await this.#find(stream, reading);
     if (present) return present;
-    const now = Date.now();
+    const now = this.#directory.clock.now();
     const groupId = nextId(stream, await this.#vault.all("groups", stream));
     const { group, senders, welcome } = await create(groupId, id, keys, packages, now);
     /** @type {GroupRow} */
@@ -147,7 +148,7 @@ export class Sending {
     const store = (next) => this.#vault.locked(async () => {
       const { welcome: _, ...row } = await this.#vault.get("groups", [stream, id]);
       const rows = groupRows([next ? { ...row, welcome: next } : row]);
-      await this.#vault.write([...rows, ...next ? await contentRows(body, { ...INVITATION, stream }) : []]);
+      await this.#vault.write([...rows, ...next ? await contentRows(body, { ...INVITATION, stream }, this.#directory.clock.now()) : []]);
     });
     // The message can return before the answer of the node.
     await store({ cid, body });

@@ -75,9 +75,10 @@ export function withGroup(rows, added, now) {
  * @param {number} now
  */
 export function isPresent({ since }, members, devices, absences, now) {
-  if (since < now - RENEW_AFTER) return false;
+  // A time in the future comes from a wrong clock.
+  if (since < now - RENEW_AFTER || since > now + DAY) return false;
   const ids = new Set(members.map(({ id }) => id));
-  for (const { id, since: first, at } of absences) if (now < at + Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - first))) ids.add(id);
+  for (const { id, since: first, at } of absences) if (Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - first))) ids.add(id);
   return members.every(({ id, key }) => devices.get(id) === key) && [...devices.keys()].every((id) => ids.has(id));
 }
 
@@ -99,6 +100,9 @@ export function unpack(bytes) {
 
 /** @param {readonly GroupRow[]} rows @returns {Change[]} */
 export const groupRows = (rows) => rows.map((row) => ({ table: "groups", key: [row.stream, row.group.id], row }));
+
+/** Returns the rows after which the next message begins a new group. @param {readonly GroupRow[]} rows */
+export const expiredGroupRows = (rows) => groupRows(rows.map((row) => ({ ...row, since: 0 })));
 
 /** Key of the row that has the message keys of a member. @param {string} group @param {number} leaf */
 export const senderKey = (group, leaf) => [group, `${leaf}`];

@@ -58,7 +58,7 @@ test("strangers get nothing, and others only what the user has sent to them", ()
   assert.ok(!isFor({ from: "eve", conv: "u:eve" }, "ann", content(), NOW));
   assert.ok(!isFor({ from: "eve", conv: "u:bob" }, "ann", content(), NOW));
   assert.ok(!isFor(toBob, "ann", content({ stream: "bob>ann" }), NOW));
-  assert.ok(!isFor(toBob, "ann", content({ stream: "g:club", users: ["ann", "bob"] }), NOW));
+  assert.ok(!isFor(toBob, "ann", content({ stream: "g:club", users: ["ann", "eve"] }), NOW));
   assert.ok(!isFor(toBob, "ann", content({ until: NOW }), NOW));
   assert.ok(!isFor(toBob, "ann", content({ kind: ".earlier" }), NOW));
   // Devices of the same user share everything.
@@ -72,6 +72,14 @@ test("a new member of a group gets no message from before", () => {
   assert.ok(!isFor({ from: "bob", conv: "g:other" }, "ann", message, NOW));
   // Without members, it is a message of somebody else.
   assert.ok(!isFor({ from: "bob", conv: "g:club" }, "ann", content({ stream: "g:club" }), NOW));
+});
+
+test("a sender who has left the group is asked directly, and answers", () => {
+  const isApart = (/** @type {string} */ _, /** @type {string} */ user) => user === "bob";
+  const rows = [wanted("a", { conv: "g:club" }), wanted("b", { conv: "g:club", from: "dan" })];
+  assert.deepEqual(questionsOf(rows, "ann", { now: NOW, hasOthers: false, isApart }).questions,
+    [{ conv: "u:bob", mids: ["a"] }, { conv: "g:club", mids: ["b"] }]);
+  assert.ok(isFor({ from: "ann", conv: "u:ann" }, "bob", content({ stream: "g:club", users: ["ann", "bob"] }), NOW));
 });
 
 test("a foreign message in an answer is ignored", () => {

@@ -39,7 +39,7 @@ export async function enrol(user, count) {
 export class Node {
   /** @type {Map<string, string[]>} */
   chains = new Map();
-  /** Key packages, by `USER/DEVICE`. @type {Map<string, { single: string[], last: string }>} */
+  /** Key packages, by `USER/DEVICE`. @type {Map<string, { single: string[], last: string, long?: string }>} */
   packages = new Map();
   /** Members of groups. @type {Map<string, string[]>} */
   groups = new Map();
@@ -49,6 +49,10 @@ export class Node {
   devices = new Set();
   /** Uploaded files by their ids. @type {Map<string, Buffer>} */
   files = new Map();
+  /** Clock of the cluster. */
+  now = () => Date.now();
+  /** Whether the cluster has the level for long-lived key packages. */
+  takesLong = true;
   /** Changes an answer. @type {(call: string, answer: any) => any} */
   lie = (_, answer) => answer;
   #server = createServer(async (request, response) => {
@@ -80,16 +84,24 @@ export class Node {
     const [, name = "", part] = /^\w+ \/v1\/(?:users|groups|devices)\/([^/]+)(\/.+)?$/.exec(call) ?? [];
     if (call === "POST /v1/messages") return this.send(user, given);
     if (call === "GET /v1/devices") return { devices: [...this.devices].filter((id) => id.startsWith(`${user}/`)).map((id) => ({ device: id.split("/")[1] })) };
-    if (call === `GET /v1/devices/${device}/keys`) return { single: this.packages.get(me)?.single.length ?? 0, last: this.packages.has(me) };
+    if (call === `GET /v1/devices/${device}/keys`) {
+      const { single = [], last, long } = this.packages.get(me) ?? {};
+      return { single: single.length, last: !!last, long: this.takesLong ? !!long : undefined, server_time_ms: this.now() };
+    }
     if (call === "POST /v1/devices") return this.#append(user, given.entry);
     if (call === `PUT /v1/devices/${device}/keys`) {
+      if (given.long && !this.takesLong) return { code: "unavailable" };
       return this.#active(user).has(device) ? this.packages.set(me, given) && {} : { code: "conflict" };
     }
     if (call.startsWith("GET /v1/groups/")) return { members: this.groups.get(`g:${name}`)?.map((member) => ({ user: member })) };
     if (part === "/devices") return { entries: this.chains.get(name) ?? [] };
     if (part === "/keys") {
       const ids = [...this.#active(name)].map((each) => `${name}/${each}`).filter((id) => id !== me && this.packages.has(id));
-      return { keys: ids.map((id) => ({ device: id.split("/")[1], package: this.packages.get(id)?.single.shift() ?? this.packages.get(id)?.last })) };
+      const keys = ids.map((id) => {
+        const { single, last, long } = this.packages.get(id) ?? {};
+        return { device: id.split("/")[1], package: single?.shift() ?? last, long };
+      });
+      return { keys, server_time_ms: this.now() };
     }
     return this.#file(call, given) ?? { code: "bad_request", message: call };
   }
@@ -131,7 +143,7 @@ export class Node {
   /** @param {string} from @param {Content & { to: Conv, cid?: string }} message */
   send(from, { to, kind, body, cid }) {
     const old = cid && this.messages.find((message) => message.from === from && message.cid === cid);
-    const message = old || { from, to, kind, body, cid, mid: `M${this.messages.length}`, at: Date.now() };
+    const message = old || { from, to, kind, body, cid, mid: `M${this.messages.length}`, at: this.now() };
     if (!old) this.messages.push(message);
     return { mid: message.mid };
   }

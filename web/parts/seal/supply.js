@@ -1,0 +1,79 @@
+// Supply: the key packages of this device, with which others invite it while it is away.
+
+import { insist } from "./directory.js";
+import { createPackage } from "./mls.js";
+import { KEEP_FOR } from "./streams.js";
+
+/** @import { OwnDevice } from "./device.js" */
+/** @import { Directory } from "./directory.js" */
+/** @import { OwnPackage } from "./mls.js" */
+/** @import { Vault } from "./vault.js" */
+/**
+ * Stored key package. `isLast`: it can open several groups. `isLong`: it is the long-lived one. `since`: time of its creation.
+ * `until`: time at which its private keys are deleted.
+ *
+ * @typedef {OwnPackage & { isLast: boolean, isLong?: boolean, since: number }} PackageRow
+ */
+
+const HOUR = 3_600_000;
+/** Single-use key packages: number after an upload, and number below which more are uploaded. */
+const PACKAGES = 8;
+const PACKAGES_MIN = 4;
+/** Age at which the last-resort package and the long-lived one are replaced, in milliseconds. */
+const RENEW_AFTER = 7 * 24 * HOUR;
+
+export class Supply {
+  #device;
+  #vault;
+  #directory;
+
+  /** @param {OwnDevice} device @param {Vault} vault @param {Directory} directory */
+  constructor(device, vault, directory) {
+    this.#device = device;
+    this.#vault = vault;
+    this.#directory = directory;
+  }
+
+  /** Returns which packages the nodes have, and sets the cluster clock. */
+  async read() {
+    const left = await this.#directory.call("GET /v1/devices/{device}/keys", { device: this.#device.device, time: true });
+    await this.#directory.clock.set(left);
+    return left;
+  }
+
+  /** Uploads key packages if the cluster has few, or if the last one is old. */
+  async refill() {
+    const { single, last, long } = await insist(() => this.read());
+    const now = this.#directory.clock.now();
+    const reusable = /** @type {PackageRow[]} */ (await this.#vault.all("packages")).filter(({ isLast }) => isLast);
+    const present = reusable.filter((row) => isFresh(row, now)).sort((a, b) => b.since - a.since);
+    let [nextLast, nextLong] = [present.find((row) => !row.isLong), present.find((row) => row.isLong)];
+    // Without the field `long`, the cluster cannot store such a package yet.
+    const takesLong = long !== undefined;
+    const isKept = last && !!nextLast && (!takesLong || (long && !!nextLong));
+    if (isKept && single >= PACKAGES_MIN) return;
+    const added = await Promise.all(Array.from({ length: PACKAGES }, () => this.#create(now, { isLast: false })));
+    const rows = [...added];
+    if (!isKept || !nextLast) {
+      nextLast = await this.#create(now, { isLast: true });
+      nextLong = takesLong ? await this.#create(now, { isLast: true, isLong: true }) : undefined;
+      // Messages can still arrive that were encrypted with the old ones.
+      const old = reusable.map((row) => ({ ...row, since: 0, until: Math.min(row.until, now + KEEP_FOR) }));
+      rows.push(nextLast, ...nextLong ? [nextLong] : [], ...old);
+    }
+    await this.#vault.write(rows.map((row) => ({ table: "packages", key: row.ref, row })));
+    await this.#directory.call("PUT /v1/devices/{device}/keys", {
+      device: this.#device.device, single: added.map(({ value }) => value), last: nextLast.value, long: takesLong ? nextLong?.value : undefined,
+    });
+  }
+
+  /** @param {number} now @param {Pick<PackageRow, "isLast" | "isLong">} use @returns {Promise<PackageRow>} */
+  async #create(now, use) {
+    const own = await createPackage(this.#device.id, this.#device.keys, now, use.isLong);
+    // An invitation from the last day of the lifetime waits in the mailbox.
+    return { ...own, ...use, since: now, until: own.until + KEEP_FOR };
+  }
+}
+
+/** Whether a package needs no renewal. One from the future was made by a wrong clock. @param {PackageRow} row @param {number} now */
+const isFresh = ({ since }, now) => since > now - RENEW_AFTER && since < now + HOUR;
