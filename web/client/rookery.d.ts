@@ -503,6 +503,8 @@ export interface Seal {
    * shown as the nodes have it. `unencrypted: true` in the returned `client` marks clear text in an encrypted conversation.
    */
   open(message: Events["message"]): Promise<{ kind: string; body: string; client?: Record<string, unknown> } | undefined>;
+  /** For an encryption that is loaded later: resolves when it has started. Events of the log that concern it wait for this. */
+  readonly ready?: Promise<unknown>;
 }
 
 /**
