@@ -1,5 +1,6 @@
 // Accepting: stores messages that other devices have sent again, and shows them.
 
+import { TIMER } from "../../client/timer.js";
 import { endRow } from "./contents.js";
 import { insist } from "./directory.js";
 import { linesOf } from "./files.js";
@@ -70,7 +71,7 @@ export class Accepting {
       if (stored) {
         const row = opened(stored, message) ?? (isOwn ? unmarked(stored, message) : undefined);
         if (row) found.push({ row, isNew: false });
-      } else if (isOwn && message.conv && (kind[0] !== "." || message.reply_to)) {
+      } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
         found.push({ row: /** @type {Row} */ (message), isNew: true });
         this.#grown.add(message.conv);
       } else {

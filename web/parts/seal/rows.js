@@ -1,6 +1,7 @@
 // Rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
 import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../../client/kinds.js";
+import { replaces, timerIn } from "../../client/timer.js";
 import { isInternal } from "./missing.js";
 
 /** @import { Key } from "../../client/rookery.js" */
@@ -104,7 +105,7 @@ export async function show({ data }, found) {
   /** @type {Change[]} */
   const changes = [];
   for (const { row, isNew } of found) {
-    const isNote = isSilent(row);
+    const isNote = isSilent(row) && !timerIn(row);
     if (isNote && !row.reply_to) continue;
     // The user sees a new one when scrolling there.
     changes.push(isNote ? { table: "notes", key: noteIn(row), row } : { table: "messages", key: placeIn(row), row, isOld: isNew });
@@ -119,6 +120,8 @@ export async function show({ data }, found) {
 /** Returns an entry of the conversation list after a message has become readable. @param {TalkRow} talk @param {Row} row @returns {TalkRow} */
 function newest(talk, row) {
   const { last } = talk;
+  const { timer } = timerIn(row) ?? {};
+  if (timer) return replaces(row.conv, timer, talk.timer) ? { ...talk, timer } : talk;
   if (isSilent(row)) {
     const isEdit = last && row.kind === ".edit" && last.mid === row.reply_to && isValidEdit(row, last);
     return isEdit ? { ...talk, last: { ...last, body: row.body, edited: true } } : talk;

@@ -3,41 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/eventually.js";
-import { Device, Node } from "./people.js";
+import { setUp } from "./people.js";
 
-/** @import { TestContext } from "node:test" */
-
-/** Starts a node, and returns functions that add active devices. @param {TestContext} t */
-async function setUp(t) {
-  const node = await new Node().start();
-  /** @type {Device[]} */
-  const devices = [];
-  /** Lets all devices open what has arrived. */
-  const receive = async () => {
-    for (const device of devices) await device.receive();
-  };
-  t.after(() => {
-    for (const device of devices) device.stop();
-    node.stop();
-  });
-  /** @param {string} user @param {string} name */
-  const enter = (user, name) => {
-    const device = new Device(node, user, name);
-    devices.push(device);
-    return device;
-  };
-  /** Adds a device that another one approves. @param {Device} old @param {string} name */
-  const join = async (old, name) => {
-    const device = await enter(old.user, name).is("waiting");
-    await eventually(async () => {
-      await old.receive();
-      return old.seal.requests.value.length;
-    });
-    await old.seal.approve(name, device.seal.device.value.digits ?? "");
-    return device.is("active");
-  };
-  return { node, enter, join, receive };
-}
+/** @import { Device } from "./people.js" */
 
 /** Returns the content of a message, as soon as a device can read it. @param {Device} device @param {any} message @param {() => Promise<void>} receive */
 const readable = (device, message, receive) => eventually(async () => {
@@ -67,7 +35,9 @@ test("a new device gets the stored messages of another one, also those that no n
   const old = { mid: "01HV000000AAAAAAAAAAAAAAAA", conv: "u:bob", from: "bob", at: 1_700_000_000_000, seq: 4, n: 9, kind: "text", body: "last year" };
   const reaction = { ...old, mid: "01HV000001AAAAAAAAAAAAAAAA", from: "ann", seq: 5, n: 10, kind: ".reaction", body: "👍", reply_to: old.mid };
   const gone = { ...old, mid: "01HV000002AAAAAAAAAAAAAAAA", seq: 6, n: 11, ttl_s: 5, body: "disappeared" };
+  const timer = { ...old, mid: "01HV000003AAAAAAAAAAAAAAAA", seq: 7, n: 12, kind: ".timer", body: '{"ttl_s":60}' };
   await phone.data.commit([
+    { table: "messages", key: ["u:bob", "01HV0000030000000000000012"], row: timer },
     { table: "messages", key: ["u:bob", "01HV0000000000000000000009"], row: old }, { table: "notes", key: ["u:bob", old.mid, reaction.mid], row: reaction },
     { table: "messages", key: ["u:bob", "01HV0000020000000000000011"], row: gone },
   ]);
@@ -77,7 +47,8 @@ test("a new device gets the stored messages of another one, also those that no n
     return laptop.seal.earlier.value.state === "done";
   });
   const stored = await laptop.data.store?.read("messages", { from: "", to: "\uffff" });
-  assert.deepEqual(stored, [old]);
+  assert.deepEqual(stored, [old, timer]);
+  assert.equal(laptop.data.talk("u:bob").timer?.ttl_s, 60);
   assert.deepEqual(await laptop.data.store?.read("notes", { from: "", to: "\uffff" }), [reaction]);
   assert.equal(laptop.data.talk("u:bob").last?.body, "last year");
 });

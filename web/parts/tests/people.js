@@ -231,3 +231,43 @@ export class Device {
     this.seal.stop();
   }
 }
+
+/** Waits for the request of a new device. @param {Device} device */
+export const asked = (device) => eventually(async () => {
+  await device.receive();
+  return device.seal.requests.value.length;
+});
+
+/** Starts a node, and returns functions that add devices. All stop with the test. @param {import("node:test").TestContext} t */
+export async function setUp(t) {
+  const node = await new Node().start();
+  /** @type {Device[]} */
+  const devices = [];
+  t.after(() => {
+    for (const device of devices) device.stop();
+    node.stop();
+  });
+  /** @param {string} user @param {string} name @param {Device["store"]} [store] @param {import("../seal/seal.js").SealOptions} [options] */
+  const enter = (user, name, store, options) => {
+    const device = new Device(node, user, name, store, options);
+    devices.push(device);
+    return device;
+  };
+  return {
+    node,
+    enter,
+    /** Adds a visitor of a public account. @param {string} user @param {string} name */
+    visitor: (user, name) => enter(user, name, undefined, { isPublic: () => true }),
+    /** Adds a device that another one approves. @param {Device} old @param {string} name */
+    async join(old, name) {
+      const device = await enter(old.user, name).is("waiting");
+      await asked(old);
+      await old.seal.approve(name, device.seal.device.value.digits ?? "");
+      return device.is("active");
+    },
+    /** Lets all devices open what has arrived. */
+    async receive() {
+      for (const device of devices) await device.receive();
+    },
+  };
+}

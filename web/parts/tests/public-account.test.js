@@ -5,26 +5,9 @@ import { test } from "node:test";
 import { eventually } from "../../tests/eventually.js";
 import { createKeys, devicesOf } from "../seal/chain.js";
 import { admitsVisitors, visitorEntry } from "../seal/public-account.js";
-import { Device, Node } from "./people.js";
+import { setUp } from "./people.js";
 
-/** @import { TestContext } from "node:test" */
-
-/** Starts a node, and returns functions that add the device of a visitor and that of an owner. @param {TestContext} t */
-async function setUp(t) {
-  const node = await new Node().start();
-  /** @type {Device[]} */
-  const devices = [];
-  t.after(() => {
-    for (const device of devices) device.stop();
-    node.stop();
-  });
-  const enter = (/** @type {boolean} */ isPublic) => (/** @type {string} */ user, /** @type {string} */ name) => {
-    const device = new Device(node, user, name, undefined, { isPublic: () => isPublic });
-    devices.push(device);
-    return device;
-  };
-  return { node, visitor: enter(true), owner: enter(false) };
-}
+/** @import { Node } from "./people.js" */
 
 /** Checks a chain as each client does. @param {string} user @param {string[]} chain */
 const checked = async (user, chain = []) => ({ user, chain, at: 0, ...await devicesOf(user, chain) });
@@ -33,8 +16,8 @@ const checked = async (user, chain = []) => ({ user, chain, at: 0, ...await devi
 const activeOf = async (node, user) => [...(await checked(user, node.chains.get(user))).active.keys()];
 
 test("a second visitor reads and writes while the first one is away, and contacts see no new keys", async (t) => {
-  const { visitor, owner } = await setUp(t);
-  const [first, bob] = await Promise.all([visitor("mia", "first").is("active"), owner("bob", "phone").is("active")]);
+  const { visitor, enter } = await setUp(t);
+  const [first, bob] = await Promise.all([visitor("mia", "first").is("active"), enter("bob", "phone").is("active")]);
   await first.send("u:bob", "one");
   assert.deepEqual(await bob.receive(), ["one"]);
   const { number } = await bob.seal.contact("mia") ?? {};
@@ -82,16 +65,16 @@ test("a full chain begins anew", async () => {
 });
 
 test("a device that takes a real account for a public one needs approval, and changes nothing", async (t) => {
-  const { node, visitor, owner } = await setUp(t);
-  await owner("ann", "phone").is("active");
+  const { node, visitor, enter } = await setUp(t);
+  await enter("ann", "phone").is("active");
   const spy = await visitor("ann", "spy").is("waiting");
   assert.ok(spy.seal.device.value.digits);
   assert.deepEqual(await activeOf(node, "ann"), ["phone"]);
 });
 
 test("the shared key approves nothing in the chain of a real account", async (t) => {
-  const { node, owner } = await setUp(t);
-  await owner("ann", "phone").is("active");
+  const { node, enter } = await setUp(t);
+  await enter("ann", "phone").is("active");
   const chain = node.chains.get("ann") ?? [];
   const keys = await createKeys();
   const invented = await checked("ann", [(await visitorEntry("ann", undefined, "spy", keys)).entry]);
@@ -100,13 +83,13 @@ test("the shared key approves nothing in the chain of a real account", async (t)
 });
 
 test("a node that invents a public chain for a real account gets no device into it, and contacts are warned", async (t) => {
-  const { node, visitor, owner } = await setUp(t);
-  const [ann, bob] = await Promise.all([owner("ann", "phone").is("active"), owner("bob", "phone").is("active")]);
+  const { node, visitor, enter } = await setUp(t);
+  const [ann, bob] = await Promise.all([enter("ann", "phone").is("active"), enter("bob", "phone").is("active")]);
   await ann.send("u:bob", "hello");
   await bob.send("u:ann", "hello");
   node.chains.delete("ann");
   await visitor("ann", "spy").is("active");
-  const laptop = await owner("ann", "laptop").is("waiting");
+  const laptop = await enter("ann", "laptop").is("waiting");
   assert.ok(laptop.seal.device.value.digits);
   assert.deepEqual(await activeOf(node, "ann"), ["all-visitors", "spy"]);
   // The message of an unknown device makes Bob load the chain again.

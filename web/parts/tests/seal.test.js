@@ -3,40 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/eventually.js";
-import { Device, Node } from "./people.js";
-
-/** @import { TestContext } from "node:test" */
-
-/** Waits for the request of a new device. @param {Device} device */
-const asked = (device) => eventually(async () => {
-  await device.receive();
-  return device.seal.requests.value.length;
-});
-
-/** Starts a node, and returns a function that adds active devices. @param {TestContext} t */
-async function setUp(t) {
-  const node = await new Node().start();
-  /** @type {Device[]} */
-  const devices = [];
-  t.after(() => {
-    for (const device of devices) device.stop();
-    node.stop();
-  });
-  /** @param {string} user @param {string} name @param {import("../../client/rookery.js").Store} [store] */
-  const enter = (user, name, store) => {
-    const device = new Device(node, user, name, store);
-    devices.push(device);
-    return device;
-  };
-  /** Adds a device that another one approves. @param {Device} old @param {string} name */
-  const join = async (old, name) => {
-    const device = await enter(old.user, name).is("waiting");
-    await asked(old);
-    await old.seal.approve(name, device.seal.device.value.digits ?? "");
-    return device.is("active");
-  };
-  return { node, enter, join };
-}
+import { asked, setUp } from "./people.js";
 
 test("two users with two devices each read everything, and the node reads nothing", async (t) => {
   const { node, enter, join } = await setUp(t);
