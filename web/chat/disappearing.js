@@ -1,7 +1,8 @@
 // The time after which the messages of a conversation disappear, also where an older version of the page has chosen it.
 
-/** @import { Conv, Talk } from "../client/rookery.js" */
+/** @import { Chat, Conv, Talk } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
+/** @import { Talk as Loaded } from "../client/talk.js" */
 
 /** Begin of the keys under which such a page has stored its choices. */
 const CHOICE = "disappearing ";
@@ -15,11 +16,11 @@ const CHOICE = "disappearing ";
 export function disappearing(talk) {
   const seconds = talk.timer.value;
   if (seconds !== undefined) return seconds;
-  const newest = talk.messages.value.findLast(({ kind, state }) => (kind === "text" || kind === "media") && state !== "refused");
-  return newest?.expiresAt && !newest.erased ? Math.round((newest.expiresAt - newest.at) / 1_000) : 0;
+  const newest = talk.messages.value.findLast(({ kind, mid }) => mid && (kind === "text" || kind === "media"));
+  return (newest && !newest.erased && /** @type {Loaded} */ (talk).known.get(newest.mid)?.row.ttl_s) || 0;
 }
 
-/** Makes settings of the stored choices for all listed conversations. @param {import("../client/rookery.js").Chat} chat */
+/** Makes settings of the stored choices for all listed conversations. @param {Chat} chat */
 export function shareChoices(chat) {
   chat.link.subscribe(({ state }) => {
     // The key of a choice names no account. A conversation outside the list may be that of another one.
@@ -30,7 +31,7 @@ export function shareChoices(chat) {
 /** Conversations whose choice this page has sent. @type {Set<Conv>} */
 const shared = new Set();
 
-/** Makes a setting of a stored choice. It has the time of the choice, so that later changes win. @param {import("../client/rookery.js").Chat} chat @param {Conv} conv */
+/** Makes a setting of a stored choice. It has the time of the choice, so that later changes win. @param {Chat} chat @param {Conv} conv */
 export function shareChoice(chat, conv) {
   const stored = localStorage.getItem(CHOICE + conv);
   if (!stored || shared.has(conv)) return;

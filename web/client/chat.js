@@ -441,9 +441,9 @@ export class Client extends withActions(Object,
       }
     }
     // The settings of all conversations are in one.
-    const isAll = changes.some(({ row }) => row?.kind === ".state");
+    const isAll = changes.some(({ key, row }) => row?.kind === ".state" || key === "clockAhead");
     for (const [conv, talk] of this.#talks) if (isAll || convs.has(/** @type {Conv} */ (conv))) talk.changed(changes);
-    if (convs.size) this.list.refresh(isAll ? undefined : convs);
+    if (isAll || convs.size) this.list.refresh(isAll ? undefined : convs);
   }
 
   // Events

@@ -139,6 +139,8 @@ export class Wire {
   #timer;
   /** Results of messages by `cid`, and of requests by their ticket. */
   #answers = new Answers();
+  /** Time by which the clock of this device was ahead of the last node's, in milliseconds. */
+  clockAhead = 0;
 
   /**
    * @param {Session} session
@@ -249,6 +251,7 @@ export class Wire {
       socket.onmessage = ({ data }) => {
         const frame = JSON.parse(data);
         trace?.("in", frame);
+        if (frame.ev === "hello") this.clockAhead = Date.now() - frame.d.server_time_ms || 0;
         if (this.#socket === socket) this.run((rules) => rules.arrived(frame));
       };
       // `close` follows each error. Without a handler, the package `ws` would end the program.

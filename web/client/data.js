@@ -56,7 +56,7 @@ export class Data {
    * - `people`: profiles, with the time of their request. Groups are stored by their conversation.
    * - `drafts`: unsent text of each conversation.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
-   * - `self`: `session`, `position` and `log`.
+   * - `self`: `session`, `position`, `log` and `clockAhead`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, self: Map<string, any> }}
@@ -110,6 +110,11 @@ export class Data {
   /** Era of the present log, and its newest event when this device began to follow it. @returns {{ era: number, head: number }} */
   get log() {
     return this.tables.self.get("log") ?? { era: 0, head: 0 };
+  }
+
+  /** Time by which the clock of this device was ahead of the cluster's at the last connection. @returns {number} */
+  get clockAhead() {
+    return this.tables.self.get("clockAhead") ?? 0;
   }
 
   get era() {

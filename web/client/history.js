@@ -48,7 +48,7 @@ export class History {
   get context() {
     const { data, user } = this.chat;
     const { delivered, read, past } = data.talk(this.conv);
-    return { me: user, delivered, read, era: data.era, past, starred: this.state.starred ?? [] };
+    return { me: user, delivered, read, era: data.era, past, clockAhead: data.clockAhead, starred: this.state.starred ?? [] };
   }
 
   /** @param {Row} row @returns {Message} */

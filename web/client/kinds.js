@@ -37,9 +37,10 @@ import { timerIn } from "./timer.js";
 
 /**
  * Positions in a conversation that decide about check marks, and the messages that the user has starred. `past` has the
- * positions of the eras before `era`.
+ * positions of the eras before `era`. `clockAhead`: time by which this device's clock is ahead of the cluster's.
  *
- * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[], era?: number, past?: Past }} Context
+ * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[], era?: number, past?: Past,
+ *   clockAhead?: number }} Context
  */
 
 /**
@@ -169,7 +170,8 @@ export function project(row, notes, context) {
   const { conv, from, at, mid, kind = "", refusal, ttl_s } = row;
   const change = row.change ?? timerChangeOf(row);
   // The time of an unsent message has not begun.
-  const expiresAt = ttl_s && !change ? (row.seq === UNSENT ? Math.max(at, Date.now()) : at) + ttl_s * 1_000 : undefined;
+  const start = row.seq === UNSENT ? Math.max(at, Date.now()) : at + (context.clockAhead ?? 0);
+  const expiresAt = ttl_s && !change ? start + ttl_s * 1_000 : undefined;
   const erased = !!row.erased || (expiresAt ?? Infinity) <= Date.now();
   const { body = "", client, reply_to: replyTo, edited } = erased ? /** @type {Partial<Row>} */ ({}) : row;
   // A user's own messages are numbered in their order.

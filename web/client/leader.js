@@ -18,6 +18,8 @@ const DAY = 86_400_000;
 const RENEW_EVERY = 60_000;
 /** Age of a message that is still worth a notification. */
 const FRESH = 60_000;
+/** Difference of clocks that the network or a busy device can cause. */
+const CLOCK_TOLERANCE = 60_000;
 /** Reason text that makes close code 4304 certain. Older nodes also send this code for a revoked token. */
 const REMOVED = "device removed";
 
@@ -159,6 +161,7 @@ export class Leader {
     if (effect.do === "connected") {
       this.#welcome = effect;
       this.#chat.share({ link: { state: "catching-up", node: effect.node } });
+      this.#storeClock();
       this.#renewToken();
     } else if (effect.do === "disconnected") this.#disconnected(effect);
     else if (effect.do === "fresh") this.#restart(effect.reason);
@@ -252,6 +255,12 @@ export class Leader {
     await beginEra(this.#chat, this.#welcome, this.#end.signal);
     this.#isLost = false;
     this.#start();
+  }
+
+  /** A device whose clock is ahead would otherwise hide disappearing messages before its user has seen them. */
+  #storeClock() {
+    const ahead = this.#wire?.clockAhead ?? 0;
+    if (Math.abs(ahead - this.#data.clockAhead) > CLOCK_TOLERANCE) this.#data.commit([{ table: "self", key: "clockAhead", row: ahead }]);
   }
 
   /** Renews the token in time, and stores it for the next start. */

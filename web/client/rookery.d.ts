@@ -327,7 +327,7 @@ export interface Message {
   readonly edited: boolean;
   /** Whether the message was deleted for everyone, or has disappeared. */
   readonly erased: boolean;
-  /** Time at which the message disappears. */
+  /** Time at which the message disappears, by this device's clock. */
   readonly expiresAt?: number;
   /** Mentioned users. */
   readonly mentions: readonly string[];

@@ -199,9 +199,10 @@ export class Talk extends withActions(History,
       this.#refresh(row.reply_to);
     }
     const { context } = this;
+    const isClockNew = changes.some(({ key }) => key === "clockAhead");
     for (const entry of this.entries) {
       const { row, item } = entry;
-      if (item?.state !== stateOf(row, context) || item.starred !== isStarred(row, context)) entry.item = undefined;
+      if (isClockNew || item?.state !== stateOf(row, context) || item.starred !== isStarred(row, context)) entry.item = undefined;
     }
     this.insert(rows);
   }

@@ -118,3 +118,12 @@ test("new members of a group get the timer, and messages disappear without a tra
   assert.equal((await group.find(mid))?.expiresAt, expiresAt);
   assert.equal(await ttlOf(cleo, group.conv, "earlier"), undefined);
 });
+
+test("a device whose clock is days ahead shows a message for its whole time", { skip }, async (t) => {
+  const { now } = Date;
+  t.mock.method(Date, "now", () => now() + 3 * 86_400_000);
+  const talk = (await connected("finn")).talk("u:finn");
+  await talk.setTimer(300);
+  const { body, expiresAt = 0 } = await talk.send("still here");
+  assert.deepEqual([body, Math.round((expiresAt - Date.now()) / 300_000)], ["still here", 1]);
+});
