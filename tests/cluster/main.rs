@@ -41,6 +41,7 @@ mod media;
 mod media_bucket;
 mod media_edge;
 mod media_limits;
+mod media_plain_bucket;
 mod membership;
 mod monitoring;
 mod msgpack;

@@ -16,6 +16,7 @@ mod records;
 mod uploads;
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -31,7 +32,7 @@ use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::signer::Signer;
-use object_store::{ObjectStore, ObjectStoreExt, RetryConfig};
+use object_store::{ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
 
 use super::failed::Failed;
 use crate::config;
@@ -70,6 +71,9 @@ pub(super) struct Bucket {
     backend: Arc<dyn Backend>,
     /// Folder in the bucket.
     folder: Path,
+    /// Whether the bucket has refused a conditional write since the last cleaning. The limit in time
+    /// ends the effect of an error that was only temporary.
+    lacks_conditions: AtomicBool,
     /// Uploads that this node is receiving.
     open: Mutex<HashMap<UploadName, Arc<tokio::sync::Mutex<Open>>>>,
 }
@@ -116,7 +120,12 @@ impl Bucket {
         };
         let folder = url.splitn(4, '/').nth(3).unwrap_or_default();
         let folder = Path::parse(folder).map_err(object_store::Error::from)?;
-        Ok(Self { backend, folder, open: Mutex::default() })
+        Ok(Self {
+            backend,
+            folder,
+            lacks_conditions: AtomicBool::new(false),
+            open: Mutex::default(),
+        })
     }
 
     fn path(&self, name: &str) -> Path {
@@ -136,6 +145,30 @@ impl Bucket {
     async fn put(&self, path: &Path, bytes: impl Into<Bytes>) -> Result<(), Failed> {
         self.backend.put(path, bytes.into().into()).await?;
         Ok(())
+    }
+
+    /// Writes a short text if there is none yet. Returns the text that is there.
+    async fn choose(&self, path: &Path, text: &str) -> Result<String, Failed> {
+        use object_store::Error::{AlreadyExists, Precondition};
+        let mut refusal = None;
+        if !self.lacks_conditions.load(Ordering::Relaxed) {
+            let (bytes, options) = (text.to_owned().into(), PutMode::Create.into());
+            match self.backend.put_opts(path, bytes, options).await {
+                Ok(_) => return Ok(text.to_owned()),
+                Err(AlreadyExists { .. } | Precondition { .. }) => {}
+                // Services refuse the condition with different statuses. The plain write decides.
+                Err(error) => refusal = Some(error),
+            }
+        }
+        if let Some(there) = self.get(path).await? {
+            return Ok(String::from_utf8_lossy(&there).into_owned());
+        }
+        self.put(path, text.to_owned()).await?;
+        if let Some(error) = refusal {
+            self.lacks_conditions.store(true, Ordering::Relaxed);
+            tracing::info!(%error, "bucket refuses conditional writes: using plain writes");
+        }
+        Ok(text.to_owned())
     }
 
     /// Deletes an object, if it exists.
@@ -213,6 +246,7 @@ impl Bucket {
         expiry_clock: Timestamp,
         now: Timestamp,
     ) -> Result<usize, Failed> {
+        self.lacks_conditions.store(false, Ordering::Relaxed);
         let mut deleted = 0;
         let days = self.backend.list_with_delimiter(Some(&self.path("until"))).await?;
         for day in days.common_prefixes {

@@ -1,12 +1,14 @@
 //! Uploads to a bucket: collects bytes to parts of 8 MiB, which any node can continue.
 //!
 //! ```text
-//! uploads/<upload>/plan        length, hash, and whether the file is encrypted
-//! uploads/<upload>/multipart   id of the bucket's multipart upload. Small files have none
-//! uploads/<upload>/part-<n>    name that the bucket gave to part n, from 0
-//! uploads/<upload>/rest-<n>    the bytes after the first n parts
-//! uploads/<upload>/data        the whole file, until it gets its id
+//! uploads/<upload>/plan          length, hash, and whether the file is encrypted
+//! uploads/<upload>/multipart     id of the bucket's multipart upload. Small files have none
+//! uploads/<upload>/part-<n>      name that the bucket gave to part n, from 0
+//! uploads/<upload>/rest-<n>-<l>  the l bytes after the first n parts. The longest one counts
+//! uploads/<upload>/data          the whole file, until it gets its id
 //! ```
+//! No name is written twice, because some services permit one write a second to a name. Earlier
+//! versions write `rest-<n>` without the length.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +19,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::TryStreamExt;
 use object_store::multipart::PartId;
 use object_store::path::Path;
-use object_store::{ObjectMeta, ObjectStoreExt, PutMode, PutOptions};
+use object_store::{ObjectMeta, ObjectStoreExt};
 
 use super::{Bucket, DAY, Failed};
 
@@ -34,6 +36,8 @@ pub(super) struct Open {
     rest: BytesMut,
     /// How many bytes after the parts are in the bucket.
     rest_stored: usize,
+    /// Name of the newest object with bytes after parts.
+    rest_name: Option<String>,
     /// Number of received bytes. A failed request can have lost the last ones.
     received: u64,
     /// Hash of all bytes. `None` if another node received some of them.
@@ -75,7 +79,9 @@ impl Open {
             return Ok(false);
         }
         let parts = (0..).take_while(|n| sizes.contains_key(&part_name(*n))).count();
-        let rest = sizes.get(&rest_name(parts)).copied().unwrap_or_default();
+        let rests = sizes.iter().filter(|(name, _)| name.starts_with(&rest_prefix(parts)));
+        let longest = rests.max_by_key(|(_, size)| **size);
+        let (rest_name, rest) = longest.map_or(("", 0), |(name, size)| (name.as_str(), *size));
         let read = async |name: &str| -> Result<Bytes, Failed> {
             at.get(&folder.clone().join(name)).await?.ok_or(Failed::Missing)
         };
@@ -85,7 +91,7 @@ impl Open {
             return Ok(true);
         }
         if is_current && self.received == self.stored() {
-            self.rest = read(&rest_name(parts)).await?.into();
+            self.rest = read(rest_name).await?.into();
             return Ok(true);
         }
         // Another node has continued the upload, or a failed request has lost bytes.
@@ -101,8 +107,8 @@ impl Open {
             self.parts.push(PartId { content_id: text(read(&part_name(n)).await?) });
         }
         if rest > 0 {
-            self.rest = read(&rest_name(parts)).await?.into();
-            self.rest_stored = self.rest.len();
+            self.rest = read(rest_name).await?.into();
+            (self.rest_stored, self.rest_name) = (self.rest.len(), Some(rest_name.to_owned()));
         }
         if parts == 0 {
             let mut hasher = Context::new(&SHA256);
@@ -166,20 +172,13 @@ impl Open {
         let data = folder.clone().join("data");
         let multipart = match &self.multipart {
             Some(multipart) => multipart.clone(),
-            None => {
-                let new = at.backend.create_multipart(&data).await?;
-                let chosen = choose(at, &folder.clone().join("multipart"), &new).await?;
-                if chosen != new {
-                    at.backend.abort_multipart(&data, &new).await?;
-                }
-                self.multipart.insert(chosen).clone()
-            }
+            None => self.multipart.insert(begin_multipart(at, &folder).await?).clone(),
         };
         let (n, bytes) = (self.parts.len(), self.rest.split().freeze());
         let sent = at.backend.put_part(&data, &multipart, n, bytes.into()).await;
         let chosen = match sent {
             // If another node has stored the same part, its name is the valid one.
-            Ok(part) => choose(at, &folder.join(part_name(n)), &part.content_id).await,
+            Ok(part) => at.choose(&folder.join(part_name(n)), &part.content_id).await,
             Err(error) => Err(error.into()),
         };
         match chosen {
@@ -207,8 +206,14 @@ impl Open {
         if self.rest.len() > self.rest_stored {
             let bytes = std::mem::take(&mut self.rest).freeze();
             let length = bytes.len();
-            at.put(&folder(at, name).join(rest_name(self.parts.len())), bytes).await?;
+            let rest_name = format!("{}-{length}", rest_prefix(self.parts.len()));
+            at.put(&folder(at, name).join(rest_name.as_str()), bytes).await?;
             self.rest_stored = length;
+            if let Some(earlier) = self.rest_name.replace(rest_name)
+                && let Err(error) = at.delete(&folder(at, name).join(earlier)).await
+            {
+                tracing::debug!(upload = %name, %error, "earlier bytes stay until the upload ends");
+            }
         }
         self.rest = BytesMut::new();
         Ok(end)
@@ -322,20 +327,22 @@ async fn discard(at: &Bucket, folder: &Path) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Writes a short text if there is none yet. Returns the text that is there.
-async fn choose(at: &Bucket, path: &Path, text: &str) -> Result<String, Failed> {
-    let options = PutOptions::from(PutMode::Create);
-    let written = at.backend.put_opts(path, text.to_owned().into(), options).await;
-    match written {
-        Ok(_) => Ok(text.to_owned()),
-        Err(
-            object_store::Error::AlreadyExists { .. } | object_store::Error::Precondition { .. },
-        ) => {
-            let there = at.get(path).await?.ok_or(Failed::Missing)?;
-            Ok(String::from_utf8_lossy(&there).into_owned())
-        }
-        Err(error) => Err(error.into()),
+/// Returns the id of the multipart upload of an upload. Creates one unless another node was first.
+async fn begin_multipart(at: &Bucket, folder: &Path) -> Result<String, Failed> {
+    let (data, marker) = (folder.clone().join("data"), folder.clone().join("multipart"));
+    let new = at.backend.create_multipart(&data).await?;
+    let mut chosen = at.choose(&marker, &new).await;
+    // The write can have succeeded without an answer.
+    if chosen.is_err() && at.get(&marker).await.is_ok_and(|it| it.is_some_and(|it| it == new)) {
+        chosen = Ok(new.clone());
     }
+    // No later request could find a multipart upload without its marker.
+    if !chosen.as_ref().is_ok_and(|chosen| *chosen == new)
+        && let Err(error) = at.backend.abort_multipart(&data, &new).await
+    {
+        tracing::warn!(%error, "unused multipart upload stays in the bucket");
+    }
+    chosen
 }
 
 fn folder(at: &Bucket, name: &UploadName) -> Path {
@@ -346,7 +353,7 @@ fn part_name(n: usize) -> String {
     format!("part-{n:05}")
 }
 
-fn rest_name(parts: usize) -> String {
+fn rest_prefix(parts: usize) -> String {
     format!("rest-{parts:05}")
 }
 
