@@ -112,7 +112,13 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         own.data.clone(),
     )));
     let operators = files.operator_routes().merge(admin::drain_routes(&view, &draining));
-    let operators = operators.merge(admin::nodes_routes(node.router().clone(), own.data.clone()));
+    let nodes = admin::nodes_routes(
+        node.router().clone(),
+        own.data.clone(),
+        view.clone(),
+        config.media.clone(),
+    );
+    let operators = operators.merge(nodes);
     let routes = routes(&config, &own, from, (&tokens, senders.web), (rest, &files, operators))?;
     let mut served =
         listeners.serve(&starting, node.runtimes(), routes, listening).map_err(other)?;

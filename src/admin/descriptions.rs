@@ -9,6 +9,7 @@ const ALL: &[(&str, &str)] = &[
     ("process_start_time_seconds", "Start of the process, in seconds since the Unix epoch."),
     ("rookery_build_info", "Always 1. The label is the version of the program."),
     ("rookery_certificate_end_seconds", "End of the certificate in use, since the Unix epoch."),
+    ("rookery_certificate_wrong_names", "Names of this node that its certificate file lacks."),
     ("rookery_clock_offset_seconds", "Difference of this clock from the clock of the cluster."),
     ("rookery_connections_refused_total", "HTTP connections above the limit."),
     ("rookery_disk_free_bytes", "Free space on the disk of the data directory."),
@@ -36,8 +37,10 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_media_bytes_total", "Bytes of files from (in) and to (out) clients."),
     ("rookery_media_damaged_total", "Damaged copies of files found on this node."),
     ("rookery_media_hot_total", "Requests for hot files."),
+    ("rookery_media_lost_files", "Files of the cluster without a copy on any node."),
     ("rookery_media_repaired_total", "Files copied from other nodes."),
     ("rookery_media_saved_bytes_total", "Bytes that clients did not have to upload again."),
+    ("rookery_media_short_files", "Files of the cluster with too few reachable copies."),
     (
         "rookery_media_single_copies",
         "Files of which only this node has a copy, although others should.",

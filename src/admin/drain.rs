@@ -10,6 +10,9 @@ use axum::routing::post;
 use super::{NodeState, NodeView, Observed, needed};
 use crate::rest::{Code, Problem};
 
+/// Maximum number of waits for a count of the files. Each takes at most a second.
+const COUNTS_MAX: usize = 15;
+
 /// Drain of a running node.
 pub trait Drain: Send + Sync {
     /// Moves load balancers, shard leaderships and clients to the other nodes. Returns at once.
@@ -41,10 +44,16 @@ async fn begin(
     State((observed, drain)): State<Node>,
     RawQuery(query): RawQuery,
 ) -> Result<StatusCode, Problem> {
+    let is_forced = query.is_some_and(|query| query.split('&').any(|option| option == "anyway"));
+    for _ in 0..COUNTS_MAX {
+        observed.count_files().await;
+        if is_forced || !observed.cluster().is_counting() {
+            break;
+        }
+    }
     let view = observed.cluster();
     let takes_over = |node: &NodeView| node.name != view.node && node.state == NodeState::Up;
     let can_move = view.nodes.iter().any(takes_over);
-    let is_forced = query.is_some_and(|query| query.split('&').any(|option| option == "anyway"));
     if let Some((reason, remedy)) = needed(&view, &view.node).filter(|_| !is_forced || !can_move) {
         let detail = match can_move {
             true => format!("{reason}: {remedy}. `drain --anyway` drains it nevertheless"),

@@ -1,5 +1,6 @@
 //! Missing parts: reasons why a cluster is incomplete, for `rookery status` and the operator's page.
 
+use super::missing_files;
 use super::view::{
     ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
 };
@@ -8,34 +9,28 @@ use super::view::{
 #[must_use]
 pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     let mut all = Vec::new();
-    let mut add = |part, nodes: &[&str], text: String, action: String| {
-        let nodes = nodes.iter().map(|name| (*name).to_owned()).collect();
-        all.push(MissingView { part, nodes, text, action, since: None });
+    let mut add = |part, nodes: &[&str], text, action| {
+        all.push(MissingView::new(part, nodes, text, action));
     };
     let down = down(view);
-    let start = match down.as_slice() {
-        [] => "check the network between the nodes".to_owned(),
-        [one] => format!("start node {one}, or restore its network connection"),
-        more => format!("start the nodes {}, or restore their connections", more.join(", ")),
-    };
+    let start = start(&down);
     if view.shards.is_empty() {
         let action = "wait until the node has started, or read its log";
         add(Part::Leaders, &[], "the node reports no shards".to_owned(), action.to_owned());
     }
     let lost = leaderless(view);
-    if lost > 0 {
-        let text = format!(
-            "{lost} shard{} without a leader: a majority of the replicas must be up and connected",
-            if lost == 1 { "" } else { "s" }
-        );
-        add(Part::Leaders, &down, text, start.clone());
+    let has_lost_majority = lost_majority(view);
+    if let Some((text, action)) = has_lost_majority.clone() {
+        add(Part::Leaders, &emptied(view), text, action);
+    } else if lost > 0 {
+        add(Part::Leaders, &down, without_leader(lost), for_leaders(view));
     }
     let short = |count: usize| match count {
         1 => "1 shard has too few replicas".to_owned(),
         count => format!("{count} shards have too few replicas"),
     };
     let (copying, on) = joining(view);
-    if copying > 0 {
+    if copying > 0 && has_lost_majority.is_none() {
         let text = format!("still copying data to {}: {}", nodes(&on), short(copying));
         let action = "wait until the copy is complete, and stop no node until then";
         add(Part::Copies, &on, text, action.to_owned());
@@ -47,17 +42,88 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
         // The same action brings missing leaders back.
         add(Part::Replicas, &down, text, if lost > 0 { String::new() } else { action });
     }
-    let single = view.files.as_ref().map_or(0, |files| files.single_copies);
-    if single > 0 {
-        let text = match single {
-            1 => "1 file has a single copy".to_owned(),
-            count => format!("{count} files have a single copy"),
-        };
-        let action = "start the missing node, or wait: after 10 minutes, others copy its files";
-        add(Part::Copies, &down, text, action.to_owned());
-    }
+    all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
     all.extend(view.problems.iter().map(different_setting));
+    all.extend(view.nodes.iter().filter_map(wrong_certificate));
     all
+}
+
+/// Place in the manual for disks that are lost for ever.
+const LOST_MAJORITY: &str = "see \"Lost majority\" in docs/operations.md";
+
+/// Returns the description and the remedy if shards cannot have a majority, because too many of
+/// their nodes run with empty data directories.
+#[must_use]
+pub fn lost_majority(view: &ClusterView) -> Option<(String, String)> {
+    let empty = emptied(view);
+    let lost = without_majority(view, &empty);
+    let (have, their) = if empty.len() == 1 { ("has", "its") } else { ("have", "their") };
+    let text = format!(
+        "lost majority: {} {have} started with empty disks, so {lost} of {} shards have lost the \
+         majority of their replicas",
+        nodes(&empty),
+        view.shards.len()
+    );
+    let action = format!(
+        "stop {}, mount {their} disks and start again; if the data is gone, {LOST_MAJORITY}",
+        nodes(&empty)
+    );
+    (lost > 0).then_some((text, action))
+}
+
+/// Returns the number of shards without a leader that have no majority without these nodes.
+fn without_majority(view: &ClusterView, gone: &[&str]) -> usize {
+    let lacks_it = |shard: &&ShardView| {
+        let gone = shard.replicas.iter().filter(|one| gone.contains(&one.node.as_str())).count();
+        shard.leader.is_none() && gone > 0 && gone * 2 >= shard.replicas.len()
+    };
+    view.shards.iter().filter(lacks_it).count()
+}
+
+fn without_leader(shards: usize) -> String {
+    format!(
+        "{shards} shard{} without a leader: a majority of the replicas must be up and connected",
+        if shards == 1 { "" } else { "s" }
+    )
+}
+
+/// Returns the action for shards without a leader.
+fn for_leaders(view: &ClusterView) -> String {
+    let (down, empty) = (down(view), emptied(view));
+    let start = start(&down);
+    if without_majority(view, &[&down[..], &empty[..]].concat()) == 0 {
+        return start;
+    }
+    let mount = match empty.as_slice() {
+        [] => String::new(),
+        empty => format!("; check the empty disk of {}", nodes(empty)),
+    };
+    format!("{start}{mount}; if the data is gone, {LOST_MAJORITY}")
+}
+
+/// Returns the action that brings nodes back.
+pub(super) fn start(down: &[&str]) -> String {
+    match down {
+        [] => "check the network between the nodes".to_owned(),
+        [one] => format!("start node {one}, or restore its network connection"),
+        more => format!("start the nodes {}, or restore their connections", more.join(", ")),
+    }
+}
+
+/// Returns the action that makes a draining node count again.
+pub(super) fn end_drain(node: &str) -> String {
+    format!("restart node {node}, or end its drain with `rookery drain {node} --undo`")
+}
+
+fn wrong_certificate(node: &NodeView) -> Option<MissingView> {
+    node.metric("rookery_certificate_wrong_names").filter(|names| *names > 0.0)?;
+    let text = format!(
+        "the certificate file of node {} is for another name than its `url` ({}) or `media_url`",
+        node.name, node.url
+    );
+    let action = "install a certificate with these names, or correct the addresses; `rookery check` \
+                  on that machine shows the names";
+    Some(MissingView::new(Part::Settings, &[&node.name], text, action.to_owned()))
 }
 
 fn different_setting(problem: &ProblemView) -> MissingView {
@@ -135,7 +201,7 @@ pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
 pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
     let (lost, of) = (lost_without(view, node), view.shards.len());
     if lost.is_empty() {
-        return None;
+        return missing_files::needed(view, node);
     }
     let reason =
         format!("without node {node}, {} of {of} shards would have no majority", lost.len());
@@ -145,7 +211,7 @@ pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
         others.filter(move |other| other.state == state).map(|other| other.name.as_str())
     };
     let remedy = if let Some(drained) = others(NodeState::Draining).next() {
-        format!("restart node {drained}, or end its drain with `rookery drain {drained} --undo`")
+        end_drain(drained)
     } else if let Some(down) = others(NodeState::Down).next() {
         format!("start node {down} first")
     } else if view.shards.iter().any(has_few) {
@@ -156,7 +222,12 @@ pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
     Some((reason, remedy))
 }
 
-fn down(view: &ClusterView) -> Vec<&str> {
+/// Returns the names of the nodes that run with an empty data directory instead of their earlier one.
+fn emptied(view: &ClusterView) -> Vec<&str> {
+    view.nodes.iter().filter(|node| node.empty).map(|node| node.name.as_str()).collect()
+}
+
+pub(super) fn down(view: &ClusterView) -> Vec<&str> {
     let down = view.nodes.iter().filter(|node| node.state == NodeState::Down);
     down.map(|node| node.name.as_str()).collect()
 }
@@ -172,6 +243,6 @@ fn short_of_replicas(view: &ClusterView, down: &[&str]) -> usize {
 }
 
 /// Returns `node a`, or `nodes a, b`.
-fn nodes(names: &[&str]) -> String {
+pub(super) fn nodes(names: &[&str]) -> String {
     format!("node{} {}", if names.len() == 1 { "" } else { "s" }, names.join(", "))
 }

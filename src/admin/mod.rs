@@ -1,8 +1,9 @@
 //! Admin API: metrics, health, cluster status and accounts for operators, on a listener of its own.
 //!
 //! Owns      the metrics recorder.
-//! Promises  metrics and status come from local state without waiting for other nodes; only
-//!           `/admin/where` asks a shard leader. Accounts always need the admin token (`guard`).
+//! Promises  metrics and status come from local state. The status waits at most a second for a count
+//!           of the files, and `/admin/where` asks a shard leader.
+//!           Accounts always need the admin token (`guard`).
 //! Never     encrypts, so it listens on loopback by default.
 //! Fails by  showing the last known state of unreachable nodes, marked `down`.
 
@@ -10,6 +11,7 @@ mod descriptions;
 mod drain;
 mod guard;
 mod missing;
+mod missing_files;
 mod nodes;
 mod nodes_view;
 mod recorder;
@@ -34,7 +36,7 @@ use guard::{Subject, guard};
 
 pub use drain::{Drain, IsStopping, drain_routes};
 pub use guard::Guard;
-pub use missing::{at_risk, joining, leaderless, lost_without, missing, needed};
+pub use missing::{at_risk, joining, leaderless, lost_majority, lost_without, missing, needed};
 pub use nodes::nodes_routes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use recorder::{Recorder, RecorderTaken};
@@ -48,6 +50,8 @@ pub use view::{
 pub trait Observed: Send + Sync {
     /// Returns the status of the cluster as known to this node.
     fn cluster(&self) -> ClusterView;
+    /// Counts the copies of the files again. Returns after at most a second, also without a result.
+    fn count_files(&self) -> Pending<'_, ()>;
     /// Finds the shard and the replicas of a user or group, and the sockets of the user.
     fn where_is(&self, whom: Whom) -> Pending<'_, Result<WhereView, Refusal>>;
     /// Returns whether load balancers should send clients to this node, or the reason why not.
@@ -88,6 +92,7 @@ pub fn router(
 
 /// `GET /admin/cluster`
 async fn cluster(State(admin): State<Arc<Admin>>) -> Json<ClusterView> {
+    admin.observed.count_files().await;
     Json(admin.observed.cluster())
 }
 

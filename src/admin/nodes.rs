@@ -15,6 +15,7 @@ use axum::{Json, Router};
 use bytes::Bytes;
 
 use super::nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
+use super::{FilesView, Observed, lost_majority};
 use crate::config;
 use crate::rest::{Code, Problem};
 
@@ -31,20 +32,34 @@ struct Nodes {
     cluster: Cluster,
     /// Data directory of this node.
     data: PathBuf,
+    observed: Arc<dyn Observed>,
+    media: config::Media,
 }
 
 /// Returns the calls about the nodes. They check no token: the caller adds this.
-pub fn nodes_routes(cluster: Cluster, data: PathBuf) -> Router {
+pub fn nodes_routes(
+    cluster: Cluster,
+    data: PathBuf,
+    observed: Arc<dyn Observed>,
+    media: config::Media,
+) -> Router {
     Router::new()
         .route("/admin/nodes", get(list).post(change))
         .route("/admin/nodes/plan", post(plan))
-        .with_state(Arc::new(Nodes { cluster, data }))
+        .with_state(Arc::new(Nodes { cluster, data, observed, media }))
 }
 
 /// `GET /admin/nodes`
 async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
+    nodes.observed.count_files().await;
     let (map, situation) = (nodes.cluster.nodes(), nodes.cluster.situation());
-    let mut view = view(&map, &situation);
+    // The files are read after the map, so their count is never for an earlier version.
+    let (mut view, status) = (view(&map, &situation), nodes.observed.cluster());
+    for node in &mut view.nodes {
+        node.empty = status.nodes.iter().any(|it| it.name == node.name && it.empty);
+    }
+    view.lost_majority = lost_majority(&status).map(|(text, it)| format!("{text}\n  to do: {it}"));
+    view.files = status.files;
     view.node = map.name(nodes.cluster.me());
     if map.is_changing {
         view.shards_in_place = rules::settled(&map, &nodes.cluster.moves());
@@ -107,7 +122,11 @@ impl Nodes {
         let situation = self.situation(&map).await;
         let lost = asked.lost.take();
         let plan = rules::plan(&map, &request(asked)?, &situation).map_err(refused)?;
-        let view = describe(&map, &plan, &situation);
+        let mut view = describe(&map, &plan, &situation);
+        self.observed.count_files().await;
+        let copies = (self.media.copies_under(&map), self.media.copies_under(&plan.map));
+        view.file_copies = self.media.bucket.is_none().then_some(copies);
+        include_files(&mut view, &self.observed.cluster().files.unwrap_or_default());
         if let Some(name) = lost.and_then(|lost| view.lost().find(|it| !lost.contains(it))) {
             let detail = format!(
                 "node {name} has gone down since this plan was made; start it, or repeat the \
@@ -197,6 +216,7 @@ fn view(map: &ClusterMap, situation: &Situation) -> NodesView {
         shards: map.placement.len(),
         shards_in_place: map.placement.len(),
         nodes: map.nodes.iter().map(member).collect(),
+        ..NodesView::default()
     }
 }
 
@@ -227,5 +247,16 @@ fn describe(before: &ClusterMap, plan: &Plan, situation: &Situation) -> PlanView
         shards_short: down.clone().filter(|down| *down > 0).count(),
         survives_meanwhile: least.saturating_sub(down.max().unwrap_or_default()),
         survives: survived(plan.map.replicas()),
+        ..PlanView::default()
     }
+}
+
+/// Lowers the promises of a plan to the failures that the files survive, too.
+fn include_files(plan: &mut PlanView, files: &FilesView) {
+    plan.files_unreachable = files.unreachable;
+    let after = plan.file_copies.map(|(_, after)| after);
+    let survived = |nodes: usize, copies: usize| nodes.min(copies.saturating_sub(1));
+    plan.survives = after.into_iter().fold(plan.survives, survived);
+    let meanwhile = after.into_iter().chain(files.fewest_copies);
+    plan.survives_meanwhile = meanwhile.fold(plan.survives_meanwhile, survived);
 }

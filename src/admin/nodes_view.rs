@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::FilesView;
+
 /// `GET /admin/nodes`
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodesView {
@@ -19,6 +21,12 @@ pub struct NodesView {
     pub shards_in_place: usize,
     /// Nodes of the cluster, and then the waiting ones.
     pub nodes: Vec<MemberView>,
+    /// Stored photos and other files. Omitted by earlier versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<FilesView>,
+    /// Description of a lost majority, with the remedy. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_majority: Option<String>,
 }
 
 /// Node in a list or a plan.
@@ -30,6 +38,10 @@ pub struct MemberView {
     pub state: MemberState,
     /// Whether the node is reachable.
     pub up: bool,
+    /// Whether the node runs with an empty data directory instead of its earlier one. `up` is then
+    /// false. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub empty: bool,
     /// Whether the node copies all shards without a vote. Omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub standby: bool,
@@ -105,6 +117,20 @@ pub struct PlanView {
     pub survives_meanwhile: usize,
     /// Number of nodes that may fail after the change.
     pub survives: usize,
+    /// Number of copies of each photo and file before and after the change. Omitted with a bucket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_copies: Option<(usize, usize)>,
+    /// Number of files without a copy on a running node.
+    #[serde(default)]
+    pub files_unreachable: u64,
+}
+
+impl NodesView {
+    /// Returns whether a change is running, or files may lack copies that the nodes can still make.
+    #[must_use]
+    pub fn is_unfinished(&self) -> bool {
+        self.changing || self.files.as_ref().is_some_and(|files| files.counting || files.short > 0)
+    }
 }
 
 impl PlanView {

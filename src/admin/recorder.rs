@@ -32,14 +32,18 @@ const SIZES: [f64; 12] = [
 /// is read.
 const UPKEEP: Duration = Duration::from_secs(5);
 
-/// Metrics that nodes report to each other, for the operator's page.
+/// Metrics that nodes report to each other, for the status and the operator's page.
 const SELECTED: &[&str] = &[
     "process_resident_memory_bytes",
     "process_start_time_seconds",
+    "rookery_certificate_wrong_names",
     "rookery_disk_free_bytes",
     "rookery_disk_size_bytes",
     "rookery_journal_write_p99_seconds",
     "rookery_mailboxes",
+    "rookery_media_lost_files",
+    "rookery_media_short_files",
+    "rookery_media_single_copies",
     "rookery_memory_budget_bytes",
     "rookery_messages_accepted_total",
     "rookery_messages_delivered_total",

@@ -39,6 +39,7 @@ impl Observed for Played {
             url: "http://127.0.0.1:8080".into(),
             admin_url: "http://127.0.0.1:8180".into(),
             state: NodeState::Up,
+            empty: false,
             pid: Some(42),
             version: Some("0.1.0".into()),
             leads: 1,
@@ -54,6 +55,10 @@ impl Observed for Played {
             time: 7,
             ..Default::default()
         }
+    }
+
+    fn count_files(&self) -> Pending<'_, ()> {
+        Box::pin(async {})
     }
 
     fn where_is(&self, whom: Whom) -> Pending<'_, Result<WhereView, Refusal>> {

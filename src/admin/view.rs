@@ -38,13 +38,42 @@ pub struct ClusterView {
     pub time: u64,
 }
 
-/// Stored photos and other files.
+impl ClusterView {
+    /// Returns whether the copies of the files are not counted yet.
+    #[must_use]
+    pub fn is_counting(&self) -> bool {
+        self.files.as_ref().is_some_and(|files| files.counting)
+    }
+}
+
+/// Stored photos and other files, without those in a bucket. Earlier versions report only
+/// `single_copies` and `without`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct FilesView {
+    /// Number of nodes that should store each file. 0 if the answering node runs without files.
+    pub copies: usize,
+    /// Whether a valid count is missing. All numbers of files are then 0. Omitted if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub counting: bool,
+    /// Number of files with a copy on a reachable node.
+    pub stored: u64,
+    /// Lowest number of reachable copies among the stored files. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fewest_copies: Option<usize>,
+    /// Number of stored files with too few reachable copies.
+    pub short: u64,
     /// Number of files that only one node has, although others should have them, too.
     pub single_copies: u64,
+    /// Number of files that only nodes without an answer can have.
+    pub unreachable: u64,
+    /// Number of files without a copy on any node.
+    pub lost: u64,
+    /// Number of files that would be unreachable without a node, by its name. Omitted if empty.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub only_on: BTreeMap<String, u64>,
     /// Names of the nodes that run without files, or whose port for files cannot be reached.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<String>,
 }
 
@@ -65,6 +94,13 @@ pub struct MissingView {
     pub since: Option<u64>,
 }
 
+impl MissingView {
+    pub(super) fn new(part: Part, nodes: &[&str], text: String, action: String) -> Self {
+        let nodes = nodes.iter().map(|name| (*name).to_owned()).collect();
+        Self { part, nodes, text, action, since: None }
+    }
+}
+
 /// Part of the cluster that can be missing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -73,9 +109,9 @@ pub enum Part {
     Leaders,
     /// Replicas on nodes that are down.
     Replicas,
-    /// Replicas that are still copying data.
+    /// Replicas that are still copying data, and copies of files.
     Copies,
-    /// Equal settings on all nodes.
+    /// Equal settings on all nodes, and certificates that fit them.
     Settings,
 }
 
@@ -116,6 +152,10 @@ pub struct NodeView {
     pub admin_url: String,
     /// State as known to the answering node.
     pub state: NodeState,
+    /// Whether the node has lost its data, and the others have not accepted its new data directory.
+    /// Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub empty: bool,
     /// Process id; `None` until the first heartbeat of the node.
     pub pid: Option<u32>,
     /// Version of rookery; `None` until the first heartbeat of the node.
@@ -130,6 +170,14 @@ pub struct NodeView {
     /// Selected metrics. Omitted while the node is unreachable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics: Option<MetricsView>,
+}
+
+impl NodeView {
+    /// Returns the last value of a selected metric without labels.
+    #[must_use]
+    pub fn metric(&self, name: &str) -> Option<f64> {
+        self.metrics.as_ref()?.values.get(name).copied()
+    }
 }
 
 /// Selected metrics of a node, about a second old.

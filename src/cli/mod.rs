@@ -13,6 +13,7 @@ mod check;
 mod dev;
 mod drain;
 mod explain;
+mod files;
 mod http;
 mod logging;
 mod manual;
@@ -155,7 +156,8 @@ enum Command {
     /// Move clients and shard leaderships away from a node, before you stop it.
     ///
     /// The node keeps its data and stays in the cluster. The command ends when the node is empty.
-    /// Refused if shards would then lose their majority. SIGTERM does the same before a node stops.
+    /// Refused if shards would then lose their majority, or files their last copy. SIGTERM drains a
+    /// node before it stops.
     #[command(after_help = "Examples:\n  \
         rookery drain b --config cluster.toml\n  \
         rookery drain b --config cluster.toml --undo")]
@@ -169,6 +171,9 @@ enum Command {
         rookery nodes --config cluster.toml\n  \
         rookery nodes add d e --config cluster.toml --dry-run")]
     Nodes(nodes::Options),
+    /// Show the photos and files that a running cluster has lost.
+    #[command(after_help = "Example: rookery files lost --config cluster.toml")]
+    Files(files::Options),
     /// Show the way of one message: when it was accepted, and which devices have it.
     ///
     /// Shows no content. The id of a message is in the answer to its sender, in each event with the
@@ -290,7 +295,8 @@ struct Status {
     /// Repeat the table every second, with the messages a second of each node. Ctrl-C ends it.
     #[arg(long)]
     watch: bool,
-    /// Only report whether every shard keeps a majority without this node. Exits with 1 if not.
+    /// Only report whether every shard keeps a majority, and every file a copy, without this node.
+    /// Exits with 1 if not. The only node of a cluster can always stop.
     #[arg(long, value_name = "NODE", conflicts_with = "watch")]
     safe_to_stop: Option<String>,
 }
@@ -325,6 +331,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Status(status) => block_on(status::run(status)),
         Command::Drain(options) => block_on(drain::run(options)),
         Command::Nodes(options) => block_on(nodes::run(options)),
+        Command::Files(options) => block_on(files::run(options)),
         Command::Explain(options) => block_on(explain::run(options)),
         Command::Token(token) => token::run(&token.config, &token.user, token.days, token.json),
         Command::User(user) => block_on(user::run(user)),

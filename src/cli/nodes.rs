@@ -13,6 +13,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::admin::{AdminClient, AdminOptions, parse};
+use super::check::plural;
 use super::{Failure, Outcome, say};
 
 /// Time between two looks at a running change.
@@ -91,6 +92,8 @@ enum Command {
         how: How,
     },
     /// Set the number of nodes that keep each shard. 3 copies survive one failed node, 5 survive two.
+    ///
+    /// Photos and files get enough copies to survive the same failures, unless media.copies is 1.
     #[command(after_help = "Example: rookery nodes copies 5 --config cluster.toml")]
     Copies {
         /// Number of copies: 1, or 3 to 7.
@@ -98,7 +101,7 @@ enum Command {
         #[command(flatten)]
         how: How,
     },
-    /// Show the progress of the running change until it ends.
+    /// Show the progress of the running change until it ends, and all files have their copies.
     #[command(after_help = "Example: rookery nodes wait --config cluster.toml")]
     Wait,
 }
@@ -175,7 +178,7 @@ async fn list(client: &AdminClient, json: bool) -> Outcome {
         true => say(json!(view)),
         false => text::list(&view).into_iter().for_each(say),
     }
-    Ok(())
+    view.lost_majority.map_or(Ok(()), |text| Err(Failure::new(text)))
 }
 
 fn confirm() -> Outcome {
@@ -208,8 +211,8 @@ impl Furthest {
     }
 }
 
-/// Shows the progress until the map has this version and no running change. Asks the other nodes if
-/// the first one stops.
+/// Shows the progress until the map has this version, no change is running, and all files have
+/// their copies. Asks the other nodes if the first one stops.
 async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
     let (mut urls, mut shown, mut heard) = (Vec::new(), String::new(), clock::monotonic());
     let mut furthest = Furthest::default();
@@ -221,7 +224,8 @@ async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
                 if view.version >= version && line != shown {
                     say(&line);
                 }
-                if view.version >= version && !view.changing {
+                if view.version >= version && !view.is_unfinished() {
+                    warn_of_lost_files(&view);
                     return Ok(());
                 }
                 let members =
@@ -237,6 +241,13 @@ async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
             }
         }
         sleep(POLL).await;
+    }
+}
+
+fn warn_of_lost_files(view: &NodesView) {
+    if let Some(files) = view.files.as_ref().filter(|files| files.lost > 0) {
+        let files = plural(files.lost as usize, "file");
+        eprintln!("warning: no node has a copy of {files}: see `rookery files lost --help`");
     }
 }
 

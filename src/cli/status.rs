@@ -23,6 +23,9 @@ const DEV_URLS: [&str; 3] =
 /// Timeout of a request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
+/// Maximum number of requests while the files are not counted. A node holds each for about a second.
+const COUNTS_MAX: usize = 15;
+
 /// Response of a node.
 pub(crate) struct Answer {
     url: String,
@@ -52,6 +55,11 @@ pub(crate) async fn run(options: Status) -> Outcome {
         return watch::run(&urls, token, options.json).await;
     }
     let mut answer = first_answer(&urls, token).await?;
+    for _ in 1..COUNTS_MAX {
+        if answer.view.is_counting() {
+            answer = first_answer(&urls, token).await?;
+        }
+    }
     if let Some(node) = &options.safe_to_stop {
         ask_leaders(&mut answer.view, &answer.url, token).await;
         return safe_to_stop(&answer.view, node, options.json);
@@ -105,20 +113,31 @@ pub(crate) async fn first_answer(urls: &[&str], token: Option<&str>) -> Result<A
     )))
 }
 
-/// Reports whether every shard keeps a majority without a node.
+/// Reports whether every shard keeps a majority, and every file a copy, without a node.
 fn safe_to_stop(view: &ClusterView, name: &str, json: bool) -> Outcome {
     let Some(node) = view.nodes.iter().find(|node| node.name == name) else {
         return Err(Failure::configuration(format!("the cluster has no node `{name}`")));
     };
     // If all others go on without the node, its stop changes nothing.
     let is_missed = node.state != NodeState::Down || leaderless(view) > 0;
-    let needed = needed(view, name).filter(|_| is_missed);
+    // The only node has no better moment to wait for.
+    let is_alone = view.nodes.len() == 1;
+    let needed = needed(view, name).filter(|_| is_missed && !is_alone);
     if json {
         let shards = if needed.is_some() { lost_without(view, name) } else { Vec::new() };
-        say(serde_json::json!({"node": name, "safe_to_stop": needed.is_none(), "shards": shards}));
+        let files = view.files.as_ref().and_then(|files| files.only_on.get(name)).unwrap_or(&0);
+        let is_safe = needed.is_none();
+        say(
+            serde_json::json!({"node": name, "safe_to_stop": is_safe, "shards": shards, "files": files}),
+        );
     } else if needed.is_none() {
         say(match node.state {
             NodeState::Down => format!("node {name} is down: every shard goes on without it"),
+            _ if is_alone => {
+                format!(
+                    "node {name} can stop and loses nothing; as the only node, it pauses the chat"
+                )
+            }
             _ => format!("node {name} can stop: every shard keeps a majority"),
         });
     }
@@ -187,11 +206,16 @@ fn table(view: &ClusterView, url: &str) -> Vec<String> {
     for node in &view.nodes {
         rows.push([
             node.name.clone(),
-            format!("{:?}", node.state).to_lowercase(),
+            if node.empty {
+                "empty".to_owned()
+            } else {
+                format!("{:?}", node.state).to_lowercase()
+            },
             node.leads.to_string(),
             on(&node.name).to_string(),
             match node.state {
                 NodeState::Down => "-".to_owned(),
+                _ if node.empty => "-".to_owned(),
                 // The leaders do not know the position of a replica that does not vote yet.
                 _ if filling.contains(&node.name.as_str()) => "copying".to_owned(),
                 _ => behind.get(node.name.as_str()).copied().unwrap_or_default().to_string(),
@@ -221,15 +245,27 @@ fn table(view: &ClusterView, url: &str) -> Vec<String> {
     if !lost.is_empty() && lost.len() < view.shards.len() {
         lines.push(format!("shards without a leader: {}", lost.join(" ")));
     }
-    let without = view.files.iter().flat_map(|files| &files.without);
-    let without: Vec<&str> = without.filter(|name| is_up(view, name)).map(String::as_str).collect();
-    if !without.is_empty() {
-        lines.push(format!("no photos and files through: {} (see its log)", without.join(", ")));
-    }
+    lines.extend(file_lines(view));
     if view.changing {
         lines.push("a change of the nodes is running: `rookery nodes wait` follows it".to_owned());
     }
     lines.extend(view.level.as_ref().map(|level| level_line(view, level)));
+    lines
+}
+
+/// Returns the number of stored files, and the running nodes that serve none.
+fn file_lines(view: &ClusterView) -> Vec<String> {
+    let Some(files) = &view.files else { return Vec::new() };
+    let mut lines = Vec::new();
+    if files.stored > 0 {
+        let (stored, whole) = (plural(files.stored as usize, "file"), files.stored - files.short);
+        lines.push(format!("{stored}, {whole} on {}", plural(files.copies, "node")));
+    }
+    let without = files.without.iter().filter(|name| is_up(view, name));
+    let without: Vec<&str> = without.map(String::as_str).collect();
+    if !without.is_empty() {
+        lines.push(format!("no photos and files through: {} (see its log)", without.join(", ")));
+    }
     lines
 }
 
@@ -315,6 +351,21 @@ mod tests {
         let led = cluster("up", json!("a"), json!(0)).shards.remove(0);
         view.shards.push(ShardView { shard: 8, ..led });
         assert!(table(&view, "here").contains(&lost));
+    }
+
+    #[test]
+    fn a_lost_majority_is_not_blamed_on_the_network() {
+        let mut view = cluster("down", Value::Null, json!(null));
+        view.nodes[1].empty = true;
+        let text = complaints(&view).remove(0);
+        assert!(text.contains("start node c") && text.contains("empty disk of node b"), "{text}");
+        let mut view = cluster("up", Value::Null, json!(null));
+        view.nodes[1..].iter_mut().for_each(|node| node.empty = true);
+        let text = complaints(&view).concat();
+        assert!(
+            text.starts_with("lost majority: nodes b, c") && !text.contains("network"),
+            "{text}"
+        );
     }
 
     #[test]

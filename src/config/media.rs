@@ -1,5 +1,6 @@
 //! Media: the section `[media]` of `cluster.toml`.
 
+use actors::map::ClusterMap;
 use serde::Deserialize;
 
 use super::{Secret, units};
@@ -11,7 +12,7 @@ pub struct Media {
     /// Maximum size of a file, in bytes.
     #[serde(rename = "size_max_mib", deserialize_with = "units::mebibytes")]
     pub size_max: u64,
-    /// Number of nodes that store each file; limited by the number of nodes.
+    /// Number of nodes that store each file; see `copies_under`.
     pub copies: u16,
     /// Bytes that one user can upload to one node in a day.
     #[serde(rename = "user_mib_per_day", deserialize_with = "units::mebibytes")]
@@ -58,6 +59,16 @@ pub struct Bucket {
     /// Whether clients fetch files from the bucket itself.
     #[serde(default = "direct")]
     pub direct: bool,
+}
+
+impl Media {
+    /// Returns the number of nodes that store each file. Files survive as many failed nodes as the
+    /// shards, unless the operator has chosen a single copy.
+    #[must_use]
+    pub fn copies_under(&self, map: &ClusterMap) -> usize {
+        let least = if self.copies == 1 { 1 } else { map.replicas().div_ceil(2) };
+        usize::from(self.copies).max(least).min(map.staying().len())
+    }
 }
 
 impl Bucket {

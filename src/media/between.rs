@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::files::repair::Summary;
-use actors::files::{FileId, FilesError, Plan, Progress, Stored, UploadName};
+use actors::files::{Entries, FileId, FilesError, Plan, Progress, Stored, UploadName};
 use actors::ids::{BadName, Timestamp};
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
@@ -69,6 +69,8 @@ pub(super) fn routes(media: &Arc<Media>) -> Router {
         .route("/nodes/files/{id}/bytes", get(read))
         .route("/nodes/files/{id}/keep", post(keep))
         .route("/nodes/files/{id}/block", post(block))
+        .route("/nodes/files/{id}/remember", post(remember))
+        .route("/nodes/catalogue/{directory}", get(catalogue))
         .route("/nodes/summary", get(summary))
         .route("/nodes/directories/{directory}", get(list))
         .layer(DefaultBodyLimit::max(JSON_MAX))
@@ -198,6 +200,18 @@ async fn keep(
 
 async fn block(State(media): State<Arc<Media>>, Path(id): Path<String>) -> Answer<()> {
     Ok(Json(media.block_here(&FileId::from_str(&id)?).await?))
+}
+
+async fn remember(
+    State(media): State<Arc<Media>>,
+    Path(id): Path<String>,
+    Json(stored): Json<Stored>,
+) -> Answer<()> {
+    Ok(Json(media.disk.remember(&FileId::from_str(&id)?, stored).await?))
+}
+
+async fn catalogue(State(media): State<Arc<Media>>, Path(directory): Path<u16>) -> Answer<Entries> {
+    Ok(Json(media.disk.known(directory).await?))
 }
 
 async fn summary(State(media): State<Arc<Media>>) -> Answer<Summary> {

@@ -14,8 +14,8 @@ use super::Media;
 use super::failed::Failed;
 use crate::rest::{Code, Problem};
 
-/// Returns the calls of operators. They check no token, and record nothing: the caller adds both.
-pub fn routes(media: Arc<Media>) -> Router {
+/// Returns the call that blocks a file.
+pub(super) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/{id}/blocked", put(block)).with_state(media)
 }
 

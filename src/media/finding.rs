@@ -52,7 +52,7 @@ impl Media {
         let mut members: Vec<NodeId> = usable.map(|peer| peer.id).collect();
         members.extend(self.status().has_space.then_some(self.me));
         members.retain(|node| self.peers.stays(*node));
-        let copies = usize::from(self.settings.copies).min(self.peers.staying());
+        let copies = self.copies();
         let chosen = rules::storage_nodes(prefix, &members, copies);
         if chosen.len() < copies {
             let detail = "too few nodes are up and have disk space for a new file; try again later";
@@ -67,7 +67,7 @@ impl Media {
         join_all(self.peers.all().values().map(|peer| peer.refresh())).await;
     }
 
-    /// Asks nodes again that did not answer, so that the overview soon shows their return. Never
+    /// Asks nodes again that did not answer, so that the status soon shows their return. Never
     /// returns.
     pub(super) async fn retry_silent(self: Arc<Self>) {
         loop {

@@ -10,6 +10,7 @@
 mod between;
 mod blocking;
 mod bucket;
+mod counter;
 mod document;
 mod downloads;
 mod edge;
@@ -18,6 +19,7 @@ mod finding;
 mod headers;
 mod information;
 mod limits;
+mod losses;
 mod peer;
 mod peers;
 mod popularity;
@@ -36,6 +38,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use actors::files::census::Census;
 use actors::files::repair::{Repair, RepairCounts, RepairOptions};
 use actors::files::{Disk, DiskOptions, Fault, FilesError, MediaKey};
 use actors::ids::{NodeId, Timestamp};
@@ -46,6 +49,7 @@ use axum::routing::{get, head, post};
 use crate::config::{self, Config};
 use crate::rest::{self, Rest};
 use bucket::Bucket;
+use counter::Counter;
 use edge::Edge;
 use limits::Limits;
 use peer::{ClusterClock, NodeStatus};
@@ -55,9 +59,10 @@ use scanning::Scanner;
 use slowing::Slowing;
 use store::Store;
 
-pub use blocking::routes as operator_routes;
+pub use counter::{Counted, Roster};
 pub use document::openapi;
 pub use information::{Information, routes as information_routes};
+pub use losses::{LostFile, LostFiles};
 pub use peers::Nodes;
 pub use repairing::Others;
 pub use server::{Listener, Server};
@@ -89,6 +94,7 @@ pub struct Media {
     /// Time for which a file is kept after its upload.
     retention: Duration,
     repair: Arc<RepairCounts>,
+    counter: Counter,
     expiry_clock: Arc<AtomicU64>,
     rest: Arc<Rest>,
 }
@@ -116,13 +122,9 @@ pub struct Trial {
     pub repair: Option<(Duration, Duration)>,
 }
 
-/// Files of the whole cluster, as known to one node.
-#[derive(Debug, Default)]
-pub struct Overview {
-    /// Number of files that only one node has, although others should have them, too.
-    pub single_copies: u64,
-    /// Nodes whose media service does not answer.
-    pub silent: Vec<NodeId>,
+/// Returns the calls of operators. They check no token, and record nothing: the caller adds both.
+pub fn operator_routes(media: Arc<Media>) -> Router {
+    blocking::routes(Arc::clone(&media)).merge(losses::routes(media))
 }
 
 /// Returns the time for which a file is kept after its upload.
@@ -144,11 +146,11 @@ impl Media {
         let options = DiskOptions { free_min: settings.free_min, fault: trial.fault };
         let disk = Disk::open(&own.data, options)?;
         let key = MediaKey::of(config.cluster.cookie.reveal());
-        let peers = Arc::new(Peers::new((me, nodes), key.clone(), Arc::clone(&clock)));
+        let peers =
+            Arc::new(Peers::new((me, nodes), key.clone(), Arc::clone(&clock), settings.clone()));
         let usual = RepairOptions::default();
         let (pause, patience) = trial.repair.unwrap_or((usual.pause, usual.patience));
         let options = RepairOptions {
-            copies: usize::from(settings.copies),
             bytes_per_second: settings.repair_bytes_per_second,
             pause,
             patience,
@@ -158,6 +160,7 @@ impl Media {
         let scanner = scanner.map_err(NotOpened::Scanner)?;
         let expiry_clock = Arc::default();
         let others = Others::new(Arc::clone(&peers), Arc::clone(&expiry_clock));
+        let census = Census::new(me, disk.clone(), others.clone());
         let repair = Repair::new(me, disk.clone(), others, options);
         let bucket = settings.bucket.as_ref().map(Bucket::new).transpose()?.map(Arc::new);
         let media = Self {
@@ -175,6 +178,7 @@ impl Media {
             scanner,
             retention: retention(config),
             repair: repair.counts(),
+            counter: Counter::new(census, repair.trigger()),
             expiry_clock,
             key,
             clock,
@@ -215,7 +219,7 @@ impl Media {
     fn status(&self) -> NodeStatus {
         let has_space = self.disk.has_space();
         let expiry_clock = Timestamp(self.expiry_clock.load(Ordering::Relaxed));
-        NodeStatus { has_space, single_copies: self.repair.single_copies(), expiry_clock }
+        NodeStatus { has_space, single_copies: self.single_copies(), expiry_clock }
     }
 
     /// Sets the time that decides about deletions. Messages follow the same clock, so no file is
@@ -230,16 +234,16 @@ impl Media {
         self.limits.has_transfers()
     }
 
-    /// Returns the state of the files on all nodes.
+    /// Returns the nodes whose media service does not answer.
     #[must_use]
-    pub fn overview(&self) -> Overview {
-        let all = self.peers.all();
-        let peers = all.values();
-        let others = peers.clone().filter_map(|peer| Some(peer.status()?.single_copies));
-        Overview {
-            single_copies: self.repair.single_copies() + others.sum::<u64>(),
-            silent: peers.filter(|peer| peer.is_silent()).map(|peer| peer.id).collect(),
-        }
+    pub fn silent(&self) -> Vec<NodeId> {
+        self.peers.all().values().filter(|peer| peer.is_silent()).map(|peer| peer.id).collect()
+    }
+
+    /// Returns the number of nodes that should store each file.
+    #[must_use]
+    pub fn copies(&self) -> usize {
+        self.peers.copies()
     }
 
     /// Updates the metrics of the stored files, and reports a full disk. Never returns.
@@ -254,7 +258,6 @@ impl Media {
             had_space = has_space;
             let totals = self.disk.totals();
             metrics::gauge!("rookery_media_stored_bytes").set(number(totals.bytes));
-            metrics::gauge!("rookery_media_single_copies").set(number(self.repair.single_copies()));
             metrics::counter!("rookery_media_damaged_total").absolute(totals.damaged);
             metrics::counter!("rookery_media_repaired_total").absolute(self.repair.repaired());
             tokio::time::sleep(MEASURE_EVERY).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use actors::clock;
 use actors::files::repair::Summary;
-use actors::files::{FileId, MediaKey, Plan, Progress, Stored, UploadName};
+use actors::files::{Entries, FileId, MediaKey, Plan, Progress, Stored, UploadName};
 use actors::ids::{NodeId, Timestamp};
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
@@ -52,7 +52,8 @@ pub(super) type NodeClient = Client<HttpConnector, Body>;
 pub(super) struct NodeStatus {
     /// Whether the node has space for new files.
     pub(super) has_space: bool,
-    /// Number of files that only this node has, although others should have them, too.
+    /// Number of files that only this node has, although others should have them, too. Nodes of
+    /// earlier versions add up these numbers.
     pub(super) single_copies: u64,
     /// Time that decides about deletions, as known to the node.
     pub(super) expiry_clock: Timestamp,
@@ -138,9 +139,13 @@ impl Peer {
     pub(super) async fn refresh(&self) {
         let now = clock::monotonic();
         let is_fresh = |asked: Instant| now.saturating_duration_since(asked) < FRESH;
-        if self.known().asked.is_some_and(is_fresh) {
-            return;
+        if !self.known().asked.is_some_and(is_fresh) {
+            self.ask_status().await;
         }
+    }
+
+    /// Asks for the status of the node.
+    pub(super) async fn ask_status(&self) {
         let status = self.ask(Method::GET, "/nodes/status", Body::empty(), STATUS_WITHIN).await;
         self.set_status(status.ok());
     }
@@ -208,6 +213,15 @@ impl Peer {
 
     pub(super) async fn list(&self, directory: u16) -> Result<Vec<(FileId, Stored)>, Failed> {
         self.get(&format!("/nodes/directories/{directory}"), LATE).await
+    }
+
+    pub(super) async fn catalogue(&self, directory: u16) -> Result<Entries, Failed> {
+        self.get(&format!("/nodes/catalogue/{directory}"), LATE).await
+    }
+
+    pub(super) async fn remember(&self, id: &FileId, stored: Stored) -> Result<(), Failed> {
+        let target = format!("/nodes/files/{id}/remember");
+        self.ask(Method::POST, &target, json(&stored), SOON).await
     }
 
     /// Reads bytes of an upload (`uploads/…`) or a file (`files/…`).

@@ -5,9 +5,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use actors::files::MediaKey;
 use actors::ids::NodeId;
-use actors::map::{ClusterMap, Member};
+use actors::map::{ClusterMap, Member, Role};
 
 use super::peer::{self, ClusterClock, NodeClient, Peer};
+use crate::config;
 
 /// Returns the cluster map with the newest addresses. The pointer changes with the content.
 pub type Nodes = Arc<dyn Fn() -> Arc<ClusterMap> + Send + Sync>;
@@ -21,13 +22,19 @@ pub(super) struct Peers {
     key: MediaKey,
     clock: ClusterClock,
     client: NodeClient,
+    settings: config::Media,
     /// Peers of the map that was seen last.
     known: Mutex<Option<(Arc<ClusterMap>, All)>>,
 }
 
 impl Peers {
-    pub(super) fn new((me, nodes): (NodeId, Nodes), key: MediaKey, clock: ClusterClock) -> Self {
-        Self { me, nodes, key, clock, client: peer::client(), known: Mutex::default() }
+    pub(super) fn new(
+        (me, nodes): (NodeId, Nodes),
+        key: MediaKey,
+        clock: ClusterClock,
+        settings: config::Media,
+    ) -> Self {
+        Self { me, nodes, key, clock, client: peer::client(), settings, known: Mutex::default() }
     }
 
     /// Returns the present peers, including those that leave.
@@ -63,8 +70,13 @@ impl Peers {
         (self.nodes)().stays(node)
     }
 
-    /// Returns the number of nodes that may receive files, including this one.
-    pub(super) fn staying(&self) -> usize {
-        (self.nodes)().staying().len()
+    /// Returns whether an operator has removed a node without its files.
+    pub(super) fn is_lost(&self, node: NodeId) -> bool {
+        (self.nodes)().nodes.get(&node).is_some_and(|member| member.role == Role::Lost)
+    }
+
+    /// Returns the number of nodes that should store each file.
+    pub(super) fn copies(&self) -> usize {
+        self.settings.copies_under(&(self.nodes)())
     }
 }

@@ -1,10 +1,10 @@
-//! Repairing: gives `actors::files::repair` access to the files of the other nodes.
+//! Repairing: gives the repair and the census access to the files of the other nodes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use actors::files::repair::{NoAnswer, Peers, Summary};
-use actors::files::{FileId, Stored};
+use actors::files::{Entries, FileId, Stored};
 use actors::ids::{NodeId, Timestamp};
 use bytes::Bytes;
 
@@ -12,6 +12,7 @@ use super::peer::Peer;
 use super::peers;
 
 /// Other nodes of the cluster.
+#[derive(Clone)]
 pub struct Others {
     peers: Arc<peers::Peers>,
     /// Time that decides about deletions, in milliseconds, as known to this node.
@@ -37,6 +38,10 @@ impl Peers for Others {
         !self.peers.stays(node)
     }
 
+    fn copies(&self) -> usize {
+        self.peers.copies()
+    }
+
     fn now(&self) -> Timestamp {
         // All nodes follow the latest clock, so that they delete a file at the same time.
         let peers = self.peers.all();
@@ -47,13 +52,17 @@ impl Peers for Others {
 
     async fn summary(&self, node: NodeId) -> Result<Summary, NoAnswer> {
         let peer = self.peer(node)?;
-        // The status of this node contains the counts of the others.
+        // The status of this node shows whether the others answer.
         peer.refresh().await;
         peer.summary().await.map_err(|_| NoAnswer)
     }
 
     async fn list(&self, node: NodeId, directory: u16) -> Result<Vec<(FileId, Stored)>, NoAnswer> {
         self.peer(node)?.list(directory).await.map_err(|_| NoAnswer)
+    }
+
+    async fn known(&self, node: NodeId, directory: u16) -> Result<Entries, NoAnswer> {
+        self.peer(node)?.catalogue(directory).await.map_err(|_| NoAnswer)
     }
 
     async fn read(

@@ -80,6 +80,7 @@ impl Server {
         runtime.spawn(Arc::clone(media).measure());
         runtime.spawn(Arc::clone(media).retry_silent());
         runtime.spawn(Arc::clone(media).clean_bucket());
+        runtime.spawn(Arc::clone(media).count_regularly());
         runtime.spawn(repair.run());
     }
 

@@ -93,6 +93,15 @@ impl Store {
         }
     }
 
+    /// Adds a file to the catalogue of a node. A bucket has none.
+    pub(super) async fn remember(&self, id: &FileId, stored: Stored) -> Result<(), Failed> {
+        match self {
+            Self::Here(_, disk) => Ok(disk.remember(id, stored).await?),
+            Self::There(peer) => peer.remember(id, stored).await,
+            Self::Bucket(_) => Ok(()),
+        }
+    }
+
     pub(super) async fn discard(&self, name: &UploadName) -> Result<(), Failed> {
         match self {
             Self::Here(_, disk) => Ok(disk.discard(name).await?),

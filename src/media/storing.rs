@@ -197,7 +197,7 @@ impl Media {
         })
     }
 
-    async fn finish(&self, upload: Ongoing) -> Result<Done, Problem> {
+    async fn finish(self: &Arc<Self>, upload: Ongoing) -> Result<Done, Problem> {
         let Ongoing { name, plan, stores, .. } = upload;
         let sha256 = match (plan.sha256, stores.first()) {
             (None, Some(store)) => store.hash(&name).await?,
@@ -209,7 +209,11 @@ impl Media {
         if let Err(Failed::Wrong(_) | Failed::Blocked) = &stored {
             self.discard(&name).await;
         }
-        let until = stored?.iter().map(|stored| stored.until).max().unwrap_or(until);
+        let stored = stored?.into_iter().reduce(Stored::merged);
+        let until = stored.map_or(until, |stored| stored.until);
+        if let Some(stored) = stored.filter(|_| self.bucket.is_none()) {
+            self.announce(id, stored);
+        }
         // A leaving node may have reported that it has no files.
         if stores.iter().filter_map(Store::node).any(|node| !self.peers.stays(node)) {
             let detail =

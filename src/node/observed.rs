@@ -1,5 +1,6 @@
 //! Cluster status: state of the cluster as known to this node, for the admin API and metrics.
 
+mod files;
 mod gauges;
 mod lasting;
 
@@ -25,7 +26,7 @@ use actors::store::Journal;
 use super::draining::Probes;
 use super::readiness::{NotReady, Readiness, Seen};
 use crate::admin::{
-    self, ClusterView, FilesView, LevelView, NodeState, NodeView, Observed, ProblemView, Recorder,
+    self, ClusterView, LevelView, NodeState, NodeView, Observed, ProblemView, Recorder,
     ReplicaView, SessionView, ShardView, WhereView, Whom,
 };
 use crate::config::Config;
@@ -117,6 +118,7 @@ impl View {
             self.registry.set_nodes(self.client_urls());
             let has_started = self.observe_readiness(&own);
             *self.own.write().unwrap_or_else(PoisonError::into_inner) = own;
+            self.report_files();
             self.report();
             let every = if has_started { EVERY } else { EVERY_AT_START };
             tokio::time::sleep(clock::until_multiple(every)).await;
@@ -192,6 +194,7 @@ impl View {
             url: node.contact.url.clone(),
             admin_url: node.contact.admin_url.clone(),
             state: NodeState::Down,
+            empty: self.router.emptied().contains(&id),
             pid: None,
             version: None,
             leads: 0,
@@ -256,18 +259,7 @@ impl View {
     /// Adds the media service to the status. `None` if the node runs without files.
     pub(super) fn add_media(&self, media: Option<Arc<Media>>) {
         let _added_once = self.media.set(media);
-    }
-
-    fn files(&self) -> Option<FilesView> {
-        let media = self.media.get()?.as_deref();
-        let overview = media.map(Media::overview).unwrap_or_default();
-        let map = self.router.nodes();
-        let without = map.nodes.iter().filter(|(id, node)| {
-            let is_off = **id == self.me && media.is_none();
-            is_off || node.contact.media.is_none() || overview.silent.contains(id)
-        });
-        let without = without.map(|(_, node)| node.name.clone()).collect();
-        Some(FilesView { single_copies: overview.single_copies, without })
+        self.report_files();
     }
 
     fn problems(&self) -> Vec<ProblemView> {
@@ -294,8 +286,11 @@ impl View {
         let voting =
             health.into_iter().flat_map(|health| health.replicas.iter().map(|(node, _)| node));
         let nodes = placed.iter().chain(voting.filter(|node| !placed.contains(node)));
+        let emptied = self.router.emptied();
         let replica = |node: &NodeId| {
             let known = health.and_then(|h| h.replicas.iter().find(|(known, _)| known == node));
+            // The leader still knows the progress of a replica whose disk is lost.
+            let known = known.filter(|_| !emptied.contains(node));
             let applied = known.filter(|_| self.router.is_up(*node)).map(|(_, matched)| *matched);
             // The leader reports progress only for voting replicas.
             let joining = health.is_some() && known.is_none();
@@ -346,13 +341,18 @@ impl Observed for View {
             level: self.level(),
             problems: self.problems(),
             missing: Vec::new(),
-            files: self.files(),
+            files: None,
             time: clock::wall().0,
         };
         self.add_metrics(&map, &mut view);
+        view.files = self.files(&map, &view.nodes);
         view.missing = admin::missing(&view);
         lock(&self.lasting).add_to(&mut view);
         view
+    }
+
+    fn count_files(&self) -> Pending<'_, ()> {
+        Box::pin(self.recount())
     }
 
     fn where_is(&self, whom: Whom) -> Pending<'_, Result<WhereView, Refusal>> {

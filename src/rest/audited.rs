@@ -11,7 +11,7 @@ use super::problem::Code;
 use crate::audit::{self, Event};
 
 /// Events by method and route.
-const EVENTS: [(Method, &str, &str); 22] = [
+const EVENTS: [(Method, &str, &str); 23] = [
     (Method::POST, "/v1/register", "register"),
     (Method::POST, "/v1/login", "login"),
     (Method::POST, "/v1/token", "new_token"),
@@ -28,6 +28,7 @@ const EVENTS: [(Method, &str, &str); 22] = [
     (Method::DELETE, "/admin/users/{user}/devices/{device}", "remove_device"),
     (Method::DELETE, "/admin/users/{user}", "delete_account"),
     (Method::PUT, "/admin/media/{id}/blocked", "block_file"),
+    (Method::DELETE, "/admin/media/lost", "forget_files"),
     (Method::POST, "/admin/drain", "drain"),
     (Method::DELETE, "/admin/drain", "undo_drain"),
     (Method::POST, "/admin/nodes", "change_nodes"),
@@ -52,7 +53,7 @@ pub(crate) async fn audited(
     let by = if path.starts_with("/admin/") { "operator" } else { "user" };
     let target = request.uri().path().to_owned();
     let device = target.rsplit('/').next().filter(|_| path.ends_with("{device}"));
-    let file = target.rsplit('/').nth(1).filter(|_| path.contains("/media/"));
+    let file = target.rsplit('/').nth(1).filter(|_| path.contains("/media/{id}"));
     audit::of_client(client, async {
         let response = next.run(request).await;
         let result = result_of(&response);

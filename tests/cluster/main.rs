@@ -27,6 +27,7 @@ mod edited;
 mod encryption;
 mod erasing;
 mod failover;
+mod file_copies;
 mod greeting;
 mod group_access;
 mod groups;

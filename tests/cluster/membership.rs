@@ -10,12 +10,13 @@ use testkit::capacity::{self, Load};
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::client::web;
-use testkit::cluster::config_edit::edited;
+use testkit::cluster::config_edit::{edited, edited_copy};
 use testkit::cluster::ports::Block;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 use toml::Table;
 
+use crate::file_copies::{FULL_DISK, answers};
 use crate::media::{self, File};
 use crate::program::ROOKERY;
 
@@ -210,6 +211,41 @@ async fn a_dead_node_is_replaced_and_refused_when_it_returns() {
     cluster.node_ready("d").await;
     let mut phone = Socket::login(&cluster.url("d"), &bob.token, "phone").await;
     assert_eq!(phone.event("message").await["d"]["body"], "before");
+}
+
+#[tokio::test]
+async fn five_copies_include_the_files_and_a_removal_waits_for_them() {
+    let _share = capacity::reserve(Load::Heavy);
+    let (cluster, alice, _) = create("abcde").await;
+    let id = media::upload(&cluster.media_url("a"), &alice, &File::new(1_000)).await;
+    let plan = refused(&cluster, "copies 5", 2, "add --yes").await;
+    assert!(plan.contains("3 instead of 2") && plan.contains("2 failed nodes after it"), "{plan}");
+    begin(&cluster, "copies 5").await;
+    assert_eq!(nodes(&cluster, "wait").await.0, Some(0));
+    assert_eq!(media::copies(&cluster, &id).len(), 3);
+    begin(&cluster, "copies 3").await;
+    eventually("the third copy should be deleted", || async {
+        (media::copies(&cluster, &id).len() == 2).then_some(())
+    })
+    .await;
+    settles(&cluster, "a", "a b c d e").await;
+
+    // A node with a copy dies, and the others have no room for another one.
+    let copy = media::copies(&cluster, &id).remove(0);
+    let dead =
+        cluster.names().into_iter().find(|node| copy.starts_with(cluster.data(node))).unwrap();
+    let (others, full) = (cluster.others(&dead), edited_copy(&cluster, FULL_DISK));
+    cluster.kill9_all();
+    fs::remove_dir_all(cluster.data(&dead)).unwrap();
+    others.iter().for_each(|node| cluster.start_node_with(node, &full));
+    begin(&cluster, &format!("remove {dead}")).await;
+    answers(&cluster, "nodes", 0, "8 of 8 shards are in place; waiting for the copies of 1 file")
+        .await;
+    answers(&cluster, "status", 1, "1 file has a single copy").await;
+    cluster.kill9_all();
+    others.iter().for_each(|node| start(&cluster, node, "abcde"));
+    settles(&cluster, &others[0], &others.join(" ")).await;
+    assert_eq!(media::copies(&cluster, &id).len(), 2);
 }
 
 #[tokio::test]

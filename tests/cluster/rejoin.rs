@@ -12,6 +12,7 @@ use testkit::client::traffic::Traffic;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
+use crate::file_copies::answers;
 use crate::program::ROOKERY;
 
 /// Log message of a node that must not join the cluster yet.
@@ -222,6 +223,11 @@ async fn temporarily_missing_disks_lose_no_data() {
     cluster.start_all();
     for name in ["b", "c"] {
         says(&cluster, name, WAITS).await;
+    }
+    let of_b = format!("status --url {}", cluster.admin_url("b"));
+    for words in ["status", &of_b, "nodes"] {
+        answers(&cluster, words, 1, "lost majority: nodes b, c have started with empty disks")
+            .await;
     }
     for name in ["b", "c"] {
         lose(&cluster, name);

@@ -34,6 +34,9 @@ const RESTARTS_MAX: usize = 10;
 const RESTART_WINDOW: Duration = Duration::from_secs(10);
 /// Time for which the link to a removed node stays, so that the node hears of its removal.
 const LINGER: Duration = Duration::from_secs(3);
+/// Time for which an unknown node may connect without an error in the log. A new node connects
+/// before it has found the cluster, and an added one before all others have the new map.
+const UNKNOWN_FOR: Duration = Duration::from_secs(10);
 /// Time after which connections of unknown nodes are logged again.
 const LOG_AGAIN_AFTER: Duration = Duration::from_secs(3_600);
 
@@ -82,6 +85,8 @@ pub(super) struct State {
     /// Sessions without authentication, and the times at which they were opened.
     opened: HashMap<ActorId, Duration>,
     cookies: BTreeMap<NodeId, CookieCheck>,
+    /// Time of the first connection of each unknown process, by its announced name.
+    unknown: BTreeMap<String, Duration>,
     /// Time of the last log line about an unknown node.
     stranger_logged: Option<Duration>,
     restarts: Restarts,
@@ -118,6 +123,7 @@ impl Actor for Supervisor {
             sessions: HashMap::new(),
             opened: HashMap::new(),
             cookies: BTreeMap::new(),
+            unknown: BTreeMap::new(),
             stranger_logged: None,
             restarts: Restarts::new(RESTARTS_MAX, RESTART_WINDOW),
             shared: arguments.shared,
@@ -318,12 +324,17 @@ impl State {
         self.shared.refused.fetch_add(1, Ordering::Relaxed);
         session.actor.stop(Some("unknown node".to_owned()));
         let now = self.shared.now();
+        let name = session.peer_name.as_ref().map_or("", |name| name.name.as_str());
+        self.unknown.retain(|_, since| now.saturating_sub(*since) < LOG_AGAIN_AFTER);
+        let since = *self.unknown.entry(name.to_owned()).or_insert(now);
         let is_logged =
             self.stranger_logged.is_some_and(|at| now.saturating_sub(at) < LOG_AGAIN_AFTER);
-        if !is_logged {
+        if now.saturating_sub(since) < UNKNOWN_FOR {
+            tracing::debug!(node = name, "connection of an unknown node rejected");
+        } else if !is_logged {
             self.stranger_logged = Some(now);
             tracing::error!(
-                node = session.peer_name.as_ref().map(|name| name.name.as_str()),
+                node = name,
                 "rejected a connection with the correct cookie from a node that is no member, or has \
                  the same number as this node. If it was removed or replaced, leave it stopped. \
                  Otherwise use the same cluster.name and the same [[node]] sections in the same \

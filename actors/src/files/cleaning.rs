@@ -23,12 +23,13 @@ impl Disk {
             let at = name.clone();
             self.write(&name, move |uploads| uploads.discard_abandoned(&at)).await?;
         }
-        let (copies, damaged) = (self.copies.clone(), self.media.join("damaged"));
-        let clean = move || {
-            (0..DIRECTORIES).try_for_each(|prefix| copies.clean(prefix))?;
-            clean_damaged(&damaged, now)
-        };
-        self.threads.check(clean).await
+        // Separate jobs, because the census waits for the same thread.
+        for prefix in 0..DIRECTORIES {
+            let copies = self.copies.clone();
+            self.threads.check(move || copies.clean(prefix)).await?;
+        }
+        let damaged = self.media.join("damaged");
+        self.threads.check(move || clean_damaged(&damaged, now)).await
     }
 }
 

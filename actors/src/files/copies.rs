@@ -12,6 +12,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::SystemTime;
 
 use super::cleaning::is_abandoned;
 use super::directory::Directory;
@@ -164,6 +165,7 @@ impl Copies {
                 delete(&record_path(&path))?;
                 directory.replace(id, Some(&record.stored), None);
                 delete(&path)?;
+                directory.modified = self.modified(id.prefix());
                 Ok(true)
             }
             _ => Ok(false),
@@ -252,18 +254,21 @@ impl Copies {
     }
 
     /// Returns the digest of each directory. Directories with the same files have the same digest.
+    /// Reads a directory again if another program has changed it, and may have deleted copies.
     pub(super) fn digests(&self) -> Result<Vec<u64>, FilesError> {
-        (0..DIRECTORIES).map(|prefix| Ok(self.directory(prefix)?.digest)).collect()
+        let digest = |prefix| {
+            let mut directory = self.directory(prefix)?;
+            if directory.files > 0 && directory.modified != self.modified(prefix) {
+                self.load(prefix, &mut directory)?;
+            }
+            Ok(directory.digest)
+        };
+        (0..DIRECTORIES).map(digest).collect()
     }
 
     /// Returns a lower limit of the expiry dates in a directory.
     pub(super) fn earliest(&self, prefix: u16) -> Option<Timestamp> {
         self.lock(prefix).earliest
-    }
-
-    /// Returns the number of files in a directory.
-    pub(super) fn count(&self, prefix: u16) -> u64 {
-        self.lock(prefix).files
     }
 
     /// Returns the totals of the directories that were read since the start.
@@ -299,7 +304,13 @@ impl Copies {
         flush_directory(&dir)?;
         directory.is_loaded = true;
         directory.replace(id, before, Some(&record.stored));
+        directory.modified = self.modified(id.prefix());
         Ok(())
+    }
+
+    /// Returns the modification time of a directory, or `None` if the directory is gone.
+    fn modified(&self, prefix: u16) -> Option<SystemTime> {
+        fs::metadata(self.files.join(directory_name(prefix))).and_then(|it| it.modified()).ok()
     }
 
     fn create_directory(&self, prefix: u16) -> Result<(), FilesError> {
@@ -334,6 +345,7 @@ impl Copies {
         prefix: u16,
         directory: &mut Directory,
     ) -> Result<Vec<(FileId, Stored)>, FilesError> {
+        let modified = self.modified(prefix);
         let mut names = names(&self.files.join(directory_name(prefix)))?;
         names.sort_unstable();
         let mut found = Vec::new();
@@ -353,7 +365,7 @@ impl Copies {
                 self.move_aside(&id, "missing content", directory)?;
             }
         }
-        *directory = Directory::of(&found);
+        *directory = Directory { modified, ..Directory::of(&found) };
         Ok(found)
     }
 }

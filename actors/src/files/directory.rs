@@ -1,5 +1,7 @@
 //! Digest and totals of one directory of stored files.
 
+use std::time::SystemTime;
+
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::id::FileId;
@@ -20,6 +22,8 @@ pub(super) struct Directory {
     pub(super) bytes: u64,
     /// Lower limit of all expiry dates. `None` if no file has one.
     pub(super) earliest: Option<Timestamp>,
+    /// Modification time of the directory after the last read or change by this node.
+    pub(super) modified: Option<SystemTime>,
 }
 
 impl Directory {
@@ -49,6 +53,7 @@ impl Directory {
     }
 }
 
-fn hash(id: &FileId, stored: &Stored) -> u64 {
+/// Returns the part of one file in a digest.
+pub(super) fn hash(id: &FileId, stored: &Stored) -> u64 {
     xxh3_64(&codec::encode(&(id, stored)))
 }

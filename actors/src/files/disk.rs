@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 
+use super::catalogue::Catalogue;
 use super::copies::Copies;
 use super::error::io;
 use super::reader::OpenFile;
@@ -39,6 +40,7 @@ pub struct Disk {
     pub(super) copies: Arc<Copies>,
     /// Files of other nodes. `None` for the cache itself.
     cached: Option<Arc<Copies>>,
+    pub(super) catalogue: Arc<Catalogue>,
     pub(super) threads: Arc<Threads>,
 }
 
@@ -75,7 +77,8 @@ impl Disk {
         };
         let threads = Arc::new(Threads::start(&media, areas)?);
         let (media, free_min) = (Arc::new(media), options.free_min);
-        Ok(Self { media, free_min, copies, cached: Some(cached), threads })
+        let catalogue = Arc::new(Catalogue::new(data));
+        Ok(Self { media, free_min, copies, cached: Some(cached), catalogue, threads })
     }
 
     /// Opens the cache of this node: a separate storage for files of other nodes, on the same
@@ -90,6 +93,7 @@ impl Disk {
             free_min: self.free_min,
             copies: Arc::clone(cached),
             cached: None,
+            catalogue: Arc::clone(&self.catalogue),
             threads: Arc::clone(&self.threads),
         })
     }
@@ -240,8 +244,9 @@ impl Disk {
 
     /// Returns the digests, and whether this node accepts new files.
     pub async fn summary(&self) -> Result<Summary, FilesError> {
-        let has_space = self.has_space();
-        Ok(Summary { digests: self.digests().await?, has_space })
+        let (has_space, catalogue) = (self.has_space(), Arc::clone(&self.catalogue));
+        let catalogue = self.threads.check(move || catalogue.digests()).await?;
+        Ok(Summary { digests: self.digests().await?, has_space, catalogue })
     }
 
     /// Returns all files of a directory, also the blocked ones.
@@ -269,11 +274,6 @@ impl Disk {
     /// Returns whether a directory may have expired files.
     pub(super) fn has_expired(&self, directory: u16, now: Timestamp) -> bool {
         self.copies.earliest(directory).is_some_and(|until| until < now)
-    }
-
-    /// Returns the number of files in a directory.
-    pub(super) fn files(&self, directory: u16) -> u64 {
-        self.copies.count(directory)
     }
 
     /// Returns the free space of the disk, in bytes. Returns 0 if the system does not report it.
@@ -313,9 +313,13 @@ pub(super) fn free_space(dir: &Path) -> u64 {
 
 fn create_directories(media: &Path) -> Result<(), FilesError> {
     for dir in [media.to_owned(), media.join("in"), media.join("files"), media.join("damaged")] {
-        // Other users of the machine must not read the files.
-        let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(&dir);
-        created.map_err(io("create directory", &dir))?;
+        create_directory(&dir)?;
     }
     Ok(())
+}
+
+/// Creates a directory that other users of the machine cannot read.
+pub(super) fn create_directory(dir: &Path) -> Result<(), FilesError> {
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    created.map_err(io("create directory", dir))
 }

@@ -1,6 +1,7 @@
 //! Files: storage of photos, films and other files on this node's disk.
 //!
 //! Owns      the directory `media` in the data directory: uploads, stored files, damaged copies.
+//!           Also the catalogue of the files of all nodes.
 //! Promises  a flushed position of an upload, and a stored file, survive a power cut. A stored file
 //!           is complete and matches its hash. Its expiry date never moves backwards. A reader gets
 //!           only bytes that match their checksum.
@@ -8,6 +9,8 @@
 //!           users and no names of files.
 //! Fails by  returning an error to the caller. A full or damaged disk stops no chat.
 
+mod catalogue;
+pub mod census;
 mod checking;
 mod cleaning;
 mod copies;
@@ -22,6 +25,7 @@ mod record;
 pub mod repair;
 pub mod rules;
 mod steps;
+mod tally;
 #[cfg(test)]
 mod tests;
 mod threads;
@@ -29,6 +33,7 @@ mod uploads;
 
 use serde::{Deserialize, Serialize};
 
+pub use catalogue::{Entries, Known};
 pub use copies::has_stored;
 pub use disk::{Disk, DiskOptions, Reader};
 pub use error::FilesError;
@@ -36,6 +41,7 @@ pub use hashes::BLOCK_BYTES;
 pub use id::{DIRECTORIES, FileId, MediaKey, Purpose, UploadName};
 pub use record::{Plan, Stored};
 pub use steps::{Fault, Step};
+pub use tally::Tally;
 
 /// Progress of an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,11 +10,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 
 use super::checking::Checks;
 use super::pace::Pace;
 use super::rules::{Action, Member, View};
-use super::{BLOCK_BYTES, DIRECTORIES, Disk, FileId, FilesError, Plan, Stored, UploadName};
+use super::{
+    BLOCK_BYTES, DIRECTORIES, Disk, Entries, FileId, FilesError, Plan, Stored, UploadName,
+};
 use crate::clock;
 use crate::ids::{NodeId, Timestamp};
 
@@ -31,6 +34,9 @@ pub trait Peers: Send + Sync {
         false
     }
 
+    /// Returns the number of nodes that should store each file.
+    fn copies(&self) -> usize;
+
     /// Returns the time that decides about deletions. Until it is known, returns 0.
     fn now(&self) -> Timestamp;
 
@@ -43,6 +49,13 @@ pub trait Peers: Send + Sync {
         node: NodeId,
         directory: u16,
     ) -> impl Future<Output = Result<Vec<(FileId, Stored)>, NoAnswer>> + Send;
+
+    /// Calls `Disk::known` on another node.
+    fn known(
+        &self,
+        node: NodeId,
+        directory: u16,
+    ) -> impl Future<Output = Result<Entries, NoAnswer>> + Send;
 
     /// Calls `Disk::read` on another node, for at most 1 MiB.
     fn read(
@@ -66,13 +79,21 @@ pub struct Summary {
     pub digests: Vec<u64>,
     /// Whether the node accepts new files.
     pub has_space: bool,
+    /// Digest of each directory of the catalogue. Empty for a node of an earlier version.
+    #[serde(default)]
+    pub catalogue: Vec<u64>,
+}
+
+impl Summary {
+    /// Returns whether the summary has a digest for each directory.
+    pub(super) fn is_valid(&self) -> bool {
+        self.digests.len() == usize::from(DIRECTORIES)
+    }
 }
 
 /// Settings of the repair.
 #[derive(Debug, Clone, Copy)]
 pub struct RepairOptions {
-    /// Number of nodes that store each file.
-    pub copies: usize,
     /// Time without an answer after which other nodes replace the copies of a node.
     pub patience: Duration,
     /// Pause between two comparisons with the other nodes.
@@ -86,7 +107,6 @@ pub struct RepairOptions {
 impl Default for RepairOptions {
     fn default() -> Self {
         Self {
-            copies: 2,
             patience: Duration::from_secs(10 * 60),
             pause: Duration::from_secs(20),
             bytes_per_second: 20 * 1024 * 1024,
@@ -95,10 +115,9 @@ impl Default for RepairOptions {
     }
 }
 
-/// Counts for metrics and for the status of the node.
+/// Counts for metrics.
 #[derive(Debug, Default)]
 pub struct RepairCounts {
-    single_copies: AtomicU64,
     repaired: AtomicU64,
 }
 
@@ -112,11 +131,14 @@ pub struct Repair<P> {
     seen: BTreeMap<NodeId, (Instant, bool)>,
     pace: Arc<Pace>,
     counts: Arc<RepairCounts>,
+    trigger: Arc<Notify>,
 }
 
 /// State of the cluster in one round.
 struct Round {
     members: Vec<Member>,
+    /// Number of nodes that store each file.
+    copies: usize,
     now: Timestamp,
     /// Summaries of the reachable nodes, and of this one.
     summaries: BTreeMap<NodeId, Summary>,
@@ -125,8 +147,6 @@ struct Round {
 /// Result of one round.
 #[derive(Default)]
 struct Findings {
-    /// Number of files that only this node has.
-    single_copies: u64,
     /// First error. A full disk or an unreadable file must not prevent the work on other files.
     error: Option<FilesError>,
 }
@@ -146,12 +166,6 @@ impl Findings {
 }
 
 impl RepairCounts {
-    /// Returns the number of files that only this node has, although others should have them, too.
-    #[must_use]
-    pub fn single_copies(&self) -> u64 {
-        self.single_copies.load(Ordering::Relaxed)
-    }
-
     /// Returns the number of files that this node has copied from others since the start.
     #[must_use]
     pub fn repaired(&self) -> u64 {
@@ -163,14 +177,20 @@ impl<P: Peers> Repair<P> {
     /// Prepares the repair of node `me`.
     pub fn new(me: NodeId, disk: Disk, peers: P, options: RepairOptions) -> Self {
         let pace = Arc::new(Pace::new(options.bytes_per_second));
-        let (peers, counts) = (Arc::new(peers), Arc::default());
-        Self { me, disk, peers, options, seen: BTreeMap::new(), pace, counts }
+        let (peers, counts, trigger) = (Arc::new(peers), Arc::default(), Arc::default());
+        Self { me, disk, peers, options, seen: BTreeMap::new(), pace, counts, trigger }
     }
 
     /// Returns the counts, which `run` keeps up to date.
     #[must_use]
     pub fn counts(&self) -> Arc<RepairCounts> {
         Arc::clone(&self.counts)
+    }
+
+    /// Returns a signal that ends the pause before the next comparison.
+    #[must_use]
+    pub fn trigger(&self) -> Arc<Notify> {
+        Arc::clone(&self.trigger)
     }
 
     /// Compares, copies, checks and cleans until the future is dropped.
@@ -181,7 +201,7 @@ impl<P: Peers> Repair<P> {
         let compare = async {
             loop {
                 report(self.round(clock::monotonic()).await);
-                tokio::time::sleep(pause).await;
+                let _triggered_or_due = tokio::time::timeout(pause, self.trigger.notified()).await;
             }
         };
         let check = async {
@@ -213,7 +233,6 @@ impl<P: Peers> Repair<P> {
             let compared = self.directory(prefix, &round, &mut found).await;
             found.note(compared)?;
         }
-        self.counts.single_copies.store(found.single_copies, Ordering::Relaxed);
         found.error.map_or(Ok(()), Err)
     }
 
@@ -223,8 +242,7 @@ impl<P: Peers> Repair<P> {
         let mut members = vec![Member { node: self.me, has_space: mine.has_space }];
         let mut summaries = BTreeMap::from([(self.me, mine)]);
         for node in self.peers.nodes() {
-            let summary = self.peers.summary(node).await;
-            let summary = summary.ok().filter(|s| s.digests.len() == usize::from(DIRECTORIES));
+            let summary = self.peers.summary(node).await.ok().filter(Summary::is_valid);
             if let Some(summary) = &summary {
                 self.seen.insert(node, (at, summary.has_space));
             }
@@ -235,7 +253,7 @@ impl<P: Peers> Repair<P> {
             }
         }
         members.retain(|member| !self.peers.is_leaving(member.node));
-        Ok(Round { members, now: self.peers.now(), summaries })
+        Ok(Round { members, copies: self.peers.copies().max(1), now: self.peers.now(), summaries })
     }
 
     /// Compares one directory, and copies and deletes its files.
@@ -254,7 +272,6 @@ impl<P: Peers> Repair<P> {
         let nodes = view.storage_nodes(prefix, |_| false);
         let has_expired = self.disk.has_expired(prefix, round.now);
         if holders == [self.me] && !has_expired {
-            found.single_copies += if self.is_alone() { 0 } else { self.disk.files(prefix) };
             return Ok(());
         }
         let is_concerned = holders.contains(&self.me) || nodes.contains(&self.me);
@@ -277,8 +294,6 @@ impl<P: Peers> Repair<P> {
             }
         }
         for (id, holders) in files {
-            let is_mine = holders.get(&self.me).is_some_and(|stored| !stored.blocked);
-            found.single_copies += u64::from(is_mine && holders.len() == 1 && !self.is_alone());
             if let Some(action) = view.decide(prefix, &holders) {
                 found.note(self.perform(&id, action, &holders, round.now).await)?;
             }
@@ -287,17 +302,7 @@ impl<P: Peers> Repair<P> {
     }
 
     fn view<'a>(&self, round: &'a Round) -> View<'a> {
-        View {
-            me: self.me,
-            members: &round.members,
-            copies: self.options.copies.max(1),
-            now: round.now,
-        }
-    }
-
-    /// Returns whether one copy of each file is enough.
-    fn is_alone(&self) -> bool {
-        self.options.copies < 2 || self.peers.nodes().is_empty()
+        View { me: self.me, members: &round.members, copies: round.copies, now: round.now }
     }
 
     async fn perform(

@@ -15,6 +15,7 @@ pub mod rules;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,6 +49,8 @@ pub trait Port: Send + Sync + 'static {
     fn first_replicas(&self) -> Option<u16>;
     /// Returns whether every shard has a leader on another node than this one.
     fn can_spare(&self, node: NodeId) -> bool;
+    /// Sets the nodes that have lost their data, and wait for their next incarnation.
+    fn emptied(&self, nodes: BTreeSet<NodeId>);
     /// Starts this node's replicas under the incarnation in this record.
     fn granted(&self, incarnations: &Incarnations);
     /// Stops this node, because a newer data directory has replaced this one.
@@ -241,6 +244,7 @@ impl State {
         for effect in effects {
             self.perform(effect).await?;
         }
+        self.port.emptied(self.rules.emptied());
         Ok(())
     }
 

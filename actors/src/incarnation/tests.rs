@@ -337,12 +337,14 @@ fn two_empty_nodes_change_no_record_and_old_disks_stay_valid() {
     cluster.heal();
     assert_eq!((cluster.granted(B), cluster.granted(C)), (None, None));
     assert_eq!(cluster.nodes[&B].waiting(), Waiting::NextIncarnation(vec![A, C]));
+    assert!(cluster.nodes.values().all(|rules| rules.emptied() == [B, C].into()));
     for (node, disk) in [(B, old_b), (C, old_c)] {
         cluster.crash(node);
         cluster.disks.insert(node, disk);
     }
     cluster.heal();
     assert!(cluster.all_take_part());
+    assert!(cluster.nodes.values().all(|rules| rules.emptied().is_empty()));
 }
 
 #[test]

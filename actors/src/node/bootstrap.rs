@@ -1,6 +1,6 @@
 //! Bootstrap: starts this node's replicas as soon as the node has an incarnation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -38,6 +38,10 @@ impl incarnation::Port for Port {
 
     fn can_spare(&self, node: NodeId) -> bool {
         self.router.can_spare(node)
+    }
+
+    fn emptied(&self, nodes: BTreeSet<NodeId>) {
+        self.router.set_emptied(nodes);
     }
 
     fn granted(&self, incarnations: &Incarnations) {

@@ -50,6 +50,11 @@ struct State {
     settled: BTreeMap<ShardId, u64>,
     /// Version of the map under which this node has handed over its files and clients.
     empty_at: Option<u64>,
+    /// Last version of the map under which all files had their copies on the remaining nodes. `None`
+    /// if this node does not count files.
+    files_safe_at: Option<u64>,
+    /// Nodes that have lost their data, and wait for their next incarnation.
+    emptied: BTreeSet<NodeId>,
     /// Whether this node has created a new cluster in the place of a founder of an existing one.
     is_duplicate: bool,
     /// Waiting nodes by name, with the time of their last request.
@@ -69,6 +74,8 @@ impl Membership {
             moves: BTreeMap::new(),
             settled: BTreeMap::new(),
             empty_at: None,
+            files_safe_at: None,
+            emptied: BTreeSet::new(),
             is_duplicate: false,
             waiting: BTreeMap::new(),
         };
@@ -259,6 +266,23 @@ impl Router {
         self.membership().empty_at = version;
     }
 
+    /// Sets the version of the map under which all files have their copies on the remaining nodes, or
+    /// 0. From the first call on, this node ends a removal only under that version.
+    pub fn set_files_safe(&self, version: u64) {
+        self.membership().files_safe_at = Some(version);
+    }
+
+    /// Sets the nodes that have lost their data, and wait for their next incarnation.
+    pub fn set_emptied(&self, nodes: BTreeSet<NodeId>) {
+        self.membership().emptied = nodes;
+    }
+
+    /// Returns the nodes that run with an empty data directory in the place of an earlier one.
+    #[must_use]
+    pub fn emptied(&self) -> BTreeSet<NodeId> {
+        self.membership().emptied.clone()
+    }
+
     /// Returns whether a cluster that has grown from this node's name is looking for the node. This
     /// node has then lost its data, and has created a second cluster alone.
     #[must_use]
@@ -281,7 +305,10 @@ impl Router {
     pub fn due_map(&self) -> Option<ClusterMap> {
         let (map, nodes) = (self.map(), self.nodes());
         if map.is_changing {
-            return rules::finished(&map, &self.moves());
+            // Only a removal waits for files: if the disks are full, a node can be added meanwhile.
+            let removes = map.staying().len() < map.nodes.len();
+            let lacks_files = self.membership().files_safe_at.is_some_and(|at| at != map.version);
+            return rules::finished(&map, &self.moves()).filter(|_| !(removes && lacks_files));
         }
         let has_moved = !map.is_first() && nodes.version == map.version && nodes != map;
         has_moved.then(|| ClusterMap { version: map.version + 1, ..(*nodes).clone() })

@@ -56,6 +56,11 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
             lines.push(warning.to_owned());
         }
     }
+    if let Some((before, after)) = plan.file_copies.filter(|(before, after)| before != after) {
+        lines.push(format!(
+            "copies of each photo and file (media.copies): {after} instead of {before}"
+        ));
+    }
     if plan.shards_short > 0 {
         lines.push(format!(
             "one copy is missing in {} until then",
@@ -64,9 +69,7 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
     }
     let (meanwhile, after) = (failures(plan.survives_meanwhile), failures(plan.survives));
     lines.push(format!("the cluster survives {meanwhile} during the change, and {after} after it"));
-    if plan.shards_short > 0 {
-        lines.push("warning: if a file has no copy on a running node, it is lost".to_owned());
-    }
+    lines.extend(file_warnings(plan));
     if plan.copies == 1 && !plan.nodes.iter().any(|node| node.standby) {
         lines.push(
             "warning: each message is then on one disk only, and is lost with that disk".to_owned(),
@@ -75,15 +78,38 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
     lines
 }
 
+fn file_warnings(plan: &PlanView) -> Vec<String> {
+    let mut lines = Vec::new();
+    if plan.files_unreachable > 0 {
+        let files = plural(plan.files_unreachable as usize, "file");
+        lines.push(format!("warning: this change loses {files} without a copy on a running node"));
+    } else if plan.shards_short > 0 {
+        lines.push("warning: if a file has no copy on a running node, it is lost".to_owned());
+    }
+    if plan.copies > 1 && plan.file_copies.is_some_and(|(_, after)| after == 1) {
+        let warning = "warning: with media.copies = 1, each photo and file is lost with its disk";
+        lines.push(warning.to_owned());
+    }
+    lines
+}
+
+/// Returns what the photos and files still need, if anything.
+fn files_progress(view: &NodesView) -> Option<String> {
+    let files = view.files.as_ref()?;
+    if files.counting {
+        return Some("counting the photos and files".to_owned());
+    }
+    let short = plural(files.short as usize, "file");
+    (files.short > 0).then(|| format!("waiting for the copies of {short}"))
+}
+
 /// Returns one line about the running change, or about the cluster without one.
 pub(super) fn progress(view: &NodesView) -> String {
     if !view.changing {
         let nodes = plural(names(view, |node| node.state != MemberState::Waiting).len(), "node");
         let copies = if view.copies == 1 { "copy" } else { "copies" };
-        return format!(
-            "{nodes} with {} {copies} of each shard; no change is running",
-            view.copies
-        );
+        let state = files_progress(view).unwrap_or_else(|| "no change is running".to_owned());
+        return format!("{nodes} with {} {copies} of each shard; {state}", view.copies);
     }
     let line = format!("{} of {} shards are in place", view.shards_in_place, view.shards);
     let named = |is_wanted: fn(&MemberView) -> bool| {
@@ -99,6 +125,8 @@ pub(super) fn progress(view: &NodesView) -> String {
         .filter(|_| view.shards_in_place == view.shards)
     {
         format!("{line}; waiting for the files and clients of {leaving}")
+    } else if let Some(files) = files_progress(view) {
+        format!("{line}; {files}")
     } else {
         line
     }
@@ -116,7 +144,12 @@ fn state(node: &MemberView) -> String {
         MemberState::Waiting => "waiting",
     };
     let standby = if node.standby { ", without a vote" } else { "" };
-    format!("{state}{standby}{}", if node.up { "" } else { ", down" })
+    let trouble = match (node.empty, node.up) {
+        (true, _) => ", empty disk",
+        (false, false) => ", down",
+        (false, true) => "",
+    };
+    format!("{state}{standby}{trouble}")
 }
 
 fn failures(nodes: usize) -> String {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
+use super::super::census::Census;
 use super::super::repair::{NoAnswer, Peers, Repair, RepairOptions, Summary};
 use super::super::rules::storage_nodes;
 use super::*;
@@ -45,6 +46,10 @@ impl Peers for Link {
         (1..=NODES).map(NodeId).filter(|node| *node != self.me).collect()
     }
 
+    fn copies(&self) -> usize {
+        2
+    }
+
     fn now(&self) -> Timestamp {
         Timestamp(self.network.now.load(Ordering::Relaxed))
     }
@@ -55,6 +60,10 @@ impl Peers for Link {
 
     async fn list(&self, node: NodeId, prefix: u16) -> Result<Vec<(FileId, Stored)>, NoAnswer> {
         self.disk(node)?.list(prefix).await.map_err(|_| NoAnswer)
+    }
+
+    async fn known(&self, node: NodeId, prefix: u16) -> Result<Entries, NoAnswer> {
+        self.disk(node)?.known(prefix).await.map_err(|_| NoAnswer)
     }
 
     async fn read(
@@ -73,6 +82,7 @@ struct Cluster {
     dirs: BTreeMap<NodeId, tempfile::TempDir>,
     network: Arc<Network>,
     repairs: BTreeMap<NodeId, Repair<Link>>,
+    censuses: BTreeMap<NodeId, Census<Link>>,
     at: std::time::Instant,
 }
 
@@ -82,6 +92,7 @@ impl Cluster {
             dirs: BTreeMap::new(),
             network: Arc::default(),
             repairs: BTreeMap::new(),
+            censuses: BTreeMap::new(),
             at: clock::monotonic(),
         };
         for node in (1..=NODES).map(NodeId) {
@@ -96,13 +107,15 @@ impl Cluster {
         self.network.disks.lock().unwrap().insert(node, disk.clone());
         let options =
             RepairOptions { patience: PATIENCE, bytes_per_second: 1 << 40, ..Default::default() };
-        let link = Link { me: node, network: Arc::clone(&self.network) };
-        self.repairs.insert(node, Repair::new(node, disk, link, options));
+        let link = || Link { me: node, network: Arc::clone(&self.network) };
+        self.censuses.insert(node, Census::new(node, disk.clone(), link()));
+        self.repairs.insert(node, Repair::new(node, disk, link(), options));
     }
 
     fn stop(&mut self, node: NodeId) {
         self.network.disks.lock().unwrap().remove(&node);
         self.repairs.remove(&node);
+        self.censuses.remove(&node);
     }
 
     /// Replaces the disk of a stopped node with an empty one.
@@ -146,8 +159,24 @@ impl Cluster {
         places
     }
 
-    fn single_copies(&self) -> u64 {
-        self.repairs.values().map(|repair| repair.counts().single_copies()).sum()
+    /// Counts on all running nodes, which must agree. Returns the numbers of files with a single
+    /// copy, and with none.
+    async fn count(&mut self) -> (u64, u64) {
+        let mut results = BTreeSet::new();
+        for (me, census) in &mut self.censuses {
+            let others: Vec<NodeId> = (1..=NODES).map(NodeId).filter(|node| node != me).collect();
+            let tally = census.count(&others).await.unwrap().tally;
+            results.insert((tally.short_of(2), tally.files(<[NodeId]>::is_empty)));
+        }
+        assert_eq!(results.len(), 1, "{results:?}");
+        results.pop_first().unwrap()
+    }
+
+    /// Starts a node again with an empty disk.
+    fn lose_disk(&mut self, node: NodeId) {
+        self.stop(node);
+        self.replace_disk(node);
+        self.start(node);
     }
 }
 
@@ -166,12 +195,12 @@ async fn an_emptied_disk_is_refilled() {
     let lost = ranked(&id)[0];
     cluster.stop(lost);
     cluster.rounds(1).await;
-    assert_eq!(cluster.single_copies(), 1);
+    assert_eq!(cluster.count().await, (1, 0));
     cluster.replace_disk(lost);
     cluster.start(lost);
     cluster.rounds(2).await;
     assert_eq!(cluster.places(&id, &bytes).await, first_two(&id));
-    assert_eq!(cluster.single_copies(), 0);
+    assert_eq!(cluster.count().await, (0, 0));
 }
 
 #[tokio::test]
@@ -190,11 +219,59 @@ async fn single_copies_are_counted_until_they_are_repaired() {
     let (_, id) = (cluster.store(&pair[0]).await, cluster.store(&pair[1]).await);
     let nodes = ranked(&id);
     cluster.disk(nodes[1]).drop_copy(&id).await.unwrap();
-    let at = cluster.at;
-    cluster.repairs.get_mut(&nodes[0]).unwrap().round(at).await.unwrap();
-    assert_eq!(cluster.single_copies(), 1);
+    assert_eq!(cluster.count().await, (1, 0));
     cluster.rounds(2).await;
-    assert_eq!(cluster.single_copies(), 0);
+    assert_eq!(cluster.count().await, (0, 0));
+}
+
+#[tokio::test]
+async fn a_file_without_a_copy_is_counted_until_it_expires() {
+    let (mut cluster, bytes) = (Cluster::new(), content(1_000));
+    let id = cluster.store(&bytes).await;
+    let nodes = ranked(&id);
+    cluster.disk(nodes[0]).keep(&id, Timestamp(9_000)).await.unwrap();
+    assert_eq!(cluster.count().await, (0, 0));
+    cluster.lose_disk(nodes[0]);
+    cluster.lose_disk(nodes[1]);
+    // Only the catalogue on the disk of the third node has the file.
+    cluster.stop(nodes[2]);
+    cluster.start(nodes[2]);
+    assert_eq!(cluster.count().await, (0, 1));
+    cluster.lose_disk(nodes[2]);
+    cluster.network.now.store(9_000, Ordering::Relaxed);
+    assert_eq!(cluster.count().await, (0, 1));
+    cluster.network.now.store(9_001, Ordering::Relaxed);
+    assert_eq!(cluster.count().await, (0, 0));
+    assert_eq!(cluster.disk(nodes[0]).known(id.prefix()).await.unwrap(), []);
+}
+
+#[tokio::test]
+async fn a_forgotten_file_counts_again_after_another_upload() {
+    let (mut cluster, bytes) = (Cluster::new(), content(1_000));
+    let id = cluster.store(&bytes).await;
+    assert_eq!(cluster.count().await, (0, 0));
+    first_two(&id).into_iter().for_each(|node| cluster.lose_disk(node));
+    assert_eq!(cluster.count().await, (0, 1));
+    cluster.censuses[&NodeId(2)].forget().await.unwrap();
+    assert_eq!(cluster.count().await, (0, 0));
+    cluster.store(&bytes).await;
+    cluster.disk(ranked(&id)[0]).keep(&id, Timestamp(9_000)).await.unwrap();
+    assert_eq!(cluster.count().await, (0, 0));
+    first_two(&id).into_iter().for_each(|node| cluster.lose_disk(node));
+    assert_eq!(cluster.count().await, (0, 1));
+    cluster.disk(NodeId(1)).block(&id).await.unwrap();
+    assert_eq!(cluster.count().await, (0, 0), "a blocked file needs no copy");
+}
+
+#[tokio::test]
+async fn copies_that_another_program_deletes_are_missed() {
+    let mut cluster = Cluster::new();
+    let id = cluster.store(&content(1_000)).await;
+    assert_eq!(cluster.count().await, (0, 0));
+    for (node, expected) in first_two(&id).into_iter().zip([(1, 0), (0, 1)]) {
+        std::fs::remove_dir_all(cluster.dirs[&node].path().join("media/files")).unwrap();
+        assert_eq!(cluster.count().await, expected);
+    }
 }
 
 #[tokio::test]
@@ -344,6 +421,6 @@ async fn files_survive_seeded_failures() {
         for (id, bytes) in &files {
             assert_eq!(cluster.places(id, bytes).await, first_two(id), "seed {seed}");
         }
-        assert_eq!(cluster.single_copies(), 0);
+        assert_eq!(cluster.count().await, (0, 0));
     }
 }

@@ -1,5 +1,7 @@
 //! Claims: the incarnation that a new data directory asks for, and the conditions for recording it.
 
+use std::collections::BTreeSet;
+
 use super::Rules;
 use crate::ids::{Incarnation, NodeId};
 use crate::store::{Incarnations, Known};
@@ -39,6 +41,21 @@ pub fn quorum(claimed: Incarnation, others: usize) -> usize {
 }
 
 impl Rules {
+    /// Returns the connected nodes, and this one, that have lost their data and whose new data
+    /// directory is not accepted yet.
+    #[must_use]
+    pub fn emptied(&self) -> BTreeSet<NodeId> {
+        let had_data = |node: &NodeId, directory| {
+            self.incarnations.known.get(node).is_some_and(|known| {
+                known.incarnation > Incarnation::FIRST || known.directory != Some(directory)
+            })
+        };
+        let waiting = self.heard.iter().filter(|(_, note)| note.incarnation.is_none());
+        let others = waiting.filter(|(node, note)| had_data(node, note.directory));
+        let is_emptied = self.incarnations.incarnation.is_none() && self.known_of_me().0.is_some();
+        others.map(|(node, _)| *node).chain(is_emptied.then_some(self.me)).collect()
+    }
+
     /// Records the first incarnations that the map has granted.
     pub(super) fn take_added(&mut self) {
         let incarnations = &mut self.incarnations;

@@ -1,0 +1,65 @@
+//! Losses: operators list the files without any copy, and accept their loss.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::Method;
+use axum::routing::get;
+use axum::{Json, Router};
+use serde::{Deserialize, Serialize};
+
+use super::Media;
+use super::failed::Failed;
+use crate::rest::{Code, Problem};
+
+/// Maximum number of files in an answer. Keeps the answer below 1 MiB.
+const LISTED_MAX: usize = 10_000;
+
+/// Answer of `GET /admin/media/lost` and `DELETE /admin/media/lost`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostFiles {
+    /// Number of files without any copy.
+    pub count: u64,
+    /// First 10,000 of these files, in the order of their ids.
+    pub files: Vec<LostFile>,
+}
+
+/// File without any copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostFile {
+    /// Id of the file.
+    pub id: String,
+    /// Size of the file, in bytes.
+    pub size: u64,
+    /// Expiry date of the file, in milliseconds since the Unix epoch.
+    pub until_ms: u64,
+}
+
+/// Returns the calls about lost files. They check no token: the caller adds this.
+pub(super) fn routes(media: Arc<Media>) -> Router {
+    Router::new().route("/admin/media/lost", get(lost).delete(lost)).with_state(media)
+}
+
+/// Lists the lost files. `DELETE` also leaves them out of later counts.
+async fn lost(State(media): State<Arc<Media>>, method: Method) -> Result<Json<LostFiles>, Problem> {
+    let mut census = media.counter.census.lock().await;
+    let counted = media.count(&mut census).await.map_err(|error| {
+        Problem::new(Code::Unavailable, format!("the files were not counted: {error}; try again"))
+    })?;
+    if !counted.is_complete {
+        let detail = "a node that may have files does not answer; start or remove it first";
+        return Err(Problem::new(Code::Unavailable, detail));
+    }
+    let files = census.without_copy().take(LISTED_MAX).map(|(id, stored)| LostFile {
+        id: id.to_string(),
+        size: stored.size,
+        until_ms: stored.until.0,
+    });
+    let lost = LostFiles { count: counted.lost(), files: files.collect() };
+    if method == Method::DELETE {
+        census.forget().await.map_err(Failed::from)?;
+        // After a failure, the next regular count shows the change.
+        let _shown_later = media.count(&mut census).await;
+    }
+    Ok(Json(lost))
+}
