@@ -1,7 +1,7 @@
 # Three nodes in Kubernetes. Before you apply this file:
 #
 # 1. Build and push the image, and write its name below.
-# 2. Copy kubernetes.toml to cluster.toml, and set its secrets and URLs.
+# 2. Copy kubernetes.toml to cluster.toml, set its URLs, and generate its secrets: rookery secrets cluster.toml
 # 3. kubectl create secret generic rookery --from-file=cluster.toml
 #
 # To add a node, append a [[node]] section for rookery-3 to cluster.toml. Then:

@@ -18,6 +18,7 @@ mod naming;
 mod node;
 mod paths;
 mod problem;
+mod published;
 mod push;
 mod ranges;
 mod reading;
@@ -45,6 +46,7 @@ pub use http::{DemoAccount, Http};
 pub use media::{Bucket, Media};
 pub use node::{MediaAddress, Node};
 pub use problem::{ConfigError, Problem, Warning};
+pub use published::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
 pub use tls::Tls;
 pub use turn::Turn;
@@ -418,6 +420,10 @@ impl Config {
         }
         let checked = reading.config.as_ref().map(|config| check::check(config, &page));
         let mut findings = checked.unwrap_or_default();
+        // The placeholder of an unreadable address would count as reachable from other machines.
+        if let Some(config) = reading.config.as_ref().filter(|_| reading.misfits.is_empty()) {
+            published::check(&mut findings, config);
+        }
         if let (Some(config), Some(bases)) = (&mut reading.config, bases) {
             bases.resolve(config, &mut findings);
         }

@@ -48,7 +48,7 @@ pub use error::{NodeError, store_exit_code};
 pub struct Control {
     /// Stops the node when it is sent or dropped.
     pub stop: oneshot::Receiver<()>,
-    /// Each message reloads the keys of the token issuer.
+    /// Each message reloads the keys of the token issuer, and the certificate.
     pub reload: mpsc::UnboundedReceiver<()>,
     /// Whether the cluster is known to exist. A node without data then waits for one of its nodes.
     pub joins: bool,
@@ -70,6 +70,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let (me, own) = config.node(name).map(|(id, node)| (id, node.clone()))?;
     let tokens = Tokens::of(&config)?;
     let tls = config.tls.as_ref().map(Tls::open).transpose()?;
+    let tls = tls.map(|tls| tls.for_hosts(own.https_hosts()));
     let listeners = Listeners::open(&config, &own, tls.as_ref())?;
     let links = listen(own.cluster_listen)?;
     let files = files::listen(&own)?;
@@ -94,7 +95,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         Arc::new(View::new(config.clone(), &own, &node, Arc::clone(&registry), recorder.clone()));
     let mut background = vec![
         tokio::spawn(view.clone().keep(node.store().journal.clone())),
-        tokio::spawn(reload_keys(Arc::clone(&tokens), reload)),
+        tokio::spawn(reload_keys(Arc::clone(&tokens), tls.clone(), reload)),
         tokio::spawn(watch(tls.clone())),
         tokio::spawn(Senders::remove_ended(senders.take_ended(), node.router().clone())),
         tokio::spawn(test_faults::crash_on_signal(node.workers().clone())),
@@ -162,10 +163,16 @@ fn rest(config: &Config, router: &Router, tokens: &Arc<Tokens>) -> Rest {
     Rest::new(config, Arc::new(router.clone()), Arc::clone(tokens)).with_nodes(nodes)
 }
 
-/// Reloads the keys of the token issuer when their file changes and when the operator asks.
-async fn reload_keys(tokens: Arc<Tokens>, mut asked: mpsc::UnboundedReceiver<()>) {
+/// Reloads the keys of the token issuer when their file changes and when the operator asks. The
+/// operator also asks for the certificate.
+async fn reload_keys(
+    tokens: Arc<Tokens>,
+    tls: Option<Tls>,
+    mut asked: mpsc::UnboundedReceiver<()>,
+) {
     let when_asked = async {
         while asked.recv().await.is_some() {
+            tls.iter().for_each(Tls::look_now);
             tokens.reload().await;
         }
     };

@@ -3,7 +3,8 @@
 //! Owns      the certificate in use.
 //! Promises  new connections use a changed certificate within `LOOK_EVERY`. Open ones stay open.
 //! Never     answers with content on an unencrypted connection.
-//! Fails by  keeping the last valid certificate. Without a valid one, the node does not start.
+//! Fails by  keeping the last valid certificate, also if the new one lacks a name of the node that the
+//!           last one has. Without a valid one, the node does not start.
 
 use std::fmt;
 use std::io;
@@ -12,15 +13,18 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use rustls::ServerConfig;
+use rustls::client::verify_server_name;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use x509_parser::extensions::GeneralName;
 
 use crate::config;
 
@@ -66,12 +70,32 @@ pub enum BadCertificate {
         #[source]
         why: rustls::Error,
     },
+    /// Clients would refuse the certificate at an address of the node.
+    #[error(
+        "the certificate {} is for {}, not for {}; install one with the names in `url` and \
+         `media_url`, or correct these addresses",
+        path.display(),
+        if has.is_empty() { "no DNS name".to_owned() } else { has.join(", ") },
+        lacks.join(", ")
+    )]
+    OtherName {
+        /// Path of the certificate.
+        path: PathBuf,
+        /// DNS names in the certificate.
+        has: Vec<String>,
+        /// Hosts of the node for which the certificate is not valid.
+        lacks: Vec<String>,
+    },
 }
 
 /// Certificate of a node. Clones share it.
 #[derive(Clone)]
 pub struct Tls {
     files: config::Tls,
+    /// Hosts at which clients reach the node.
+    hosts: Vec<String>,
+    /// Signal that ends the pause before the next look at the files.
+    asked: Arc<Notify>,
     current: Arc<Current>,
     acceptor: TlsAcceptor,
 }
@@ -114,40 +138,53 @@ impl Tls {
             .with_no_client_auth()
             .with_cert_resolver(resolver);
         server.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { files: files.clone(), current, acceptor: Arc::new(server).into() })
+        let (files, acceptor) = (files.clone(), Arc::new(server).into());
+        Ok(Self { files, hosts: Vec::new(), asked: Arc::default(), current, acceptor })
+    }
+
+    /// Sets the hosts for which the certificate must be valid.
+    #[must_use]
+    pub fn for_hosts(self, hosts: Vec<String>) -> Self {
+        Self { hosts, ..self }
     }
 
     /// Uses the present content of the files for new connections. Returns whether it has changed.
+    ///
+    /// # Errors
+    /// The files are not usable, or the certificate lacks a name of the node. Such a certificate is
+    /// used only if no client then loses its access.
     pub fn reload(&self) -> Result<bool, BadCertificate> {
-        let provider = aws_lc_rs::default_provider();
-        let next = read(&self.files, &provider)?;
-        if next.cert == self.current.get().cert {
-            return Ok(false);
+        let (last, next) = (self.current.get(), read(&self.files, &aws_lc_rs::default_provider())?);
+        let (lacked, lacks) = (lacking(&last, &self.hosts), lacking(&next, &self.hosts));
+        metrics::gauge!("rookery_certificate_wrong_names").set(lacks.len() as f64);
+        if lacks.iter().all(|host| lacked.contains(host)) {
+            *self.current.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&next);
         }
-        *self.current.0.write().unwrap_or_else(PoisonError::into_inner) = next;
-        Ok(true)
+        other_name(&self.files, &next, lacks).map_or(Ok(next.cert != last.cert), Err)
+    }
+
+    /// Makes `watch` look at the files at once.
+    pub(crate) fn look_now(&self) {
+        self.asked.notify_one();
     }
 
     /// Reloads the files when they change. Never returns.
     pub(crate) async fn watch(self) {
         let mut last = String::new();
         loop {
-            self.show_end();
-            tokio::time::sleep(LOOK_EVERY).await;
             let tls = self.clone();
-            let reloaded = tokio::task::spawn_blocking(move || tls.reload()).await;
+            let Ok(reloaded) = tokio::task::spawn_blocking(move || tls.reload()).await else {
+                return;
+            };
+            let text = reloaded.as_ref().err().map(ToString::to_string).unwrap_or_default();
             match reloaded {
-                Ok(Ok(true)) => tracing::info!("new connections use the new certificate"),
-                Ok(Ok(false)) => {}
-                Ok(Err(error)) if error.to_string() != last => {
-                    tracing::error!(%error, "certificate not changed");
-                    last = error.to_string();
-                    continue;
-                }
-                Ok(Err(_)) => continue,
-                Err(_stopping) => return,
+                Ok(true) => tracing::info!("new connections use the new certificate"),
+                Err(error) if text != last => tracing::error!(%error, "wrong certificate"),
+                Ok(false) | Err(_) => {}
             }
-            last.clear();
+            last = text;
+            self.show_end();
+            let _asked_or_due = timeout(LOOK_EVERY, self.asked.notified()).await;
         }
     }
 
@@ -172,6 +209,50 @@ impl Tls {
     {
         timeout(HANDSHAKE_WITHIN, self.acceptor.accept(stream)).await?
     }
+}
+
+/// Returns the reason why the certificate on this machine does not fit a configuration.
+#[must_use]
+pub fn warning(config: &config::Config) -> Option<String> {
+    let files = config.tls.as_ref()?;
+    let mut hosts: Vec<String> = config.nodes.iter().flat_map(config::Node::https_hosts).collect();
+    hosts.sort();
+    hosts.dedup();
+    let error = match read(files, &aws_lc_rs::default_provider()) {
+        Ok(certificate) => other_name(files, &certificate, lacking(&certificate, &hosts))?,
+        Err(error) => error,
+    };
+    Some(error.to_string())
+}
+
+/// Returns the hosts for which clients refuse a certificate.
+fn lacking(certificate: &CertifiedKey, hosts: &[String]) -> Vec<String> {
+    let parsed = certificate.cert.first().and_then(|own| ParsedCertificate::try_from(own).ok());
+    let is_valid = |host: &str| {
+        let both = parsed.as_ref().zip(ServerName::try_from(host).ok());
+        both.is_some_and(|(parsed, name)| verify_server_name(parsed, &name).is_ok())
+    };
+    hosts.iter().filter(|host| !is_valid(host)).cloned().collect()
+}
+
+/// Returns the error for a certificate that lacks these hosts, if there are any.
+fn other_name(
+    files: &config::Tls,
+    certificate: &CertifiedKey,
+    lacks: Vec<String>,
+) -> Option<BadCertificate> {
+    let (path, has) = (files.certificate.clone(), dns_names(certificate).unwrap_or_default());
+    (!lacks.is_empty()).then_some(BadCertificate::OtherName { path, has, lacks })
+}
+
+fn dns_names(certificate: &CertifiedKey) -> Option<Vec<String>> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate.cert.first()?).ok()?;
+    let names = parsed.subject_alternative_name().ok()??.value.general_names.iter();
+    let names = names.filter_map(|name| match name {
+        GeneralName::DNSName(name) => Some((*name).to_owned()),
+        _ => None,
+    });
+    Some(names.collect())
 }
 
 fn unusable(files: &config::Tls, why: rustls::Error) -> BadCertificate {
@@ -202,7 +283,6 @@ mod tests {
     use std::fs;
 
     use rcgen::{CertifiedKey as Generated, generate_simple_self_signed};
-    use rustls::pki_types::ServerName;
     use rustls::{ClientConfig, RootCertStore};
     use tempfile::TempDir;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};

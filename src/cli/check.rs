@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rookery::auth::Tokens;
 use rookery::config::Config;
-use rookery::pages;
+use rookery::{pages, tls};
 use serde_json::json;
 
 use super::{Failure, Outcome, say};
@@ -23,6 +23,7 @@ pub(crate) fn run(path: &Path, json: bool) -> Outcome {
     }
     let mut warnings: Vec<String> = config.warnings.iter().map(ToString::to_string).collect();
     warnings.extend(pages::warning(config.http.chat_files.as_deref()));
+    warnings.extend(tls::warning(&config));
     for warning in &warnings {
         eprintln!("warning: {warning}");
     }

@@ -21,6 +21,7 @@ mod node;
 mod nodes;
 mod processes;
 mod restore_data;
+mod secrets;
 mod signals;
 mod status;
 mod token;
@@ -104,7 +105,7 @@ enum Command {
     ///
     /// Logs to standard error. The environment variable RUST_LOG sets the log level, such as
     /// RUST_LOG=debug. SIGTERM or Ctrl-C stops the node after its clients have moved to other
-    /// nodes. A second signal stops it at once. SIGHUP reloads keys and log level.
+    /// nodes. A second signal stops it at once. SIGHUP reloads keys, certificate and log level.
     #[command(
         after_help = "Example: rookery node --config cluster.toml --name a",
         verbatim_doc_comment
@@ -113,6 +114,18 @@ enum Command {
     /// Report every error and warning in a configuration file.
     #[command(after_help = "Example: rookery check cluster.toml")]
     Check {
+        /// Configuration file.
+        config: PathBuf,
+        /// Print the result as JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Replace the published secrets of the example in a configuration file by random ones.
+    ///
+    /// Run it once, and copy the file to all machines. Other secrets and comments stay. For a cluster
+    /// with data, first read "Upgrade" in docs/operations.md.
+    #[command(after_help = "Example: rookery secrets cluster.toml")]
+    Secrets {
         /// Configuration file.
         config: PathBuf,
         /// Print the result as JSON.
@@ -146,8 +159,8 @@ enum Command {
     Restore(archive::Restore),
     /// Show the nodes and shards of a running cluster.
     ///
-    /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, or if settings
-    /// differ between the nodes.
+    /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, if a file lacks a
+    /// copy, if settings differ between the nodes, or if a certificate is for another name.
     #[command(after_help = "Examples:\n  \
         rookery status --url http://127.0.0.1:8180\n  \
         rookery status --watch --config cluster.toml\n  \
@@ -323,6 +336,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Dev(dev) => run_dev(dev),
         Command::Node(node) => node::run(&node.config, &node.name, node.exit_with_stdin),
         Command::Check { config, json } => check::run(&config, json),
+        Command::Secrets { config, json } => secrets::run(&config, json),
         Command::RestoreData(RestoreData { config, name, list, data, json }) => {
             restore_data::run(&config, &name, data.as_deref(), (list, json))
         }

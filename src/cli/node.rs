@@ -42,7 +42,6 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     let (reload_keys, reload) = mpsc::unbounded_channel();
     let running = config.clone();
     let reload_all = move || {
-        // Later, the TLS certificates are also read again here.
         reload_config(&log, &file, &running);
         let _stopping = reload_keys.send(());
         audit::reopen();

@@ -14,16 +14,13 @@ use super::problem::{Finding, Findings, Page};
 use super::ranges::RANGES;
 use super::{Config, Durability, Node, naming};
 
-pub(super) use media::drop_colliding_defaults;
-
-/// Beginning of the secrets in the example `cluster.toml`, which are public.
-const PLACEHOLDER: &str = "change-me";
+pub(super) use media::{drop_colliding_defaults, is_here};
 
 /// Validates a configuration that was read from `page`.
 pub(super) fn check(config: &Config, page: &Page<'_>) -> Findings {
     let mut findings = Findings::default();
     ranges(&mut findings, page);
-    cluster(&mut findings, config);
+    cluster(&mut findings, config, page);
     nodes(&mut findings, config);
     limits(&mut findings, config);
     storage(&mut findings, config);
@@ -41,11 +38,11 @@ pub(super) fn check(config: &Config, page: &Page<'_>) -> Findings {
 }
 
 impl Findings {
-    fn wrong(&mut self, key: impl Into<String>, what: impl Into<String>) {
+    pub(super) fn wrong(&mut self, key: impl Into<String>, what: impl Into<String>) {
         self.wrong.push(Finding { key: key.into(), what: what.into() });
     }
 
-    fn unwise(&mut self, key: impl Into<String>, what: impl Into<String>) {
+    pub(super) fn unwise(&mut self, key: impl Into<String>, what: impl Into<String>) {
         self.unwise.push(Finding { key: key.into(), what: what.into() });
     }
 }
@@ -61,7 +58,7 @@ fn ranges(findings: &mut Findings, page: &Page<'_>) {
     }
 }
 
-fn cluster(findings: &mut Findings, config: &Config) {
+fn cluster(findings: &mut Findings, config: &Config, page: &Page<'_>) {
     let cluster = &config.cluster;
     if !is_name(&cluster.name) {
         findings.wrong("cluster.name", not_a_name(&cluster.name));
@@ -74,7 +71,8 @@ fn cluster(findings: &mut Findings, config: &Config) {
         );
         findings.unwise("cluster.replicas", what);
     }
-    if nodes > 0 && config.replicas() < usize::from(replicas) {
+    let is_set = page.number("cluster.replicas").is_some();
+    if is_set && nodes > 0 && config.replicas() < usize::from(replicas) {
         let only = if nodes == 1 { "1 node".to_owned() } else { format!("{nodes} nodes") };
         let what =
             format!("each shard is stored on {only} instead of {replicas}: there are no more");
@@ -84,15 +82,6 @@ fn cluster(findings: &mut Findings, config: &Config) {
     if !(16..=256).contains(&cookie.len()) {
         let what = format!("must be 16 to 256 bytes, not {}", cookie.len());
         findings.wrong("cluster.cookie", what);
-    }
-    placeholder(findings, "cluster.cookie", cookie);
-}
-
-/// Warns about a secret that was copied from the example.
-fn placeholder(findings: &mut Findings, key: &str, secret: &str) {
-    if secret.starts_with(PLACEHOLDER) {
-        let what = "is the public value of the example; generate one with `openssl rand -hex 32`";
-        findings.unwise(key, what);
     }
 }
 

@@ -141,6 +141,17 @@ impl Node {
         }
     }
 
+    /// Returns the hosts at which clients expect a certificate. IPv6 addresses have no brackets.
+    #[must_use]
+    pub fn https_hosts(&self) -> Vec<String> {
+        let urls = std::iter::once(&self.url).chain(self.media.as_ref().map(|media| &media.url));
+        let hosts = urls.filter(|url| url.starts_with("https://")).map(|url| host_of_url(url));
+        let mut hosts: Vec<String> =
+            hosts.map(|host| host.trim_matches(['[', ']']).into()).collect();
+        hosts.dedup();
+        hosts
+    }
+
     /// Changes the default addresses for clients to `https`. On loopback, the admin API stays
     /// unencrypted: no certificate has such an address.
     pub(super) fn encrypt(&mut self) {

@@ -39,7 +39,9 @@ fn check(from: &str, to: &str, key: &str, says: &str) {
 #[test]
 fn the_configuration_for_kubernetes_is_valid() {
     let text = include_str!("../../packaging/kubernetes.toml");
-    assert_eq!(Config::parse("kubernetes.toml", text).unwrap().nodes.len(), 3);
+    assert!(Config::parse("kubernetes.toml", text).is_err(), "its secrets are published");
+    let text = text.replace("change-me", "own-value");
+    assert_eq!(Config::parse("kubernetes.toml", &text).unwrap().nodes.len(), 3);
 }
 
 #[test]
@@ -68,7 +70,9 @@ fn the_committed_example_shows_exactly_the_defaults() {
     assert_eq!(config.cluster.replicas, bare.cluster.replicas);
     assert_eq!(config.nodes[0], bare.nodes[0]);
     assert!(!bare.auth.open_registration);
-    let copies: Vec<_> = bare.warnings.iter().map(|w| (w.key.as_str(), w.what.as_str())).collect();
+    assert_eq!(bare.warnings, []);
+    let set = Config::parse("short.toml", &short.replacen('\n', "\nreplicas=3\n", 1)).unwrap();
+    let copies: Vec<_> = set.warnings.iter().map(|w| (w.key.as_str(), w.what.as_str())).collect();
     let one = "each shard is stored on 1 node instead of 3: there are no more";
     assert_eq!(copies, [("cluster.replicas", one)]);
     assert_eq!(config.nodes.len(), 3);

@@ -51,6 +51,7 @@ mod operators;
 mod overload;
 mod people;
 mod presence;
+mod published_secrets;
 mod push;
 mod rejoin;
 mod replicas;

@@ -25,6 +25,7 @@ use tokio_rustls::TlsConnector;
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
+use crate::file_copies::answers;
 use crate::program::ROOKERY;
 
 /// Variable with the address of the node, for a process of its own.
@@ -32,8 +33,12 @@ const URL: &str = "ROOKERY_TEST_URL";
 
 /// Writes a new certificate for 127.0.0.1, with its key.
 fn renew(dir: &Path) -> CertificateDer<'static> {
+    renew_for(dir, "127.0.0.1")
+}
+
+fn renew_for(dir: &Path, host: &str) -> CertificateDer<'static> {
     let CertifiedKey { cert, signing_key } =
-        generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        generate_simple_self_signed([host.to_owned()]).unwrap();
     fs::write(dir.join("key.pem"), signing_key.serialize_pem()).unwrap();
     fs::write(dir.join("certificate.pem"), cert.pem()).unwrap();
     cert.der().clone()
@@ -124,9 +129,22 @@ async fn clients_connect_by_https_and_certificates_are_renewed() {
     plain.read_to_string(&mut answer).await.unwrap();
     assert!(answer.starts_with("HTTP/1.1 400 ") && answer.contains("https://"), "{answer}");
 
+    renew_for(dir.path(), "other.example");
+    let names = "is for other.example, not for 127.0.0.1";
+    let check = ROOKERY.command().arg("check").arg(cluster.config_file()).output().unwrap();
+    assert!(String::from_utf8_lossy(&check.stderr).contains(names), "{check:?}");
+    cluster.reload("a");
+    answers(&cluster, "status", 1, "is for another name").await;
+    let is_logged = || async { cluster.log("a").contains(names).then_some(()) };
+    eventually("the log should have both names", is_logged).await;
+    let kept = call(trusting(&certificate), format!("{url}/healthz"), None).await;
+    assert!(kept.is_some(), "the last certificate stays in use");
+
     // Nodes look every 30 seconds.
     let trust = trusting(&renew(dir.path()));
     let renewed = || call(trust.clone(), format!("{url}/healthz"), None);
     eventually("the node should use the renewed certificate", renewed).await;
     socket.send(Message::Ping(Bytes::new())).await.expect("the old connection is open");
+    answers(&cluster, "status", 0, "").await;
+    answers(&cluster, "status --safe-to-stop a", 0, "the only node").await;
 }

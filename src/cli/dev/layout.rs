@@ -6,10 +6,10 @@ use std::net::{SocketAddr, TcpListener};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use rand::RngCore;
 use rookery::config::{Config, DemoAccount};
 
 use super::super::check;
+use super::super::secrets::secret;
 use super::{Failure, Outcome};
 
 /// Number of nodes of a new cluster without `--nodes`.
@@ -224,13 +224,6 @@ fn replace(file: &Path, text: &str) -> Outcome {
         .and_then(|mut file| file.write_all(text.as_bytes()))
         .and_then(|()| std::fs::rename(&new, file));
     written.map_err(|error| Failure::new(format!("cannot write {}: {error}", file.display())))
-}
-
-/// Returns 32 random bytes as hexadecimal digits.
-fn secret() -> String {
-    let mut bytes = [0_u8; 32];
-    rand::rng().fill_bytes(&mut bytes);
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn remove(path: &Path) -> std::io::Result<()> {

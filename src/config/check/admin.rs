@@ -2,7 +2,6 @@
 
 use super::super::Config;
 use super::super::problem::Findings;
-use super::placeholder;
 
 /// Validates the token and the audit log.
 pub(super) fn check(findings: &mut Findings, config: &Config) {
@@ -15,7 +14,6 @@ pub(super) fn check(findings: &mut Findings, config: &Config) {
                         header";
             findings.wrong("admin.token", what);
         }
-        placeholder(findings, "admin.token", token);
     }
     if config.admin.audit_log.as_ref().is_some_and(|path| path.as_os_str().is_empty()) {
         findings

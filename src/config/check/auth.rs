@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::super::problem::Findings;
 use super::super::{Auth, Issuer};
-use super::{is_url, placeholder};
+use super::is_url;
 
 /// Maximum number of `auth.old_secrets`.
 const OLD_SECRETS_MAX: usize = 8;
@@ -41,7 +41,6 @@ fn secrets(findings: &mut Findings, auth: &Auth) {
             findings
                 .wrong(&*key, "duplicate secret; remove secrets that should no longer be accepted");
         }
-        placeholder(findings, &key, secret);
     }
     if auth.old_secrets.len() > OLD_SECRETS_MAX {
         let what =

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use super::super::node::{host_of, host_of_url};
 use super::super::problem::Findings;
 use super::super::{Bucket, Config, MediaAddress, Node};
-use super::{addresses, is_dialable, is_url, machine, placeholder, same};
+use super::{addresses, is_dialable, is_url, machine, same};
 
 /// Largest object that buckets copy in one request, in bytes.
 const BUCKET_FILE_MAX: u64 = 5 << 30;
@@ -57,7 +57,6 @@ fn one_bucket(findings: &mut Findings, bucket: &Bucket) {
     if bucket.key_id.is_empty() && scheme != "gs" {
         findings.wrong("media.bucket.key_id", "must name the access key or the storage account");
     }
-    placeholder(findings, "media.bucket.secret", bucket.secret.reveal());
     if let Some(endpoint) = bucket.endpoint.as_ref().filter(|endpoint| !is_url(endpoint)) {
         let what = format!("must be http://host:port or https://host, not {endpoint:?}");
         findings.wrong("media.bucket.endpoint", what);
@@ -107,7 +106,7 @@ fn one_node(findings: &mut Findings, key: &str, node: &Node, media: &MediaAddres
 }
 
 /// Returns whether a host is this machine itself.
-fn is_here(host: &str) -> bool {
+pub(in super::super) fn is_here(host: &str) -> bool {
     let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
     host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
 }

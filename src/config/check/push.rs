@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::super::Push;
 use super::super::problem::Findings;
-use super::{is_host, is_url, placeholder};
+use super::{is_host, is_url};
 
 /// Validates addresses, secret and times of the push services.
 pub(super) fn check(findings: &mut Findings, push: &Push) {
@@ -48,7 +48,6 @@ fn service(findings: &mut Findings, push: &Push) {
         let what = format!("must be 16 to 1024 bytes, not {}", secret.len());
         findings.wrong("push.secret", what);
     }
-    placeholder(findings, "push.secret", secret);
 }
 
 /// Validates the push services of browsers. Users choose among these hosts, so all must be public.

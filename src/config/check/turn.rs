@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::super::Turn;
 use super::super::problem::Findings;
-use super::placeholder;
 
 /// Validates addresses, secret and lifetime of the credentials.
 pub(super) fn check(findings: &mut Findings, turn: &Turn) {
@@ -28,7 +27,6 @@ pub(super) fn check(findings: &mut Findings, turn: &Turn) {
     if !(16..=1_024).contains(&secret.len()) {
         findings.wrong("turn.secret", format!("must be 16 to 1024 bytes, not {}", secret.len()));
     }
-    placeholder(findings, "turn.secret", secret);
     let (least, most) = (Duration::from_secs(600), Duration::from_secs(86_400));
     if !(least..=most).contains(&turn.ttl) {
         findings.wrong("turn.ttl_s", format!("must be 600 to 86400, not {}", turn.ttl.as_secs()));

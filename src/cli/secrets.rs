@@ -1,0 +1,74 @@
+//! `rookery secrets`: replaces the published secrets of the example in a configuration file.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::path::Path;
+
+use rand::RngCore;
+use rookery::config::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
+use serde_json::json;
+
+use super::{Failure, Outcome, say};
+
+/// Gives each published secret in a file a random value, and prints the changed lines.
+pub(crate) fn run(file: &Path, json: bool) -> Outcome {
+    let name = file.display();
+    let text = fs::read_to_string(file).map_err(|error| {
+        Failure::configuration(format!("{name}: cannot read the configuration file: {error}"))
+    })?;
+    let (text, lines) = replaced(&text);
+    if !lines.is_empty() {
+        write(file, &text)
+            .map_err(|error| Failure::new(format!("{name}: cannot replace the file: {error}")))?;
+    }
+    if json {
+        say(json!({"replaced_lines": lines}));
+    } else if lines.is_empty() {
+        say(format_args!("{name} has no published secret to replace"));
+    } else {
+        lines.iter().for_each(|line| say(format_args!("{name}:{line}: new secret")));
+        say("all nodes need the same secrets: copy this file to the other machines");
+    }
+    Ok(())
+}
+
+/// Returns a new secret of 256 bits.
+pub(crate) fn secret() -> String {
+    let mut bytes = [0_u8; 32];
+    rand::rng().fill_bytes(&mut bytes);
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Returns the text with new secrets, and the numbers of the changed lines. Comments stay.
+fn replaced(text: &str) -> (String, Vec<usize>) {
+    let (mut new, mut changed) = (String::new(), Vec::new());
+    for (number, old) in (1..).zip(text.split_inclusive('\n')) {
+        let mut line = old.to_owned();
+        let is_comment = old.trim_start().starts_with('#');
+        for published in PUBLISHED_SECRETS {
+            if !is_comment && published != PUBLISHED_BUCKET_SECRET {
+                line = line.replace(published, &secret());
+            }
+        }
+        changed.extend((line != old).then_some(number));
+        new.push_str(&line);
+    }
+    (new, changed)
+}
+
+/// Replaces a file atomically. Keeps its owner and its permissions.
+fn write(file: &Path, text: &str) -> io::Result<()> {
+    let file = fs::canonicalize(file)?;
+    let fresh = file.with_extension(format!("{}.new", std::process::id()));
+    let before = fs::metadata(&file)?;
+    let mut out = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&fresh)?;
+    let written = out
+        .write_all(text.as_bytes())
+        .and_then(|()| fchown(&out, Some(before.uid()), Some(before.gid())))
+        .and_then(|()| out.set_permissions(before.permissions()))
+        .and_then(|()| out.sync_all())
+        .and_then(|()| fs::rename(&fresh, &file));
+    // The caller reports the first error.
+    written.inspect_err(|_| drop(fs::remove_file(&fresh)))
+}
