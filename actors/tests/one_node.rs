@@ -205,7 +205,10 @@ async fn a_message_not_fetched_for_thirty_days_expires_and_its_sender_is_notifie
     let sent = alice.entry().await;
     assert!(matches!(&sent.what, What::Sent { mid, .. } if *mid == accepted.mid), "{sent:?}");
     clocks.pass(20);
-    // A device that was silent for 30 days is removed. So alice must be active in between.
+    // A device that was silent for 30 days is removed. So alice must be active in between. After
+    // each jump of the clock she needs a new session, because the node ends a silent one.
+    let mut alice = Socket::attach(&node, "alice");
+    assert_eq!(alice.backlog().await, std::slice::from_ref(&sent));
     alice.ask(Ask::Acknowledge { generation: 1, n: sent.n });
     loop {
         let devices = node.router().ask(&user("alice"), Question::Devices, PATIENCE).await;
@@ -217,7 +220,12 @@ async fn a_message_not_fetched_for_thirty_days_expires_and_its_sender_is_notifie
     }
     clocks.pass(11);
     send(&node, "dave", "carol", "c-2").await;
-    let expired = alice.entry().await;
+    let mut alice = Socket::attach(&node, "alice");
+    let waiting = alice.backlog().await.into_iter().find(|entry| entry.n > sent.n);
+    let expired = match waiting {
+        Some(entry) => entry,
+        None => alice.entry().await,
+    };
     let conv = Conversation::User(user("bob"));
     let (mid, seq) = (accepted.mid, accepted.seq);
     assert_eq!(expired.what, What::Expired { conv, mid, seq });
