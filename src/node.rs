@@ -41,7 +41,7 @@ use notifying::Senders;
 use observed::View;
 use socket_tokens::SocketTokens;
 
-pub use error::{NodeError, store_exit_code};
+pub use error::{NodeError, archive_exit_code, store_exit_code};
 
 /// Signals of the operator to a node.
 #[derive(Debug)]
@@ -93,7 +93,10 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let sessions_supervisor = SessionsSupervisor::start(&node, &registry).await?;
     let view =
         Arc::new(View::new(config.clone(), &own, &node, Arc::clone(&registry), recorder.clone()));
+    let incarnations = node.store().incarnation_store.clone();
+    let backups = admin::Backups::open(&config, &own, node.router().clone(), incarnations);
     let mut background = vec![
+        tokio::spawn(Arc::clone(&backups).keep()),
         tokio::spawn(view.clone().keep(node.store().journal.clone())),
         tokio::spawn(reload_keys(Arc::clone(&tokens), tls.clone(), reload)),
         tokio::spawn(watch(tls.clone())),
@@ -112,7 +115,10 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         Arc::clone(&draining),
         own.data.clone(),
     )));
-    let operators = files.operator_routes().merge(admin::drain_routes(&view, &draining));
+    let operators = files
+        .operator_routes()
+        .merge(backups.routes())
+        .merge(admin::drain_routes(&view, &draining));
     let nodes = admin::nodes_routes(
         node.router().clone(),
         own.data.clone(),

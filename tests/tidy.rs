@@ -19,8 +19,8 @@ const LONGER: &[(&str, usize)] = &[];
 /// shared ones.
 const ACTORS: &[(&str, &[&str])] = &[
     ("fuzzing", &["incarnation", "cluster", "mailbox", "shard", "store"]),
-    ("node", &["incarnation", "cluster", "router", "shard", "store"]),
-    ("archive", &["mailbox", "shard", "store"]),
+    ("node", &["archive", "incarnation", "cluster", "router", "shard", "store"]),
+    ("archive", &["files", "mailbox", "shard", "store"]),
     ("shard", &["cluster", "group", "mailbox", "restart", "router", "store", "user"]),
     ("router", &["incarnation", "cluster", "user"]),
     ("incarnation", &["store"]),

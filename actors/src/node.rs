@@ -5,6 +5,7 @@ mod following;
 mod introduction;
 mod locating;
 mod progress;
+mod restored_data;
 mod workers;
 
 use std::net::TcpListener;
@@ -18,6 +19,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
+use crate::archive::ArchiveError;
 use crate::cluster::{Links, LinksConfig, LinksError, Timing};
 use crate::facts::Facts;
 use crate::ids::{BootId, NodeId};
@@ -81,6 +83,9 @@ pub enum StartError {
     /// The data directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The data directory has an unfinished or damaged restore.
+    #[error(transparent)]
+    Restore(#[from] ArchiveError),
     /// The links could not be started.
     #[error(transparent)]
     Links(#[from] LinksError),
@@ -182,7 +187,7 @@ impl Actor for Root {
 impl Node {
     /// Opens the data directory, then starts the shard workers and the links.
     pub async fn start(options: Options) -> Result<Self, StartError> {
-        let Located { me, map, store, recovery } = locating::locate(&options).await?;
+        let (Located { me, map, store, recovery }, origin) = restored_data::open(&options).await?;
         let (boot, map) = (BootId(rand::rng().random()), Arc::new(map));
         let clock = Arc::clone(&options.settings.clock);
         let router = Router::new((me, boot), options.shards, std::iter::empty(), clock);
@@ -190,8 +195,8 @@ impl Node {
         router.introduce(introduction::of(&options, &map, (&store, &recovery), records));
         router.set_contact(options.cluster.clone(), options.contact().clone());
         router.adopt(Arc::clone(&map));
-        let disks =
-            Disks { journal: store.journal.clone(), checkpoints: store.checkpoints.clone() };
+        origin.into_iter().for_each(|origin| router.set_origin(origin));
+        let disks = Disks::of(&store);
         let replicas = Replicas::new(&options, router.clone(), disks.clone(), recovery.shards);
         let hosted = replicas.none();
         let replicas = match store.incarnations.incarnation {

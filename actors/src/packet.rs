@@ -4,6 +4,7 @@
 //! requests to the leader of its own user's shard, and to the leaders of the shards whose mailboxes
 //! it writes to.
 
+pub mod backup;
 mod envelope;
 mod group_messages;
 mod heartbeat;

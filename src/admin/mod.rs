@@ -7,6 +7,7 @@
 //! Never     encrypts, so it listens on loopback by default.
 //! Fails by  showing the last known state of unreachable nodes, marked `down`.
 
+mod backup;
 mod descriptions;
 mod drain;
 mod guard;
@@ -34,6 +35,7 @@ use axum::{Json, Router};
 use crate::rest::{Code, Pending, Problem, Rest, audited, finish, health_routes, operator_routes};
 use guard::{Subject, guard};
 
+pub use backup::{BackupView, Backups};
 pub use drain::{Drain, IsStopping, drain_routes};
 pub use guard::Guard;
 pub use missing::{at_risk, joining, leaderless, lost_majority, lost_without, missing, needed};

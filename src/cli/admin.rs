@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use bytes::Bytes;
 use clap::Args;
 use hyper::{Method, StatusCode};
 use rookery::admin::{AdminTokens, ClusterView};
@@ -34,6 +35,14 @@ pub(crate) struct AdminOptions {
     url: Vec<String>,
 }
 
+impl AdminOptions {
+    /// Returns the given configuration file, or that of `rookery dev` if it exists.
+    pub(crate) fn config(&self) -> Option<&Path> {
+        let default = Path::new(DEV_CONFIG);
+        self.config.as_deref().or_else(|| default.exists().then_some(default))
+    }
+}
+
 /// Addresses of the nodes, and the admin token.
 pub(crate) struct Access {
     pub(crate) urls: Vec<String>,
@@ -63,14 +72,13 @@ impl Access {
 pub(crate) struct AdminClient {
     url: String,
     token: String,
+    pool: http::Pool,
 }
 
 impl AdminClient {
     /// Finds the first node that is ready, or else the first one that runs.
     pub(crate) async fn connect(options: &AdminOptions) -> Result<Self, Failure> {
-        let default = Path::new(DEV_CONFIG);
-        let config = options.config.as_deref().or_else(|| default.exists().then_some(default));
-        let access = Access::of(config, &options.url)?;
+        let access = Access::of(options.config(), &options.url)?;
         if access.urls.is_empty() {
             return Err(Failure::configuration(format!(
                 "no cluster given: {DEV_CONFIG} does not exist; add --config cluster.toml, or set --url \
@@ -83,19 +91,20 @@ impl AdminClient {
                  {TOKEN}"
             )));
         };
+        let pool = http::pool().map_err(|why| Failure::new(why.to_string()))?;
         // A node that starts, drains or waits to be added is the second choice.
         for url in &access.urls {
             let is_ready = |(status, _): (StatusCode, _)| status.is_success();
             if access.urls.len() > 1
                 && http::get(url, "/readyz", ALIVE_WITHIN).await.is_ok_and(is_ready)
             {
-                return Ok(Self { url: url.clone(), token });
+                return Ok(Self { url: url.clone(), token, pool });
             }
         }
         let mut tried = Vec::new();
         for url in access.urls {
             match http::get(&url, "/healthz", ALIVE_WITHIN).await {
-                Ok(_) => return Ok(Self { url, token }),
+                Ok(_) => return Ok(Self { url, token, pool }),
                 Err(why) => tried.push(format!("\n  {url}: {why}")),
             }
         }
@@ -150,14 +159,29 @@ impl AdminClient {
         path: &str,
         body: Option<Value>,
     ) -> Result<Value, Failure> {
-        let call = Call { method, path, token: Some(&self.token), body };
-        let answer = http::send(&self.url, call, ANSWER_WITHIN).await;
-        let (status, body) = answer.map_err(|why| Failure::new(format!("{}: {why}", self.url)))?;
-        let json = serde_json::from_slice(&body).unwrap_or(Value::Null);
-        if status.is_success() { Ok(json) } else { Err(self.refusal(status, &json)) }
+        let (status, body) = self.send(method, path, body, ANSWER_WITHIN).await?;
+        if !status.is_success() {
+            return Err(self.refusal(status, &body));
+        }
+        Ok(serde_json::from_slice(&body).unwrap_or(Value::Null))
     }
 
-    fn refusal(&self, status: StatusCode, problem: &Value) -> Failure {
+    /// Sends a request. Returns status and body of any answer.
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+        within: Duration,
+    ) -> Result<(StatusCode, Bytes), Failure> {
+        let call = Call { method, path, token: Some(&self.token), body };
+        let answer = http::send_by(&self.pool, &self.url, call, within).await;
+        answer.map_err(|why| Failure::new(format!("{}: {why}", self.url)))
+    }
+
+    /// Returns the failure for an answer with an error status.
+    pub(crate) fn refusal(&self, status: StatusCode, body: &[u8]) -> Failure {
+        let problem: Value = serde_json::from_slice(body).unwrap_or_default();
         let code = match status {
             StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::GONE => 4,
             StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED => 2,

@@ -1,87 +1,50 @@
-//! `rookery archive` and `rookery restore`: save a stopped cluster, and write data directories from it.
+//! `rookery archive`: saves a stopped cluster from the data directories of its nodes.
 
-use std::io::IsTerminal;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use actors::archive::{self, ArchiveError, Contents};
-use actors::store::{DiskTrust, StoreId, Wanted, install_real_fsync};
+use actors::archive::{self, Loss, Stopped};
+use actors::files::{BLOCK_BYTES, DIRECTORIES, Disk, DiskOptions, FileId, FilesError, Stored};
+use actors::ids::ShardId;
+use actors::store::{DiskTrust, install_real_fsync};
+use bytes::Bytes;
 use clap::Args;
-use rookery::config::Config;
-use serde_json::json;
+use rookery::media::Listed;
 
-use super::check;
-use super::{Failure, Outcome, say};
+use super::check::plural;
+use super::file_copy::{self, FileSource};
+use super::{Failure, Outcome, progress, say, snapshots};
 
 /// Arguments of `rookery archive`.
 #[derive(Args)]
-pub(crate) struct Archive {
+pub(crate) struct Options {
     /// Data directory of a stopped node. Repeat it for all nodes.
     #[arg(long, required = true)]
     data: Vec<PathBuf>,
     /// New directory for the archive.
     #[arg(long)]
     to: PathBuf,
-    /// Save what is left, even if confirmed messages may be missing.
+    /// Save what is left, even if the newest confirmed messages may be missing.
     #[arg(long)]
     incomplete: bool,
+    /// Like --incomplete, and even if no given directory has some shards. Their accounts and groups
+    /// are then lost, and anybody can register the names.
+    #[arg(long)]
+    without_shards: bool,
     /// Print the result as JSON.
     #[arg(long)]
     json: bool,
 }
 
-/// Arguments of `rookery restore`.
-#[derive(Args)]
-pub(crate) struct Restore {
-    /// Directory of the archive.
-    #[arg(long)]
-    from: PathBuf,
-    /// Configuration file of the new cluster.
-    #[arg(long)]
-    config: PathBuf,
-    /// Name of a node, as in its [[node]] section. Repeat it for all nodes.
-    #[arg(long, required = true)]
-    name: Vec<String>,
-    /// Number that all nodes share. Needed if you restore them with several commands, for example on
-    /// several machines: without it, the first command prints one.
-    #[arg(long)]
-    seed: Option<String>,
-    /// Let clients continue where they were. Only right if the cluster has not run since it was
-    /// saved.
-    #[arg(long)]
-    keep_epochs: bool,
-    /// Print the result as JSON.
-    #[arg(long)]
-    json: bool,
-}
-
-fn failed(error: &ArchiveError) -> Failure {
-    let code = match error {
-        ArchiveError::Store(error) => rookery::node::store_exit_code(error),
-        ArchiveError::Damaged { .. } => 3,
-        ArchiveError::NotEmpty(_)
-        | ArchiveError::NoData(_)
-        | ArchiveError::Owner(_)
-        | ArchiveError::Inside(..)
-        | ArchiveError::Mixed(..)
-        | ArchiveError::Shards { .. } => 2,
-        _ => 1,
-    };
-    Failure::with_code(code, error.to_string())
-}
-
-/// Shows the progress on a terminal.
-fn show(what: &str) -> impl FnMut(usize, usize) {
-    let is_terminal = std::io::stderr().is_terminal();
-    move |done, of| {
-        if is_terminal {
-            eprint!("\r{what}: {done} of {of} shards{}", if done == of { "\n" } else { "" });
-        }
-    }
+/// Files in the data directories of stopped nodes.
+struct Disks {
+    disks: Vec<Disk>,
+    has_all_nodes: bool,
 }
 
 /// Saves a stopped cluster.
-pub(crate) fn save(options: &Archive) -> Outcome {
-    let Archive { data, to, incomplete, json } = options;
+pub(crate) async fn run(options: Options) -> Outcome {
+    let Options { data, to, incomplete, without_shards, json } = options;
     let disk = match install_real_fsync() {
         Ok(()) => DiskTrust::Proven,
         Err(error) => {
@@ -89,101 +52,70 @@ pub(crate) fn save(options: &Archive) -> Outcome {
             DiskTrust::Unsafe
         }
     };
-    let (mut read, mut written) = (show("reading"), show("saving"));
-    let saved = archive::save(data, to, *incomplete, disk, (&mut read, &mut written));
-    let (Contents { cluster, saved, .. }, lacking) = saved.map_err(|error| failed(&error))?;
-    let mailboxes: usize = saved.iter().map(|shard| shard.mailboxes).sum();
-    let lacking: Vec<String> = lacking.iter().map(ToString::to_string).collect();
-    if *json {
-        say(json!({"cluster": cluster, "mailboxes": mailboxes, "incomplete_shards": lacking}));
+    let accepted = match (without_shards, incomplete) {
+        (true, _) => Loss::Shards,
+        (false, true) => Loss::Messages,
+        (false, false) => Loss::Nothing,
+    };
+    let (read, written) = (progress::line("reading", "shards"), progress::line("saving", "shards"));
+    let Stopped { mut snapshot, absent, has_all_nodes } =
+        archive::save(&data, &to, accepted, disk, (&mut { read }, &mut { written }))?;
+    let disks = data.iter().map(|data| Disk::open(data, DiskOptions::default()));
+    let mut disks = Disks { disks: disks.collect::<Result<_, _>>()?, has_all_nodes };
+    let copied = file_copy::copy(&mut disks, &mut snapshot, false).await?;
+    snapshot.finish()?;
+    let names = |shards: &[ShardId]| shards.iter().map(ToString::to_string).collect::<Vec<_>>();
+    if json {
+        let mut report = snapshots::json(&snapshot);
+        report["absent_shards"] = names(&absent).into();
+        say(report);
         return Ok(());
     }
-    say(format_args!(
-        "saved cluster {cluster} with {} to {}",
-        match mailboxes {
-            1 => "1 mailbox".to_owned(),
-            count => format!("{count} mailboxes"),
-        },
-        to.display()
-    ));
-    say("photos and files are not included: copy the folder `media` of each data directory");
+    say(format_args!("saved {} to {}", snapshots::summary(&snapshot.contents), to.display()));
+    if !has_all_nodes {
+        say("files of the other nodes are missing, unless a given directory has a copy");
+    }
+    if !copied.missing.is_empty() {
+        say(format_args!("no given directory has {}", plural(copied.missing.len(), "known file")));
+    }
+    let lacking: Vec<ShardId> = snapshot.contents.incomplete_shards().collect();
     if !lacking.is_empty() {
-        say(format_args!("confirmed messages may be missing in the shards {}", lacking.join(" ")));
+        let shards = names(&lacking).join(" ");
+        say(format_args!("confirmed messages may be missing in the shards {shards}"));
+    }
+    if !absent.is_empty() {
+        let shards = names(&absent).join(" ");
+        say(format_args!("all accounts and groups of the shards {shards} are missing"));
     }
     Ok(())
 }
 
-/// Writes the data directories of some nodes.
-pub(crate) fn restore(options: &Restore) -> Outcome {
-    let config = check::load(&options.config)?;
-    // Without it, opening the store names the remedy.
-    let _without_effect = install_real_fsync();
-    for name in &options.name {
-        config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
+impl From<FilesError> for Failure {
+    fn from(error: FilesError) -> Self {
+        Self::new(error.to_string())
     }
-    let seed = seed(options, &config)?;
-    let replicas = u16::try_from(config.replicas()).unwrap_or(u16::MAX);
-    let disk = if config.storage.unsafe_disk { DiskTrust::Unsafe } else { DiskTrust::Proven };
-    let mut nodes = Vec::new();
-    for name in &options.name {
-        let (node_id, own) =
-            config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
-        if nodes.iter().any(|(_, data)| *data == &own.data) {
-            let text = "several of the nodes have the same `data` directory: restore each one on its \
-                        own machine, with the same --seed";
-            return Err(Failure::configuration(text));
-        }
-        archive::prepare(&own.data).map_err(|error| failed(&error))?;
-        let node = Wanted {
-            cluster: config.cluster.name.clone(),
-            node: name.clone(),
-            node_id,
-            shards: config.cluster.shards,
-            members: config.nodes.iter().map(|node| node.name.clone()).collect(),
-        };
-        let keeps_epochs = options.keep_epochs;
-        nodes.push((archive::Restore { node, replicas, seed, keeps_epochs, disk }, &own.data));
-    }
-    let mut lacking = Vec::new();
-    for (to, data) in nodes {
-        let name = &to.node.node;
-        let restored = archive::restore(&options.from, &to, data, &mut show(name));
-        let contents = restored.map_err(|error| failed(&error))?;
-        let incomplete = contents.saved.iter().filter(|shard| !shard.is_complete);
-        lacking = incomplete.map(|shard| shard.shard.to_string()).collect();
-        if !options.json {
-            say(format_args!("node {name} restored to {}", data.display()));
-        }
-    }
-    if options.json {
-        let seed = format!("{seed:032x}");
-        say(json!({"restored": options.name, "seed": seed, "incomplete_shards": lacking}));
-    } else if !lacking.is_empty() {
-        let shards = check::plural(lacking.len(), "shard");
-        say(format_args!("the archive may lack confirmed messages of {shards}"));
-    }
-    Ok(())
 }
 
-/// Returns the number that all nodes share. Refuses some of the nodes without one: they would not
-/// accept the others.
-fn seed(options: &Restore, config: &Config) -> Result<u128, Failure> {
-    if let Some(text) = &options.seed {
-        let seed = u128::from_str_radix(text, 16).ok().filter(|_| text.len() == 32);
-        let why = "--seed must have 32 digits: leave it out, and the command prints one";
-        return seed.ok_or_else(|| Failure::configuration(why));
+impl FileSource for Disks {
+    async fn directories(&mut self) -> Result<Listed<u16>, Failure> {
+        Ok(Listed { items: (0..DIRECTORIES).collect(), is_complete: self.has_all_nodes })
     }
-    let seed = StoreId::draw().0;
-    let others = config.nodes.iter().map(|node| node.name.as_str());
-    let others: Vec<&str> =
-        others.filter(|name| !options.name.iter().any(|given| given == name)).collect();
-    if others.is_empty() {
-        return Ok(seed);
+
+    async fn list(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure> {
+        let mut files = BTreeMap::new();
+        for disk in &self.disks {
+            Stored::merge_into(&mut files, disk.expected(prefix).await?);
+        }
+        Ok(Listed { items: files.into_iter().collect(), is_complete: self.has_all_nodes })
     }
-    Err(Failure::configuration(format!(
-        "the cluster also has the nodes {}\n  \
-         to do: add --name for each, or restore them with commands of their own, all with \
-         --seed {seed:032x}",
-        others.join(", ")
-    )))
+
+    async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure> {
+        for disk in &self.disks {
+            // Another directory may have a good copy. A file without one is reported as missing.
+            if let Ok(bytes) = disk.read(id, from, BLOCK_BYTES).await {
+                return Ok(Some(bytes));
+            }
+        }
+        Ok(None)
+    }
 }

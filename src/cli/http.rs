@@ -6,11 +6,16 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::{Method, Request, StatusCode, Uri};
+use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
 /// Maximum size of a response body, in bytes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
+
+/// Client with its open connections.
+pub(crate) type Pool = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
 
 /// Reason why a request got no response.
 #[derive(Debug, thiserror::Error)]
@@ -48,8 +53,24 @@ pub(crate) async fn get(
     send(base, Call { method: Method::GET, path, token: None, body: None }, within).await
 }
 
-/// Sends a request and returns status and body. Adds `http://` if `base` has no scheme.
+/// Sends a request on a new connection.
 pub(crate) async fn send(
+    base: &str,
+    call: Call<'_>,
+    within: Duration,
+) -> Result<(StatusCode, Bytes), Unanswered> {
+    send_by(&pool()?, base, call, within).await
+}
+
+/// Returns a client that keeps its connections open.
+pub(crate) fn pool() -> Result<Pool, Unanswered> {
+    let connector = rookery::https::connector().map_err(|error| unreachable(&error))?;
+    Ok(Client::builder(TokioExecutor::new()).build(connector))
+}
+
+/// Sends a request and returns status and body. Adds `http://` if `base` has no scheme.
+pub(crate) async fn send_by(
+    client: &Pool,
     base: &str,
     call: Call<'_>,
     within: Duration,
@@ -70,8 +91,6 @@ pub(crate) async fn send(
     }
     let body = call.body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
     let request = request.body(Full::new(body)).map_err(|_| Unanswered::BadToken)?;
-    let connector = rookery::https::connector().map_err(|error| unreachable(&error))?;
-    let client = Client::builder(TokioExecutor::new()).build(connector);
     let exchange = async {
         let response = client.request(request).await.map_err(|error| unreachable(&error))?;
         let status = response.status();

@@ -9,10 +9,12 @@
 
 mod admin;
 mod archive;
+mod backup;
 mod check;
 mod dev;
 mod drain;
 mod explain;
+mod file_copy;
 mod files;
 mod http;
 mod logging;
@@ -20,9 +22,12 @@ mod manual;
 mod node;
 mod nodes;
 mod processes;
+mod progress;
+mod restore;
 mod restore_data;
 mod secrets;
 mod signals;
+mod snapshots;
 mod status;
 mod token;
 mod user;
@@ -81,7 +86,7 @@ pub(crate) type Outcome = Result<(), Failure>;
         0  success\n  \
         1  failure, `status` found an incomplete cluster, or a node must not stop now\n  \
         2  wrong arguments or configuration\n  \
-        3  data directory refused\n  \
+        3  data directory or backup refused\n  \
         4  no such user or message, or the name is taken"
 )]
 struct Arguments {
@@ -141,22 +146,29 @@ enum Command {
         verbatim_doc_comment
     )]
     RestoreData(RestoreData),
-    /// Save a stopped cluster to a directory, as a backup.
+    /// Save a running cluster: all messages, files and the configuration.
     ///
-    /// Needs the data directories of most nodes. Stop all nodes first: SIGTERM is enough. Photos and
-    /// files are not included; copy the folder `media` of each data directory.
-    #[command(
-        after_help = "Example: rookery archive --data /mnt/a --data /mnt/b --to backup",
-        verbatim_doc_comment
-    )]
-    Archive(archive::Archive),
-    /// Write the data directories of all nodes from an archive.
+    /// The chat goes on meanwhile. Only new files are copied. Exits with 0 only if the backup is
+    /// complete. Without --config, set --url and the environment variable ROOKERY_ADMIN_TOKEN.
+    #[command(after_help = "Examples:\n  \
+        rookery backup --config cluster.toml --to /var/backups/rookery --keep 14\n  \
+        rookery backup --verify /var/backups/rookery")]
+    Backup(backup::Options),
+    /// Save a stopped cluster from the data directories of its nodes.
     ///
-    /// The configuration can have another number of nodes. Clients then load all messages again.
+    /// Needs the data directories of most nodes, and of all nodes for all files. Stop all nodes
+    /// first: SIGTERM is enough. For a running cluster, use `backup`.
+    #[command(after_help = "Example: rookery archive --data /mnt/a --data /mnt/b --to archive")]
+    Archive(archive::Options),
+    /// Write the data directories of nodes from a backup or an archive.
+    ///
+    /// Run it on each machine, with the same backup. The configuration can have another number of
+    /// nodes. Everything after the backup is undone on the nodes; devices keep their messages. After
+    /// an interruption, repeat the command.
     #[command(
-        after_help = "Example: rookery restore --from backup --config cluster.toml --name a --name b --name c"
+        after_help = "Example: rookery restore /var/backups/rookery --config cluster.toml --name a"
     )]
-    Restore(archive::Restore),
+    Restore(restore::Options),
     /// Show the nodes and shards of a running cluster.
     ///
     /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, if a file lacks a
@@ -340,8 +352,9 @@ pub(crate) fn main() -> ExitCode {
         Command::RestoreData(RestoreData { config, name, list, data, json }) => {
             restore_data::run(&config, &name, data.as_deref(), (list, json))
         }
-        Command::Archive(options) => archive::save(&options),
-        Command::Restore(options) => archive::restore(&options),
+        Command::Backup(options) => block_on(backup::run(options)),
+        Command::Archive(options) => block_on(archive::run(options)),
+        Command::Restore(options) => block_on(restore::run(options)),
         Command::Status(status) => block_on(status::run(status)),
         Command::Drain(options) => block_on(drain::run(options)),
         Command::Nodes(options) => block_on(nodes::run(options)),

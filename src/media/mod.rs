@@ -14,9 +14,11 @@ mod counter;
 mod document;
 mod downloads;
 mod edge;
+mod export;
 mod failed;
 mod finding;
 mod headers;
+mod import;
 mod information;
 mod limits;
 mod losses;
@@ -61,6 +63,8 @@ use store::Store;
 
 pub use counter::{Counted, Roster};
 pub use document::openapi;
+pub use export::Listed;
+pub use import::{Import, NotImported};
 pub use information::{Information, routes as information_routes};
 pub use losses::{LostFile, LostFiles};
 pub use peers::Nodes;
@@ -124,7 +128,9 @@ pub struct Trial {
 
 /// Returns the calls of operators. They check no token, and record nothing: the caller adds both.
 pub fn operator_routes(media: Arc<Media>) -> Router {
-    blocking::routes(Arc::clone(&media)).merge(losses::routes(media))
+    blocking::routes(Arc::clone(&media))
+        .merge(export::routes(Arc::clone(&media)))
+        .merge(losses::routes(media))
 }
 
 /// Returns the time for which a file is kept after its upload.

@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use actors::archive::ArchiveError;
 use actors::node::{Health, StartError};
 use actors::store::StoreError;
 
@@ -128,6 +129,7 @@ impl NodeError {
             Self::Start(StartError::Shards { .. }) => 2,
             Self::Start(StartError::Removed) | Self::Duplicate { .. } => 3,
             Self::Start(StartError::Store(error)) => store_exit_code(error),
+            Self::Start(StartError::Restore(error)) => archive_exit_code(error),
             Self::Newer { .. } | Self::Superseded { .. } | Self::OlderCopy { .. } => 3,
             _ => 1,
         }
@@ -141,6 +143,24 @@ pub const fn store_exit_code(error: &StoreError) -> u8 {
     match error {
         error if error.refuses_configuration() => 2,
         error if error.refuses_data() => 3,
+        _ => 1,
+    }
+}
+
+/// Returns the exit code of the process for an error of an archive, a backup or a restore.
+#[must_use]
+pub const fn archive_exit_code(error: &ArchiveError) -> u8 {
+    match error {
+        ArchiveError::Store(error) => store_exit_code(error),
+        ArchiveError::Damaged { .. } | ArchiveError::Newer(_) | ArchiveError::Unfinished(_) => 3,
+        ArchiveError::NothingSaved(_)
+        | ArchiveError::NotEmpty(_)
+        | ArchiveError::OtherCluster(..)
+        | ArchiveError::NoData(_)
+        | ArchiveError::Owner(_)
+        | ArchiveError::Inside(..)
+        | ArchiveError::Mixed(..)
+        | ArchiveError::Shards { .. } => 2,
         _ => 1,
     }
 }

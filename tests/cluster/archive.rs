@@ -8,6 +8,7 @@ use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 
+use crate::backup::{serves_files, uploads};
 use crate::chat::Chat;
 use crate::program::ROOKERY;
 
@@ -34,6 +35,8 @@ async fn stop_all(cluster: &Cluster) {
 async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
     let dir = ROOKERY.scratch();
     let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
+    let ann = chat.cluster.user("ann").await;
+    let files = uploads(&chat.cluster, &ann, &[100; 8]).await;
     for (step, nodes) in [1, 5, 3].into_iter().enumerate() {
         stop_all(&chat.cluster).await;
         let names = chat.cluster.names();
@@ -42,25 +45,24 @@ async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
         // Two of three copies have each confirmed message.
         let most = if step == 0 { &data[..2] } else { &data };
         let saved = dir.path().join(format!("saved-{step}"));
-        assert_eq!(archive(most, &saved).0, Some(0));
+        let (code, text) = archive(most, &saved);
+        let warns = text.contains("files of the other nodes are missing");
+        assert!(code == Some(0) && warns == (step == 0), "{text}");
         let (code, text) = archive(&data, &saved);
         assert!(code == Some(2) && text.contains("is not empty"), "{text}");
 
         let next = Cluster::prepared(ROOKERY, nodes, "");
         let names = next.names();
         let mut arguments = vec!["restore", "--from", saved.to_str().unwrap()];
-        if names.len() > 1 {
-            let (code, text) = next.run(&[&arguments[..], &["--name", &names[0]]].concat());
-            assert!(code == Some(2) && text.contains("--seed"), "{text}");
-        }
         names.iter().for_each(|name| arguments.extend(["--name", name]));
         let (code, text) = next.run(&arguments);
         assert_eq!(code, Some(0), "{text}");
-        let (code, text) = next.run(&arguments);
-        assert!(code == Some(2) && text.contains("is not empty"), "{text}");
         next.start_all();
         chat = chat.moved_to(next);
         chat.serves_all().await;
+        let (code, text) = chat.cluster.run(&arguments);
+        assert!(code == Some(2) && text.contains("is not empty"), "{text}");
+        serves_files(&chat.cluster, &ann, &files).await;
         chat.store(5, 10).await;
         chat.serves_all().await;
     }
@@ -111,6 +113,16 @@ async fn copies_of_five_nodes_in_turn_are_a_backup_of_a_running_cluster() {
     traffic.finish().await;
     let (code, text) = run(command.arg("--incomplete"));
     assert_eq!(code, Some(0), "{text}");
+
+    // One of five nodes lacks whole shards.
+    let mut command = ROOKERY.command();
+    command
+        .args(["archive", "--incomplete", "--data", "a", "--to", "part"])
+        .current_dir(dir.path());
+    let (code, text) = run(&mut command);
+    assert!(code == Some(1) && text.contains("--without-shards"), "{text}");
+    let (code, text) = run(command.arg("--without-shards"));
+    assert!(code == Some(0) && text.contains("all accounts and groups of the shards"), "{text}");
 
     let next = Cluster::prepared(ROOKERY, 1, "");
     let (code, text) = next.run(&["restore", "--from", saved.to_str().unwrap(), "--name", "a"]);

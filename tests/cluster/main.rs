@@ -16,6 +16,7 @@ mod acceptance;
 mod agreement;
 mod archive;
 mod auth;
+mod backup;
 mod command_line;
 mod crowd;
 mod damage;

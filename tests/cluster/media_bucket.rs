@@ -13,6 +13,7 @@ use testkit::cluster::Cluster;
 use testkit::cluster::ports::Block;
 use testkit::deadline::eventually;
 
+use crate::backup::{done, serves_files, uploads};
 use crate::media::{File, MIB, ask, copies, create, offset, patch, upload};
 use crate::program::ROOKERY;
 
@@ -131,4 +132,21 @@ async fn a_file_in_the_bucket_can_be_blocked_and_wrong_uploads_are_refused() {
     assert_eq!(blocked.status, 204, "{blocked:?}");
     let gone = ask(Method::GET, &url, &ann, &[], Bytes::new()).await;
     assert_eq!((gone.status, &gone.body["code"]), (410, &json!("gone")));
+}
+
+#[tokio::test]
+async fn a_backup_has_the_files_of_a_bucket_and_restores_them_to_another() {
+    let Some(storage) = Storage::start().await else { return };
+    let cluster = Cluster::with(ROOKERY, 1, &storage.settings(false)).await;
+    let (ann, dir) = (cluster.user("ann").await, ROOKERY.scratch());
+    let files = uploads(&cluster, &ann, &[100, 200, MIB + 1]).await;
+    let to = dir.path().to_str().unwrap();
+    assert_eq!(done(&cluster, &["backup", "--to", to]).await["files"], 3);
+
+    let next = Cluster::prepared(ROOKERY, 1, &storage.settings(false).replace("/chat", "/other"));
+    done(&next, &["restore", to]).await;
+    next.start_all();
+    next.ready().await;
+    serves_files(&next, &ann, &files).await;
+    assert!(files.iter().all(|(id, _)| copies(&next, id).is_empty()), "a file is on the disk");
 }

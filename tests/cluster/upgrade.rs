@@ -23,6 +23,8 @@ use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 use testkit::deadline::eventually;
 
+use crate::backup;
+use crate::chat::Chat;
 use crate::keys::{call, publish};
 use crate::program::ROOKERY;
 use crate::stored::{login, record, register};
@@ -207,6 +209,11 @@ async fn nodes_of_the_previous_release_are_upgraded_in_turn_and_together() {
     let Some(previous) = previous() else { return };
     let (cluster, traffic) = in_use(|| Command::new(&previous)).await;
     traffic.goes_on(200).await;
+    replace(&cluster, "a", ROOKERY.command()).await;
+    let (dir, url) = (ROOKERY.scratch(), cluster.admin_url("a"));
+    let to = dir.path().to_str().unwrap();
+    let (code, _, text) = backup::run(&cluster, &["backup", "--to", to, "--url", &url]).await;
+    assert!(code == Some(1) && text.contains("upgrade all nodes"), "{text}");
     // The way back stays open, because the level rises only after ten minutes.
     for program in [ROOKERY.path.as_ref(), previous.as_os_str()] {
         for name in cluster.names() {
@@ -252,6 +259,32 @@ async fn key_packages_of_the_previous_release_stay_and_long_lived_ones_wait_for_
         let expected = json!([{"device": "phone", "package": package, "long": "TE9ORw=="}]);
         assert_eq!(take().await, expected);
     }
+}
+
+#[tokio::test]
+async fn an_archive_of_the_previous_release_is_restored_with_its_folder_of_files() {
+    let Some(previous) = previous() else { return };
+    let cluster = Cluster::prepared(ROOKERY, 1, "[process]\ndrain_notice_s = 0");
+    start_all(&cluster, || Command::new(&previous)).await;
+    let ann = cluster.user("ann").await;
+    let files = backup::uploads(&cluster, &ann, &[100]).await;
+    let chat = Chat::start(cluster).await;
+    stop_all(&chat.cluster).await;
+    let (dir, data) = (ROOKERY.scratch(), chat.cluster.data("a"));
+    let mut save = Command::new(&previous);
+    let saved = save.args(["archive", "--data"]).arg(&data).arg("--to").arg(dir.path()).output();
+    assert!(saved.as_ref().unwrap().status.success(), "{saved:?}");
+
+    let next = Cluster::prepared(ROOKERY, 3, "");
+    copy_directory(&data.join("media"), &next.data("a").join("media")).unwrap();
+    for (name, seed) in [("a", "1"), ("b", "1"), ("c", "2")] {
+        let (from, seed) = (dir.path().to_str().unwrap(), seed.repeat(32));
+        backup::done(&next, &["restore", "--from", from, "--name", name, "--seed", &seed]).await;
+    }
+    next.start_all();
+    let chat = chat.moved_to(next);
+    chat.serves_all().await;
+    backup::serves_files(&chat.cluster, &ann, &files).await;
 }
 
 #[tokio::test]

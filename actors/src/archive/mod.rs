@@ -1,20 +1,47 @@
-//! Archive: a stopped cluster saved as plain files, and data directories made from it.
+//! Archives and backups: a cluster saved as plain files, and data directories made from them.
+//!
+//! An *archive* is written from the data directories of a stopped cluster (`saving`). A *backup* is
+//! read from a running one, by the command `rookery backup`:
+//!
+//! 1. The leader of each shard gives its newest checkpoint, and from then on its log entries
+//!    (`crate::packet::backup`, `shard/worker/backup.rs`). No shard waits for this.
+//! 2. The leaders report how their envelopes move. `cut` chooses a log position for each shard, so
+//!    that all shards agree about their envelopes. Each saved log ends there.
+//! 3. New files go into the pool that all backups of a directory share (`file_pool`, `catalog`).
+//! 4. The description with all checksums is written last (`contents`).
+//!
+//! `restoring` checks all of it (`verification`), and applies the logs to the checkpoints (`replay`).
+//! A restored node completes the work at its first start (`restore_state`).
 //!
 //! ```text
-//! archive         text: cluster, number of shards, and the checksum of each shard's file
+//! archive         description: cluster, time, and the checksum of each part
 //! shard-<n>       all keys and values of one shard
+//! log-<n>         log entries after them; only in a backup
+//! cluster.toml    configuration; only in a backup
+//! file-list       id and description of each file, in the order of the ids
+//! files/<ab>/<id> content of a file; for a backup, in the directory above
 //! ```
 //! Owns      no state between two calls.
 //! Promises  an archive has every confirmed message, if the data directories of a majority of each
-//!           shard's replicas are given. A damaged archive is refused before anything is written.
-//! Never     changes messages. Never writes into a directory that has content.
+//!           shard's replicas are given. A backup has every message that was confirmed before it
+//!           began. Damage is refused before any data is written.
+//! Never     changes messages. Never overwrites the data of a node that has run.
 //! Fails by  an error that names the file, or the shards that are incomplete.
 
-mod files;
+mod catalog;
+mod contents;
+mod cut;
+mod file_pool;
+mod pair_file;
+mod replay;
+mod restore_state;
 mod restoring;
 mod saving;
+mod shard_copy;
+mod verification;
 
-use std::os::unix::fs::MetadataExt as _;
+use std::fs::{self, File};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -23,14 +50,20 @@ use rustix::process::geteuid;
 use crate::ids::ShardId;
 use crate::store::{DiskTrust, StoreError, StoreOptions};
 
-pub use files::{Contents, Saved};
-pub use restoring::{Restore, prepare, restore};
-pub use saving::save;
+pub use catalog::{Catalog, Pruned, backups_in};
+pub use contents::{Contents, Kind, Saved, SavedFiles, Snapshot};
+pub use cut::consistent_cut;
+pub use file_pool::{FileList, FileListWriter, FilePool};
+pub(crate) use restore_state::{RestoreState, Written};
+pub use restoring::{Restore, Target};
+pub use saving::{Loss, Stopped, save};
+pub use shard_copy::ShardCopy;
+pub use verification::{verify_files, verify_parts};
 
-/// Function that gets the numbers of finished and of all shards.
-pub type Progress<'a> = &'a mut dyn FnMut(usize, usize);
+/// Function that gets the numbers of finished and of all shards or files.
+pub type Progress<'a> = &'a mut dyn FnMut(u64, u64);
 
-/// Reason why an archive was not written or not read.
+/// Reason why an archive or a backup was not written or not read.
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
     /// A file cannot be read or written.
@@ -42,20 +75,41 @@ pub enum ArchiveError {
         #[source]
         source: std::io::Error,
     },
-    /// The archive is not whole.
-    #[error("{} is damaged ({why}); use another copy of the archive", file.display())]
+    /// The archive or backup is not whole.
+    #[error("{} is damaged ({why}); use another copy, or an earlier backup", file.display())]
     Damaged {
         /// The file.
         file: PathBuf,
         /// Cause.
         why: &'static str,
     },
+    /// A newer program has written the archive or backup.
+    #[error("{} was written by a newer version; use that version of rookery", .0.display())]
+    Newer(PathBuf),
+    /// A directory has neither backups nor an archive.
+    #[error(
+        "{} has no finished backup or archive; name the directory that `--to` has named",
+        .0.display()
+    )]
+    NothingSaved(PathBuf),
     /// The target has content.
     #[error("{} is not empty; move its content away, or choose another directory", .0.display())]
     NotEmpty(PathBuf),
+    /// Another process writes to a directory of backups.
+    #[error("another backup to {} is running; wait for its end", .0.display())]
+    Busy(PathBuf),
+    /// A directory has the backups of another cluster.
+    #[error("{} has backups of the cluster `{}`; choose another directory", .0.display(), .1)]
+    OtherCluster(PathBuf, String),
     /// A directory has no data of a node.
     #[error("{} is no data directory of a node; use the `data` of its [[node]] section", .0.display())]
     NoData(PathBuf),
+    /// A restore into a data directory has not ended.
+    #[error(
+        "a restore into {} was interrupted, or is still running; repeat `rookery restore`",
+        .0.display()
+    )]
+    Unfinished(PathBuf),
     /// Root would leave files that the node cannot read.
     #[error(
         "{} belongs to another user; run the command as this user, for example `sudo -u rookery …`",
@@ -76,6 +130,13 @@ pub enum ArchiveError {
         .0.len()
     )]
     Incomplete(Vec<ShardId>),
+    /// No replica of some shards is in the given directories.
+    #[error(
+        "no given directory has the shards {}, so all their accounts and groups would be lost; add a \
+         --data for each present node, use `rookery backup`, or add --without-shards to accept the loss",
+        .0.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    )]
+    Absent(Vec<ShardId>),
     /// The directories were copied while other nodes ran.
     #[error(
         "the data directories are from different moments, so messages after the first of them may be \
@@ -97,10 +158,65 @@ pub enum ArchiveError {
     Store(#[from] StoreError),
 }
 
+fn failed(file: &Path) -> impl Fn(std::io::Error) -> ArchiveError + use<> {
+    let file = file.to_owned();
+    move |source| ArchiveError::File { file: file.clone(), source }
+}
+
+fn damaged(file: &Path, why: &'static str) -> ArchiveError {
+    ArchiveError::Damaged { file: file.to_owned(), why }
+}
+
+/// Opens a part of an archive for reading. A missing part is damage.
+fn open_part(file: &Path) -> Result<File, ArchiveError> {
+    File::open(file).map_err(|error| match error.kind() {
+        std::io::ErrorKind::NotFound => damaged(file, "the file is missing"),
+        _ => failed(file)(error),
+    })
+}
+
+/// Creates or empties a file that only its owner can read.
+fn create_file(file: &Path) -> Result<File, ArchiveError> {
+    let opened = File::options().write(true).create(true).truncate(true).mode(0o600).open(file);
+    opened.map_err(failed(file))
+}
+
+/// Creates a directory that only its owner can read, if it does not exist.
+fn create_directory(dir: &Path) -> Result<(), ArchiveError> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(failed(dir))
+}
+
+/// Flushes the entries of a directory to disk.
+fn flush_directory(dir: &Path) -> Result<(), ArchiveError> {
+    File::open(dir).and_then(|dir| dir.sync_all()).map_err(failed(dir))
+}
+
+/// Returns the names in a directory, sorted. A new file system has `lost+found`, which is left out.
+fn names_in(dir: &Path) -> Result<Vec<String>, ArchiveError> {
+    let items = match fs::read_dir(dir) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
+        items => items.map_err(failed(dir))?,
+    };
+    let names = items.map(|item| Ok(item?.file_name().to_string_lossy().into_owned()));
+    let mut names = names.collect::<std::io::Result<Vec<_>>>().map_err(failed(dir))?;
+    names.retain(|name| name != "lost+found");
+    names.sort_unstable();
+    Ok(names)
+}
+
+/// Deletes a file, or a directory with its content, if it exists.
+fn remove(path: &Path) -> Result<(), ArchiveError> {
+    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    match removed {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(failed(path)(error)),
+        _ => Ok(()),
+    }
+}
+
 /// Refuses root in the data directory of another user, also in one that does not exist yet.
 fn check_owner(dir: &Path) -> Result<(), ArchiveError> {
-    let full = std::path::absolute(dir).map_err(files::failed(dir))?;
-    let nearest = full.ancestors().find_map(|dir| std::fs::metadata(dir).ok());
+    let full = std::path::absolute(dir).map_err(failed(dir))?;
+    let nearest = full.ancestors().find_map(|dir| fs::metadata(dir).ok());
     let is_of_root = nearest.is_none_or(|found| found.uid() == 0);
     match geteuid().is_root() && !is_of_root {
         true => Err(ArchiveError::Owner(dir.to_owned())),

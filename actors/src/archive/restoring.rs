@@ -1,29 +1,32 @@
-//! Restoring: writes the data directory of one node from an archive.
+//! Restoring: writes the data directory of one node from an archive or a backup.
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
+use std::time::Duration;
 
 use raft::eraftpb::{ConfState, HardState};
 
-use super::files::{Contents, Saved, ShardReader};
-use super::saving::{create_empty, load, wait};
-use super::{ArchiveError, Progress, check_owner, options};
-use crate::ids::{Epoch, NodeId, ReplicaId, UserId};
-use crate::level;
-use crate::mailbox::image::{self, head_of};
+use super::pair_file::{CHUNK_BYTES, PairReader, log_file, shard_file};
+use super::replay::{self, wait};
+use super::restore_state::{FILE, RestoreState, Written};
+use super::{
+    ArchiveError, Progress, Saved, Snapshot, check_owner, create_directory, failed, names_in,
+    options, remove, shard_copy,
+};
+use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::placement::place;
-use crate::shard::worker::{Disks, Storage, newer_log};
+use crate::shard::state::State;
+use crate::shard::worker::{Disks, Storage, restore_state, split_head};
 use crate::store::{
-    Checkpoint, DiskTrust, Incarnations, Known, Pairs, Record, Replicas, ShardImage, Store,
-    StoreError, StoreId, Wanted,
+    self, Checkpoint, DiskTrust, LogStart, Record, Replicas, ShardImage, Store, StoreError,
+    StoreId, Wanted,
 };
 
-/// Size of a part that is written at a time, in bytes.
-const CHUNK_BYTES: usize = 1 << 20;
-/// Number of mailboxes that get a new epoch in one write.
-const RENEWED_AT_ONCE: usize = 1_000;
+/// Size of the changed mailboxes from which a replay writes a checkpoint, in bytes.
+const REPLAYED_BYTES: usize = 32 << 20;
+/// Contents of a data directory that a restore leaves in place.
+const KEPT: [&str; 4] = ["media", "LOCK", FILE, "restore.new"];
 
 /// Node to restore.
 #[derive(Debug, Clone)]
@@ -32,9 +35,9 @@ pub struct Restore {
     pub node: Wanted,
     /// Number of nodes that keep each shard.
     pub replicas: u16,
-    /// Number that all nodes of the restored cluster share. The ids of their data directories and the
-    /// epochs of the mailboxes follow from it. So directories from different restores do not mix.
-    pub seed: u128,
+    /// Random number for all nodes, if one command restores them. Without it, the nodes agree on one
+    /// at their first start.
+    pub seed: Option<u128>,
     /// Whether the mailboxes keep their epochs. Clients then continue where they were. Only right if
     /// the cluster has accepted nothing since it was saved.
     pub keeps_epochs: bool,
@@ -42,96 +45,208 @@ pub struct Restore {
     pub disk: DiskTrust,
 }
 
-impl Restore {
-    /// Returns a number that follows from the seed and a name.
-    fn derived(&self, name: &str) -> u128 {
-        xxhash_rust::xxh3::xxh3_128(format!("{:032x} {name}", self.seed).as_bytes())
-    }
-
-    fn directory(&self, node: NodeId) -> StoreId {
-        StoreId(self.derived(&format!("directory {node}")))
-    }
+/// Data directory during a restore. No node starts with it before [`Target::finish`].
+pub struct Target {
+    dir: PathBuf,
+    to: Restore,
+    /// State before this restore.
+    before: Option<RestoreState>,
+    /// Directories that this restore has created, the innermost first.
+    created: Vec<PathBuf>,
 }
 
-/// Creates the data directory for a restored node, and refuses one with content.
-pub fn prepare(dir: &Path) -> Result<(), ArchiveError> {
-    check_owner(dir)?;
-    create_empty(dir)
-}
-
-/// Writes the data directory `dir` of one node.
-pub fn restore(
-    from: &Path,
-    to: &Restore,
-    dir: &Path,
-    progress: Progress<'_>,
-) -> Result<Contents, ArchiveError> {
-    let contents = Contents::read(from)?;
-    if contents.shards != to.node.shards {
-        return Err(ArchiveError::Shards { archive: contents.shards, wanted: to.node.shards });
-    }
-    let nodes: Vec<NodeId> = (1..).map(NodeId).take(to.node.members.len()).collect();
-    let placement = place(contents.shards, &nodes, to.replicas);
-    let keeps = |saved: &&Saved| placement[&saved.shard].contains(&to.node.node_id);
-    let own: Vec<&Saved> = contents.saved.iter().filter(keeps).collect();
-    for saved in &own {
-        ShardReader::open(from, saved.shard)?.check(saved.checksum)?;
-    }
-    prepare(dir)?;
-    let (mut store, _) = Store::open(dir, &to.node, options(to.disk))?;
-    // Nodes of the saved cluster that start again have an earlier incarnation, and are refused.
-    let incarnation = contents.incarnation.next();
-    for (done, saved) in own.iter().enumerate() {
-        let voters = placement[&saved.shard].iter();
-        let voters = voters.map(|node| ReplicaId::of(*node, incarnation).0).collect();
-        let replicas = Replicas { voters, learners: Vec::new() };
-        import(&store, from, saved, &replicas)?;
-        if !to.keeps_epochs {
-            renew(&store, saved, &replicas, to)?;
+impl Target {
+    /// Reserves a data directory. It must be empty, or have an earlier attempt that no node has used.
+    pub fn reserve(dir: &Path, to: Restore, from: &Snapshot) -> Result<Self, ArchiveError> {
+        let (archive, wanted) = (from.contents.shards, to.node.shards);
+        if archive != wanted {
+            return Err(ArchiveError::Shards { archive, wanted });
         }
-        progress(done + 1, own.len());
+        check_owner(dir)?;
+        let before = RestoreState::read(dir)?;
+        let is_free = match &before {
+            None => names_in(dir)?.iter().all(|name| KEPT.contains(&name.as_str())),
+            Some(RestoreState::Unfinished) => true,
+            Some(RestoreState::Written(written)) => written.snapshot == from.contents.id(),
+            Some(RestoreState::Started(_)) => false,
+        };
+        if !is_free {
+            return Err(ArchiveError::NotEmpty(dir.to_owned()));
+        }
+        let _no_node_runs = before.as_ref().map(|_| store::lock(dir)).transpose()?;
+        let full = std::path::absolute(dir).map_err(failed(dir))?;
+        let created = full.ancestors().take_while(|dir| !dir.exists()).map(Into::into).collect();
+        create_directory(dir)?;
+        RestoreState::Unfinished.write(dir)?;
+        Ok(Self { dir: dir.to_owned(), to, before, created })
     }
-    let others = nodes.into_iter().filter(|node| *node != to.node.node_id);
-    let known =
-        others.map(|node| (node, Known { incarnation, directory: Some(to.directory(node)) }));
-    // Written last. Without an incarnation, the data would count as that of an earlier one.
-    let result = store.adopt(
-        dir,
-        Incarnations {
-            directory: to.directory(to.node.node_id),
-            incarnation: Some(incarnation),
-            known: known.collect(),
-            first_replicas: Some(to.replicas),
-        },
-    );
-    store.close();
-    result?;
-    Ok(contents)
+
+    /// Returns the data directory.
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// Returns the names and numbers of the node.
+    #[must_use]
+    pub const fn node(&self) -> &Wanted {
+        &self.to.node
+    }
+
+    /// Undoes [`Target::reserve`]. Only before any data is written.
+    pub fn release(self) -> Result<(), ArchiveError> {
+        if let Some(before) = self.before {
+            return Ok(before.write(&self.dir)?);
+        }
+        remove(&self.dir.join(FILE))?;
+        // A directory stays if it has other content by now.
+        let _not_empty = self.created.iter().try_for_each(std::fs::remove_dir);
+        Ok(())
+    }
+
+    /// Writes the shards that the node keeps. Replaces those of an earlier attempt.
+    pub fn write_shards(
+        &self,
+        from: &Snapshot,
+        progress: Progress<'_>,
+    ) -> Result<(), ArchiveError> {
+        let (Self { dir, to, .. }, contents) = (self, &from.contents);
+        let lock = store::lock(dir)?;
+        for name in names_in(dir)?.iter().filter(|name| !KEPT.contains(&name.as_str())) {
+            remove(&dir.join(name))?;
+        }
+        drop(lock);
+        let nodes: Vec<NodeId> = (1..).map(NodeId).take(to.node.members.len()).collect();
+        let placement = place(contents.shards, &nodes, to.replicas);
+        let keeps = |saved: &&Saved| placement[&saved.shard].contains(&to.node.node_id);
+        let own: Vec<&Saved> = contents.saved.iter().filter(keeps).collect();
+        let mut options = options(to.disk);
+        options.checkpoints.flush_every = Duration::from_millis(1);
+        let (store, _) = Store::open(dir, &to.node, options)?;
+        let (disks, written) = (Disks::of(&store), self.written(from));
+        let result = (1..).zip(&own).try_for_each(|(done, saved)| {
+            let voters = placement[&saved.shard].iter();
+            let voters = voters.map(|node| ReplicaId::of(*node, written.incarnation).0).collect();
+            write_shard(&disks, from, saved, &Replicas { voters, learners: Vec::new() })?;
+            progress(done, own.len() as u64);
+            Ok::<(), ArchiveError>(())
+        });
+        store.close();
+        result?;
+        // Without an incarnation, the data would count as that of an earlier one.
+        Ok(written.adopt(dir, StoreId::draw().0)?)
+    }
+
+    /// Lets the node start. Shards and files must be on disk.
+    pub fn finish(self, from: &Snapshot) -> Result<(), ArchiveError> {
+        Ok(RestoreState::Written(self.written(from)).write(&self.dir)?)
+    }
+
+    fn written(&self, from: &Snapshot) -> Written {
+        let Restore { node, replicas, seed, keeps_epochs, .. } = &self.to;
+        Written {
+            snapshot: from.contents.id(),
+            seed: *seed,
+            node: node.node_id,
+            nodes: node.members.len(),
+            replicas: *replicas,
+            incarnation: from.contents.incarnation.next(),
+            keeps_epochs: *keeps_epochs,
+        }
+    }
 }
 
 /// Writes the state of one shard, and a log that continues after it.
+fn write_shard(
+    disks: &Disks,
+    from: &Snapshot,
+    saved: &Saved,
+    replicas: &Replicas,
+) -> Result<(), ArchiveError> {
+    let Saved { shard, mut at, .. } = *saved;
+    if at.index > 0 {
+        import(disks, &from.dir, saved, replicas)?;
+    }
+    if let Some(checksum) = saved.log {
+        let log = PairReader::open(log_file(&from.dir, shard), checksum)?;
+        let state = restore_state(shard, from.contents.shards, disks)?;
+        at = replay_log(disks, state, log, replicas)?;
+    }
+    Ok(reset_log(disks, shard, at, replicas)?)
+}
+
+/// Writes the saved keys and values of a shard as its checkpoint.
 fn import(
-    store: &Store,
+    disks: &Disks,
     from: &Path,
     saved: &Saved,
     replicas: &Replicas,
 ) -> Result<(), ArchiveError> {
-    let Saved { shard, at, .. } = *saved;
-    let (checkpoints, mut file) = (&store.checkpoints, ShardReader::open(from, shard)?);
-    wait(|reply| checkpoints.import_begin(shard, reply))?;
+    let Saved { shard, at, checksum, .. } = *saved;
+    let mut file = PairReader::open(shard_file(from, shard), checksum)?;
+    wait(|reply| disks.import_begin(shard, reply))?;
     let mut head = Vec::new();
     loop {
-        let mut pairs: Pairs = file.next_pairs(CHUNK_BYTES)?;
+        let mut pairs = file.next_pairs(CHUNK_BYTES)?;
         if pairs.is_empty() {
             break;
         }
         if pairs[0].0.is_empty() {
             head = pairs.remove(0).1;
         }
-        wait(|reply| checkpoints.import_chunk(shard, pairs, reply))?;
+        wait(|reply| disks.import_chunk(shard, pairs, reply))?;
     }
     let image = ShardImage { generation: 0, at, replicas: replicas.clone(), head };
-    wait(|reply| checkpoints.import_finish(shard, image, reply))?;
+    Ok(wait(|reply| disks.import_finish(shard, image, reply))?)
+}
+
+/// Applies the saved log, and writes the result as a checkpoint. Returns its position.
+fn replay_log(
+    disks: &Disks,
+    mut state: State,
+    mut log: PairReader,
+    replicas: &Replicas,
+) -> Result<LogStart, ArchiveError> {
+    loop {
+        let pairs = log.next_pairs(CHUNK_BYTES)?;
+        if pairs.is_empty() {
+            replay::detach(&mut state);
+            return Ok(checkpoint(disks, &mut state, replicas)?);
+        }
+        for pair in pairs {
+            let entry = shard_copy::entry(pair).ok_or_else(|| log.damaged("a key is wrong"))?;
+            replay::apply(&mut state, &entry, disks)?;
+        }
+        if state.weight() >= REPLAYED_BYTES {
+            checkpoint(disks, &mut state, replicas)?;
+        }
+    }
+}
+
+/// Writes the changes of a state to disk, and frees their memory.
+fn checkpoint(
+    disks: &Disks,
+    state: &mut State,
+    replicas: &Replicas,
+) -> Result<LogStart, StoreError> {
+    let (shard, (index, term)) = (state.shard(), state.applied());
+    let (head, changes, saved) = state.checkpoint();
+    let ((head, chunks), at) = (split_head(head), LogStart { index, term });
+    let (puts, deletes) = (changes.puts.into_iter().chain(chunks).collect(), changes.deletes);
+    let replicas = replicas.clone();
+    replay::store(disks, vec![Checkpoint { shard, at, replicas, head, puts, deletes }])?;
+    state.checkpointed(&saved);
+    state.evict(usize::MAX, |_| false);
+    Ok(at)
+}
+
+/// Writes an empty log that begins after this position.
+fn reset_log(
+    disks: &Disks,
+    shard: ShardId,
+    at: LogStart,
+    replicas: &Replicas,
+) -> Result<(), StoreError> {
     let hard_state = HardState { term: at.term, commit: at.index, ..HardState::default() };
     let conf_state = ConfState::from((replicas.voters.clone(), Vec::new()));
     let record = Record {
@@ -143,47 +258,6 @@ fn import(
     };
     let (done, written) = channel();
     // The receiver waits below.
-    store.journal.write(vec![record], Arc::new(move |_| done.send(()).unwrap_or_default()));
-    Ok(written.recv().map_err(|_| StoreError::Stopped)?)
-}
-
-/// Gives each mailbox a new epoch. Clients then load everything again, and take no lost entry for
-/// received.
-fn renew(
-    store: &Store,
-    saved: &Saved,
-    replicas: &Replicas,
-    to: &Restore,
-) -> Result<(), ArchiveError> {
-    let Saved { shard, at, .. } = *saved;
-    let disks = Disks { journal: store.journal.clone(), checkpoints: store.checkpoints.clone() };
-    let Some(ShardImage { head, .. }) = disks.image(shard) else { return Ok(()) };
-    // The head begins with the number of its chunks.
-    let level = level::read(head.get(2..).unwrap_or_default());
-    let level = level.map_err(|unknown| newer_log(shard, unknown))?.level;
-    let mut chunks: BTreeMap<UserId, u16> = BTreeMap::new();
-    for user in disks.listed_keys(shard)?.iter().filter_map(|key| head_of(key)) {
-        *chunks.entry(user).or_default() += 1;
-    }
-    let users: Vec<(UserId, u16)> = chunks.into_iter().collect();
-    for users in users.chunks(RENEWED_AT_ONCE) {
-        let mut checkpoint = Checkpoint {
-            shard,
-            at,
-            replicas: replicas.clone(),
-            head: head.clone(),
-            ..Checkpoint::default()
-        };
-        for (user, chunks) in users {
-            let (mut mailbox, mut stored) = load(&disks, shard, user, *chunks)?;
-            mailbox.renew(Epoch(to.derived(&format!("epoch {user}"))));
-            let changes = image::save(&mut mailbox, &mut stored, level);
-            checkpoint.puts.extend(changes.puts);
-            checkpoint.deletes.extend(changes.deletes);
-        }
-        let (done, written) = channel();
-        disks.checkpoint(vec![checkpoint], Box::new(move |_| done.send(()).unwrap_or_default()));
-        written.recv().map_err(|_| StoreError::Stopped)?;
-    }
-    Ok(())
+    disks.log(vec![record], Arc::new(move |_| done.send(()).unwrap_or_default()));
+    written.recv().map_err(|_| StoreError::Stopped)
 }

@@ -1,28 +1,43 @@
 //! Saving: writes the state of each shard as its replicas would agree on it after a start.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::channel;
 
-use super::files::{Contents, Saved, ShardWriter, failed};
-use super::{ArchiveError, Progress, check_owner, options};
-use crate::codec::BadBytes;
-use crate::ids::{Incarnation, ReplicaId, ShardId, UserId};
-use crate::mailbox::image::{Opening, Stored, head_keys};
-use crate::mailbox::rules::Mailbox;
-use crate::shard::replica::decode_batch;
+use super::pair_file::{CHUNK_BYTES, PairWriter, shard_file};
+use super::replay::{self, wait};
+use super::{
+    ArchiveError, Contents, Kind, Progress, RestoreState, Saved, Snapshot, check_owner,
+    create_directory, failed, names_in, options,
+};
+use crate::clock;
+use crate::ids::{Incarnation, NodeId, ReplicaId, ShardId};
+use crate::packet::backup::Mark;
 use crate::shard::state::State;
-use crate::shard::worker::{
-    Disks, HEAD_PREFIX, Storage, bad_mailbox, newer_log, restore_state, split_head, voters,
-};
+use crate::shard::worker::{Disks, HEAD_PREFIX, Storage, restore_state, split_head, voters};
 use crate::store::{
-    DiskTrust, Identity, Last, LogStart, Recovery, Reply, ShardRecovery, Store, StoreError,
-    StoreOptions, Wholeness,
+    DiskTrust, Identity, Last, LogStart, MapStore, Recovery, Store, StoreOptions, Wholeness,
 };
 
-/// Size of a part that is read at a time, in bytes.
-const CHUNK_BYTES: usize = 1 << 20;
+/// Loss that the operator accepts in an archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Loss {
+    /// No loss.
+    Nothing,
+    /// The newest confirmed messages of some shards.
+    Messages,
+    /// Also whole shards, with their accounts and groups.
+    Shards,
+}
+
+/// Saved shards of a stopped cluster. The caller adds the files, and finishes the snapshot.
+pub struct Stopped {
+    /// The unfinished archive.
+    pub snapshot: Snapshot,
+    /// Shards of which no directory has a replica. They are empty in the archive.
+    pub absent: Vec<ShardId>,
+    /// Whether the directories of all nodes were given.
+    pub has_all_nodes: bool,
+}
 
 /// Open data directory of a stopped node.
 struct Source {
@@ -33,23 +48,14 @@ struct Source {
     replica: Option<ReplicaId>,
 }
 
-/// Progress of the envelopes between a shard and another one.
-#[derive(Clone, Copy)]
-struct Mark {
-    /// Last envelope that the shard has applied from the other one.
-    received: u64,
-    /// Oldest envelope that the shard still has for the other one.
-    first: u64,
-    /// Number after its newest envelope for the other one.
-    end: u64,
-}
-
 impl Source {
     fn open(dir: &Path, options: &StoreOptions) -> Result<Self, ArchiveError> {
+        if RestoreState::read(dir)? == Some(RestoreState::Unfinished) {
+            return Err(ArchiveError::Unfinished(dir.to_owned()));
+        }
         let identity = Identity::read(dir)?.ok_or_else(|| ArchiveError::NoData(dir.to_owned()))?;
         let (store, recovery) = Store::open(dir, &identity.is, options.clone())?;
-        let disks =
-            Disks { journal: store.journal.clone(), checkpoints: store.checkpoints.clone() };
+        let disks = Disks::of(&store);
         let incarnation = store.incarnations.incarnation;
         let replica = incarnation.map(|own| ReplicaId::of(identity.is.node_id, own));
         Ok(Self { store, recovery, disks, replica })
@@ -64,19 +70,75 @@ impl Source {
     }
 }
 
-/// Saves a stopped cluster to `to`, from the data directories of its nodes.
+/// Saves the shards of a stopped cluster to `to`, from the data directories of its nodes.
 ///
-/// With `incomplete`, shards are saved from whatever is left of them. All shards are read and
-/// compared before the first one is written. Returns the contents, and the shards of which confirmed
-/// messages may be missing.
+/// All shards are read and compared before the first one is written.
 pub fn save(
     dirs: &[PathBuf],
     to: &Path,
-    incomplete: bool,
+    accepted: Loss,
     disk: DiskTrust,
     (on_read, on_written): (Progress<'_>, Progress<'_>),
-) -> Result<(Contents, Vec<ShardId>), ArchiveError> {
-    let options = options(disk);
+) -> Result<Stopped, ArchiveError> {
+    let sources = open_all(dirs, to, &options(disk))?;
+    let Some(first) = sources.first() else { return Err(ArchiveError::NoData(to.to_owned())) };
+    let is = first.store.identity.is.clone();
+    let all = || (0..is.shards).map(ShardId);
+    let mut lacking: Vec<ShardId> = all().filter(|shard| !has_majority(&sources, *shard)).collect();
+    let absent: Vec<ShardId> =
+        lacking.iter().copied().filter(|shard| !has_replica(&sources, *shard)).collect();
+    if !lacking.is_empty() && accepted < Loss::Messages {
+        return Err(ArchiveError::Incomplete(lacking));
+    }
+    if !absent.is_empty() && accepted < Loss::Shards {
+        return Err(ArchiveError::Absent(absent));
+    }
+    let mut marks = Vec::new();
+    for shard in all() {
+        marks.push(state_of(best(&sources, shard), (shard, is.shards))?.marks());
+        on_read(marks.len() as u64, is.shards.into());
+    }
+    lacking = all().filter(|shard| lacking.contains(shard) || is_behind(&marks, *shard)).collect();
+    if !lacking.is_empty() && accepted < Loss::Messages {
+        return Err(ArchiveError::Moments);
+    }
+    if !names_in(to)?.is_empty() {
+        return Err(ArchiveError::NotEmpty(to.to_owned()));
+    }
+    create_directory(to)?;
+    let mut saved = Vec::new();
+    for shard in all() {
+        let best = best(&sources, shard);
+        let mut state = state_of(best, (shard, is.shards))?;
+        for (other, marks) in all().zip(&marks).filter(|(other, _)| *other != shard) {
+            let Mark { received, first, .. } = marks[usize::from(shard.0)];
+            state.mend(other, received, first);
+        }
+        saved.push(Saved { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
+        on_written(saved.len() as u64, is.shards.into());
+    }
+    let incarnations = sources.iter().filter_map(|source| source.store.incarnations.highest());
+    let contents = Contents {
+        cluster: is.cluster,
+        shards: is.shards,
+        incarnation: incarnations.max().unwrap_or(Incarnation::FIRST),
+        kind: Kind::Archive,
+        time: Some(clock::wall()),
+        files: None,
+        config: None,
+        saved,
+    };
+    let has_all_nodes = has_all_nodes(dirs, &sources)?;
+    sources.iter().for_each(|source| source.store.close());
+    Ok(Stopped { snapshot: Snapshot { dir: to.to_owned(), contents }, absent, has_all_nodes })
+}
+
+/// Opens the data directories of one cluster. Refuses one that contains the archive `to`.
+fn open_all(
+    dirs: &[PathBuf],
+    to: &Path,
+    options: &StoreOptions,
+) -> Result<Vec<Source>, ArchiveError> {
     // The same directory can have several names.
     let full = |dir: &PathBuf| dir.canonicalize().unwrap_or_else(|_| dir.clone());
     let dirs: BTreeSet<PathBuf> = dirs.iter().map(full).collect();
@@ -90,7 +152,7 @@ pub fn save(
     }
     let mut sources: Vec<Source> = Vec::new();
     for dir in &dirs {
-        let source = Source::open(dir, &options)?;
+        let source = Source::open(dir, options)?;
         let is_same = |first: &Source| {
             let (first, other) = (&first.store.identity.is, &source.store.identity.is);
             (&first.cluster, first.shards) == (&other.cluster, other.shards)
@@ -102,60 +164,25 @@ pub fn save(
         }
         sources.push(source);
     }
-    let Some(first) = sources.first() else { return Err(ArchiveError::NoData(to.to_owned())) };
-    let is = first.store.identity.is.clone();
-    let all = || (0..is.shards).map(ShardId);
-    let mut lacking: Vec<ShardId> = all().filter(|shard| !has_majority(&sources, *shard)).collect();
-    if !lacking.is_empty() && !incomplete {
-        return Err(ArchiveError::Incomplete(lacking));
-    }
-    let mut marks = Vec::new();
-    for shard in all() {
-        marks.push(marks_of(&sources, (shard, is.shards))?);
-        on_read(marks.len(), usize::from(is.shards));
-    }
-    lacking = all().filter(|shard| lacking.contains(shard) || is_behind(&marks, *shard)).collect();
-    if !lacking.is_empty() && !incomplete {
-        return Err(ArchiveError::Moments);
-    }
-    create_empty(to)?;
-    let mut saved = Vec::new();
-    for shard in all() {
-        let best = best(&sources, shard);
-        let mut state = state_of(best, (shard, is.shards))?;
-        for (other, marks) in all().zip(&marks).filter(|(other, _)| *other != shard) {
-            let Mark { received, first, .. } = marks[usize::from(shard.0)];
-            state.mend(other, received, first);
-        }
-        saved.push(Saved { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
-        on_written(saved.len(), usize::from(is.shards));
-    }
-    let incarnations = sources.iter().flat_map(|source| {
-        let record = &source.store.incarnations;
-        record.known.values().map(|known| known.incarnation).chain(record.incarnation)
-    });
-    let incarnation = incarnations.max().unwrap_or(Incarnation::FIRST);
-    let contents = Contents { cluster: is.cluster, shards: is.shards, incarnation, saved };
-    contents.write(to)?;
-    sources.iter().for_each(|source| source.store.close());
-    Ok((contents, lacking))
+    Ok(sources)
 }
 
-/// Creates a private directory, if it does not exist, and refuses one with content.
-pub(super) fn create_empty(dir: &Path) -> Result<(), ArchiveError> {
-    // Messages and password hashes are private.
-    let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
-    created.map_err(failed(dir))?;
-    match is_empty(dir)? {
-        false => Err(ArchiveError::NotEmpty(dir.to_owned())),
-        true => Ok(()),
-    }
+/// Returns whether each node of the newest cluster map is among the sources.
+fn has_all_nodes(dirs: &[PathBuf], sources: &[Source]) -> Result<bool, ArchiveError> {
+    let maps = dirs.iter().filter_map(|dir| MapStore::of(dir).read().transpose());
+    let newest = maps.collect::<Result<Vec<_>, _>>()?.into_iter().max_by_key(|map| map.version);
+    let founders = (1..).map(NodeId).take(sources[0].store.identity.is.members.len());
+    let nodes: Vec<NodeId> = match newest {
+        Some(map) => map.nodes.into_keys().collect(),
+        None => founders.collect(),
+    };
+    let is_given = |node: &NodeId| sources.iter().any(|it| it.store.identity.is.node_id == *node);
+    Ok(nodes.iter().all(is_given))
 }
 
-/// Returns whether a directory has no content. A new file system has `lost+found`.
-fn is_empty(dir: &Path) -> Result<bool, ArchiveError> {
-    let content = std::fs::read_dir(dir).map_err(failed(dir))?;
-    Ok(content.flatten().all(|item| item.file_name() == "lost+found"))
+/// Returns whether a source has a replica of a shard with at least one entry.
+fn has_replica(sources: &[Source], shard: ShardId) -> bool {
+    sources.iter().any(|source| source.end(shard).is_some_and(|(_, index)| index > 0))
 }
 
 /// Returns whether a majority of a shard's voters is there. Then no confirmed message can be missing.
@@ -189,19 +216,6 @@ fn is_behind(marks: &[Vec<Mark>], shard: ShardId) -> bool {
         .any(|(own, theirs)| theirs[at].received >= own.end || theirs[at].first > own.received + 1)
 }
 
-/// Returns the marks of one shard about each shard.
-fn marks_of(
-    sources: &[Source],
-    (shard, shards): (ShardId, u16),
-) -> Result<Vec<Mark>, ArchiveError> {
-    let state = state_of(best(sources, shard), (shard, shards))?;
-    let marks = |other: ShardId| {
-        let (first, end) = state.outbox().range(other);
-        Mark { received: state.received(other), first, end }
-    };
-    Ok((0..shards).map(ShardId).map(marks).collect())
-}
-
 /// Returns the last state of a shard. Without a source, it is empty.
 fn state_of(
     source: Option<&Source>,
@@ -210,13 +224,12 @@ fn state_of(
     let mut state = State::new(shard, shards);
     if let Some(Source { disks, recovery, .. }) = source {
         state = restore_state(shard, shards, disks)?;
-        replay(&mut state, recovery.shards.get(&shard), (shard, disks))?;
+        let log = recovery.shards.get(&shard).and_then(|found| found.journal.as_ref());
+        for entry in log.iter().flat_map(|log| &log.entries) {
+            replay::apply(&mut state, entry, disks)?;
+        }
     }
-    state.forget_map();
-    if state.applied().0 == 0 {
-        // Replicas without a log would wait for a leader for ever.
-        state.skip(1, 1);
-    }
+    replay::detach(&mut state);
     Ok(state)
 }
 
@@ -229,7 +242,7 @@ fn write(mut state: State, source: Option<&Source>, to: &Path) -> Result<Saved, 
     let mut changed: BTreeMap<Vec<u8>, Option<Vec<u8>>> =
         changes.deletes.into_iter().map(|key| (key, None)).collect();
     changed.extend(changes.puts.into_iter().chain(chunks).map(|(key, value)| (key, Some(value))));
-    let mut file = ShardWriter::create(to, shard)?;
+    let mut file = PairWriter::create(shard_file(to, shard))?;
     file.add(&[], &first)?;
     let (mut after, disks) = (None, source.map(|source| &source.disks));
     while let Some(disks) = disks.filter(|disks| disks.image(shard).is_some()) {
@@ -252,58 +265,7 @@ fn write(mut state: State, source: Option<&Source>, to: &Path) -> Result<Saved, 
         }
     }
     let (at, checksum) = (LogStart { index, term }, file.finish()?);
-    Ok(Saved { shard, at, mailboxes, is_complete: true, checksum })
-}
-
-/// Applies the log entries after the checkpoint.
-fn replay(
-    state: &mut State,
-    found: Option<&ShardRecovery>,
-    (shard, disks): (ShardId, &Disks),
-) -> Result<(), ArchiveError> {
-    let entries = found.and_then(|found| found.journal.as_ref()).map(|log| &log.entries);
-    for entry in entries.into_iter().flatten() {
-        if entry.index <= state.applied().0 {
-            continue;
-        }
-        let newer = |unknown| newer_log(shard, unknown);
-        let Some(batch) = decode_batch(entry).map_err(newer)? else {
-            state.skip(entry.index, entry.term);
-            continue;
-        };
-        for (user, chunks) in state.missing(&batch) {
-            let (mailbox, stored) = load(disks, shard, &user, chunks)?;
-            state.warm(user, mailbox, stored);
-        }
-        state.apply(entry.index, entry.term, batch, &mut Vec::new());
-    }
-    Ok(())
-}
-
-/// Reads a mailbox from a checkpoint.
-pub(super) fn load(
-    disks: &Disks,
-    shard: ShardId,
-    user: &UserId,
-    chunks: u16,
-) -> Result<(Mailbox, Stored), StoreError> {
-    let read = |keys: Vec<Vec<u8>>| -> Result<Vec<Vec<u8>>, StoreError> {
-        let values = wait(|reply| disks.load(shard, keys, reply))?;
-        let values: Option<Vec<Vec<u8>>> = values.into_iter().collect();
-        values.ok_or_else(|| bad_mailbox(shard, user, BadBytes::Malformed))
-    };
-    let bad = |why| bad_mailbox(shard, user, why);
-    let opening = Opening::new(user.clone(), &read(head_keys(user, chunks))?).map_err(bad)?;
-    let rest = read(opening.keys())?;
-    opening.finish(&rest).map_err(bad)
-}
-
-/// Waits for the answer of the storage.
-pub(super) fn wait<T: Send + 'static>(ask: impl FnOnce(Reply<T>)) -> Result<T, StoreError> {
-    let (answer, answered) = channel();
-    // The receiver waits below.
-    ask(Box::new(move |result| drop(answer.send(result))));
-    answered.recv().unwrap_or(Err(StoreError::Stopped))
+    Ok(Saved { shard, at, mailboxes, is_complete: true, checksum, log: None })
 }
 
 #[cfg(test)]

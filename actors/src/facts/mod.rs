@@ -79,6 +79,8 @@ pub const MAP: Field<ClusterMap> = Field::new(25);
 pub const MOVES: Field<Moves> = Field::new(26);
 /// Name and addresses of the node, from its own configuration.
 pub const CONTACT: Field<Contact> = Field::new(27);
+/// Time of the last complete backup, if there is one. Missing if the program knows no backups.
+pub const LAST_BACKUP: Field<Option<Timestamp>> = Field::new(28);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);

@@ -242,7 +242,8 @@ impl fmt::Debug for UploadName {
 }
 
 /// Returns the name of a directory of stored files: the two characters of the placement prefix.
-pub(super) fn directory_name(prefix: u16) -> String {
+#[must_use]
+pub fn directory_name(prefix: u16) -> String {
     let digit = |at: u16| char::from(ALPHABET[usize::from(prefix >> at & 31)]);
     [digit(5), digit(0)].into_iter().collect()
 }

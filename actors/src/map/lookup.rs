@@ -1,8 +1,8 @@
 //! Map lookup: a node without a link asks another node for the map.
 //!
 //! ```text
-//! request    sealed `Request`
-//! answer     sealed `Answer`
+//! request    sealed `Request`      or, for a restored node, nothing sealed with `ORIGIN`
+//! answer     sealed `Answer`       or a sealed `Option<Origin>`
 //! ```
 //! A link needs the numbers of both nodes. A new node has none yet, and the number of a removed node
 //! is refused. So both ask outside the links (`cluster::Lookup`).
@@ -14,6 +14,17 @@ use crate::ids::{Incarnation, NodeId};
 
 /// Version of both formats.
 pub const VERSION: u8 = 1;
+/// Version of the question for the [`Origin`], and of its answer.
+pub const ORIGIN: u8 = 128;
+
+/// Restore from which the data of a node comes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// Id of the archive or backup.
+    pub snapshot: u128,
+    /// Random number that all nodes of the restored cluster share.
+    pub seed: u128,
+}
 
 /// Question for the map.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -20,7 +20,8 @@ pub(super) fn of(
         .with(facts::REPLICAS, &(map.replicas() as u64))
         .with(facts::NODES, &map.founders)
         .with(facts::EXPIRY, &millis(policy.expiry))
-        .with(facts::HISTORY, &millis(policy.history));
+        .with(facts::HISTORY, &millis(policy.history))
+        .with(facts::LAST_BACKUP, &None);
     if let Some(replicas) = opened.incarnations.first_replicas {
         settings = settings.with(facts::FIRST_REPLICAS, &replicas);
     }

@@ -9,6 +9,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -29,7 +31,7 @@ pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// Time between two lookups.
 pub(super) const LOOK_UP_EVERY: Duration = Duration::from_secs(1);
 /// Number of lookups after which a waiting node repeats its log line.
-const LOG_EVERY: u64 = 300;
+pub(super) const LOG_EVERY: u64 = 300;
 
 /// Open data directory, with the place of its node in the cluster.
 pub(super) struct Located {
@@ -190,21 +192,32 @@ fn dials(map: &ClusterMap, but: NodeId) -> BTreeSet<String> {
     map.others(but).map(|(_, member)| member.contact.dial.clone()).collect()
 }
 
-/// Sends a request to all addresses at once. Returns the answers that arrive in time, and not
-/// long after the first one. The other requests continue, because they announce a waiting node.
+/// Asks all addresses for their map.
 pub(super) async fn ask_all(
     lookup: &Lookup,
     addresses: &BTreeSet<String>,
     request: &Request,
     within: Duration,
 ) -> Vec<Answer> {
+    ask_for(lookup, addresses, lookup::VERSION, request, within).await
+}
+
+/// Sends a request to all addresses at once. Returns the answers that arrive in time, and not
+/// long after the first one. The other requests continue, because they announce a waiting node.
+pub(super) async fn ask_for<T: DeserializeOwned + Send + 'static>(
+    lookup: &Lookup,
+    addresses: &BTreeSet<String>,
+    version: u8,
+    request: &(impl Serialize + Sync),
+    within: Duration,
+) -> Vec<T> {
     let mut asked = JoinSet::new();
     for address in addresses {
         let address = address.clone();
-        let (lookup, request) = (lookup.clone(), codec::seal(lookup::VERSION, request));
+        let (lookup, request) = (lookup.clone(), codec::seal(version, request));
         asked.spawn(async move {
             let answer = timeout(within, lookup.ask(&address, &request)).await.ok()?.ok()?;
-            codec::open(lookup::VERSION, &answer).ok()
+            codec::open(version, &answer).ok()
         });
     }
     let (mut answers, mut wait) = (Vec::new(), within);

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Presence, Signal};
+use super::{Presence, Signal, backup};
 use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, UserId};
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
@@ -156,6 +156,8 @@ pub enum Question {
     /// To `map::SHARD`: replace the cluster map by its next version. Refused with `Conflict` if that
     /// version exists with another content. Since level 2.
     ChangeMap(Box<ClusterMap>),
+    /// One step of a backup of the shard.
+    Backup(Box<backup::Request>),
 }
 
 /// Answer to a `Question`.
@@ -239,6 +241,8 @@ pub enum Answer {
     KeysLeftWithLong(Option<usize>, bool),
     /// Like `Keys`, with the long-lived package of each device that has one. Since level 3.
     KeysWithLong(Vec<(DeviceId, keys::Package, Option<keys::Package>)>),
+    /// Reply to a step of a backup.
+    Backup(Box<backup::Reply>),
 }
 
 impl Answer {

@@ -280,18 +280,25 @@ impl Router {
 
     /// Returns the addresses that a linked node has reported.
     pub(super) fn contact_of(&self, node: NodeId) -> Option<Contact> {
-        self.admission().peers.get(&node)?.facts.as_ref()?.get(facts::CONTACT)
+        self.read_facts(node, |facts| facts.get(facts::CONTACT))?
+    }
+
+    /// Reads the facts that a linked node has reported.
+    pub(super) fn read_facts<T>(&self, node: NodeId, read: impl FnOnce(&Facts) -> T) -> Option<T> {
+        self.admission().peers.get(&node)?.facts.as_ref().map(read)
     }
 
     /// Makes a stored map part of the facts about this node, and compares all nodes again.
     pub(super) fn publish(&self, map: &ClusterMap) {
-        let news = Facts::default().with(facts::MAP, map);
-        let mut admission = self.admission();
-        admission.own.settings.update(news.clone());
-        let linked: Vec<NodeId> = admission.peers.keys().copied().collect();
-        drop(admission);
-        self.tell_facts(&news);
+        self.add_facts(&Facts::default().with(facts::MAP, map));
+        let linked: Vec<NodeId> = self.admission().peers.keys().copied().collect();
         linked.into_iter().for_each(|node| self.review(node));
+    }
+
+    /// Changes facts about this node, and sends them to all linked nodes.
+    pub(super) fn add_facts(&self, news: &Facts) {
+        self.admission().own.settings.update(news.clone());
+        self.tell_facts(news);
     }
 
     /// Sends changed facts to all linked nodes.

@@ -10,6 +10,7 @@
 
 mod admission;
 mod asking;
+mod backup;
 pub mod cluster_clock;
 mod erasing;
 pub mod group_messages;
@@ -45,6 +46,7 @@ use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};
 use crate::ids::{BootId, NodeId, SessionId, ShardId, UserId, shard_of};
 use crate::inbox;
 use crate::incarnation;
+use crate::map::lookup::Origin;
 use crate::map::{ClusterMap, Contact};
 use crate::packet::{Beat, LeaderRequest, Packet, ShardHealth, ToSession};
 
@@ -110,6 +112,8 @@ struct Shared {
     since: Instant,
     /// Whether the log says that this node's clock is wrong.
     clock_is_off: AtomicBool,
+    /// Restore from which the data of this node comes.
+    origin: OnceLock<Origin>,
 }
 
 /// Client session of this node.
@@ -161,6 +165,7 @@ impl Router {
             since: clock.monotonic(),
             clock,
             clock_is_off: AtomicBool::new(false),
+            origin: OnceLock::new(),
         }))
     }
 
@@ -456,7 +461,7 @@ impl LinksInbound for Router {
     }
 
     fn look_up(&self, request: &[u8]) -> Option<Vec<u8>> {
-        self.answer_lookup(request)
+        self.answer_lookup(request).or_else(|| self.answer_origin(request))
     }
 }
 

@@ -4,12 +4,23 @@ use std::sync::Arc;
 
 use super::command::Happened;
 use super::state::State;
-use crate::ids::{Epoch, Number, UserId, shard_of};
+use crate::ids::{Epoch, Number, ShardId, UserId, shard_of};
 use crate::mailbox::rules::{Effect, Spreading};
 use crate::message::{Entry, What};
+use crate::packet::backup::Mark;
 use crate::packet::{Enclosed, Envelope};
 
 impl State {
+    /// Returns the progress of the envelopes to and from each shard, in the order of their numbers.
+    #[must_use]
+    pub fn marks(&self) -> Vec<Mark> {
+        let mark = |other: ShardId| {
+            let (first, end) = self.outbox().range(other);
+            Mark { received: self.received(other), first, end }
+        };
+        (0..self.shards).map(ShardId).map(mark).collect()
+    }
+
     pub(super) fn receive(&mut self, envelope: Envelope, happened: &mut Vec<Happened>) {
         let now = self.now();
         let user = envelope.to;
@@ -94,7 +105,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::{Cid, Conversation, DeviceId, GroupId, Kind, MessageId, ShardId, Timestamp};
+    use crate::ids::{Cid, Conversation, DeviceId, GroupId, Kind, MessageId, Timestamp};
     use crate::mailbox::change::Change;
     use crate::message::group::Call;
     use crate::message::{Content, Extra, Send};

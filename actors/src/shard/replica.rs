@@ -49,6 +49,8 @@ const TAIL_BYTES: usize = 1024 * 1024;
 /// Size of the entries that always stay, in bytes. After a failure, another replica can lack the
 /// newest entries of this one.
 const SHORT_TAIL_BYTES: usize = 128 * 1024;
+/// Maximum size of the entries that stay for a backup, in bytes. A slower backup reads the shard again.
+const BACKUP_TAIL_BYTES: usize = 16 * 1024 * 1024;
 
 /// The state of a replica in its Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,6 +108,8 @@ pub struct Replica {
     counted: Option<Duration>,
     /// The ticket of the newest write in `Outputs`.
     ticket: u64,
+    /// Index after which a backup needs the log.
+    needed_after: Option<u64>,
 }
 
 impl Replica {
@@ -155,6 +159,7 @@ impl Replica {
             now: Duration::ZERO,
             counted: None,
             ticket: 0,
+            needed_after: None,
         }
     }
 
@@ -376,7 +381,14 @@ impl Replica {
         log.set_image(position, members);
         let tail_from = |bytes| log.tail_from(bytes, self.pace.tail_entries);
         let keep_from = tail_from(SHORT_TAIL_BYTES).min(tail_from(TAIL_BYTES).max(lowest));
+        let needed = |after: u64| after.max(log.tail_from(BACKUP_TAIL_BYTES, u64::MAX));
+        let keep_from = keep_from.min(self.needed_after.map_or(u64::MAX, needed));
         log.compact(position.index.min(keep_from))
+    }
+
+    /// Makes later checkpoints leave the entries after this index in the log, for a backup.
+    pub const fn keep_log_after(&mut self, index: Option<u64>) {
+        self.needed_after = index;
     }
 
     /// Whether another replica needs a newer checkpoint than the last one. Calling this clears the

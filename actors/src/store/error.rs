@@ -375,7 +375,7 @@ pub(super) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
 
 /// Replaces the contents of a file durably and atomically. After a power cut, the file has either
 /// the old or the new contents.
-pub(super) fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
+pub fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     use std::io::Write as _;
     let (file, fresh) = (dir.join(name), dir.join(format!("{name}.new")));
     std::fs::File::create(&fresh)

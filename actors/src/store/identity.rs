@@ -157,7 +157,7 @@ impl Identity {
 }
 
 /// Locks the directory for this process. The lock ends when the returned file is closed.
-pub(super) fn lock(dir: &Path) -> Result<File, StoreError> {
+pub(crate) fn lock(dir: &Path) -> Result<File, StoreError> {
     let path = dir.join("LOCK");
     let file = File::create(&path).map_err(io("create", &path))?;
     match file.try_lock() {

@@ -82,6 +82,12 @@ impl Incarnations {
         self.incarnation.is_none() && self.known.is_empty()
     }
 
+    /// Returns the highest incarnation of any node.
+    #[must_use]
+    pub fn highest(&self) -> Option<Incarnation> {
+        self.known.values().map(|known| known.incarnation).chain(self.incarnation).max()
+    }
+
     /// Returns the record of a data directory of format 1. All nodes of its cluster have their
     /// first incarnation.
     fn before_incarnations(identity: &Identity, wanted: &Wanted) -> Self {

@@ -52,8 +52,9 @@ pub use checkpoints::{
     Checkpoint, CheckpointOptions, Checkpoints, Chunk, Last, Pairs, Replicas, Reply, ShardImage,
     Stored, VALUE_BYTES_MAX,
 };
-pub use error::{StoreError, SystemError};
+pub use error::{StoreError, SystemError, replace};
 pub use fsync::{install_real_fsync, real_fsync_installed};
+pub(crate) use identity::lock;
 pub use identity::{ClusterId, FORMAT, Identity, StoreId, Wanted};
 pub use incarnations::{IncarnationStore, Incarnations, Known};
 pub use journal::{
@@ -228,15 +229,6 @@ impl Store {
         Ok((store, recovery))
     }
 
-    /// Gives a new directory another id and an incarnation, for data that was written without a
-    /// running node.
-    pub fn adopt(&mut self, dir: &Path, incarnations: Incarnations) -> Result<(), StoreError> {
-        incarnations::mark(&dir.join("journal"), incarnations.directory)?;
-        self.incarnation_store.keep(&incarnations)?;
-        self.incarnations = incarnations;
-        Ok(())
-    }
-
     /// Gives an unused directory the number that the cluster has for its node.
     pub fn renumber(&mut self, dir: &Path, wanted: &Wanted) -> Result<(), StoreError> {
         self.identity.replace(dir, wanted)
@@ -351,6 +343,13 @@ pub fn recover(
         shards.insert(shard, ShardRecovery { journal: Some(log), image: None, state });
     }
     shards
+}
+
+/// Gives a closed data directory another id and an incarnation, for data that was written without a
+/// running node. After a crash, call it again before the directory is opened.
+pub(crate) fn adopt(dir: &Path, incarnations: &Incarnations) -> Result<(), StoreError> {
+    incarnations::mark(&dir.join("journal"), incarnations.directory)?;
+    IncarnationStore::of(dir).keep(incarnations)
 }
 
 /// Returns whether a data directory exists, but has never taken part in a cluster.

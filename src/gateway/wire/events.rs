@@ -140,7 +140,8 @@ impl From<Answer> for Body {
             | Answer::Conversations { .. }
             | Answer::History { .. }
             | Answer::Searched { .. }
-            | Answer::Users(..) => Self::Done,
+            | Answer::Users(..)
+            | Answer::Backup(_) => Self::Done,
         }
     }
 }

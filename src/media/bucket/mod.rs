@@ -12,6 +12,7 @@
 //! the time for which a file is kept, and its client is told the shorter time with the next `keep`.
 
 mod connector;
+mod inventory;
 mod records;
 mod uploads;
 

@@ -236,8 +236,9 @@ impl ShardLeader {
                 return out.push(Output::Signal(user, asker, signal));
             }
             Question::Presence { .. } | Question::Devices => Err(Refusal::NotFound),
-            // The shard worker answers this question: it knows the connected sessions.
+            // The shard worker answers these two questions: it has the sessions and the disk.
             Question::Sessions => Ok(Answer::Sessions(Vec::new())),
+            Question::Backup(_) => Err(Refusal::Unavailable),
             Question::ChangeMap(map) => return self.change_map(replica, map, asker, out),
             Question::Users { after, limit } => Ok(users(replica, after.as_ref(), limit.into())),
             Question::Open => Ok(Answer::Done),

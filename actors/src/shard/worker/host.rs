@@ -10,7 +10,7 @@ use ractor::ActorId;
 use super::Msg;
 use crate::ids::ShardId;
 use crate::store::{Checkpoint, Checkpoints, Chunk, Journal, Pairs, Record, Reply, ShardImage};
-use crate::store::{StoreError, Stored, Written};
+use crate::store::{Store, StoreError, Stored, Written};
 use crate::{mailbox, user};
 
 /// Timers, random numbers and child actors of a shard worker. No call waits.
@@ -92,6 +92,14 @@ pub struct Disks {
     pub journal: Journal,
     /// Checkpoints of the shards' states.
     pub checkpoints: Checkpoints,
+}
+
+impl Disks {
+    /// Returns the storage of an open data directory.
+    #[must_use]
+    pub fn of(store: &Store) -> Self {
+        Self { journal: store.journal.clone(), checkpoints: store.checkpoints.clone() }
+    }
 }
 
 impl Storage for Disks {

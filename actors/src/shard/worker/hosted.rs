@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::backup::Backups;
 use super::storing::{self, Storing};
 use super::transfer::{Arrival, Transfer};
 use super::{Core, ShardStatus};
@@ -27,6 +28,7 @@ pub struct Hosted {
     pub(super) storing: Storing,
     pub(super) transfers: BTreeMap<NodeId, Transfer>,
     pub(super) arrival: Option<Arrival>,
+    pub(super) backups: Backups,
     /// Presence subscriptions for the shard's users. They last as long as this node's leadership.
     pub(super) watchers: Watchers,
     /// Number of checkpoints installed from other replicas. Data read from disk before the last
@@ -49,6 +51,7 @@ impl Hosted {
             leader,
             transfers: BTreeMap::new(),
             arrival: None,
+            backups: Backups::default(),
             watchers: Watchers::default(),
             images: 0,
             bytes: 0,
@@ -90,6 +93,9 @@ impl Core {
             self.schedule();
             return;
         };
+        if let Ask::Question { request, question: Question::Backup(step) } = ask.ask {
+            return self.backup_step(shard, (ask.session, request), *step);
+        }
         if let Ask::Question { request, question: Question::Sessions } = ask.ask
             && hosted.role.serves
         {
@@ -179,6 +185,7 @@ impl Core {
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let mut done = Outputs::default();
         hosted.replica.advance((now, wall), &mut done);
+        hosted.backups.observe(hosted.replica.state());
         if let Some(unknown) = done.unknown_level {
             self.refused = Some(storing::newer_log(shard, unknown));
             return;
@@ -253,7 +260,7 @@ impl Core {
         if old.serves || new.serves {
             self.children.leave(shard, self.router.shards());
         }
-        hosted.watchers = Watchers::new(now);
+        (hosted.watchers, hosted.backups) = (Watchers::new(now), Backups::default());
         if new.serves {
             tracing::debug!(%shard, term = new.term, "became leader");
             let (quota, policy) = (self.settings.quota, self.settings.policy);

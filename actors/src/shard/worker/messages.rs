@@ -13,6 +13,7 @@ use crate::mailbox::image::Stored;
 use crate::mailbox::log::Sealed;
 use crate::mailbox::rules::{Mailbox, Policy};
 use crate::mailbox::send_queue;
+use crate::packet::backup::Pinned;
 use crate::packet::{LeaderRequest, Packet};
 use crate::router;
 use crate::shard::leader::{For, Notice, Quota};
@@ -81,6 +82,8 @@ pub enum Msg {
     ProfilesRead((ShardId, u64), SessionId, profiles::Read),
     /// A piece of a checkpoint read for a node, with the number of the transfer.
     Exported(ShardId, NodeId, u64, Result<Chunk, StoreError>),
+    /// A part of a checkpoint read for a backup, with session and number of the request.
+    BackupPart(ShardId, (SessionId, u32), Pinned, Result<Chunk, StoreError>),
     /// The result of one step of receiving a checkpoint, with the number of the transfer.
     Imported(ShardId, u64, Result<(), StoreError>),
     /// The checkpoint of a shard that has moved away is deleted.

@@ -23,6 +23,7 @@
 mod accounts;
 mod actor;
 mod backlog;
+mod backup;
 mod children;
 mod cleaning;
 mod connected;
@@ -182,6 +183,7 @@ impl Core {
             Msg::RunRead(shard, run, entries, read) => self.run_read(shard, &run, entries, read),
             Msg::ProfilesRead(from, session, read) => self.profiles_read(from, session, read),
             Msg::Exported(shard, node, number, chunk) => self.exported(shard, node, number, chunk),
+            Msg::BackupPart(shard, asker, of, chunk) => self.backup_part(shard, asker, of, chunk),
             Msg::Imported(shard, number, done) => self.imported(shard, number, done)?,
             Msg::Discarded(shard) => self.discarded(shard),
             Msg::Tick => self.tick(),
@@ -333,6 +335,7 @@ impl Core {
         for shard in shards {
             let Some(hosted) = self.shards.get_mut(&shard) else { continue };
             self.router.set_confirmed(shard, hosted.replica.confirmed());
+            hosted.backups.expire(now);
             let ticked = (0..raft_ticks(hosted, self.ticks, self.settings.pace))
                 .fold(false, |due, _| hosted.replica.tick() | due);
             let mut out = Vec::new();

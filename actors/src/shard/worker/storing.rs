@@ -143,6 +143,7 @@ impl Core {
             }
             hosted.storing.durable = *index;
             hosted.replica.state_mut().checkpointed(&saved);
+            hosted.replica.keep_log_after(hosted.backups.need_after());
             let start = hosted.replica.checkpointed(at, members);
             let compact = Some(LogStart { index: start.index, term: start.term });
             records.push(Record { shard: *shard, compact, ..Record::default() });
@@ -210,7 +211,7 @@ impl Core {
 
     /// Discards a shard's state because its checkpoint is damaged. Another replica sends a new one.
     /// Data of a newer program is not damaged.
-    fn damaged(&mut self, shard: ShardId, error: &StoreError) {
+    pub(super) fn damaged(&mut self, shard: ShardId, error: &StoreError) {
         if error.needs_newer_program() {
             self.refused = Some(error.clone());
             return;
@@ -292,6 +293,7 @@ fn checkpoint(hosted: &mut Hosted) -> Option<Checkpoint> {
     let quiet = index < hosted.storing.durable + QUIET_ENTRIES && !hosted.storing.wanted;
     let busy = hosted.storing.is_running()
         || !hosted.transfers.is_empty()
+        || hosted.backups.pin_checkpoint()
         || hosted.replica.is_installing()
         || hosted.replica.lacks_state();
     if busy || index == hosted.storing.durable || (quiet && !state.is_dirty()) {

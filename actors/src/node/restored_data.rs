@@ -1,0 +1,79 @@
+//! Restored data: completes a restore at the first start of its node.
+//!
+//! The nodes of a restored cluster agree on one random seed. A node asks the others until one of them
+//! runs with the same archive or backup. The first node of the configuration draws the seed if no
+//! node answers. `archive/restore_state.rs` gives the reason.
+
+use std::collections::BTreeSet;
+
+use tokio::time::sleep;
+
+use super::locating::{self, ANSWER_WITHIN, LOG_EVERY, LOOK_UP_EVERY, Located};
+use super::{Options, StartError};
+use crate::archive::{ArchiveError, RestoreState, Written};
+use crate::cluster::Lookup;
+use crate::ids::NodeId;
+use crate::map::lookup::{self, Origin};
+use crate::shard::worker::Disks;
+use crate::store::{self, StoreId};
+
+/// Opens the data directory, and refuses an unfinished restore. Also returns the restore from which
+/// the data comes.
+pub(super) async fn open(options: &Options) -> Result<(Located, Option<Origin>), StartError> {
+    let data = &options.data;
+    let mut written = match RestoreState::read(data)? {
+        None => return Ok((locating::locate(options).await?, None)),
+        Some(RestoreState::Started(origin)) => {
+            return Ok((locating::locate(options).await?, Some(origin)));
+        }
+        Some(RestoreState::Unfinished) => return Err(ArchiveError::Unfinished(data.clone()).into()),
+        Some(RestoreState::Written(written)) => written,
+    };
+    let lock = store::lock(data)?;
+    let seed = match written.seed {
+        Some(seed) => seed,
+        None => agree(options, &written).await?,
+    };
+    written.seed = Some(seed);
+    RestoreState::Written(written.clone()).write(data)?;
+    written.adopt(data, seed)?;
+    drop(lock);
+    let located = locating::locate(options).await?;
+    written.renew(&Disks::of(&located.store), options.shards, seed)?;
+    let origin = Origin { snapshot: written.snapshot, seed };
+    RestoreState::Started(origin).write(data)?;
+    tracing::info!("restore completed");
+    Ok((located, Some(origin)))
+}
+
+/// Returns the seed of the restored cluster. Waits for the first node, if necessary.
+async fn agree(options: &Options, written: &Written) -> Result<u128, StartError> {
+    let own = options.contact();
+    let others = options.members.iter().filter(|member| member.name != own.name);
+    let addresses: BTreeSet<String> = others.map(|member| member.dial.clone()).collect();
+    let lookup = Lookup::new(&options.cookie)?;
+    let mut round = 0;
+    loop {
+        let answers: Vec<Option<Origin>> =
+            locating::ask_for(&lookup, &addresses, lookup::ORIGIN, &(), ANSWER_WITHIN).await;
+        if let Some(same) = answers.iter().flatten().find(|it| it.snapshot == written.snapshot) {
+            return Ok(same.seed);
+        }
+        if answers.is_empty() && written.node == NodeId(1) {
+            return Ok(StoreId::draw().0);
+        }
+        match (round % LOG_EVERY, answers.is_empty()) {
+            (0, true) => tracing::warn!(
+                "waiting for the first node of the restored cluster: restore and start node {}",
+                options.members[0].name
+            ),
+            (0, false) => tracing::warn!(
+                "another node runs with other data: stop it, and restore the same backup there. If \
+                 the running nodes have the right data, start this node with an empty directory"
+            ),
+            _ => {}
+        }
+        round += 1;
+        sleep(LOOK_UP_EVERY).await;
+    }
+}

@@ -1,0 +1,153 @@
+//! Backup: gives the shards to `rookery backup`, and remembers the time of the last complete one.
+//!
+//! The command needs only this node: the router asks the leader of each shard. Each node stores the
+//! time in the file `last-backup` of its data directory, in milliseconds since 1970.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use actors::ids::{Incarnation, ShardId, Timestamp};
+use actors::message::Refusal;
+use actors::packet::backup::Request;
+use actors::router::Router as Cluster;
+use actors::store::{self, IncarnationStore};
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::routing::{post, put};
+use axum::{Json, Router};
+use serde::{Deserialize, Serialize};
+
+use crate::config::{Config, Node};
+use crate::rest::{Code, Problem};
+
+const FILE: &str = "last-backup";
+/// Time for the answer of a shard leader.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// Time between two updates of the metric.
+const EVERY: Duration = Duration::from_secs(1);
+/// A backup that is further in the future comes from a wrong clock, and would hide all later ones.
+const AHEAD_MAX: Duration = Duration::from_secs(3_600);
+
+/// Description of the cluster at the beginning of a backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupView {
+    /// Name of the cluster.
+    pub cluster: String,
+    /// Number of shards.
+    pub shards: u16,
+    /// Highest incarnation of a node.
+    pub incarnation: Incarnation,
+    /// Time of the cluster clock.
+    pub time: Timestamp,
+}
+
+/// Backups of the cluster, as known to this node.
+pub struct Backups {
+    name: String,
+    cluster: Cluster,
+    incarnations: IncarnationStore,
+    /// Data directory of this node.
+    data: PathBuf,
+    last: Mutex<Option<Timestamp>>,
+}
+
+impl Backups {
+    /// Reads the time of the last backup from the data directory.
+    #[must_use]
+    pub fn open(
+        config: &Config,
+        own: &Node,
+        cluster: Cluster,
+        incarnations: IncarnationStore,
+    ) -> Arc<Self> {
+        let (name, data) = (config.cluster.name.clone(), own.data.clone());
+        // Without a readable time, the other nodes report it.
+        let text = std::fs::read_to_string(data.join(FILE)).unwrap_or_default();
+        let last = text.trim().parse().ok().map(Timestamp);
+        last.into_iter().for_each(|at| cluster.report_last_backup(at));
+        Arc::new(Self { name, cluster, incarnations, data, last: Mutex::new(last) })
+    }
+
+    /// Returns the calls of a backup. They check no token: the caller adds this.
+    pub fn routes(self: &Arc<Self>) -> Router {
+        Router::new()
+            .route("/admin/backup", post(begin))
+            .route("/admin/backup/shards/{shard}", post(step))
+            .route("/admin/backup/last", put(complete))
+            .with_state(Arc::clone(self))
+    }
+
+    /// Adopts later backups from the other nodes, and updates the metric. Never returns.
+    pub async fn keep(self: Arc<Self>) {
+        loop {
+            let now = self.cluster.agreed();
+            let is_possible = |at: &Timestamp| at.since(now) < AHEAD_MAX;
+            let own = self.last.lock().unwrap_or_else(PoisonError::into_inner).filter(is_possible);
+            let peers = self.cluster.last_backups_of_peers().into_iter().filter(is_possible).max();
+            match (own, peers) {
+                (_, Some(later)) if peers > own => self.record(later).await,
+                (Some(at), _) => set_age(now, at),
+                (None, _) => {}
+            }
+            tokio::time::sleep(EVERY).await;
+        }
+    }
+
+    async fn record(&self, at: Timestamp) {
+        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some(at);
+        set_age(self.cluster.agreed(), at);
+        self.cluster.report_last_backup(at);
+        let data = self.data.clone();
+        let write = move || store::replace(&data, FILE, format!("{}\n", at.0).as_bytes());
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
+            tracing::warn!(%error, "time of the last backup not stored");
+        }
+    }
+}
+
+fn set_age(now: Timestamp, last: Timestamp) {
+    metrics::gauge!("rookery_backup_age_seconds").set(now.since(last).as_secs_f64());
+}
+
+/// `POST /admin/backup`
+async fn begin(State(backups): State<Arc<Backups>>) -> Result<Json<BackupView>, Problem> {
+    let Backups { name, cluster, incarnations, .. } = &*backups;
+    let record = incarnations.read();
+    let record = record.map_err(|error| Problem::new(Code::Unavailable, error.to_string()))?;
+    Ok(Json(BackupView {
+        cluster: name.clone(),
+        shards: cluster.shards(),
+        incarnation: record.highest().unwrap_or(Incarnation::FIRST),
+        time: cluster.agreed(),
+    }))
+}
+
+/// `POST /admin/backup/shards/{shard}`
+async fn step(
+    State(backups): State<Arc<Backups>>,
+    Path(shard): Path<u16>,
+    Json(request): Json<Request>,
+) -> Result<Vec<u8>, Problem> {
+    if shard >= backups.cluster.shards() {
+        return Err(Problem::new(Code::BadRequest, "the cluster has no shard with this number"));
+    }
+    match backups.cluster.backup_step(ShardId(shard), request, ANSWER_WITHIN).await {
+        Ok(reply) => Ok(reply.encode()),
+        Err(Refusal::Upgrading) => {
+            let detail = "a node runs a version without backups; upgrade all nodes first, or stop \
+                          them and use `rookery archive`";
+            Err(Problem::new(Code::Conflict, detail))
+        }
+        Err(_) => {
+            let detail = format!("shard {shard} has no leader; run `rookery status`");
+            Err(Problem::new(Code::Unavailable, detail))
+        }
+    }
+}
+
+/// `PUT /admin/backup/last`
+async fn complete(State(backups): State<Arc<Backups>>, Json(at): Json<Timestamp>) -> StatusCode {
+    backups.record(at.min(backups.cluster.agreed())).await;
+    StatusCode::NO_CONTENT
+}

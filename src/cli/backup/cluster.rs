@@ -1,0 +1,173 @@
+//! Cluster: the running cluster as the source of a backup, through the admin API of any one node.
+
+use std::time::{Duration, Instant};
+
+use actors::clock;
+use actors::files::{FileId, Stored};
+use actors::ids::{ShardId, Timestamp};
+use actors::packet::backup::{Reply, Request, Step};
+use bytes::Bytes;
+use hyper::{Method, StatusCode};
+use rookery::admin::BackupView;
+use rookery::media::Listed;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::time::{sleep, sleep_until};
+
+use crate::cli::Failure;
+use crate::cli::admin::{AdminClient, AdminOptions};
+use crate::cli::file_copy::FileSource;
+
+/// Time for which a request is repeated, while nodes restart or shards elect a leader.
+const PATIENCE: Duration = Duration::from_secs(45);
+/// Pause before a failed request is repeated.
+const AGAIN_AFTER: Duration = Duration::from_millis(500);
+/// Pause before a step is repeated that the leader has postponed.
+const LATER: Duration = Duration::from_millis(5);
+/// Time for a step or a piece of a file. Shorter than the time for which leaders keep the logs.
+const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+/// Time for a list of files. After a start, a node first reads the records of all its files.
+const LIST_WITHIN: Duration = Duration::from_secs(200);
+
+/// Connection to a running cluster. Changes to another node if one fails.
+pub(super) struct Cluster {
+    options: AdminOptions,
+    node: AdminClient,
+    /// Number of this backup.
+    backup: u64,
+    bytes_per_second: u64,
+    /// Earliest time of the next request.
+    next: Instant,
+}
+
+impl Cluster {
+    pub(super) async fn connect(options: &AdminOptions, speed: u64) -> Result<Self, Failure> {
+        Ok(Self {
+            node: AdminClient::connect(options).await?,
+            options: options.clone(),
+            backup: rand::Rng::random(&mut rand::rng()),
+            bytes_per_second: speed,
+            next: clock::monotonic(),
+        })
+    }
+
+    /// Begins a backup. The node records this in its audit log.
+    pub(super) async fn begin(&mut self) -> Result<BackupView, Failure> {
+        parse(&self.call(Method::POST, "/admin/backup", None, ANSWER_WITHIN).await?)
+    }
+
+    /// Reports that the backup of this time is complete.
+    pub(super) async fn complete(&mut self, time: Timestamp) -> Result<(), Failure> {
+        let time = Some(json!(time));
+        self.call(Method::PUT, "/admin/backup/last", time, ANSWER_WITHIN).await.map(drop)
+    }
+
+    /// Asks the leader of a shard for a step. The reply is neither `Later` nor `Failed`.
+    pub(super) async fn step(&mut self, shard: ShardId, step: Step) -> Result<Reply, Failure> {
+        let (path, deadline) =
+            (format!("/admin/backup/shards/{shard}"), clock::monotonic() + PATIENCE);
+        let request = json!(Request { backup: self.backup, step });
+        loop {
+            let reply =
+                self.call(Method::POST, &path, Some(request.clone()), ANSWER_WITHIN).await?;
+            let (pause, why) = match Reply::decode(&reply).map_err(other_version)? {
+                Reply::Later => (LATER, "its leader writes nothing to disk".to_owned()),
+                Reply::Failed(why) => (AGAIN_AFTER, why),
+                reply => return Ok(reply),
+            };
+            if clock::monotonic() > deadline {
+                return Err(Failure::new(format!("cannot read shard {shard}: {why}")));
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// Sends a request, and repeats it while the cluster is unavailable.
+    async fn call(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+        within: Duration,
+    ) -> Result<Bytes, Failure> {
+        let deadline = clock::monotonic() + PATIENCE;
+        loop {
+            let (status, bytes) = self.send(&method, path, body.as_ref(), within).await?;
+            if status.is_success() {
+                return Ok(bytes);
+            }
+            if !status.is_server_error() || clock::monotonic() > deadline {
+                let refusal = self.node.refusal(status, &bytes);
+                // The exit code for unknown users does not fit here.
+                return Err(Failure { code: if refusal.code == 2 { 2 } else { 1 }, ..refusal });
+            }
+            self.change_node().await;
+        }
+    }
+
+    /// Sends a request at the permitted speed, and repeats it until any node answers.
+    async fn send(
+        &mut self,
+        method: &Method,
+        path: &str,
+        body: Option<&Value>,
+        within: Duration,
+    ) -> Result<(StatusCode, Bytes), Failure> {
+        let deadline = clock::monotonic() + PATIENCE;
+        loop {
+            if self.next > clock::monotonic() {
+                sleep_until(self.next.into()).await;
+            }
+            let began = clock::monotonic();
+            match self.node.send(method.clone(), path, body.cloned(), within).await {
+                Ok((status, bytes)) => {
+                    let micros = bytes.len() as u64 * 1_000_000 / self.bytes_per_second;
+                    self.next = began + Duration::from_micros(micros);
+                    return Ok((status, bytes));
+                }
+                Err(failure) if clock::monotonic() > deadline => return Err(failure),
+                Err(_) => self.change_node().await,
+            }
+        }
+    }
+
+    async fn change_node(&mut self) {
+        sleep(AGAIN_AFTER).await;
+        // If no node answers, the repeated request reports it.
+        if let Ok(node) = AdminClient::connect(&self.options).await {
+            self.node = node;
+        }
+    }
+}
+
+impl FileSource for Cluster {
+    async fn directories(&mut self) -> Result<Listed<u16>, Failure> {
+        let (get, path) = (Method::GET, "/admin/backup/directories");
+        match self.send(&get, path, None, LIST_WITHIN).await? {
+            (status, list) if status.is_success() => parse(&list),
+            // The node runs without files.
+            (StatusCode::NOT_FOUND, _) => Ok(Listed { items: Vec::new(), is_complete: false }),
+            _ => parse(&self.call(get, path, None, LIST_WITHIN).await?),
+        }
+    }
+
+    async fn list(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure> {
+        let path = format!("/admin/backup/directories/{prefix}");
+        parse(&self.call(Method::GET, &path, None, LIST_WITHIN).await?)
+    }
+
+    async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure> {
+        let path = format!("/admin/backup/files/{id}?from={from}");
+        let (status, bytes) = self.send(&Method::GET, &path, None, ANSWER_WITHIN).await?;
+        Ok(status.is_success().then_some(bytes))
+    }
+}
+
+fn parse<T: DeserializeOwned>(answer: &[u8]) -> Result<T, Failure> {
+    serde_json::from_slice(answer).map_err(other_version)
+}
+
+/// Returns the failure for an answer that this program does not understand.
+pub(super) fn other_version(why: impl std::fmt::Display) -> Failure {
+    Failure::new(format!("the node has another version than this program: {why}"))
+}

@@ -1,0 +1,109 @@
+//! File copy: puts the photos and other files of a cluster into an archive or a backup.
+
+use actors::archive::{FileListWriter, FilePool, Snapshot};
+use actors::files::{FileId, Stored};
+use bytes::Bytes;
+use rookery::media::Listed;
+
+use super::{Failure, progress};
+
+/// Files of a running or a stopped cluster.
+pub(crate) trait FileSource {
+    /// Returns the placement prefixes that have files.
+    async fn directories(&mut self) -> Result<Listed<u16>, Failure>;
+    /// Returns the files with this placement prefix, also the blocked ones.
+    async fn list(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure>;
+    /// Returns the next bytes of a file, or `None` if no node gives them.
+    async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure>;
+}
+
+/// Result of a copy.
+#[derive(Debug, Default)]
+pub(crate) struct Copied {
+    /// Number of files that the pool did not have.
+    pub(crate) new: usize,
+    /// Number of new files that have replaced damaged ones.
+    pub(crate) repaired: usize,
+    /// Files that neither a node nor the pool has.
+    pub(crate) missing: Vec<FileId>,
+}
+
+/// Copies the files that the snapshot's pool lacks, and writes its list. With `verifies`, reads each
+/// file of the pool instead of trusting its size.
+pub(crate) async fn copy(
+    source: &mut impl FileSource,
+    snapshot: &mut Snapshot,
+    verifies: bool,
+) -> Result<Copied, Failure> {
+    let mut copier = Copier { source, pool: snapshot.pool(), verifies, copied: Copied::default() };
+    let mut list = FileListWriter::create(&snapshot.dir)?;
+    let Listed { items: prefixes, mut is_complete } = copier.source.directories().await?;
+    let mut show = progress::line("saving", "folders of files");
+    for (done, prefix) in (1..).zip(&prefixes) {
+        let saved = copier.directory(*prefix).await?;
+        saved.items.iter().try_for_each(|(id, stored)| list.add(id, stored))?;
+        is_complete &= saved.is_complete;
+        show(done, prefixes.len() as u64);
+    }
+    snapshot.contents.files = Some(list.finish(is_complete && copier.copied.missing.is_empty())?);
+    Ok(copier.copied)
+}
+
+struct Copier<'a, S> {
+    source: &'a mut S,
+    pool: FilePool,
+    verifies: bool,
+    copied: Copied,
+}
+
+impl<S: FileSource> Copier<'_, S> {
+    /// Copies the files with this placement prefix. Returns those that are saved.
+    async fn directory(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure> {
+        let (before, mut listed) = (self.copied.new, self.source.list(prefix).await?);
+        let mut failed = self.files(&listed.items).await?;
+        if !failed.is_empty() {
+            // A file can expire, be blocked, or move to another node after it was listed.
+            listed = self.source.list(prefix).await?;
+            failed = self.files(&listed.items).await?;
+        }
+        if self.copied.new > before {
+            self.pool.flush(prefix)?;
+        }
+        listed.items.retain(|(id, _)| failed.binary_search(id).is_err());
+        self.copied.missing.extend(failed);
+        Ok(listed)
+    }
+
+    /// Copies the files that the pool lacks. Returns those that no node gives.
+    async fn files(&mut self, files: &[(FileId, Stored)]) -> Result<Vec<FileId>, Failure> {
+        let mut failed = Vec::new();
+        for (id, stored) in files.iter().filter(|(_, stored)| !stored.blocked) {
+            let is_there = self.pool.has(id, stored);
+            if is_there && (!self.verifies || self.pool.check(id, stored).is_ok()) {
+                continue;
+            }
+            if !self.file(id, stored).await? {
+                failed.push(*id);
+                continue;
+            }
+            if self.verifies {
+                self.pool.check(id, stored)?;
+            }
+            self.copied.new += 1;
+            self.copied.repaired += usize::from(is_there);
+        }
+        Ok(failed)
+    }
+
+    /// Copies one file. Returns whether the nodes gave its true content.
+    async fn file(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
+        let (mut new, mut at) = (self.pool.begin()?, 0);
+        while at < stored.size {
+            let piece = self.source.read(id, at).await?.filter(|piece| !piece.is_empty());
+            let Some(piece) = piece else { break };
+            new.add(&piece)?;
+            at += piece.len() as u64;
+        }
+        Ok(new.finish(id, stored)?)
+    }
+}

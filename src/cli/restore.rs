@@ -1,0 +1,247 @@
+//! `rookery restore`: writes the data directories of nodes from a backup or an archive.
+
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use actors::archive::{self, Contents, Kind, Restore, Snapshot, Target};
+use actors::files::{DIRECTORIES, rules};
+use actors::ids::NodeId;
+use actors::map::ClusterMap;
+use actors::store::{DiskTrust, StoreId, Wanted, install_real_fsync};
+use clap::Args;
+use futures_util::{StreamExt as _, stream};
+use rookery::config::{Config, Node};
+use rookery::media::Import;
+
+use super::check::{self, plural};
+use super::snapshots::{self, Date};
+use super::{Failure, Outcome, progress, say};
+
+/// Number of files that are written at the same time. Each waits for several flushes.
+const FILES_AT_ONCE: usize = 8;
+
+/// Arguments of `rookery restore`.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// Directory of the backups, of which the newest is taken. Or one backup in it, or an archive.
+    #[arg(required_unless_present = "from", conflicts_with = "from")]
+    dir: Option<PathBuf>,
+    /// The same as DIR.
+    #[arg(long, value_name = "DIR")]
+    from: Option<PathBuf>,
+    /// Configuration file of the new cluster. If the file does not exist, the one of the backup is
+    /// written there.
+    #[arg(long, default_value = "cluster.toml")]
+    config: PathBuf,
+    /// Name of a node on this machine, as in its [[node]] section. Can be repeated [default: all
+    /// nodes, if they share a machine].
+    #[arg(long)]
+    name: Vec<String>,
+    /// Without effect: the nodes agree on a seed at their first start.
+    #[arg(long, hide = true)]
+    seed: Option<String>,
+    /// Let clients continue where they were. Only right if the cluster has not run since it was
+    /// saved.
+    #[arg(long)]
+    keep_epochs: bool,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Writes the data directories of some nodes.
+pub(crate) async fn run(options: Options) -> Outcome {
+    let dir = options.dir.as_ref().or(options.from.as_ref()).cloned().unwrap_or_default();
+    let from = Snapshot::open(&snapshots::all_in(&dir)?.pop().unwrap_or_default())?;
+    let has_written_config = write_config(&from, &options.config)?;
+    // Without it, opening the store names the remedy.
+    let _without_effect = install_real_fsync();
+    let mut targets = Vec::new();
+    let config = match prepare(&from, &options, &mut targets) {
+        Ok(config) => config,
+        Err(failure) => {
+            targets.into_iter().rev().try_for_each(Target::release)?;
+            if has_written_config {
+                // The failure says more than a file that stays.
+                let _ = std::fs::remove_file(&options.config);
+            }
+            return Err(failure);
+        }
+    };
+    for target in &targets {
+        target.write_shards(&from, &mut progress::line(&target.node().node, "shards"))?;
+        write_files(&from, &config, target).await?;
+    }
+    let mut restored = Vec::new();
+    for target in targets {
+        restored.push((target.node().node.clone(), target.dir().to_owned()));
+        target.finish(&from)?;
+    }
+    if options.json {
+        let mut report = snapshots::json(&from);
+        report["restored"] = restored.iter().map(|(name, _)| name.as_str()).collect();
+        // Scripts pass it to the next command, which ignores it.
+        report["seed"] = "0".repeat(32).into();
+        say(report);
+        return Ok(());
+    }
+    say(format_args!(
+        "restored {} from {}",
+        snapshots::summary(&from.contents),
+        from.dir.display()
+    ));
+    if has_written_config {
+        say(format_args!("configuration restored to {}", options.config.display()));
+    }
+    for (name, dir) in &restored {
+        say(format_args!("node {name} restored to {}", dir.display()));
+    }
+    consequences(&from.contents, options.keep_epochs).into_iter().for_each(say);
+    let names = config.nodes.iter().map(|node| node.name.as_str());
+    let others: Vec<&str> =
+        names.filter(|it| restored.iter().all(|(name, _)| name != it)).collect();
+    match others.is_empty() {
+        true => say("to do: start the nodes"),
+        false => say(format_args!(
+            "to do: restore the same directory for {}, and start the nodes in any order",
+            others.join(", ")
+        )),
+    }
+    Ok(())
+}
+
+/// Writes the saved configuration, unless the file exists. Returns whether it did.
+fn write_config(from: &Snapshot, file: &Path) -> Result<bool, Failure> {
+    let Some(text) = from.config()?.filter(|_| !file.exists()) else { return Ok(false) };
+    let created = std::fs::File::options().write(true).create_new(true).mode(0o600).open(file);
+    let written = created.and_then(|mut out| out.write_all(&text).and_then(|()| out.sync_all()));
+    written.map_err(|error| Failure::new(format!("cannot write {}: {error}", file.display())))?;
+    Ok(true)
+}
+
+/// Reserves the data directories, and checks the whole snapshot.
+///
+/// The reservation comes first. After an interrupted check, no node may start as a new cluster.
+fn prepare(
+    from: &Snapshot,
+    options: &Options,
+    targets: &mut Vec<Target>,
+) -> Result<Config, Failure> {
+    let config = check::load(&options.config)?;
+    let names = names(options, &config)?;
+    let seed = (names.len() == config.nodes.len()).then(|| StoreId::draw().0);
+    let replicas = replicas(&config);
+    let disk = if config.storage.unsafe_disk { DiskTrust::Unsafe } else { DiskTrust::Proven };
+    for name in names {
+        let (node_id, own) =
+            config.node(&name).map_err(|error| Failure::configuration(error.to_string()))?;
+        if targets.iter().any(|target| target.dir() == own.data) {
+            return Err(Failure::configuration(
+                "several of the nodes have the same `data` directory: restore each one on its own \
+                 machine, with one --name",
+            ));
+        }
+        let node = Wanted {
+            cluster: config.cluster.name.clone(),
+            node: name,
+            node_id,
+            shards: config.cluster.shards,
+            members: config.nodes.iter().map(|node| node.name.clone()).collect(),
+        };
+        let to = Restore { node, replicas, seed, keeps_epochs: options.keep_epochs, disk };
+        targets.push(Target::reserve(&own.data, to, from)?);
+    }
+    archive::verify_parts(from, &mut progress::line("checking", "shards"))?;
+    archive::verify_files(std::slice::from_ref(from), &mut progress::line("checking", "files"))?;
+    Ok(config)
+}
+
+fn replicas(config: &Config) -> u16 {
+    u16::try_from(config.replicas()).unwrap_or(u16::MAX)
+}
+
+/// Returns the names of the nodes to restore, each once.
+fn names(options: &Options, config: &Config) -> Result<Vec<String>, Failure> {
+    let mut names = options.name.clone();
+    if names.is_empty() {
+        names = config.nodes.iter().map(|node| node.name.clone()).collect();
+        let is_local = config.nodes.iter().all(|node| node.cluster_listen.ip().is_loopback());
+        if names.len() > 1 && !is_local {
+            let all = names.join(", ");
+            let text = format!("add --name for the node on this machine; the nodes are {all}");
+            return Err(Failure::configuration(text));
+        }
+    }
+    names.sort_unstable();
+    names.dedup();
+    Ok(names)
+}
+
+/// Writes the files that a node stores. With a bucket, the first node writes all files there.
+async fn write_files(from: &Snapshot, config: &Config, target: &Target) -> Outcome {
+    let (me, pool) = (target.node().node_id, from.pool());
+    let with_media = config.ids().filter(|(_, node)| node.media.is_some());
+    let mut nodes: Vec<NodeId> = with_media.map(|(id, _)| id).collect();
+    if nodes.is_empty() {
+        nodes = config.ids().map(|(id, _)| id).collect();
+    }
+    let contacts = config.nodes.iter().map(Node::contact).collect();
+    let map = ClusterMap::first(contacts, config.cluster.shards, replicas(config));
+    let (import, copies) = match &config.media.bucket {
+        Some(bucket) => {
+            nodes.truncate(1);
+            (Import::in_bucket(bucket), 1)
+        }
+        None => (Import::on_disk(me, target.dir()), config.media.copies_under(&map)),
+    };
+    let import = import.map_err(|error| Failure::new(error.to_string()))?;
+    let (mut list, mut show) = (from.file_list()?, progress::line(&target.node().node, "files"));
+    let (mut done, total) = (0, from.contents.files.unwrap_or_default().count);
+    for prefix in 0..DIRECTORIES {
+        let files = list.directory(prefix)?;
+        let before = done;
+        done += files.iter().filter(|(_, stored)| !stored.blocked).count() as u64;
+        if rules::storage_nodes(prefix, &nodes, copies).contains(&me) {
+            let add = async |(id, stored)| import.add(id, stored, &pool.path(&id)).await;
+            let mut added = stream::iter(files).map(add).buffer_unordered(FILES_AT_ONCE);
+            while let Some(added) = added.next().await {
+                added.map_err(|error| Failure::new(format!("{error}; repeat the command")))?;
+            }
+        }
+        if done > before {
+            show(done, total);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the lines that say what the restore undoes, and what the snapshot lacks.
+fn consequences(contents: &Contents, keeps_epochs: bool) -> Vec<String> {
+    let time = contents.time.map_or_else(|| "the archive".to_owned(), |at| Date(at).to_string());
+    let mut lines = vec![
+        format!(
+            "everything after {time} is undone on the nodes: messages, files, new accounts, passwords, \
+             locks, logouts, removed devices, deletions and blocked files"
+        ),
+        "repeat later locks, logouts and deletions: the audit log names them".to_owned(),
+        "devices keep the messages that they have".to_owned(),
+    ];
+    if keeps_epochs && contents.kind == Kind::Backup {
+        let text = "with --keep-epochs, clients miss new messages if the cluster has accepted any \
+                    after this backup";
+        lines.push(text.to_owned());
+    }
+    if let lacking @ 1.. = contents.incomplete_shards().count() {
+        let shards = plural(lacking, "shard");
+        lines.push(format!("the archive may lack confirmed messages of {shards}"));
+    }
+    match contents.files {
+        None => {
+            lines.push("the archive has no files: copy the folder `media` of each node".to_owned())
+        }
+        Some(files) if files.is_complete => {}
+        Some(_) => lines.push("files may be missing: not all nodes gave theirs".to_owned()),
+    }
+    lines
+}

@@ -1,0 +1,117 @@
+//! Export: gives the files of the whole cluster to `rookery backup`, through the admin API.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::str::FromStr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use actors::files::{DIRECTORIES, FileId, Stored};
+use actors::ids::Timestamp;
+use axum::extract::{Path, Query, State};
+use axum::routing::get;
+use axum::{Json, Router};
+use bytes::Bytes;
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use super::Media;
+use super::failed::Failed;
+use super::peer::Peer;
+use super::store::PIECE;
+use crate::rest::{Code, Problem};
+
+/// List that the answering nodes have made together.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listed<T> {
+    /// Items in rising order.
+    pub items: Vec<T>,
+    /// Whether so few nodes are silent that each new file has a copy on another one.
+    pub is_complete: bool,
+}
+
+/// Position in a file.
+#[derive(Deserialize)]
+struct Offset {
+    from: u64,
+}
+
+/// Returns the calls of a backup. They check no token: the caller adds this.
+pub(super) fn routes(media: Arc<Media>) -> Router {
+    Router::new()
+        .route("/admin/backup/directories", get(directories))
+        .route("/admin/backup/directories/{directory}", get(files))
+        .route("/admin/backup/files/{id}", get(piece))
+        .with_state(media)
+}
+
+/// `GET /admin/backup/directories`: the placement prefixes that have files.
+async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listed<u16>>, Problem> {
+    let (mut summaries, is_complete) =
+        media.ask_peers(|peer| async move { peer.summary().await }).await;
+    summaries.push(media.disk.summary().await.map_err(Failed::from)?);
+    let mut used = BTreeSet::new();
+    for digests in summaries.iter().flat_map(|summary| [&summary.digests, &summary.catalogue]) {
+        let prefixes = (0..DIRECTORIES).zip(digests).filter(|(_, digest)| **digest != 0);
+        used.extend(prefixes.map(|(prefix, _)| prefix));
+    }
+    if let Some(bucket) = &media.bucket {
+        used.extend(bucket.directories().await?);
+    }
+    Ok(Json(Listed { items: used.into_iter().collect(), is_complete }))
+}
+
+/// `GET /admin/backup/directories/{directory}`: its files, also blocked ones and those without a
+/// reachable copy.
+async fn files(
+    State(media): State<Arc<Media>>,
+    Path(prefix): Path<u16>,
+) -> Result<Json<Listed<(FileId, Stored)>>, Problem> {
+    if prefix >= DIRECTORIES {
+        return Err(Problem::new(Code::BadRequest, "no directory of files has this number"));
+    }
+    let (mut lists, is_complete) =
+        media.ask_peers(|peer| async move { peer.list(prefix).await }).await;
+    lists.push(media.disk.expected(prefix).await.map_err(Failed::from)?);
+    if let Some(bucket) = &media.bucket {
+        lists.push(bucket.list(prefix).await?);
+    }
+    let mut files = BTreeMap::new();
+    lists.into_iter().for_each(|list| Stored::merge_into(&mut files, list));
+    let now = Timestamp(media.expiry_clock.load(Ordering::Relaxed));
+    files.retain(|_, stored| stored.blocked || stored.until >= now);
+    Ok(Json(Listed { items: files.into_iter().collect(), is_complete }))
+}
+
+/// `GET /admin/backup/files/{id}?from=`: up to 1 MiB of a file.
+async fn piece(
+    State(media): State<Arc<Media>>,
+    Path(id): Path<String>,
+    Query(Offset { from }): Query<Offset>,
+) -> Result<Bytes, Problem> {
+    let id = FileId::from_str(&id)?;
+    let found = media.find(&id).await?.ok_or(Failed::Missing)?;
+    let length = found.stored.size.saturating_sub(from).min(PIECE as u64) as usize;
+    let mut failed = Failed::Missing;
+    for store in &found.stores {
+        match async { store.open(&id).await?.read(from, length).await }.await {
+            Ok(bytes) => return Ok(bytes),
+            Err(error) => failed = error,
+        }
+    }
+    Err(failed.into())
+}
+
+impl Media {
+    /// Returns the answers of the other nodes, and whether each new file is on an answering node.
+    async fn ask_peers<T, A>(&self, ask: impl Fn(Arc<Peer>) -> A) -> (Vec<T>, bool)
+    where
+        A: Future<Output = Result<T, Failed>>,
+    {
+        let peers = self.peers.all();
+        join_all(peers.values().map(|peer| peer.refresh())).await;
+        let running = peers.values().filter(|peer| !peer.is_silent()).cloned();
+        let answers: Vec<T> = join_all(running.map(ask)).await.into_iter().flatten().collect();
+        let is_complete = peers.len() - answers.len() < self.copies();
+        (answers, is_complete)
+    }
+}
