@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use testkit::capacity::{self, Load};
-use testkit::chaos::{Counts, FAULTS, KILLS, Plan, judge, run};
+use testkit::chaos::{Counts, FAULTS, Fault, KILLS, Plan, judge, run};
 
 use crate::program::ROOKERY;
 
@@ -66,6 +66,15 @@ async fn no_message_is_lost_duplicated_or_reordered_under_faults() {
     assert!(counts.acknowledged >= 5_000, "too few messages: {counts:?}");
     assert!(counts.posts_acknowledged >= 1_000, "too few group messages: {counts:?}");
     assert!(counts.changes >= 50, "too few group changes: {counts:?}");
+}
+
+#[tokio::test]
+async fn a_backup_under_traffic_has_each_confirmed_message_and_file() {
+    let (dir, plan) = plan("a_backup");
+    let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Backup]);
+    let plan = Plan { users: 30, rate: 100, group_size: 10, lasts, faults, ..plan };
+    let (faults, counts) = clean(dir, plan).await;
+    assert!(faults == 1 && counts.acknowledged >= 200, "too few messages: {counts:?}");
 }
 
 #[tokio::test]

@@ -74,6 +74,25 @@ impl Cluster {
         version: Version,
         seed: u64,
     ) -> Result<Self, String> {
+        let mut cluster = Self::prepare(program, dir, size, version, seed).await?;
+        cluster.launch_missing()?;
+        Ok(cluster)
+    }
+
+    /// Writes the configuration of another cluster with one node and the same secrets.
+    pub(crate) async fn beside(&self) -> Result<Self, String> {
+        let dir = self.dir.join("beside");
+        fs::create_dir_all(&dir).map_err(|error| error.to_string())?;
+        Self::prepare(&self.program, &dir, 1, Version::Newer, 0).await
+    }
+
+    async fn prepare(
+        program: &Path,
+        dir: &Path,
+        size: usize,
+        version: Version,
+        seed: u64,
+    ) -> Result<Self, String> {
         let count = size + SPARES;
         let ports: Vec<Block> =
             (0..count.div_ceil(NODES_MAX.into())).map(|_| Block::reserve()).collect();
@@ -90,12 +109,9 @@ impl Cluster {
         let nodes: Vec<Node> = (0..count).map(node).collect();
         let (program, dir) = (program.to_owned(), dir.to_owned());
         let members = watch::Sender::new((0..size).collect());
-        let mut cluster =
+        let cluster =
             Self { program, dir, nodes, members, has_changed: false, proxy, _ports: ports };
-        for index in 0..size {
-            cluster.configure(index)?;
-            cluster.launch(index)?;
-        }
+        (0..size).try_for_each(|index| cluster.configure(index))?;
         Ok(cluster)
     }
 
@@ -153,6 +169,15 @@ impl Cluster {
     /// Returns the directory for an archive of the cluster.
     pub(crate) fn archive(&self) -> PathBuf {
         self.dir.join("archive")
+    }
+
+    /// Returns the directory for the backups of the cluster.
+    pub(crate) fn backups(&self) -> PathBuf {
+        self.dir.join("backups")
+    }
+
+    pub(crate) fn addresses(&self, index: usize) -> Addresses {
+        self.nodes[index].addresses
     }
 
     /// Returns the path of a node's configuration file.

@@ -2,6 +2,7 @@
 //!
 //! Waits after each fault until the cluster is healthy, and records both moments in the history.
 
+mod backup;
 mod maintenance;
 mod membership;
 mod operator;
@@ -11,6 +12,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -76,6 +78,8 @@ pub enum Fault {
     Upgrade,
     /// Stops all nodes, saves an archive, deletes all data, and restores it.
     Restore,
+    /// Saves a backup while a node dies, and checks it on a node with an empty disk.
+    Backup,
     /// Adds a node to the cluster.
     Join,
     /// Removes a node from the cluster.
@@ -85,7 +89,7 @@ pub enum Fault {
 }
 
 /// All kinds of fault.
-pub const FAULTS: [Fault; 27] = [
+pub const FAULTS: [Fault; 28] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -110,6 +114,7 @@ pub const FAULTS: [Fault; 27] = [
     Fault::Drain,
     Fault::Upgrade,
     Fault::Join,
+    Fault::Backup,
     Fault::Restore,
     Fault::Replace,
     Fault::Leave,
@@ -151,6 +156,7 @@ impl Fault {
             Self::Drain => "drain",
             Self::Upgrade => "upgrade",
             Self::Restore => "restore",
+            Self::Backup => "backup",
             Self::Join => "join",
             Self::Leave => "leave",
             Self::Replace => "replace",
@@ -159,7 +165,10 @@ impl Fault {
 
     /// Returns whether the fault can take minutes.
     pub const fn is_long(self) -> bool {
-        matches!(self, Self::Upgrade | Self::Restore | Self::Join | Self::Leave | Self::Replace)
+        matches!(
+            self,
+            Self::Upgrade | Self::Restore | Self::Backup | Self::Join | Self::Leave | Self::Replace
+        )
     }
 }
 
@@ -176,6 +185,8 @@ pub(crate) struct Nemesis {
     faults: Vec<Fault>,
     done: u32,
     order: Vec<Fault>,
+    /// Uploaded files with their ids.
+    files: Vec<(String, Bytes)>,
 }
 
 impl Nemesis {
@@ -187,8 +198,8 @@ impl Nemesis {
         limits_threads: bool,
         faults: Vec<Fault>,
     ) -> Self {
-        let (done, order) = (0, Vec::new());
-        Self { recorder, storm, rng, small_disk, limits_threads, faults, done, order }
+        let (done, order, files) = (0, Vec::new(), Vec::new());
+        Self { recorder, storm, rng, small_disk, limits_threads, faults, done, order, files }
     }
 
     /// Injects faults until the time is over and returns their number. Each kind comes once before
@@ -352,6 +363,7 @@ impl Nemesis {
             Fault::Drain => drain(cluster, index, span).await,
             Fault::Upgrade => upgrade(cluster).await,
             Fault::Restore => self.restore(cluster).await,
+            Fault::Backup => self.backup(cluster, index, span).await,
             Fault::Join => self.change(cluster, Change::Join(index), span).await,
             Fault::Leave => self.change(cluster, Change::Leave(index), span).await,
             Fault::Replace => {
