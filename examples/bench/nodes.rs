@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ impl Nodes {
 
     fn launch(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
         let node = &mut self.nodes[index];
-        let (config, log) = (self.dir.path().join(CONFIG), format!("{}.log", node.name));
+        let (config, log) = (self.config(), format!("{}.log", node.name));
         let mut command = Command::new(&stage.rookery);
         command.process_group(0);
         let process = NodeProcess::spawn(command, &node.name, &config, &self.dir.path().join(log));
@@ -193,6 +193,11 @@ impl Nodes {
 
     fn processes(&self) -> impl Iterator<Item = &NodeProcess> {
         self.nodes.iter().filter_map(|node| node.process.as_ref())
+    }
+
+    /// Returns the path of the configuration file.
+    pub(crate) fn config(&self) -> PathBuf {
+        self.dir.path().join(CONFIG)
     }
 
     pub(crate) fn pids(&self) -> impl Iterator<Item = u32> {

@@ -166,6 +166,17 @@ async fn ours(stage: &Stage, count: usize, file: &File) -> anyhow::Result<[f64; 
     Ok([up, server.get(&format!("/v1/media/{id}"), file).await?])
 }
 
+/// Uploads different files of 4 MiB, with this size in total.
+pub(super) async fn upload_many(nodes: &Nodes, mib: usize) -> anyhow::Result<()> {
+    for number in 0..mib / 4 {
+        // Each user has a daily limit.
+        let server = Server::of(nodes, &format!("uploader{}", number / 16)).await?;
+        let file = File::new(4);
+        server.put(&format!("/v1/media/{}", file.hash), &file).await?;
+    }
+    Ok(())
+}
+
 /// Uploads one file after the other. Ends only with an error.
 async fn upload_forever(server: Server) -> anyhow::Result<Infallible> {
     loop {

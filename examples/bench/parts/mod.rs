@@ -1,5 +1,6 @@
 //! Benchmark parts: measurements that can run separately.
 
+mod backup;
 mod compare;
 mod crowd;
 mod events;
@@ -45,12 +46,14 @@ pub(crate) enum Part {
     Compare,
     /// Uploads and downloads, compared with nginx, and messages beside uploads.
     Media,
+    /// Memory of backups, and messages during one. Needs 40 GiB of disk, so --all leaves it out.
+    Backup,
     /// Limits of this machine: echoes and disk flushes.
     Floors,
 }
 
 impl Part {
-    /// All parts, in the order of measurement.
+    /// Parts of `--all`, in the order of measurement.
     pub(crate) const ALL: [Self; 13] = [
         Self::Throughput,
         Self::Latency,
@@ -85,6 +88,7 @@ impl Part {
             Self::Restart => "Rolling restart",
             Self::Compare => "Comparison with ejabberd",
             Self::Media => "Files",
+            Self::Backup => "Backups",
             Self::Floors => "Limits of this machine",
         }
     }
@@ -161,6 +165,10 @@ impl Part {
                 "A file of 256 MiB, uploaded with one `PUT` and downloaded again. nginx stores one\n\
                  copy without a flush, rookery checks the hash and flushes two copies."
             }
+            Self::Backup => {
+                "Three nodes with files of 4 MiB, and an eighth of the data in messages. Each\n\
+                 backup goes to an empty directory on the disk of the nodes, with default options."
+            }
             Self::Floors => {
                 "Limits that no design can exceed on this machine. Echo: messages of 256 bytes\n\
                  return over loopback, with client and server on one thread. Append: writes\n\
@@ -183,6 +191,7 @@ impl Part {
             Self::Restart => failures::restart(stage).await,
             Self::Compare => compare::compare(stage).await,
             Self::Media => media::media(stage).await,
+            Self::Backup => backup::backup(stage).await,
             Self::Floors => floors::floors(stage).await,
         }
     }
