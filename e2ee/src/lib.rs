@@ -37,6 +37,7 @@ pub use chain::ChainError;
 pub use keys::PublicKey;
 pub use mls::MlsError;
 pub use rules::split_answer;
-pub use rules::{Approval, ApproveError, Contact, Keys, Need, Readable, Rules, Task, Upload};
+pub use rules::{Approval, ApproveError, Contact, Keys, Need, Readable, Rules, Task};
 pub use rules::{Incoming, Opened, Outgoing, Readers, Refusal, Sealed, Unencrypted, Unreadable};
+pub use rules::{Supply, Upload};
 pub use store::{Store, StoreError};

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::{BASE64, HEXLOWER};
+use openmls::key_packages::errors::KeyPackageVerifyError;
 use openmls::prelude::tls_codec::{DeserializeBytes, Serialize as _};
 use openmls::prelude::{
     BasicCredential, Ciphersuite, CredentialWithKey, GroupId, KeyPackage, KeyPackageIn, Lifetime,
@@ -16,6 +17,7 @@ use openmls::prelude::{
     ProcessedMessageContent, ProtocolVersion, RatchetTreeIn, Sender, SenderRatchetConfiguration,
     StagedWelcome,
 };
+use openmls::treesync::errors::LifetimeError;
 use openmls_rust_crypto::OpenMlsRustCrypto;
 use serde::{Deserialize, Serialize};
 
@@ -23,10 +25,15 @@ use crate::body::Body;
 use crate::keys::{DeviceKey, PublicKey};
 
 const SUITE: Ciphersuite = Ciphersuite::MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519;
-/// Lifetime of a key package.
-const PACKAGE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+/// Lifetime of a key package. Older clients refuse a longer one.
+pub(crate) const PACKAGE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// Time by which the lifetime of a key package begins earlier, because clocks differ.
-const CLOCK_TOLERANCE: Duration = Duration::from_secs(60 * 60);
+pub(crate) const CLOCK_TOLERANCE: Duration = Duration::from_secs(60 * 60);
+/// Lifetime of the long-lived package, before and after its creation. The early start is for senders
+/// with a wrong clock: openmls compares lifetimes with the clock of the system.
+const LONG_LIFETIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+/// Longest remaining lifetime that is accepted.
+const REMAINING_MAX: Duration = Duration::from_secs(430 * 24 * 60 * 60);
 /// Maximum size of a key package, in bytes.
 const PACKAGE_MAX: usize = 4_096;
 /// Number of skipped messages of a device whose keys are kept.
@@ -94,9 +101,25 @@ impl Identity<'_> {
     }
 }
 
-fn lifetime(now: Duration) -> Lifetime {
-    let start = now.saturating_sub(CLOCK_TOLERANCE);
-    Lifetime::init(start.as_secs(), (start + PACKAGE_LIFETIME).as_secs())
+/// Use of a key package.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// For one group.
+    Single,
+    /// For all groups while no single-use package is left.
+    Last,
+    /// For all groups while the other packages are not valid.
+    Long,
+}
+
+fn lifetime(purpose: Purpose, now: Duration) -> Lifetime {
+    let (before, after) = match purpose {
+        Purpose::Single | Purpose::Last => {
+            (CLOCK_TOLERANCE, PACKAGE_LIFETIME.saturating_sub(CLOCK_TOLERANCE))
+        }
+        Purpose::Long => (LONG_LIFETIME, LONG_LIFETIME),
+    };
+    Lifetime::init(now.saturating_sub(before).as_secs(), (now + after).as_secs())
 }
 
 fn ratchets() -> SenderRatchetConfiguration {
@@ -116,9 +139,13 @@ pub(crate) struct Package {
 ///
 /// The last-resort package does not have the extension of that name, because not all libraries know
 /// it. The caller keeps its private keys.
-pub(crate) fn new_package(me: Identity<'_>, now: Duration) -> Result<Package, MlsError> {
+pub(crate) fn new_package(
+    me: Identity<'_>,
+    purpose: Purpose,
+    now: Duration,
+) -> Result<Package, MlsError> {
     let provider = OpenMlsRustCrypto::default();
-    let builder = KeyPackage::builder().key_package_lifetime(lifetime(now));
+    let builder = KeyPackage::builder().key_package_lifetime(lifetime(purpose, now));
     let bundle = builder.build(SUITE, &provider, me.key.pair(), me.credential()).map_err(failed)?;
     let package = bundle.key_package();
     Ok(Package {
@@ -141,22 +168,47 @@ pub(crate) struct ValidPackage {
     package: KeyPackage,
 }
 
+/// Reason why a key package cannot be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unusable {
+    /// The package is damaged, forged or expired.
+    Invalid,
+    /// The package is valid by the cluster's time, but not by the clock of this system.
+    OwnClock,
+    /// The lifetime has not begun: an older client has made the package by a clock that is ahead.
+    ForeignClock,
+}
+
 impl ValidPackage {
-    pub(crate) fn parse(bytes: &[u8], now: Duration) -> Option<Self> {
-        if bytes.len() > PACKAGE_MAX {
-            return None;
-        }
-        let package = KeyPackageIn::tls_deserialize_exact_bytes(bytes).ok()?;
+    /// Checks a package. `now` is the cluster's time.
+    pub(crate) fn parse(bytes: &[u8], now: Duration) -> Result<Self, Unusable> {
+        let package = KeyPackageIn::tls_deserialize_exact_bytes(bytes).ok();
+        let package = package.filter(|_| bytes.len() <= PACKAGE_MAX).ok_or(Unusable::Invalid)?;
         let crypto = OpenMlsRustCrypto::default();
-        let package = package.validate(crypto.crypto(), ProtocolVersion::Mls10).ok()?;
-        let life = package.life_time();
-        let (from, to) = (life.not_before(), life.not_after());
-        let longest = (PACKAGE_LIFETIME + CLOCK_TOLERANCE).as_secs();
-        let is_timely = from <= now.as_secs() && now.as_secs() < to && to - from <= longest;
+        let package = package.validate(crypto.crypto(), ProtocolVersion::Mls10);
+        let package = package.map_err(|error| unusable(&error, now.as_secs()))?;
+        // Only the end of the lifetime limits the use of stolen keys.
+        let end = Duration::from_secs(package.life_time().not_after());
+        if end <= now || end > now + REMAINING_MAX || package.ciphersuite() != SUITE {
+            return Err(Unusable::Invalid);
+        }
         let leaf = package.leaf_node();
-        let name = String::from_utf8(leaf.credential().serialized_content().to_vec()).ok()?;
+        let name = String::from_utf8(leaf.credential().serialized_content().to_vec());
         let key = PublicKey::from_bytes(leaf.signature_key().as_slice());
-        (is_timely && package.ciphersuite() == SUITE).then_some(Self { name, key, package })
+        Ok(Self { name: name.map_err(|_| Unusable::Invalid)?, key, package })
+    }
+}
+
+/// Finds the cause of a refusal by openmls, which reads the clock of the system and has no way around
+/// that.
+fn unusable(error: &KeyPackageVerifyError, now_s: u64) -> Unusable {
+    let KeyPackageVerifyError::LifetimeError(error) = error else { return Unusable::Invalid };
+    match *error {
+        LifetimeError::Expired { not_after, .. } if not_after <= now_s => Unusable::Invalid,
+        LifetimeError::NotValidYet { not_before, .. } if not_before > now_s => {
+            Unusable::ForeignClock
+        }
+        _ => Unusable::OwnClock,
     }
 }
 
@@ -184,7 +236,7 @@ pub(crate) fn create(
     let builder = MlsGroup::builder()
         .with_group_id(GroupId::from_slice(id.as_bytes()))
         .ciphersuite(SUITE)
-        .lifetime(lifetime(now))
+        .lifetime(lifetime(Purpose::Single, now))
         .sender_ratchet_configuration(ratchets())
         .use_ratchet_tree_extension(true);
     let mut group = builder.build(&provider, me.key.pair(), me.credential()).map_err(failed)?;

@@ -269,3 +269,27 @@ async fn a_conversation_goes_on_after_a_restore_that_loses_its_keys() {
     // The invitation and the message have the first numbers again.
     a.skip_to(|event| matches!(event, Event::Ticks { marks, .. } if marks.sent == 2)).await;
 }
+
+#[tokio::test]
+async fn a_member_whom_the_sender_does_not_know_yet_gets_the_text() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let cem = cluster.user("cem").await;
+    let mut devices = [&ann, &bob, &cem].map(|user| Device::start(&cluster, user, "phone"));
+    for device in &mut devices {
+        assert_eq!(device.approval().await, Approval::Active);
+    }
+    let supply = format!("{}/v1/devices/phone/keys", cluster.first_url());
+    let supply = call(Method::GET, &supply, Some(&cem.token), None).await.unwrap();
+    assert_eq!(supply.body["long"], true, "the client publishes a long-lived package");
+
+    let [mut sender, admin, mut joined] = devices;
+    let group = admin.client.create_group("Club", &[&ann.name]).await.unwrap();
+    let conv = format!("g:{group}");
+    assert_eq!(sender.encryption.next(&conv).await.unwrap(), Next::Encrypted);
+    // The sender reads no events meanwhile, so it encrypts for the members that it has just loaded.
+    admin.client.add_to_group(&group, &[&cem.name]).await.unwrap();
+    let letter = sender.client.letter(&conv, "text", "hello all");
+    timeout(PATIENCE, sender.encryption.send(letter)).await.unwrap().unwrap();
+    assert_eq!(joined.readable(&mut sender).await, ["hello all"]);
+}

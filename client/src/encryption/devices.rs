@@ -6,7 +6,6 @@ use std::time::Duration;
 use rookery_e2ee::ApproveError;
 
 use super::{Approval, Contact, Encryption, Notice, REQUEST, Shared, refused};
-use crate::clock;
 use crate::protocol::{Fault, Letter};
 
 /// Time between checks of an active device.
@@ -53,8 +52,9 @@ impl Shared {
     /// Adds this device to the user's device chain, or asks the other devices for approval.
     /// `requested` is the newest request.
     async fn register(&self, requested: &mut Option<String>) -> Result<Approval, Fault> {
-        let now = clock::since_epoch();
-        self.erase(|rules| rules.delete_old(now))?;
+        // A wrong clock must delete no key.
+        self.read_clock().await;
+        self.erase(|rules| rules.delete_old(self.now()))?;
         let (user, device) = {
             let store = self.lock();
             (store.rules().user().to_owned(), store.rules().device().to_owned())
@@ -115,8 +115,7 @@ impl Shared {
     /// Uploads key packages if few are left.
     async fn upload(&self, device: &str) -> Result<(), Fault> {
         let supply = self.directory.supply(device).await?;
-        let now = clock::since_epoch();
-        let upload = self.change(|rules| rules.packages(supply.single, supply.last, now))?;
+        let upload = self.change(|rules| rules.refill(supply, self.now()))?;
         if let Some(upload) = upload.map_err(|error| refused(&error))? {
             self.directory.upload(device, &upload).await?;
             self.change(|rules| rules.uploaded())?;

@@ -1,13 +1,15 @@
-//! Key directory: HTTP calls for device chains and key packages, with retries.
+//! Key directory: HTTP calls for device chains and key packages, with retries. Their answers have the
+//! cluster's time.
 
 use std::time::Duration;
 
 use hyper::Method;
-use rookery_e2ee::Upload;
+use rookery_e2ee::{Supply, Upload};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::cluster_clock::ClusterClock;
 use crate::handle::Client;
 use crate::http::{self, Failed};
 use crate::protocol::{Device, Fault};
@@ -18,18 +20,12 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from
 /// Keys that the cluster stores.
 pub(super) struct Directory {
     client: Client,
-}
-
-/// Supply of key packages of a device.
-#[derive(Deserialize)]
-pub(super) struct Supply {
-    pub(super) single: usize,
-    pub(super) last: bool,
+    pub(super) clock: ClusterClock,
 }
 
 impl Directory {
     pub(super) fn new(client: Client) -> Self {
-        Self { client }
+        Self { client, clock: ClusterClock::default() }
     }
 
     /// Returns the device chain of a user. Empty if the user has none.
@@ -55,25 +51,40 @@ impl Directory {
         }
     }
 
-    /// Returns a key package of each device of a user.
+    /// Returns a key package of each device of a user, and after it the long-lived one.
     pub(super) async fn packages(&self, user: &str) -> Result<Vec<(String, String)>, Fault> {
         #[derive(Deserialize)]
         struct Keys {
             keys: Vec<Key>,
+            server_time_ms: Option<u64>,
         }
         #[derive(Deserialize)]
         struct Key {
             device: String,
             package: String,
+            long: Option<String>,
         }
         let path = format!("/v1/users/{user}/keys");
         let keys: Keys = self.call(Method::POST, &path, Some(&json!({}))).await?;
-        Ok(keys.keys.into_iter().map(|key| (key.device, key.package)).collect())
+        self.clock.set(keys.server_time_ms);
+        let both = |Key { device, package, long }| {
+            [package].into_iter().chain(long).map(move |package| (device.clone(), package))
+        };
+        Ok(keys.keys.into_iter().flat_map(both).collect())
     }
 
     /// Returns the number of this device's key packages that were not given out.
     pub(super) async fn supply(&self, device: &str) -> Result<Supply, Fault> {
-        self.call(Method::GET, &format!("/v1/devices/{device}/keys"), None).await
+        #[derive(Deserialize)]
+        struct Answer {
+            #[serde(flatten)]
+            supply: Supply,
+            server_time_ms: Option<u64>,
+        }
+        let path = format!("/v1/devices/{device}/keys?time=true");
+        let answer: Answer = self.call(Method::GET, &path, None).await?;
+        self.clock.set(answer.server_time_ms);
+        Ok(answer.supply)
     }
 
     pub(super) async fn upload(&self, device: &str, upload: &Upload) -> Result<(), Fault> {

@@ -9,7 +9,6 @@ use serde_json::json;
 use tokio::sync::watch;
 
 use super::{Notice, Shared};
-use crate::clock;
 use crate::media::{Attachment, MediaError};
 use crate::protocol::Letter;
 
@@ -31,7 +30,7 @@ pub(super) async fn keep(shared: Weak<Shared>, mut registered: watch::Receiver<b
         return;
     }
     while let Some(strong) = shared.upgrade() {
-        let next = match strong.change(|rules| rules.next_task(clock::since_epoch())) {
+        let next = match strong.change(|rules| rules.next_task(strong.now())) {
             Ok(Some(Task::Load { mid, file })) => {
                 strong.load_answer(&mid, &file).await;
                 continue;
@@ -48,7 +47,7 @@ pub(super) async fn keep(shared: Weak<Shared>, mut registered: watch::Receiver<b
             }
         };
         strong.tell_readable();
-        let pause = next.map_or(PAUSE_MAX, |next| next.saturating_sub(clock::since_epoch()));
+        let pause = next.map_or(PAUSE_MAX, |next| next.saturating_sub(strong.now()));
         let work = strong.work.clone();
         drop(strong);
         let _ = tokio::time::timeout(pause.min(PAUSE_MAX), work.notified()).await;
@@ -97,7 +96,7 @@ impl Shared {
             }
         }
         let lines = content.ok().and_then(|Limited(bytes)| String::from_utf8(bytes).ok());
-        let now = clock::since_epoch();
+        let now = self.now();
         if let Err(fault) = self.change(|rules| rules.learn_file(mid, lines.as_deref(), now)) {
             self.notify(Notice::Failed(fault.message));
         }

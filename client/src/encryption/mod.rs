@@ -13,7 +13,9 @@
 //! | `earlier` | requests for unreadable messages, and the answers |
 //! | `supply` | loads keys that the rules need |
 //! | `directory` | HTTP calls |
+//! | `cluster_clock` | time of the cluster |
 
+mod cluster_clock;
 mod devices;
 mod directory;
 mod earlier;
@@ -24,13 +26,13 @@ mod supply;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use rookery_e2ee::{Readers, Rules, Store};
 use tokio::sync::{Notify, mpsc, watch};
 
 pub use rookery_e2ee::{Approval, Contact, Readable, StoreError};
 
-use super::clock;
 use super::handle::Client;
 use super::protocol::{Fault, Letter};
 use directory::Directory;
@@ -178,7 +180,7 @@ impl Encryption {
         self.0.wait_until_registered().await;
         let members = self.0.members_of(conv).await?;
         loop {
-            let readers = self.0.lock().rules().readers(conv, &members, clock::since_epoch());
+            let readers = self.0.lock().rules().readers(conv, &members, self.0.now());
             match readers {
                 Ok(Readers::Devices { without, .. }) if without.is_empty() => {
                     return Ok(Next::Encrypted);
@@ -210,6 +212,19 @@ impl Shared {
     /// Changes the rules, and removes deleted keys and texts from the disk.
     fn erase(&self, change: impl FnOnce(&mut Rules)) -> Result<(), Fault> {
         self.lock().erase(change).map_err(|error| refused(&error))
+    }
+
+    /// Returns the cluster's time since the Unix epoch.
+    fn now(&self) -> Duration {
+        self.directory.clock.now()
+    }
+
+    /// Asks a node for the cluster's time. Waits while none can be reached.
+    async fn read_clock(&self) {
+        let device = self.lock().rules().device().to_owned();
+        if let Err(fault) = self.directory.supply(&device).await {
+            tracing::debug!(%fault, "time of the cluster not read: the last reading stays");
+        }
     }
 
     async fn wait_until_registered(&self) {

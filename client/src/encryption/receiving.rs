@@ -3,11 +3,11 @@
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use rookery_e2ee::{Incoming, Opened};
+use rookery_e2ee::{Incoming, Opened, Rules};
 
 use super::{Encryption, Notice, Protection, REQUEST, Shared};
-use crate::clock;
 use crate::events::Event;
+use crate::protocol::{Change, News};
 
 /// Kinds of contents that are only for devices.
 const SILENT: [&str; 3] = [".welcome", ".missing", ".earlier"];
@@ -47,15 +47,20 @@ impl Shared {
                 // The sending device gets no body. Other devices can ask for the message before the
                 // reply with its id arrives.
                 let (Some(kind), Some(body)) = (&mut sent.kind, &mut sent.body) else {
-                    if let Err(fault) = self.change(|rules| rules.accepted(&sent.cid, &sent.mid)) {
-                        self.notify(Notice::Failed(fault.message));
-                    }
+                    self.record(|rules| {
+                        rules.accepted(&sent.cid, &sent.mid);
+                        rules.placed(&sent.conv, &sent.mid);
+                    });
                     return Some((event, Protection::None));
                 };
-                self.open_body(about, when, kind, body).await?
+                let protection = self.open_body(about, when, kind, body).await?;
+                if sent.conv.starts_with("g:") {
+                    self.record(|rules| rules.placed(&sent.conv, &sent.mid));
+                }
+                protection
             }
             Event::Erased { erased, .. } => {
-                let forgotten = self.erase(|rules| rules.forget(&erased.mid, clock::since_epoch()));
+                let forgotten = self.erase(|rules| rules.forget(&erased.mid, self.now()));
                 if let Err(fault) = forgotten {
                     self.notify(Notice::Failed(fault.message));
                 }
@@ -63,6 +68,7 @@ impl Shared {
             }
             Event::Group { change, .. } => {
                 self.members.lock().unwrap_or_else(PoisonError::into_inner).remove(&change.conv);
+                self.regrouped(change);
                 Protection::None
             }
             Event::Connected { .. } => {
@@ -74,6 +80,23 @@ impl Shared {
             _ => Protection::None,
         };
         Some((event, protection))
+    }
+
+    /// Changes the rules, and tells the application of a failure.
+    fn record(&self, change: impl FnOnce(&mut Rules)) {
+        if let Err(fault) = self.change(change) {
+            self.notify(Notice::Failed(fault.message));
+        }
+    }
+
+    fn regrouped(&self, Change { conv, at, by, news, .. }: &Change) {
+        let at = Duration::from_millis(*at);
+        match news {
+            News::Added { users, .. } => self.record(|rules| rules.joined(conv, users, at)),
+            News::Removed { users } => self.record(|rules| rules.left(conv, users, at)),
+            News::Left => self.record(|rules| rules.left(conv, std::slice::from_ref(by), at)),
+            _ => {}
+        }
     }
 
     /// Replaces type and body of a message by its content.
@@ -92,8 +115,13 @@ impl Shared {
             let was_encrypted = self.lock().rules().was_encrypted(conv);
             return Some(if was_encrypted { Protection::Missing } else { Protection::None });
         }
-        let received = clock::since_epoch();
+        if !self.directory.clock.is_set() {
+            self.read_clock().await;
+        }
+        let mut received = self.now();
         loop {
+            // A clock that is set back would make each loaded chain too old.
+            received = received.min(self.now());
             let incoming = Incoming {
                 mid,
                 conv,
@@ -104,7 +132,7 @@ impl Shared {
                 ttl: ttl_s.map(|seconds| Duration::from_secs(seconds.into())),
                 received,
             };
-            let problem = match self.change(|rules| rules.open(&incoming, clock::since_epoch())) {
+            let problem = match self.change(|rules| rules.open(&incoming, self.now())) {
                 Ok(Opened::Content { kind, .. }) if SILENT.contains(&kind.as_str()) => {
                     self.work.notify_one();
                     return None;

@@ -1,11 +1,12 @@
 //! Supply: loads device chains, key packages and invitations that the rules need.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rookery_e2ee::{Keys, Need, Rules};
 
 use super::{Notice, Shared};
-use crate::clock;
 use crate::protocol::Fault;
 
 /// Number of requests at the same time.
@@ -26,7 +27,7 @@ impl Shared {
         let loaded = stream::iter(needs).map(|need| self.load(need)).buffer_unordered(AT_ONCE);
         let loaded: Vec<Loaded> = loaded.try_collect().await?;
         let changed = self.change(|rules| {
-            let changed = loaded.into_iter().filter_map(|one| learn(rules, one));
+            let changed = loaded.into_iter().filter_map(|one| learn(rules, one, self.now()));
             changed.collect::<Vec<String>>()
         })?;
         changed.into_iter().for_each(|user| self.notify(Notice::NewKeys(user)));
@@ -60,8 +61,7 @@ impl Shared {
 }
 
 /// Passes loaded data to the rules. Returns a user whose keys have changed unexpectedly.
-fn learn(rules: &mut Rules, loaded: Loaded) -> Option<String> {
-    let now = clock::since_epoch();
+fn learn(rules: &mut Rules, loaded: Loaded, now: Duration) -> Option<String> {
     match loaded {
         Loaded::Chain(user, entries) => {
             let contact = rules.contact(&user).ok().flatten();

@@ -202,12 +202,15 @@ impl Rules {
         if request.user == self.user {
             return true;
         }
-        if kept.stream != stream(&request.conv, &self.user, &self.user) {
-            return false;
+        if !kept.stream.starts_with("g:") {
+            return kept.stream == stream(&request.conv, &self.user, &self.user);
         }
+        // After one of both has left the group, the request comes directly.
+        let is_direct = request.conv.strip_prefix("u:") == Some(&request.user);
         // Only the user's own messages to a group have a list of members.
         let members = kept.members.as_ref().and_then(|key| self.members.get(key));
-        !request.conv.starts_with("g:") || members.is_some_and(|all| all.contains(&request.user))
+        (is_direct || kept.stream == request.conv)
+            && members.is_some_and(|all| all.contains(&request.user))
     }
 }
 

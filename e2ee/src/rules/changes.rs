@@ -80,8 +80,8 @@ impl Rules {
         // Each stored field is named here, so that none can be forgotten.
         #[rustfmt::skip]
         let Self {
-            user, device, key, trust, groups, packages, upload, messages, members, earlier, requests,
-            encrypted, epoch, chains: _, fetched: _, welcomes: _,
+            user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
+            requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
         } = self;
         let mut changes = Changes::default();
         changes.field(&["user"], &old.user, user)?;
@@ -104,6 +104,7 @@ impl Rules {
         changes.field(&["upload"], &old.upload, upload)?;
         changes.map(&["messages"], &old.messages, messages)?;
         changes.map(&["members"], &old.members, members)?;
+        changes.map(&["memberships"], &old.memberships, memberships)?;
         changes.map(&["requests"], &old.requests, requests)?;
         changes.field(&["encrypted"], &old.encrypted, encrypted)?;
         changes.field(&["epoch"], &old.epoch, epoch)?;

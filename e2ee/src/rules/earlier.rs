@@ -377,7 +377,9 @@ impl Rules {
 
     /// Returns the conversation in which this device asks for a message.
     fn asked_in(&self, missing: &Missing) -> String {
-        if missing.from == self.user { format!("u:{}", self.user) } else { missing.conv.clone() }
+        let Missing { conv, from, .. } = missing;
+        let is_direct = *from == self.user || self.is_apart(conv, from);
+        if is_direct { format!("u:{from}") } else { conv.clone() }
     }
 
     fn has_other_devices(&self) -> bool {

@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 
 use super::sending::{INVITATION, padded};
 use super::{CHAIN_FRESH, Group, Need, Refusal, Rules, identity};
-use crate::mls::{self, Members, ValidPackage};
+use crate::mls::{self, Members, Unusable, ValidPackage};
 use crate::streams::GroupName;
 
 /// Maximum age of a group for new messages. Its successor has fresh keys.
@@ -48,14 +48,15 @@ impl Rules {
         let group = newest.1;
         let is_left_out = |name: &String| {
             let tried = group.left_out.get(name);
-            tried.is_some_and(|tried| now.saturating_sub(*tried) < LEFT_OUT_AGAIN)
+            tried.is_some_and(|tried| now.abs_diff(*tried) < LEFT_OUT_AGAIN)
         };
         let has_no_other = group.members.keys().all(|name| devices.contains_key(name));
         let has_all = devices.iter().all(|(name, key)| match group.members.get(name) {
             Some(member) => member == key,
             None => is_left_out(name),
         });
-        let is_recent = now.saturating_sub(group.made_at) <= GROUP_AGE_MAX;
+        // A time far in the future comes from a wrong clock.
+        let is_recent = now.abs_diff(group.made_at) <= GROUP_AGE_MAX;
         (has_no_other && has_all && is_recent).then_some(newest)
     }
 
@@ -88,10 +89,15 @@ impl Rules {
             }
         }
         // A later attempt asks for packages again.
-        self.fetched.clear();
+        let fetched = std::mem::take(&mut self.fetched).into_values();
+        let unusable: BTreeMap<_, _> = fetched.flat_map(|fetched| fetched.unusable).collect();
         let is_missing = |name: &&String| **name != me && !packages.contains_key(*name);
         let missing = devices.keys().filter(is_missing).map(|name| (name.clone(), now));
         let left_out: BTreeMap<String, Duration> = missing.collect();
+        let left_out_by = |cause| left_out.keys().find(|name| unusable.get(*name) == Some(&cause));
+        if left_out_by(Unusable::OwnClock).is_some() {
+            return Err(Refusal::OwnClock);
+        }
         for group in self.groups.values_mut().filter(|group| group.stream == stream) {
             group.left_out.extend(left_out.clone());
         }
@@ -101,7 +107,10 @@ impl Rules {
         let is_other = |name: &&String| user_of(name) != self.user;
         let other = devices.keys().find(is_other).map(|name| user_of(name).to_owned());
         if let Some(other) = other.filter(|_| !packages.keys().any(|name| is_other(&name))) {
-            return Err(Refusal::NoPackages(other));
+            return Err(match left_out_by(Unusable::ForeignClock) {
+                Some(name) => Refusal::ForeignClock(user_of(name).to_owned()),
+                None => Refusal::NoPackages(other),
+            });
         }
         let mut members = devices.clone();
         members.retain(|name, _| !left_out.contains_key(name));

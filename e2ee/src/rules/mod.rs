@@ -15,6 +15,7 @@ mod changes;
 mod devices;
 mod earlier;
 mod groups;
+mod memberships;
 mod packages;
 mod readers;
 mod receiving;
@@ -28,14 +29,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::chain::{Chain, ChainError};
 use crate::keys::DeviceKey;
-use crate::mls::{Identity, Members, Secrets, ValidPackage};
+use crate::mls::{Identity, Members, Secrets, Unusable, ValidPackage};
 use earlier::Earlier;
+use memberships::Membership;
 
 pub use answers::split_answer;
 pub(crate) use changes::Change;
 pub use devices::{Approval, ApproveError, Contact, Keys};
 pub use earlier::{Readable, Task};
-pub use packages::Upload;
+pub use packages::{Supply, Upload};
 pub use readers::{Readers, Unencrypted};
 pub use receiving::{Incoming, Opened, Unreadable};
 pub use sending::{Outgoing, Refusal, Sealed};
@@ -60,7 +62,7 @@ pub enum Need {
 
 /// Encryption state of one device.
 ///
-/// Times are the duration since the Unix epoch.
+/// Times are the duration since the Unix epoch, by the cluster's clock.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Rules {
     user: String,
@@ -79,6 +81,9 @@ pub struct Rules {
     /// Lists of group members, by [`Kept::members`].
     #[serde(default)]
     members: BTreeMap<String, Vec<String>>,
+    /// Recent changes of the members of groups, by `CONVERSATION USER`.
+    #[serde(default)]
+    memberships: BTreeMap<String, Membership>,
     /// Messages that this device cannot decrypt, and requests of other devices for theirs.
     #[serde(default)]
     earlier: Earlier,
@@ -115,6 +120,8 @@ struct Trust {
 #[derive(Debug, Clone)]
 struct Fetched {
     packages: Vec<ValidPackage>,
+    /// Devices with a package that a wrong clock makes unusable, by `USER/DEVICE`.
+    unusable: BTreeMap<String, Unusable>,
     at: Duration,
 }
 
@@ -149,7 +156,8 @@ struct PackageKeys {
     secrets: Secrets,
     last_resort: bool,
     made_at: Duration,
-    /// Time at which nodes stop giving out the package. Missing for the current last-resort package.
+    /// Time at which nodes stop giving out the package. Missing for the current last-resort package, and
+    /// for the current long-lived one.
     unused_at: Option<Duration>,
 }
 
@@ -188,6 +196,7 @@ impl Rules {
             upload: None,
             messages: BTreeMap::new(),
             members: BTreeMap::new(),
+            memberships: BTreeMap::new(),
             earlier: Earlier::default(),
             requests: BTreeMap::new(),
             encrypted: BTreeSet::new(),
@@ -233,6 +242,7 @@ impl Rules {
         let used: BTreeSet<&String> = used.collect();
         self.members.retain(|key, _| used.contains(key));
         self.earlier.delete_old(now);
+        self.delete_old_memberships(now);
         self.delete_old_packages(now);
     }
 

@@ -1,21 +1,22 @@
 //! Key packages: public keys with which other devices invite this one while it is offline.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
 
 use super::{Fetched, KEPT, PackageKeys, Rules, identity};
-use crate::mls::{MlsError, ValidPackage, new_package};
+use crate::mls::{
+    CLOCK_TOLERANCE, MlsError, PACKAGE_LIFETIME, Purpose, Unusable, ValidPackage, new_package,
+};
 
 /// Number of single-use packages in an upload.
 const SINGLE: usize = 8;
 /// Number of remaining single-use packages below which a device uploads new ones.
 const SINGLE_MIN: usize = 4;
-/// Age at which the last-resort package is replaced.
+/// Age at which the last-resort package and the long-lived one are replaced.
 const LAST_RENEWED: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// Age at which a package expires.
-const LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
 /// Key packages for `PUT /v1/devices/{device}/keys`, in Base64.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,13 +25,24 @@ pub struct Upload {
     pub single: Vec<String>,
     /// Package for times when all others are used.
     pub last: String,
+    /// Package for times when all others have expired.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub long: Option<String>,
+}
+
+/// Key packages that the cluster has of this device, from `GET /v1/devices/{device}/keys`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+pub struct Supply {
+    /// Number of single-use packages.
+    pub single: usize,
+    /// Whether the cluster has a last-resort package.
+    pub last: bool,
+    /// Whether the cluster has a long-lived package. `None` while it cannot store one.
+    pub long: Option<bool>,
 }
 
 impl Rules {
-    /// Returns key packages if a node needs new ones. `single` and `last` are the packages that the
-    /// node still has, from `GET /v1/devices/{device}/keys`.
-    ///
-    /// Returns the same packages until [`Rules::uploaded`].
+    /// Like [`Rules::refill`], but never makes a long-lived package.
     ///
     /// # Errors
     /// The MLS library has failed.
@@ -40,30 +52,38 @@ impl Rules {
         last: bool,
         now: Duration,
     ) -> Result<Option<Upload>, MlsError> {
-        if self.upload.is_some() {
-            return Ok(self.upload.clone());
-        }
+        self.refill(Supply { single, last, long: None }, now)
+    }
+
+    /// Returns key packages if the cluster needs new ones.
+    ///
+    /// Returns the same packages until [`Rules::uploaded`].
+    ///
+    /// # Errors
+    /// The MLS library has failed.
+    pub fn refill(&mut self, supply: Supply, now: Duration) -> Result<Option<Upload>, MlsError> {
+        let Supply { single, last, long } = supply;
         let mut current = self.packages.values().filter(|keys| keys.unused_at.is_none());
-        let is_recent = current.any(|keys| now.saturating_sub(keys.made_at) < LAST_RENEWED);
-        if single >= SINGLE_MIN && last && is_recent {
-            return Ok(None);
+        // A package from the future was made by a wrong clock.
+        let recent = now.saturating_sub(LAST_RENEWED)..now + CLOCK_TOLERANCE;
+        let is_recent = current.any(|keys| recent.contains(&keys.made_at));
+        match &self.upload {
+            Some(upload) if is_recent && upload.long.is_some() == long.is_some() => {
+                return Ok(self.upload.clone());
+            }
+            None if is_recent && single >= SINGLE_MIN && last && long != Some(false) => {
+                return Ok(None);
+            }
+            _ => {}
         }
         for replaced in self.packages.values_mut().filter(|keys| keys.unused_at.is_none()) {
             replaced.unused_at = Some(now);
         }
-        let name = self.identity_name();
-        let mut texts = Vec::new();
-        for index in 0..=SINGLE {
-            let package = new_package(identity(&name, &self.key), now)?;
-            let last_resort = index == SINGLE;
-            let unused_at = (!last_resort).then_some(now + LIFETIME);
-            let secrets = package.secrets;
-            let keys = PackageKeys { secrets, last_resort, made_at: now, unused_at };
-            self.packages.insert(package.reference, keys);
-            texts.push(BASE64.encode(&package.public));
-        }
-        let last = texts.pop().unwrap_or_default();
-        self.upload = Some(Upload { single: texts, last });
+        let single = (0..SINGLE).map(|_| self.add_package(Purpose::Single, now));
+        let single = single.collect::<Result<_, _>>()?;
+        let last = self.add_package(Purpose::Last, now)?;
+        let long = long.map(|_| self.add_package(Purpose::Long, now)).transpose()?;
+        self.upload = Some(Upload { single, last, long });
         Ok(self.upload.clone())
     }
 
@@ -72,14 +92,33 @@ impl Rules {
         self.upload = None;
     }
 
-    /// Takes key packages of a user: devices with their packages in Base64. Ignores invalid ones.
+    /// Takes key packages of a user: devices with their packages in Base64. Of several packages of a
+    /// device, the first valid one counts. So pass a long-lived package after the other one.
     pub fn learn_packages(&mut self, user: &str, packages: &[(String, String)], now: Duration) {
-        let valid = packages.iter().filter_map(|(device, package)| {
-            let package = ValidPackage::parse(&BASE64.decode(package.as_bytes()).ok()?, now)?;
-            (package.name == super::name_of(user, device)).then_some(package)
-        });
-        let fetched = Fetched { packages: valid.collect(), at: now };
+        let mut fetched = Fetched { packages: Vec::new(), unusable: BTreeMap::new(), at: now };
+        for (device, package) in packages {
+            let name = super::name_of(user, device);
+            if fetched.packages.iter().any(|valid| valid.name == name) {
+                continue;
+            }
+            let bytes = BASE64.decode(package.as_bytes()).map_err(|_| Unusable::Invalid);
+            match bytes.and_then(|bytes| ValidPackage::parse(&bytes, now)) {
+                Ok(valid) if valid.name == name => fetched.packages.push(valid),
+                Ok(_) | Err(Unusable::Invalid) => {}
+                Err(clock) => drop(fetched.unusable.insert(name, clock)),
+            }
+        }
         self.fetched.insert(user.to_owned(), fetched);
+    }
+
+    /// Creates a key package, and keeps its private keys. Returns its public part in Base64.
+    fn add_package(&mut self, purpose: Purpose, now: Duration) -> Result<String, MlsError> {
+        let package = new_package(identity(&self.identity_name(), &self.key), purpose, now)?;
+        let last_resort = purpose != Purpose::Single;
+        let unused_at = (!last_resort).then_some(now + PACKAGE_LIFETIME);
+        let keys = PackageKeys { secrets: package.secrets, last_resort, made_at: now, unused_at };
+        self.packages.insert(package.reference, keys);
+        Ok(BASE64.encode(&package.public))
     }
 
     /// Deletes private keys that no invitation can need.

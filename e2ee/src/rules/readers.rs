@@ -94,7 +94,8 @@ impl Rules {
             let has_devices =
                 loaded.chain.as_ref().is_ok_and(|chain| chain.active().next().is_some());
             let fresh = if has_devices { CHAIN_FRESH } else { NO_CHAIN_FRESH };
-            now.saturating_sub(loaded.at) < fresh
+            // A clock that was set back must not keep a chain from being loaded again.
+            now.abs_diff(loaded.at) < fresh
         };
         let stale = users.iter().filter(|user| !self.chain(user).is_some_and(is_fresh));
         stale.map(|user| Need::Chain(user.clone())).collect()

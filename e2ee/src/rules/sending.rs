@@ -91,6 +91,12 @@ pub enum Refusal {
     /// No device of the other users has a valid key package.
     #[error("{0} has no valid keys at the moment: try again later")]
     NoPackages(String),
+    /// The clock of this system is so wrong that it makes a valid key package unusable.
+    #[error("the clock of this computer is wrong: set it to the right date and time")]
+    OwnClock,
+    /// The key packages of the other users are valid only from a later time on.
+    #[error("the keys of {0} are not valid yet: {0} must correct the clock, or update the app")]
+    ForeignClock(String),
     /// The text is too long.
     #[error("the message is too long: encrypted messages have at most 20 KB")]
     TooLong,

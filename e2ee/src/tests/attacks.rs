@@ -27,12 +27,12 @@ fn a_swapped_key_package_is_ignored() {
     // The package has the right names, but another key than the chain.
     let mut false_bob = Rules::new("bob", "b");
     let upload = false_bob.packages(0, false, world.now).unwrap().unwrap();
-    let packages = Packages { single: upload.single, last: upload.last };
+    let packages = Packages { single: upload.single, last: upload.last, long: None };
     let right = world.packages.insert(("bob".to_owned(), "b".to_owned()), packages).unwrap();
     assert_eq!(world.seal(&mut ann, &HI), Err(Refusal::NoPackages("bob".to_owned())));
     // The package belongs to another user.
     let other = mallory.packages(0, false, world.now).unwrap().unwrap();
-    let packages = Packages { single: other.single, last: other.last };
+    let packages = Packages { single: other.single, last: other.last, long: None };
     world.packages.insert(("bob".to_owned(), "b".to_owned()), packages);
     assert_eq!(world.seal(&mut ann, &HI), Err(Refusal::NoPackages("bob".to_owned())));
     world.packages.insert(("bob".to_owned(), "b".to_owned()), right);

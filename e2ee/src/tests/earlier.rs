@@ -10,7 +10,7 @@ use crate::rules::{Outgoing, Readable, Rules, Sealed, Task, split_answer};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Carries out the tasks of a device that are due. Returns the sent messages.
-fn work(world: &mut World, rules: &mut Rules, members: &[&str]) -> Vec<Letter> {
+pub(super) fn work(world: &mut World, rules: &mut Rules, members: &[&str]) -> Vec<Letter> {
     let mut sent = Vec::new();
     while let Some(task) = rules.next_task(world.now) {
         match task {

@@ -6,13 +6,17 @@ mod crashes;
 mod earlier;
 mod groups;
 mod large;
+mod members;
 mod messages;
 mod recorded;
+mod time;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use crate::rules::{Approval, Incoming, Keys, Need, Opened, Outgoing, Refusal, Rules, Sealed};
+use crate::rules::{
+    Approval, Incoming, Keys, Need, Opened, Outgoing, Refusal, Rules, Sealed, Supply,
+};
 
 pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
 pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -22,6 +26,7 @@ pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(super) struct Packages {
     pub(super) single: Vec<String>,
     pub(super) last: String,
+    pub(super) long: Option<String>,
 }
 
 /// Node that stores device chains and key packages, as the real ones do.
@@ -33,6 +38,8 @@ pub(super) struct World {
     pub(super) invitations: Vec<Letter>,
     /// Contents of uploaded files, by their id.
     pub(super) files: BTreeMap<String, Vec<u8>>,
+    /// Whether devices can store a long-lived package.
+    pub(super) takes_long: bool,
     sent: usize,
 }
 
@@ -57,7 +64,15 @@ impl World {
         #[expect(clippy::disallowed_methods, reason = "openmls reads the same clock")]
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
         let (chains, packages, invitations, files) = Default::default();
-        Self { now: now - 40 * DAY, chains, packages, invitations, files, sent: 0 }
+        Self {
+            now: now - 40 * DAY,
+            chains,
+            packages,
+            invitations,
+            files,
+            takes_long: false,
+            sent: 0,
+        }
     }
 
     /// Creates a device with key packages. The user's first active one approves it.
@@ -108,9 +123,10 @@ impl World {
     pub(super) fn upload(&mut self, rules: &mut Rules) {
         let name = (rules.user().to_owned(), rules.device().to_owned());
         let left = self.packages.entry(name).or_default();
-        let has_last = !left.last.is_empty();
-        if let Some(upload) = rules.packages(left.single.len(), has_last, self.now).unwrap() {
-            *left = Packages { single: upload.single, last: upload.last };
+        let (last, long) = (!left.last.is_empty(), self.takes_long.then_some(left.long.is_some()));
+        let supply = Supply { single: left.single.len(), last, long };
+        if let Some(upload) = rules.refill(supply, self.now).unwrap() {
+            *left = Packages { single: upload.single, last: upload.last, long: upload.long };
             rules.uploaded();
         }
     }
@@ -138,11 +154,12 @@ impl World {
         }
     }
 
-    /// Returns one key package of each device.
+    /// Returns one key package of each device, and its long-lived one.
     fn give_out(&mut self, user: &str) -> Vec<(String, String)> {
         let own = self.packages.iter_mut().filter(|((owner, _), _)| owner == user);
-        let given = own.map(|((_, device), left)| {
-            (device.clone(), left.single.pop().unwrap_or_else(|| left.last.clone()))
+        let given = own.flat_map(|((_, device), left)| {
+            let package = left.single.pop().unwrap_or_else(|| left.last.clone());
+            [package].into_iter().chain(left.long.clone()).map(|package| (device.clone(), package))
         });
         given.collect()
     }
@@ -232,7 +249,8 @@ impl World {
         self.open_one(rules, letter)
     }
 
-    fn open_one(&mut self, rules: &mut Rules, letter: &Letter) -> Opened {
+    /// Opens a message alone.
+    pub(super) fn open_one(&mut self, rules: &mut Rules, letter: &Letter) -> Opened {
         let conv = match letter.to.strip_prefix("u:") {
             Some(_) if letter.from != rules.user() => format!("u:{}", letter.from),
             _ => letter.to.clone(),
@@ -251,10 +269,12 @@ impl World {
 
     /// Returns the text of a message. `None` if the device cannot read it.
     pub(super) fn read(&mut self, rules: &mut Rules, letter: &Letter) -> Option<String> {
-        match self.open(rules, letter) {
-            Opened::Content { body, .. } => Some(body),
-            _ => None,
-        }
+        text_of(self.open(rules, letter))
+    }
+
+    /// Like `read`, without the invitations before the message.
+    pub(super) fn read_alone(&mut self, rules: &mut Rules, letter: &Letter) -> Option<String> {
+        text_of(self.open_one(rules, letter))
     }
 }
 
@@ -262,6 +282,13 @@ impl Rules {
     /// Returns the device after a restart: with everything that the store keeps.
     pub(super) fn restarted(&self) -> Self {
         serde_json::from_slice(&serde_json::to_vec(self).unwrap()).unwrap()
+    }
+}
+
+fn text_of(opened: Opened) -> Option<String> {
+    match opened {
+        Opened::Content { body, .. } => Some(body),
+        _ => None,
     }
 }
 

@@ -1,0 +1,139 @@
+//! Members: messages that are encrypted before a change of a group, and arrive after it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use serde_json::json;
+
+use super::earlier::work;
+use super::{Letter, World};
+use crate::rules::Rules;
+
+const GROUP: &str = "g:club";
+const USERS: [&str; 4] = ["ann", "bob", "cem", "dan"];
+
+/// Group whose messages and changes reach its members in one order.
+struct Club {
+    world: World,
+    devices: [Rules; 4],
+    members: BTreeSet<usize>,
+    /// Number of invitations that were delivered.
+    invitations: usize,
+    /// Messages that each device has received.
+    received: [Vec<Letter>; 4],
+}
+
+impl Club {
+    /// Creates a group of the first two users.
+    fn new() -> Self {
+        let mut world = World::new();
+        let devices = world.devices(["ann/a", "bob/b", "cem/c", "dan/d"]);
+        Self {
+            world,
+            devices,
+            members: [0, 1].into(),
+            invitations: 0,
+            received: Default::default(),
+        }
+    }
+
+    fn names(&self) -> Vec<&'static str> {
+        self.members.iter().map(|at| USERS[*at]).collect()
+    }
+
+    /// Encrypts a text for the present members.
+    fn write(&mut self, at: usize) -> Letter {
+        let names = self.names();
+        self.world.send(&mut self.devices[at], GROUP, &names, "text")
+    }
+
+    /// Adds a user, or removes a member.
+    fn change(&mut self, at: usize) {
+        let (users, now) = ([USERS[at].to_owned()], self.world.now);
+        let is_added = self.members.insert(at);
+        for device in self.members.iter().copied() {
+            let tell = if is_added { Rules::joined } else { Rules::left };
+            tell(&mut self.devices[device], GROUP, &users, now);
+        }
+        if !is_added {
+            self.members.remove(&at);
+        }
+    }
+
+    /// Delivers a message, and the invitations before it, to the present participants.
+    fn deliver(&mut self, letter: &Letter) {
+        let invitations = self.world.invitations[self.invitations..].to_vec();
+        self.invitations += invitations.len();
+        for letter in invitations.iter().chain([letter]) {
+            for (at, (device, user)) in self.devices.iter_mut().zip(USERS).enumerate() {
+                let is_member = letter.to == GROUP && self.members.contains(&at);
+                if letter.from == user {
+                    device.placed(&letter.to, &letter.mid);
+                } else if is_member || letter.to == format!("u:{user}") {
+                    self.world.open_one(device, letter);
+                    self.received[at].extend((letter.kind == "mls").then(|| letter.clone()));
+                }
+            }
+        }
+    }
+
+    /// Lets all devices ask for unreadable messages, and answer.
+    fn settle(&mut self) {
+        for at in (0..USERS.len()).cycle().take(3 * USERS.len()) {
+            self.world.now += Duration::from_secs(1);
+            let names = self.names();
+            for letter in work(&mut self.world, &mut self.devices[at], &names) {
+                self.deliver(&letter);
+            }
+        }
+    }
+
+    fn can_read(&mut self, at: usize, letter: &Letter) -> bool {
+        self.world.read_alone(&mut self.devices[at], letter).is_some()
+    }
+}
+
+#[test]
+fn a_member_who_joins_before_a_message_arrives_gets_it_and_a_later_one_does_not() {
+    let mut club = Club::new();
+    let letter = club.write(1);
+    club.change(2);
+    club.deliver(&letter);
+    club.change(3);
+    // The sender leaves, so the questions must reach it directly.
+    club.change(1);
+    assert!(!club.can_read(2, &letter));
+    let body = json!({"mids": [letter.mid]}).to_string();
+    let question = club.world.post(&mut club.devices[3], "u:bob", &[], (".missing", &body));
+    club.deliver(&question);
+    assert!(work(&mut club.world, &mut club.devices[1], &[]).is_empty(), "an answer to dan");
+    club.settle();
+    assert!(club.can_read(2, &letter));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(12))]
+
+    /// In each step, a member encrypts a message. Others join or leave before it arrives.
+    #[test]
+    fn no_message_stays_unreadable_while_members_change(
+        steps in prop::collection::vec((0_usize..4, prop::collection::vec(1_usize..4, 0..3)), 1..7),
+    ) {
+        let mut club = Club::new();
+        for (writer, changes) in steps {
+            if !club.members.contains(&writer) {
+                club.change(writer);
+            }
+            let letter = club.write(writer);
+            changes.into_iter().for_each(|distance| club.change((writer + distance) % USERS.len()));
+            club.deliver(&letter);
+        }
+        club.settle();
+        for (at, letters) in club.received.clone().into_iter().enumerate() {
+            for letter in letters {
+                prop_assert!(club.can_read(at, &letter), "{} cannot read {letter:?}", USERS[at]);
+            }
+        }
+    }
+}
