@@ -1,6 +1,4 @@
 // Tests of messages that are written while the members of a group or their devices change, and whose pages close at any moment. With real nodes.
-//
-// `SEEDS=20 npm test -- parts/tests/members.test.js` tries more seeds.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
