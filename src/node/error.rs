@@ -155,6 +155,7 @@ pub const fn archive_exit_code(error: &ArchiveError) -> u8 {
         ArchiveError::Damaged { .. } | ArchiveError::Newer(_) | ArchiveError::Unfinished(_) => 3,
         ArchiveError::NothingSaved(_)
         | ArchiveError::NotEmpty(_)
+        | ArchiveError::Occupied(_)
         | ArchiveError::OtherCluster(..)
         | ArchiveError::NoData(_)
         | ArchiveError::Owner(_)

@@ -62,7 +62,7 @@ impl Catalog {
         let has = |wanted: &str| names.iter().any(|name| name == wanted);
         let is_foreign = !has(LOCK) && (has(POOL) || has(UNFINISHED));
         if is_foreign || has("node.id") || backups_in(dir)? == [dir] {
-            return Err(ArchiveError::NotEmpty(dir.to_owned()));
+            return Err(ArchiveError::Occupied(dir.to_owned()));
         }
         create_directory(dir)?;
         let lock = create_file(&dir.join(LOCK))?;
@@ -223,6 +223,6 @@ mod tests {
         assert!(matches!(Catalog::open(dir.path(), "nest"), Err(ArchiveError::Busy(_))));
         let home = tempfile::tempdir().unwrap();
         fs::create_dir(home.path().join(UNFINISHED)).unwrap();
-        assert!(matches!(Catalog::open(home.path(), "nest"), Err(ArchiveError::NotEmpty(_))));
+        assert!(matches!(Catalog::open(home.path(), "nest"), Err(ArchiveError::Occupied(_))));
     }
 }

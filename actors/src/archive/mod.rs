@@ -95,6 +95,9 @@ pub enum ArchiveError {
     /// The target has content.
     #[error("{} is not empty; move its content away, or choose another directory", .0.display())]
     NotEmpty(PathBuf),
+    /// The directory for backups has another purpose.
+    #[error("{} has the data of a node, an archive or other files; choose another directory", .0.display())]
+    Occupied(PathBuf),
     /// Another process writes to a directory of backups.
     #[error("another backup to {} is running; wait for its end", .0.display())]
     Busy(PathBuf),
