@@ -99,6 +99,13 @@ groups:
         annotations:
           summary: "{{ $value }} files are on one disk only"
 
+      - alert: BackupOld
+        expr: min(rookery_backup_age_seconds) > 2 * 86400 or absent(rookery_backup_age_seconds)
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: "the cluster has no complete backup of the last two days"
+
       - alert: DrainForgotten
         expr: rookery_draining > 0
         for: 2h
