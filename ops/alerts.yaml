@@ -106,6 +106,13 @@ groups:
         annotations:
           summary: "the cluster has no complete backup of the last two days"
 
+      - alert: FilesLost
+        expr: max(rookery_media_lost_files) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} files have no copy on any node"
+
       - alert: DrainForgotten
         expr: rookery_draining > 0
         for: 2h
@@ -119,6 +126,13 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the nodes have {{ $value }} different versions: an upgrade was not finished"
+
+      - alert: CertificateForAnotherName
+        expr: rookery_certificate_wrong_names > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the certificate file of {{ $labels.instance }} lacks a name of the node"
 
       - alert: CertificateEnds
         expr: rookery_certificate_end_seconds - time() < 14 * 86400

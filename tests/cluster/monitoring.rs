@@ -14,7 +14,11 @@ const DASHBOARD: &str = include_str!("../../ops/dashboard.json");
 const HANDBOOK: &str = include_str!("../../docs/operations.md");
 
 /// Metrics that appear only with `[tls]`, or after a backup.
-const OPTIONAL: [&str; 2] = ["rookery_certificate_end_seconds", "rookery_backup_age_seconds"];
+const OPTIONAL: [&str; 3] = [
+    "rookery_certificate_wrong_names",
+    "rookery_certificate_end_seconds",
+    "rookery_backup_age_seconds",
+];
 
 /// Returns the names of metrics in a text.
 fn names(text: &str) -> BTreeSet<&str> {
