@@ -5,6 +5,7 @@ import { el, emit, LiveElement } from "./element.js";
 import { encryption, encryptionOf } from "./encryption.js";
 import { icon } from "./icon.js";
 import { refill, showPage } from "./sheet-page.js";
+import { ask } from "./sheet.js";
 import { reasonOf, toastError } from "./toast.js";
 
 /** @typedef {import("../client/rookery.js").Conv} Conv */
@@ -32,6 +33,21 @@ function sheetOf(conv) {
   return conv.startsWith("g:") ? { name: "group", conv } : { name: "person", user: conv.slice(2) };
 }
 
+/**
+ * Accepts the new keys of a contact. Asks first whether their device may get earlier messages. Returns false after Cancel.
+ *
+ * @param {string} user @param {string} name @param {boolean} isCompared
+ */
+async function accept(user, name, isCompared) {
+  const answer = await ask({
+    title: "Send your messages of the last 30 days again?",
+    text: `The new device of ${name} cannot read what you wrote before. Send it again only if you are sure that this device belongs to ${name}.`,
+    choices: [{ value: "keep", label: "Do not send" }, { value: "send", label: "Send again" }],
+  });
+  if (answer) await encryption.value?.verify(user, isCompared, { resend: answer === "send" });
+  return !!answer;
+}
+
 /** Notice above the input: the keys of a contact are new. */
 export class KeyNotice extends LiveElement {
   /** Set before the element is connected. @type {import("../client/rookery.js").Chat} */
@@ -56,7 +72,7 @@ export class KeyNotice extends LiveElement {
   #show(user, name) {
     this.replaceChildren(icon("key"), el("span", { text: `${name} has new keys, for example because of a new phone.` }),
       el("button", { type: "button", text: "Compare", onclick: () => emit(this, "open-sheet", { name: "person", user, page: "encryption" }) }),
-      el("button", { type: "button", text: "OK", onclick: () => void encryption.value?.verify(user, false).catch(toastError) }));
+      el("button", { type: "button", text: "OK", onclick: () => void accept(user, name, false).catch(toastError) }));
   }
 }
 customElements.define("key-notice", KeyNotice);
@@ -100,8 +116,8 @@ class EncryptionPage extends LiveElement {
     this.watch(encryptionOf(this.conv), (state) => void this.#show(state));
   }
 
-  /** @param {{ state: string, reason?: string }} state */
-  async #show({ state, reason }) {
+  /** @param {import("../parts/seal/seal.js").ConversationState} state */
+  async #show({ state, reason, newKeys }) {
     const keys = this.contact && await encryption.value?.contact(this.conv.slice(2)).catch(() => undefined);
     if (!this.isConnected) return;
     const isLocked = state === "encrypted";
@@ -109,13 +125,18 @@ class EncryptionPage extends LiveElement {
       el("h3", { text: isLocked ? "End-to-end encrypted" : state === "checking" ? "Checking …" : "Not end-to-end encrypted" }),
       el("p", { text: reason ? reasonOf(new Error(reason))
         : isLocked ? "Only the devices of the people in this conversation can read its messages. The server cannot." : "" }),
-      ...keys ? this.#number(keys) : []);
+      ...keys ? this.#number(keys, newKeys.length > 0) : []);
   }
 
-  /** @param {import("../parts/seal/seal.js").Contact} keys */
-  #number({ number, verified, devices }) {
+  /** @param {import("../parts/seal/seal.js").Contact} keys @param {boolean} areNew */
+  #number({ number, verified, devices }, areNew) {
     const box = el("input", { type: "checkbox", class: "switch", checked: verified, "data-for": "verified" });
-    box.addEventListener("change", () => encryption.value?.verify(this.conv.slice(2), box.checked).catch((error) => {
+    const user = this.conv.slice(2);
+    const verify = async () => {
+      if (!areNew) await encryption.value?.verify(user, box.checked);
+      else if (!await accept(user, this.contact ?? user, box.checked)) box.checked = verified;
+    };
+    box.addEventListener("change", () => verify().catch((error) => {
       box.checked = !box.checked;
       toastError(error);
     }));

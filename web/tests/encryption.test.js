@@ -160,6 +160,7 @@ browserTest("a message from a time without any device comes again, once the send
   await phone.getByRole("link", { name: /Ann/ }).click();
   await messages(phone).filter({ hasText: "not readable on this device" }).waitFor();
   await ann.getByRole("status").filter({ hasText: "Bob has new keys" }).getByRole("button", { name: "OK" }).click();
+  await ann.getByRole("dialog", { name: "Send your messages of the last 30 days again?" }).getByRole("button", { name: "Send again" }).click();
   await messages(phone).filter({ hasText: "While you were away" }).waitFor();
 }, { nodes: 3 });
 
@@ -185,6 +186,7 @@ browserTest("a user who has lost all devices begins anew, and contacts are told"
 
   const notice = ann.getByRole("status").filter({ hasText: "Bob has new keys" });
   await notice.getByRole("button", { name: "OK" }).click();
+  await ann.getByRole("button", { name: "Do not send" }).click();
   await notice.waitFor({ state: "detached" });
   await say(ann, "Congratulations");
   await messages(phone).filter({ hasText: "Congratulations" }).waitFor();

@@ -58,10 +58,11 @@ export class Answering {
     if (due > Date.now()) return due;
     if (question.all) return from === me ? this.#answerAll(device, at) : undefined;
     // Somebody else may have begun anew in the name of this user. The user of this device decides first.
-    if (from !== me && (await this.#directory.devices(from))?.isNew) return Infinity;
+    const { isNew, withheldUpTo = "" } = (from === me ? undefined : await this.#directory.devices(from)) ?? {};
+    if (isNew) return Infinity;
     const now = Date.now();
     const recent = new Set((await this.#vault.all("given", from)).filter((row) => row.at > now - AGAIN).map(({ mid }) => mid));
-    const mids = question.mids.filter((mid) => !recent.has(mid) && !(from === me && this.#isSent(mid, at)));
+    const mids = question.mids.filter((mid) => mid > withheldUpTo && !recent.has(mid) && !(from === me && this.#isSent(mid, at)));
     const streams = new Set([streamOf(me, `u:${from}`, me)]);
     const messages = (await Promise.all(mids.map((mid) => this.#find({ from, conv }, mid, streams)))).flatMap((found) => found ?? []);
     if (from === me) await this.#addStored(messages, mids);

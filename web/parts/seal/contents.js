@@ -66,3 +66,9 @@ export async function storedContent(vault, stream, body, mid, expires = Infinity
   }
   return { kind: row.kind, body: row.body };
 }
+
+/** Returns the id of the newest message with a stored content. Ids begin with their time. @param {Vault} vault */
+export async function newestMid(vault) {
+  const rows = /** @type {ContentRow[]} */ (await vault.all("contents"));
+  return rows.reduce((newest, { mid = "" }) => (mid > newest ? mid : newest), "");
+}

@@ -5,6 +5,7 @@ import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./c
 import { insist } from "./directory.js";
 import { hashOf } from "./encoding.js";
 import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
+import { awaitedDevices } from "./restores.js";
 import { Supply } from "./supply.js";
 
 /** @import { Events, Refusal } from "../../client/rookery.js" */
@@ -147,6 +148,12 @@ export class OwnDevice {
     return this.#looking ??= this.#look().finally(() => { this.#looking = undefined; });
   }
 
+  /** Looks after the cluster has changed. A running look may have seen the state before. */
+  async lookAgain() {
+    await this.#looking;
+    await this.look();
+  }
+
   async #look() {
     clearTimeout(this.#timer);
     let wait = RETRY_AFTER;
@@ -179,6 +186,8 @@ export class OwnDevice {
     const own = await this.#directory.devices(user, 0);
     for (const entry of own?.chain.slice(own.served ?? own.chain.length) ?? []) await this.#append(entry);
     if (this.isIn(own)) {
+      // The nodes accept no chain that follows one which they never had.
+      if (own?.served === 0 && !(await this.#directory.served(user)).length && await this.#begin([])) return this.#join();
       if (own?.isNew) await this.#directory.change(user, () => ({ isNew: false, isHeld: false }));
       return true;
     }
@@ -197,8 +206,7 @@ export class OwnDevice {
     if (others === "unclear") return false;
     if (!own || others === "none") {
       if (this.#isPublic) return this.#joinAsVisitor(own);
-      const entry = await nextEntry(user, own?.chain ?? [], { add: device, key: keys.publicKey }, true);
-      await this.#append(await sign(entry, device, keys));
+      await this.#begin(own?.chain ?? []);
       return this.isIn(await this.#directory.devices(user, 0));
     }
     const signed = await nextEntry(user, own.chain, { add: device, key: keys.publicKey });
@@ -260,6 +268,12 @@ export class OwnDevice {
       if (/** @type {Refusal} */ (error).code !== "conflict") throw error;
       return false;
     }
+  }
+
+  /** Begins a chain with this device. Returns false if another device was faster. @param {readonly string[]} before Chain that it replaces. */
+  async #begin(before) {
+    const { user, device, keys } = this;
+    return this.#append(await sign(await nextEntry(user, before, { add: device, key: keys.publicKey }, true), device, keys));
   }
 
   // Key packages
@@ -344,8 +358,9 @@ export class OwnDevice {
   async #removeUnlisted() {
     const own = await this.#directory.known(this.user);
     const listed = await this.#listed();
+    const awaited = await awaitedDevices(this.#vault, listed, this.#directory.clock.now());
     const unlisted = [...own?.active ?? []].filter(([device, key]) => !listed.has(device) && device !== this.device && !isShared(key))
-      .map(([device]) => device);
+      .map(([device]) => device).filter((device) => !awaited.includes(device));
     // A new device can be in the chain before it is in the list, but not for an hour.
     for (const device of unlisted) if (this.#unlisted.has(device)) await this.remove(device);
     this.#unlisted = new Set(unlisted);
@@ -353,11 +368,8 @@ export class OwnDevice {
 
   /** Begins a new device chain with this device alone. */
   async beginAnew() {
-    const { user, device, keys } = this;
-    const served = await this.#directory.served(user);
-    const entry = await sign(await nextEntry(user, served, { add: device, key: keys.publicKey }, true), device, keys);
-    if (!await this.#append(entry)) throw new Error("another device has changed the list of devices. Try again");
-    await this.#looking;
-    await this.look();
+    const served = await this.#directory.served(this.user);
+    if (!await this.#begin(served)) throw new Error("another device has changed the list of devices. Try again");
+    await this.lookAgain();
   }
 }

@@ -1,8 +1,8 @@
 // Directory: the device chains of all users, as the nodes serve them and as this device trusts them.
 
-import { continues, devicesOf } from "./chain.js";
+import { continues, devicesOf, readEntry } from "./chain.js";
 import { ClusterClock } from "./clock.js";
-import { random, toHex } from "./encoding.js";
+import { hashOf, random, toHex } from "./encoding.js";
 import { limiter } from "./limiter.js";
 
 /** @import { Client } from "../../client/chat.js" */
@@ -20,6 +20,7 @@ import { limiter } from "./limiter.js";
  * @property {boolean} [compared] Whether the user of this device has compared the safety number.
  * @property {boolean} [isNew] Whether the keys have changed unexpectedly.
  * @property {boolean} [isHeld] Whether nothing is sent before the user has agreed with the new keys.
+ * @property {string} [withheldUpTo] Id of the newest message that the user of this device does not send again for these keys.
  */
 /**
  * Checked chain: the active devices and all keys that it has ever contained.
@@ -59,6 +60,7 @@ export async function insist(request, attempts = ATTEMPTS) {
 
 export class Directory {
   #vault;
+  #isOwn;
   /** The last checked chain of each user. @type {Map<string, { text: string, result: ReturnType<typeof devicesOf> }>} */
   #checked = new Map();
   /** @type {Map<string, Promise<Devices | undefined>>} */
@@ -69,9 +71,10 @@ export class Directory {
   /** Stored chains, and the version of the table when they were read. @type {{ rows: Map<string, ChainRow>, version?: string }} */
   #all = { rows: new Map() };
 
-  /** @param {Vault} vault @param {Client["call"]} call */
-  constructor(vault, call) {
+  /** @param {Vault} vault @param {Client["call"]} call @param {(chain: Devices) => boolean} [isOwn] Whether a chain has this device. */
+  constructor(vault, call, isOwn = () => false) {
     this.#vault = vault;
+    this.#isOwn = isOwn;
     /** Makes any call of the HTTP API. */
     this.call = call;
     this.clock = new ClusterClock(vault);
@@ -172,6 +175,8 @@ export class Directory {
     }
     // A wrong chain changes nothing that is stored.
     await this.#checkedOnce(user, chain);
+    // A restored cluster can serve the chain from before the user began anew. It then lacks all entries of the present one.
+    if (known && this.#isOwn(known) && readEntry(known.chain[0]).before === await hashOf(chain.at(-1) ?? "")) chain = [];
     return this.#vault.locked(async () => {
       const row = accept(await this.#vault.get("chains", user), user, chain, Date.now());
       if (!row) return void this.#without.set(user, Date.now());

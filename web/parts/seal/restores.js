@@ -2,7 +2,7 @@
 //
 // The cluster may have lost invitations, key packages, entries of the device chain, and whole devices.
 
-import { expiredGroupRows } from "./streams.js";
+import { KEEP_FOR, expiredGroupRows } from "./streams.js";
 
 /** @import { Client } from "../../client/chat.js" */
 /** @import { OwnDevice } from "./device.js" */
@@ -51,7 +51,7 @@ export class Restores {
     if (!this.#device.keys) return;
     const isFirst = await this.#vault.locked(() => this.#record(era));
     // Appends the lost entries of the chain, and uploads key packages.
-    if (isFirst || hasChanged) await this.#device.look();
+    if (isFirst || hasChanged) await this.#device.lookAgain();
   }
 
   /** Lets the next message of each stream begin a new group. Returns false if another tab has done this. @param {number} era */
@@ -61,8 +61,24 @@ export class Restores {
     const groups = await this.#vault.all("groups");
     const own = await this.#directory.known(this.#device.user);
     /** @type {RestoreRow} */
-    const row = { era, at: Date.now(), unseen: [...own?.active.keys() ?? []] };
+    const row = { era, at: this.#directory.clock.now(), unseen: [...own?.active.keys() ?? []] };
     await this.#vault.write([...expiredGroupRows(groups), { table: "self", key: "restore", row }]);
     return true;
   }
+}
+
+/**
+ * Returns the devices of the user that may be missing in the cluster's list only because they are newer than its backup.
+ *
+ * @param {Vault} vault @param {ReadonlySet<string>} listed @param {number} now
+ */
+export async function awaitedDevices(vault, listed, now) {
+  return vault.locked(async () => {
+    /** @type {RestoreRow | undefined} */
+    const row = await vault.get("self", "restore");
+    if (!row || row.at < now - KEEP_FOR) return [];
+    const unseen = row.unseen.filter((device) => !listed.has(device));
+    if (unseen.length < row.unseen.length) await vault.write([{ table: "self", key: "restore", row: { ...row, unseen } }]);
+    return unseen;
+  });
 }

@@ -8,7 +8,7 @@ import type { Chat, Conv, Live, Seal, Store } from "../../client/rookery.js";
 
 /**
  * Starts the encryption for the signed-in user, also after a later login. Keys are kept in `store`. Default: a database
- * of their own in IndexedDB, which all tabs share. It is deleted when the user signs out.
+ * of their own in IndexedDB, which all tabs share. It is deleted only together with the data of the chat.
  */
 export function openSeal(chat: Chat, store?: Store, options?: SealOptions): Encryption;
 
@@ -39,8 +39,11 @@ export interface Encryption extends Seal {
   state(conv: Conv): Live<ConversationState>;
   /** Keys of a contact. Undefined: the contact has none. */
   contact(user: string): Promise<Contact | undefined>;
-  /** Records that the user has compared the number of a contact, or agrees with new keys. `false` takes it back. */
-  verify(user: string, on?: boolean): Promise<void>;
+  /**
+   * Agrees with the keys of a contact. `on` tells whether the user has compared the number. The contact's devices can then get
+   * the user's messages of the last 30 days again, unless `resend` is false: ask the user before.
+   */
+  verify(user: string, on?: boolean, options?: { resend?: boolean }): Promise<void>;
   /** Ends the encryption. `close` is the method that encrypts a message. */
   stop(): void;
 }

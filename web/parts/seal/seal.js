@@ -3,7 +3,7 @@
 import { indexedDbStore } from "../../client/data.js";
 import { live } from "../../client/live.js";
 import { safetyNumber } from "./chain.js";
-import { forgetContent } from "./contents.js";
+import { forgetContent, newestMid } from "./contents.js";
 import { EncryptedConversations } from "./conversations.js";
 import { OwnDevice, REQUEST } from "./device.js";
 import { Directory } from "./directory.js";
@@ -44,7 +44,8 @@ class Session {
       name: globalThis.document && name, hasStore: !!store || "indexedDB" in globalThis,
     });
     this.marks = new Marks(chat, this.vault, this.conversations);
-    this.directory = new Directory(this.vault, chat.call.bind(chat));
+    /** @type {Directory} */
+    this.directory = new Directory(this.vault, chat.call.bind(chat), (chain) => chain.user === user && !!this.device.keys && this.device.isIn(chain));
     this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
     this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
     this.invitations = new Invitations(chat, this.vault);
@@ -245,10 +246,11 @@ class Encryption {
     return { number, verified: !!other.compared, devices: [...other.active.keys()] };
   }
 
-  /** @param {string} user */
-  async verify(user, on = true) {
-    const { directory, earlier } = await this.#ready();
-    await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false }));
+  /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */
+  async verify(user, on = true, { resend = true } = {}) {
+    const { directory, earlier, vault } = await this.#ready();
+    const withheld = resend ? {} : { withheldUpTo: await newestMid(vault) };
+    await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
     // A question of this user may have waited for the agreement.
     earlier.look();
   }

@@ -77,6 +77,63 @@ test("a message that no device of the user can read comes again from its sender"
   assert.deepEqual(await readable(tablet, message, receive), { kind: "text", body: "while you were away" });
 });
 
+test("a sender can agree with new keys, and keep the earlier messages back", async (t) => {
+  const { node, enter, receive } = await setUp(t);
+  const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
+  await ann.send("u:bob", "for the old phone");
+  await receive();
+  node.devices.delete("bob/phone");
+  bob.stop();
+  const tablet = await enter("bob", "tablet").is("active");
+  const message = tablet.messages.at(-1);
+  await eventually(async () => {
+    await receive();
+    return node.messages.filter(({ from, kind }) => from === "bob" && kind === ".mls").length === 2;
+  });
+  await receive();
+  await ann.seal.verify("bob", false, { resend: false });
+  await answersOf(ann, tablet, receive);
+  assert.deepEqual(await ann.store.read("given", { from: "", to: ["\uffff"] }), []);
+  await assert.rejects(tablet.seal.open(/** @type {any} */ (message)), /no key/);
+  await ann.send("u:bob", "for the tablet");
+  assert.deepEqual(await tablet.receive(), ["for the tablet"]);
+});
+
+/** Lets a device follow a new log. @param {Device} device */
+const restored = (device) => device.data.commit([{ table: "self", key: "log", row: { era: device.data.era + 1, head: 0 } }]);
+
+test("after a restore, a lost invitation is replaced, and a device that the backup lacks stays approved", async (t) => {
+  const { node, enter, join } = await setUp(t);
+  const [phone, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
+  const backup = new Map(node.chains);
+  (await join(phone, "laptop")).stop();
+  const chain = node.chains.get("ann");
+  await phone.send("u:bob", "lost");
+  node.messages = [];
+  node.devices.delete("ann/laptop");
+  // A device leaves the chain if two looks in a row miss it.
+  for (const text of ["first restore", "second restore"]) {
+    node.chains = new Map(backup);
+    await restored(phone);
+    await phone.send("u:bob", text);
+    assert.deepEqual(await bob.receive(), [text]);
+    assert.deepEqual(node.chains.get("ann"), chain);
+  }
+});
+
+test("after a restore, a chain that began after the backup replaces the old one again", async (t) => {
+  const { node, enter } = await setUp(t);
+  (await enter("ann", "lost").is("active")).stop();
+  const backup = new Map(node.chains);
+  const phone = await enter("ann", "phone").is("waiting");
+  await phone.seal.beginAnew();
+  const chain = node.chains.get("ann");
+  node.chains = backup;
+  await restored(phone);
+  await phone.send("u:ann", "still mine");
+  assert.deepEqual([phone.seal.device.value.state, node.chains.get("ann")], ["active", chain]);
+});
+
 test("a member whose device was missing gets a message of the group, a later member does not", async (t) => {
   const { node, enter, receive } = await setUp(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
