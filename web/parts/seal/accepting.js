@@ -5,7 +5,7 @@ import { endRow } from "./contents.js";
 import { insist } from "./directory.js";
 import { linesOf } from "./files.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./missing.js";
-import { opened, show, storedRow, unmarked } from "./rows.js";
+import { opened, rowOf, show, storedRow, unmarked } from "./rows.js";
 import { CONTENT_MAX, KEEP_FOR } from "./streams.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
@@ -72,7 +72,7 @@ export class Accepting {
         const row = opened(stored, message) ?? (isOwn ? unmarked(stored, message) : undefined);
         if (row) found.push({ row, isNew: false });
       } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
-        found.push({ row: /** @type {Row} */ (message), isNew: true });
+        found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
         this.#grown.add(message.conv);
       } else {
         // The chat asks for the content when it loads the message.

@@ -14,10 +14,10 @@ import { CONTENT_MAX } from "./streams.js";
  */
 /**
  * Readable message in an answer. Devices of one user also tell each other where it belongs, because the nodes delete old
- * messages.
+ * messages. `restores`: number of restores of the cluster since the message got `seq` and `n`.
  *
  * @typedef {{ mid: string, kind: string, body: string, conv?: Conv, from?: string, at?: number, seq?: number, n?: number,
- *   reply_to?: string, client?: Record<string, any>, ttl_s?: number }} Earlier
+ *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number }} Earlier
  */
 
 /** Kind of a question for messages. */
@@ -102,13 +102,14 @@ export function readAnswer(body) {
 
 /** Returns a message of an answer. Undefined if it is none. @param {unknown} value @returns {Earlier | undefined} */
 export function readEarlier(value) {
-  const { mid, kind, body, conv, from, at, seq, n, reply_to: target, client, ttl_s: ttl } = Object(value);
+  const { mid, kind, body, conv, from, at, seq, n, reply_to: target, client, ttl_s: ttl, restores } = Object(value);
   if (![mid, kind, body].every((text) => typeof text === "string") || !mid || isInternal(kind)) return;
   const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
   if (!isPlaced) return { mid, kind, body };
   return {
     mid, kind, body, conv, from, at, seq, n,
     ...(typeof target === "string" && { reply_to: target }), ...(client && typeof client === "object" && { client }), ...(ttl > 0 && { ttl_s: ttl }),
+    ...(Number.isSafeInteger(restores) && restores > 0 && { restores }),
   };
 }
 

@@ -39,12 +39,22 @@ export const isSame = (a, b) => /** @type {const} */ (["from", "kind", "body", "
  */
 export const unmarked = (row, own) => (isUnencrypted(row) && !isUnencrypted(own) && isSame(row, own) ? { ...row, client: own.client } : undefined);
 
-/** Returns a stored message in the form for other devices of the user. Undefined if they cannot use it. @param {Row} row @param {number} now */
-function earlierOf({ mid, kind, body, conv, from, at, seq, n, reply_to, client, ttl_s, erased, change, refusal }, now) {
+/**
+ * Returns a stored message in the form for other devices of the user. Undefined if they cannot use it.
+ *
+ * @param {Row} row @param {number} now @param {number} [present] Era of the present log.
+ */
+function earlierOf({ mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal }, now, present = 0) {
   const isOver = at + (ttl_s ?? Infinity) * 1_000 <= now;
   // Settings of conversations are not encrypted, so each device has them.
   if (!mid || !kind || body === undefined || n === undefined || erased || change || refusal || isOver || kind === ".state" || isInternal(kind)) return;
-  return /** @type {Earlier} */ ({ mid, kind, body, conv, from, at, seq, n, reply_to, client, ttl_s });
+  return /** @type {Earlier} */ ({ mid, kind, body, conv, from, at, seq, n, reply_to, client, ttl_s, restores: present - era || undefined });
+}
+
+/** Returns the row for a message from another device of the user. @param {Earlier} message @param {number} [present] Era of the present log. */
+export function rowOf({ restores = 0, ...row }, present = 0) {
+  const era = present - restores;
+  return /** @type {Row} */ (era ? { ...row, era } : row);
 }
 
 /**
@@ -53,7 +63,7 @@ function earlierOf({ mid, kind, body, conv, from, at, seq, n, reply_to, client, 
  * @param {Client} chat @param {number} now @returns {AsyncGenerator<Earlier[]>}
  */
 export async function* readable({ data }, now) {
-  const earlier = (/** @type {Row[]} */ rows) => rows.flatMap((row) => earlierOf(row, now) ?? []);
+  const earlier = (/** @type {Row[]} */ rows) => rows.flatMap((row) => earlierOf(row, now, data.era) ?? []);
   // The newest message of a conversation can be in the list alone.
   yield earlier([...data.tables.talks.values()].flatMap(({ last }) => last ?? []));
   for (const [table, keyOf] of /** @type {const} */ ([["messages", placeIn], ["notes", noteIn]])) {

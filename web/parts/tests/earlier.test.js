@@ -29,6 +29,9 @@ async function answersOf(device, other, receive) {
   await receive();
 }
 
+/** Lets a device follow a new log. @param {Device} device */
+const restored = (device) => device.data.commit([{ table: "self", key: "log", row: { era: device.data.era + 1, head: 0 } }]);
+
 test("a new device gets the stored messages of another one, also those that no node has", async (t) => {
   const { enter, join, receive } = await setUp(t);
   const phone = await enter("ann", "phone").is("active");
@@ -41,15 +44,17 @@ test("a new device gets the stored messages of another one, also those that no n
     { table: "messages", key: ["u:bob", "01HV0000000000000000000009"], row: old }, { table: "notes", key: ["u:bob", old.mid, reaction.mid], row: reaction },
     { table: "messages", key: ["u:bob", "01HV0000020000000000000011"], row: gone },
   ]);
+  await restored(phone);
   const laptop = await join(phone, "laptop");
   await eventually(async () => {
     await receive();
     return laptop.seal.earlier.value.state === "done";
   });
   const stored = await laptop.data.store?.read("messages", { from: "", to: "\uffff" });
-  assert.deepEqual(stored, [old, timer]);
+  // Their numbers are from before a restore, and must not meet those of the present log.
+  assert.deepEqual(stored, [old, timer].map((row) => ({ ...row, era: -1 })));
   assert.equal(laptop.data.talk("u:bob").timer?.ttl_s, 60);
-  assert.deepEqual(await laptop.data.store?.read("notes", { from: "", to: "\uffff" }), [reaction]);
+  assert.deepEqual(await laptop.data.store?.read("notes", { from: "", to: "\uffff" }), [{ ...reaction, era: -1 }]);
   assert.equal(laptop.data.talk("u:bob").last?.body, "last year");
 });
 
@@ -98,9 +103,6 @@ test("a sender can agree with new keys, and keep the earlier messages back", asy
   await ann.send("u:bob", "for the tablet");
   assert.deepEqual(await tablet.receive(), ["for the tablet"]);
 });
-
-/** Lets a device follow a new log. @param {Device} device */
-const restored = (device) => device.data.commit([{ table: "self", key: "log", row: { era: device.data.era + 1, head: 0 } }]);
 
 test("after a restore, a lost invitation is replaced, and a device that the backup lacks stays approved", async (t) => {
   const { node, enter, join } = await setUp(t);
