@@ -17,6 +17,7 @@ const EVENTS: [(Method, &str, &str); 24] = [
     (Method::POST, "/v1/token", "new_token"),
     (Method::POST, "/v1/password", "new_password"),
     (Method::POST, "/v1/logout", "logout"),
+    (Method::POST, "/v1/logout/others", "logout"),
     (Method::DELETE, "/v1/devices/{device}", "remove_device"),
     (Method::GET, "/v1/export", "export"),
     (Method::DELETE, "/v1/account", "delete_account"),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actors::ids::DeviceId;
+use actors::ids::{DeviceId, UserId};
 use actors::message::access::Revocation;
 use actors::message::{DeviceInfo, Refusal};
 use actors::packet::{Answer, Question};
@@ -90,8 +90,8 @@ pub(super) async fn list(
 /// Removes a device of the caller.
 ///
 /// Revokes the access tokens that only this device uses, and closes its WebSocket with code 4304.
-/// The device can connect again after a new login. Fails with 404 `not_found` for an unknown device;
-/// a repeated request gets this answer, too.
+/// A connected device then deletes its messages and keys. The device can connect again after a new
+/// login. Fails with 404 `not_found` for an unknown device; a repeated request gets this answer, too.
 #[utoipa::path(
     delete,
     path = "/v1/devices/{device}",
@@ -124,7 +124,7 @@ pub(super) async fn remove(
 /// Revokes the access token of this request, or all tokens of the user.
 ///
 /// All tokens that were renewed after the same login are revoked together. Their WebSockets close
-/// with code 4304. A repeated request gets 401 `unauthenticated`, because the token is revoked.
+/// with code 4303. A repeated request gets 401 `unauthenticated`, because the token is revoked.
 #[utoipa::path(
     post,
     path = "/v1/logout",
@@ -144,10 +144,34 @@ pub(super) async fn log_out(
         true => Revocation::All { except: None },
         false => Revocation::Login(caller.grant.login),
     };
+    revoke(&rest, &caller.user, revocation).await
+}
+
+/// Revokes all access tokens of the user, except those of this login.
+///
+/// The WebSockets of the revoked tokens close with code 4303. The devices stay in the list of
+/// devices, keep their messages, and can connect again after a new login.
+#[utoipa::path(
+    post,
+    path = "/v1/logout/others",
+    operation_id = "logout_others",
+    tag = "accounts",
+    responses((status = 204, description = "The tokens of all other logins are revoked.")),
+)]
+pub(super) async fn log_out_others(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<Response, Problem> {
+    let _permit = rest.take_permit()?;
+    let caller = rest.caller(request.headers()).await?;
+    revoke(&rest, &caller.user, Revocation::All { except: Some(caller.grant.login) }).await
+}
+
+async fn revoke(rest: &Rest, user: &UserId, revocation: Revocation) -> Result<Response, Problem> {
     // A user with a token from an operator may have no mailbox yet.
-    rest.backend.ask(&caller.user, Question::Open, rest.timeout).await?;
-    let revoked = rest.backend.ask(&caller.user, Question::Revoke(revocation), rest.timeout).await;
-    rest.access.forget(&caller.user);
+    rest.backend.ask(user, Question::Open, rest.timeout).await?;
+    let revoked = rest.backend.ask(user, Question::Revoke(revocation), rest.timeout).await;
+    rest.access.forget(user);
     revoked?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -271,6 +271,7 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(accounts::renew))
         .routes(routes!(accounts::password))
         .routes(routes!(devices::log_out))
+        .routes(routes!(devices::log_out_others))
         .routes(routes!(devices::list, keys::append))
         .routes(routes!(devices::remove))
         .routes(routes!(messages::send, history::search))

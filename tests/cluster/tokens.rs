@@ -75,6 +75,21 @@ async fn a_thief_is_locked_out_by_a_new_password() {
 }
 
 #[tokio::test]
+async fn a_logout_of_the_others_keeps_this_login_and_removes_no_device() {
+    let cluster = shared().await;
+    let (urls, bob) = (cluster.urls(), cluster.user("bob").await);
+    let mut phone = Socket::login(&urls[1], &bob.token, "phone").await;
+    let mine = login(&urls[0], &bob.name, PASSWORD, json!({"device": "laptop"})).await;
+    let mut laptop = Socket::login(&urls[2], &mine, "laptop").await;
+    rookery::client::http::logout_others(&urls[0], &mine).await.unwrap();
+    let answered = Instant::now();
+    assert_eq!(phone.expect_close().await, 4303);
+    is_refused_everywhere(&urls, &bob.token, "phone", answered).await;
+    let list = laptop.request("device.list", json!({})).await.expect("the own login stays");
+    assert_eq!(list["devices"].as_array().map(Vec::len), Some(2));
+}
+
+#[tokio::test]
 async fn a_removed_device_needs_a_new_login() {
     let cluster = shared().await;
     let (urls, bob) = (cluster.urls(), cluster.user("bob").await);

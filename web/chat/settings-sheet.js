@@ -27,6 +27,9 @@ const AUDIENCES = [
   ["nobody", "Nobody", "You then cannot see it of others either"],
 ];
 
+/** End of the questions about a logout that deletes nothing. */
+const KEPT = "They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.";
+
 export class SettingsSheet extends LiveElement {
   /** @type {import("../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
@@ -65,9 +68,7 @@ export class SettingsSheet extends LiveElement {
         entry("key", "Account", "", () => this.#account())),
       el("section", { class: "card" }, el("h3", { text: "Appearance" }), this.#appearance()),
       el("section", { class: "card" }, entry("person", "Another account", "in this window",
-        () => this.#anotherAccount()), el("button", {
-        type: "button", class: "item danger", "data-for": "leave", onclick: () => void this.#signOut(),
-      }, icon("leave"), el("span", { class: "item-text" }, el("b", { text: "Log out" })))));
+        () => this.#anotherAccount()), leaving("Log out", () => void this.#signOut())));
   }
 
   /**
@@ -160,20 +161,11 @@ export class SettingsSheet extends LiveElement {
         device.current ? null : el("button", {
           type: "button", class: "button small danger", text: "Log out",
             "aria-label": `Log out ${device.label || device.device}`,
-          onclick: async () => {
-            await attempt(async () => {
-              await this.chat.removeDevice(device.device);
-              await encryption.value?.remove(device.device);
-            });
-            // This device may have waited for the place.
-            if (this.chat.link.value.state === "connecting") this.chat.reconnect();
-            await show();
-          },
+          onclick: () => void this.#remove(device).then(show),
         }))),
-      devices.length > 1 ? el("div", { class: "inset" }, el("button", {
-        type: "button", class: "button danger", text: "Log out on all devices",
-          onclick: () => void this.#signOutEverywhere(),
-      })) : null,
+      devices.length > 1 ? el("section", { class: "card" },
+        leaving("Log out all other devices", () => void this.#signOutOthers().then(show)),
+        leaving("Log out on all devices", () => void this.#signOutEverywhere())) : null,
       el("p", { class: "note padded", text: "You can use up to 8 devices." }));
     };
     this.#page("Devices", Object.assign(new DeviceApproval(), { chat: this.chat }), page);
@@ -186,6 +178,20 @@ export class SettingsSheet extends LiveElement {
       if (state === "live" && before !== state && page.isConnected) void show();
       before = state;
     });
+  }
+
+  /** Removes another device, after a warning. @param {import("../client/rookery.js").Device} device */
+  async #remove({ device, label }) {
+    const text = "If it is online, it deletes its messages and keys. Messages that only it has are then lost. "
+      + "It needs your password and your approval to read new ones.";
+    const choices = [{ value: "out", label: "Log out", danger: true }];
+    if (!await ask({ title: `Log out ${label || device}?`, text, choices })) return;
+    await attempt(async () => {
+      await this.chat.removeDevice(device);
+      await encryption.value?.remove(device);
+    });
+    // This device may have waited for the place.
+    if (this.chat.link.value.state === "connecting") this.chat.reconnect();
   }
 
   #account() {
@@ -226,7 +232,8 @@ export class SettingsSheet extends LiveElement {
     const name = el("input", { autocomplete: "off", autocapitalize: "none", "aria-label": "Your user name" });
     const answer = await ask({
       title: "Delete your account?",
-      text: `You leave all groups, and nobody can write to you any more. This cannot be undone. Enter “${user}” to go on.`,
+      text: "Your messages are deleted from the server and from your devices. You leave all groups, and nobody can write to you "
+        + `any more. This cannot be undone. Enter “${user}” to go on.`,
       content: el("div", { class: "field" }, name),
       ready: () => name.value.trim() === user,
       choices: [{ value: "delete", label: "Delete for ever", danger: true }],
@@ -262,8 +269,10 @@ export class SettingsSheet extends LiveElement {
   async #signOut() {
     const choices = [{ value: "out", label: "Log out", danger: true }];
     const isLast = encryption.value?.device.value.state === "active" && (await this.chat.devices().catch(() => [])).length === 1;
-    const text = isLast ? "This is your only device, so you lose your encrypted messages. To keep a chat, export it first."
-      : "Your messages are deleted from this device. They stay on your other devices.";
+    // A device in the list can be lost, or lack messages.
+    const loss = isLast ? "This is your only device, so you lose your encrypted messages."
+      : "You lose each encrypted message that no other device of yours has.";
+    const text = `Your messages and keys are deleted from this device. ${loss} To keep a chat, export it first.`;
     if (!await ask({ title: "Log out?", text, choices })) return;
     try {
       await this.chat.signOut();
@@ -277,12 +286,18 @@ export class SettingsSheet extends LiveElement {
     closeSheet(this);
   }
 
+  async #signOutOthers() {
+    const choices = [{ value: "out", label: "Log out others", danger: true }];
+    const text = `All other devices must sign in again with your password. ${KEPT}`;
+    if (!await ask({ title: "Log out all other devices?", text, choices })) return;
+    if (await attempt(() => this.chat.logoutOthers())) toast("All other devices are logged out.");
+  }
+
   async #signOutEverywhere() {
     const choices = [{ value: "out", label: "Log out everywhere", danger: true }];
-    const text = "All devices, also this one, must sign in again with your password.";
+    const text = `All devices, also this one, must sign in again with your password. ${KEPT}`;
     if (!await ask({ title: "Log out on all devices?", text, choices })) return;
-    if (!await attempt(() => this.chat.logoutEverywhere())) return;
-    forgetInvites();
+    if (!await attempt(() => this.chat.logoutEverywhere({ keepData: true }))) return;
     closeSheet(this);
   }
 }
@@ -313,6 +328,12 @@ function entry(image, label, text, run) {
   return el("button", { type: "button", class: "item", "data-for": label, onclick: run }, icon(image),
     el("span", { class: "item-text" }, el("b", { text: label })), el("small", { class: "value", text }),
       icon("forward"));
+}
+
+/** Returns an entry that logs out. @param {string} label @param {() => void} run */
+function leaving(label, run) {
+  return el("button", { type: "button", class: "item danger", "data-for": label, onclick: run }, icon("leave"),
+    el("span", { class: "item-text" }, el("b", { text: label })));
 }
 
 /**

@@ -57,7 +57,8 @@ browserTest("the ninth device is told to log out another one, and then connects"
     await ninth.goto(visit.url);
     await signIn(ninth, user);
     await ninth.getByRole("button", { name: "Log one out" }).click();
-    await ninth.getByRole("dialog").getByRole("button", { name: /^Log out (?!on)/ }).first().click();
+    await ninth.getByRole("dialog").getByRole("button", { name: /^Log out (?!on|all)/ }).first().click();
+    await ninth.getByRole("dialog", { name: /^Log out .+\?$/ }).getByRole("button", { name: "Log out" }).click();
     await ninth.getByRole("button", { name: "Log one out" }).waitFor({ state: "detached" });
     await ninth.getByRole("button", { name: "Back", exact: true }).click();
     await ninth.getByRole("button", { name: "Close" }).click();
