@@ -27,7 +27,9 @@ const HELP: &[&str] = &[
     "/leave                             leave the group",
     "/block NAME · /unblock NAME        block a user, or remove the block",
     "/blocked                           list blocked users",
-    "/devices · /logout DEVICE          list your devices, or log one out",
+    "/devices                           list your devices",
+    "/logout DEVICE                     remove a device; a browser then deletes its messages",
+    "/logout-others                     log out all other devices; they keep their messages",
     "/trust DEVICE DIGITS               let another device of yours read new messages",
     "/verify NAME · /verify NAME same   show your safety number with a user, or confirm it",
     "/name TEXT                         set the name that other users see",
@@ -66,6 +68,7 @@ pub(super) enum Command {
     Blocked,
     Devices,
     Logout(String),
+    LogoutOthers,
     Trust(String, String),
     Verify(String, bool),
     Name(String),
@@ -136,6 +139,7 @@ fn command(name: &str, rest: &str) -> Option<Command> {
         "blocked" => Command::Blocked,
         "devices" => Command::Devices,
         "logout" => Command::Logout(one()?),
+        "logout-others" => Command::LogoutOthers,
         "trust" => {
             let (device, digits) = rest.split_once(' ')?;
             Command::Trust(device.to_owned(), digits.to_owned())
@@ -253,6 +257,7 @@ impl Chat {
             | Command::Blocked
             | Command::Devices
             | Command::Logout(_)
+            | Command::LogoutOthers
             | Command::Trust(..)
             | Command::Verify(..)
             | Command::Name(_) => {
@@ -394,7 +399,7 @@ async fn in_group(client: &Client, group: &str, command: Command) -> Result<Outc
         Command::Join(_) => {}
         Command::Block(_) | Command::Unblock(_) | Command::Blocked | Command::Name(_) => {}
         Command::Devices | Command::Logout(_) | Command::Trust(..) | Command::Verify(..) => {}
-        Command::Delete | Command::Vanish(..) => {}
+        Command::LogoutOthers | Command::Delete | Command::Vanish(..) => {}
         Command::File(_) | Command::Save(_) | Command::Cancel => {}
     }
     Ok(Outcome::Done)
@@ -438,6 +443,10 @@ async fn of_account(
             }
             client.remove_device(&device).await?;
             format!("{device} is logged out")
+        }
+        Command::LogoutOthers => {
+            client.logout_others().await?;
+            "all other devices are logged out".to_owned()
         }
         Command::Name(name) => {
             let profile = Profile { name: Some(name), ..Profile::default() };

@@ -1,6 +1,6 @@
 //! Conversation: messages with a user or a group, and their delivery state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_client::encryption::Next;
 use rookery_client::said::conversation_id;
@@ -53,6 +53,10 @@ pub(super) struct Conversation {
     pub(super) missed: Vec<String>,
     /// Index in `items` of each message, by its id.
     pub(super) mids: BTreeMap<String, usize>,
+    /// Time and `seq` of each change of the group that was shown.
+    pub(super) changes: BTreeSet<(u64, u64)>,
+    /// Whether the cluster has a new log, which repeats messages of `items`.
+    pub(super) is_restored: bool,
     /// Files of the messages, in their order.
     pub(super) files: Vec<Shared>,
 }
@@ -81,6 +85,8 @@ impl Conversation {
             delayed: None,
             missed: Vec::new(),
             mids: BTreeMap::new(),
+            changes: BTreeSet::new(),
+            is_restored: false,
             files: Vec::new(),
         }
     }

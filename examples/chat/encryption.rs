@@ -264,8 +264,13 @@ pub(super) async fn verify(
         return Ok(format!("{user} is verified: you will be asked if the keys change"));
     }
     let state = if contact.verified { " (verified)" } else { "" };
+    let effect = match contact.new_keys {
+        true => ". Your messages of the last 30 days are then sent again for the new keys",
+        false => "",
+    };
     Ok(format!(
-        "safety number with {user}{state}: {}. If {user} sees the same one, type /verify {user} same",
+        "safety number with {user}{state}: {}. If {user} sees the same one, type /verify {user} same\
+         {effect}",
         contact.number
     ))
 }

@@ -16,6 +16,7 @@ mod erasing;
 mod files;
 mod lines;
 mod paths;
+mod restore;
 mod screen;
 mod watching;
 
@@ -263,6 +264,9 @@ impl Chat {
 
     /// Handles an event. Returns the line to print in pipe mode.
     fn heard(&mut self, event: Event) -> Option<String> {
+        if self.is_repeated(&event) {
+            return None;
+        }
         match event {
             Event::Connected { node, .. } => {
                 self.backlog = Backlog::Arriving;
@@ -310,9 +314,7 @@ impl Chat {
                 let text = format!("a message cannot be shown: {why}");
                 Some(self.conversation.note(text))
             }
-            Event::Fresh { .. } => self.now(
-                "older messages are not shown: the node has replaced or shortened the log".into(),
-            ),
+            Event::Fresh { reason, .. } => Some(self.lost_position(&reason)),
             Event::Presence(presence) => {
                 let conv = format!("u:{}", presence.user);
                 self.of(&conv).seen(presence.online, presence.last_seen_ms);
