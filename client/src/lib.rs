@@ -25,6 +25,7 @@
 //! | `nodes`, `reconnect` | addresses of nodes, wait times |
 //! | [`protocol`], [`frames`] | requests, replies and events, and their encoding |
 //! | `events` | events for the application |
+//! | `timers` | time after which the messages of each conversation disappear |
 //! | [`media`] | encrypted photos, videos and other files |
 //! | `encryption` | end-to-end encryption, with the feature of the same name |
 
@@ -51,6 +52,7 @@ mod rules;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod timers;
 mod watermarks;
 
 pub use connection::{Connection, Happened};
@@ -67,6 +69,7 @@ pub use protocol::{
 pub use protocol::{LastSeen, Profile};
 pub use reconnect::{After, Backoff, after};
 pub use rules::{Acks, Effect, Rules, Settings};
+pub use timers::Timers;
 pub use watermarks::Marks;
 
 /// Another name for [`protocol`].
