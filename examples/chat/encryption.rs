@@ -29,7 +29,10 @@ pub(super) fn start(
     arguments: &Arguments,
     moments: &mpsc::Sender<Moment>,
 ) -> anyhow::Result<Encryption> {
-    let path = path_of(arguments)?;
+    let path = path_of(arguments, "keys")?;
+    path.parent().map(std::fs::create_dir_all).transpose().with_context(|| {
+        format!("cannot create the folder of {}: choose another --keys", path.display())
+    })?;
     let (user, device) = (&arguments.user, &arguments.device);
     let (encryption, mut notices) = Encryption::start(client, &path, user, device)?;
     let moments = moments.clone();
@@ -43,8 +46,8 @@ pub(super) fn start(
     Ok(encryption)
 }
 
-/// Returns the file with the keys: one for each server, user and device.
-fn path_of(arguments: &Arguments) -> anyhow::Result<PathBuf> {
+/// Returns a file of this device: one for each server, user, device and extension.
+pub(super) fn path_of(arguments: &Arguments, extension: &str) -> anyhow::Result<PathBuf> {
     let folder = match (&arguments.keys, std::env::var_os("XDG_DATA_HOME")) {
         (Some(folder), _) => folder.clone(),
         (None, Some(folder)) => PathBuf::from(folder).join("rookery"),
@@ -55,10 +58,7 @@ fn path_of(arguments: &Arguments) -> anyhow::Result<PathBuf> {
     };
     let address = arguments.urls.first().and_then(|url| http::host_of(url)).unwrap_or_default();
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    let folder = folder.join(host);
-    std::fs::create_dir_all(&folder)
-        .with_context(|| format!("cannot create {}: choose another --keys", folder.display()))?;
-    Ok(folder.join(format!("{}.{}.keys", arguments.user, arguments.device)))
+    Ok(folder.join(host).join(format!("{}.{}.{extension}", arguments.user, arguments.device)))
 }
 
 /// Reads events until the client stops. Acknowledges each one after its content is stored.
@@ -97,6 +97,9 @@ async fn opened(encryption: &Encryption, event: Event) -> Option<Event> {
     };
     match protection {
         Protection::Encrypted | Protection::None => {}
+        // Notes between the devices of a user are never encrypted.
+        Protection::Missing if kind == ".state" => {}
+        // With the mark, a timer is no JSON, and so changes nothing.
         Protection::Missing => *body = marked(kind, body),
         Protection::Unreadable(reason) => {
             "text".clone_into(kind);

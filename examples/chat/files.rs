@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rookery_client::media::{Attachment, KIND, MediaError, Phase, Status, Transfer};
-use rookery_client::{Accepted, Client, Fault};
+use rookery_client::{Accepted, Client, Fault, Letter};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -149,10 +149,11 @@ impl Chat {
         let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
         let (line, shown) = self.line_for(&name, "sending", moments);
         let (client, encryption) = (client.clone(), self.encryption.clone());
+        let ttl_s = self.timers.ttl_s(&line.conv);
         self.transfer(line.clone(), async move |cancel: watch::Receiver<()>| {
             let upload = client.media().upload(path);
             let file = line.follow(upload, cancel).await?;
-            let letter = client.letter(&line.conv, KIND, &file.body());
+            let letter = Letter { ttl_s, ..client.letter(&line.conv, KIND, &file.body()) };
             let accepted = post(&client, encryption, letter).await;
             Ok(Moved::Sent(Box::new(file), accepted.map_err(|fault: Fault| fault.to_string())?))
         });

@@ -18,6 +18,7 @@ mod lines;
 mod paths;
 mod restore;
 mod screen;
+mod timers;
 mod watching;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,6 +41,7 @@ use self::commands::{Outcome, learn_titles};
 use self::conversation::{Conversation, Fate, Item, conversation_of};
 use self::erasing::DELETED;
 use self::files::Transfers;
+use self::timers::StoredTimers;
 use self::watching::Watch;
 
 /// Terminal chat. Type /help in it to list all commands.
@@ -119,6 +121,7 @@ struct Chat {
     /// Number of commands that a node has not answered.
     asking: usize,
     transfers: Transfers,
+    timers: StoredTimers,
     /// Newly created groups without any event. A node lists a group only after its first event.
     coming: BTreeSet<String>,
     /// Conversations of the last list of groups, in its order.
@@ -164,6 +167,7 @@ async fn conversation(arguments: Arguments, offset: UtcOffset) -> anyhow::Result
     options.device.clone_from(&arguments.device);
     // An event is acknowledged after its content is stored. So a crash loses no message.
     options.acks = Acks::Manual;
+    let timers = StoredTimers::open(encryption::path_of(&arguments, "timers")?)?;
     let (client, events) = Client::connect(options);
     let (moments, mut inbox) = mpsc::channel(1_024);
     let encryption = match arguments.unencrypted {
@@ -171,7 +175,7 @@ async fn conversation(arguments: Arguments, offset: UtcOffset) -> anyhow::Result
         false => Some(encryption::start(&client, &arguments, &moments)?),
     };
     tokio::spawn(encryption::listen(client.clone(), encryption.clone(), events, moments.clone()));
-    let mut chat = Chat { encryption, ..Chat::new(arguments, offset) };
+    let mut chat = Chat { encryption, timers, ..Chat::new(arguments, offset) };
     chat.arguments.plain |= !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal();
     if !chat.arguments.plain {
         screen::run(chat, &client, &moments, &mut inbox).await
@@ -196,6 +200,7 @@ impl Chat {
             offset,
             asking: 0,
             transfers: Transfers::default(),
+            timers: StoredTimers::default(),
             coming: BTreeSet::new(),
             listed: Vec::new(),
             backlog: Backlog::Arriving,
@@ -231,7 +236,7 @@ impl Chat {
         None
     }
 
-    /// Sends a message. With `ttl_s`, it disappears after so many seconds.
+    /// Sends a message. `ttl_s` replaces the timer of the conversation.
     fn send(
         &mut self,
         (body, ttl_s): (&str, Option<u32>),
@@ -239,6 +244,7 @@ impl Chat {
         moments: &mpsc::Sender<Moment>,
     ) -> usize {
         let conv = self.conversation.conv.clone();
+        let ttl_s = ttl_s.or(self.timers.ttl_s(&conv));
         let letter = Letter { ttl_s, ..client.letter(&conv, "text", body) };
         let accepted = encryption::post(client, self.encryption.clone(), letter);
         let at = crate::clock::wall_ms();
@@ -268,6 +274,7 @@ impl Chat {
             return None;
         }
         match event {
+            _ if timers::is_setting(&event) => self.follow_timer(&event),
             Event::Connected { node, .. } => {
                 self.backlog = Backlog::Arriving;
                 self.now(format!("connected to {node}"))
