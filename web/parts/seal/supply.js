@@ -57,8 +57,8 @@ export class Supply {
     if (!isKept || !nextLast) {
       nextLast = await this.#create(now, { isLast: true });
       nextLong = takesLong ? await this.#create(now, { isLast: true, isLong: true }) : undefined;
-      // Messages can still arrive that were encrypted with the old ones.
-      const old = reusable.map((row) => ({ ...row, since: 0, until: Math.min(row.until, now + KEEP_FOR) }));
+      // Messages can still arrive that were encrypted with the old ones. Expired ones may be deleted at this moment.
+      const old = reusable.filter(({ until }) => until > now).map((row) => ({ ...row, since: 0, until: Math.min(row.until, now + KEEP_FOR) }));
       rows.push(nextLast, ...nextLong ? [nextLong] : [], ...old);
     }
     await this.#vault.write(rows.map((row) => ({ table: "packages", key: row.ref, row })));

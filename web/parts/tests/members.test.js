@@ -11,7 +11,7 @@ import { openSeal } from "../seal/seal.js";
 /** @import { Chat, Conv, Store } from "../../client/rookery.js" */
 /** @import { Row } from "../../client/kinds.js" */
 
-const SEEDS = Number(process.env.SEEDS ?? 1);
+const SEEDS = Number(process.env.SEEDS ?? 2);
 const STEPS = 16;
 const ALL = { from: "", to: "\uffff" };
 
