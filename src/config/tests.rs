@@ -16,6 +16,11 @@ fn example(from: &str, to: &str) -> String {
     EXAMPLE.replacen(from, to, 1)
 }
 
+/// Returns a configuration without the published secrets, which addresses off loopback forbid.
+fn with_own_secrets(text: &str) -> String {
+    text.replace("change-me", "own-value")
+}
+
 /// Returns the line, from 1, in which `part` begins.
 fn line_of(text: &str, part: &str) -> usize {
     let offset = text.find(part).unwrap();
@@ -40,7 +45,7 @@ fn check(from: &str, to: &str, key: &str, says: &str) {
 fn the_configuration_for_kubernetes_is_valid() {
     let text = include_str!("../../packaging/kubernetes.toml");
     assert!(Config::parse("kubernetes.toml", text).is_err(), "its secrets are published");
-    let text = text.replace("change-me", "own-value");
+    let text = with_own_secrets(text);
     assert_eq!(Config::parse("kubernetes.toml", &text).unwrap().nodes.len(), 3);
 }
 
@@ -279,7 +284,7 @@ fn a_node_that_listens_everywhere_must_say_how_it_is_reached() {
 fn the_url_of_a_node_may_be_an_ipv6_address_without_a_port() {
     let url = "url = \"http://127.0.0.1:8080\"";
     for good in ["https://[::1]", "https://[2001:db8::7]", "https://[2001:db8::7]:8443/chat"] {
-        let text = example(url, &format!("url = \"{good}\""));
+        let text = with_own_secrets(&example(url, &format!("url = \"{good}\"")));
         let config = Config::parse("my.toml", &text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(config.nodes[0].url, good);
     }
@@ -436,7 +441,7 @@ fn the_disabled_issuer_of_the_example_is_valid() {
     let text = example("[mailbox]", &issuer(address));
     let bare = Config::parse("my.toml", &text).unwrap();
     let warned: Vec<_> = bare.warnings.iter().map(|warning| warning.key.as_str()).collect();
-    assert_eq!(warned, ["cluster.cookie", "auth.token_secret", "auth.issuer"]);
+    assert_eq!(warned, ["auth.issuer", "cluster.cookie", "auth.token_secret"]);
     let bare = bare.auth.issuer.unwrap();
     assert_eq!(full.leeway, bare.leeway);
     assert_eq!(full.reload_every(), Duration::from_secs(30));
@@ -650,7 +655,7 @@ fn a_push_service_has_an_address_a_secret_and_spans() {
 #[test]
 fn browsers_are_notified_through_public_hosts() {
     let with = |push: &str| format!("{EXAMPLE}\n[push]\n{push}\n");
-    let parsed = |text: &str| Config::parse("my.toml", text).unwrap_or_else(|e| panic!("{e}"));
+    let parsed = |text: &str| Config::parse("my.toml", &with_own_secrets(text)).unwrap();
     assert!(!parsed(EXAMPLE).notifies_browsers());
     assert!(parsed(&example("chat = false", "chat = true")).notifies_browsers());
     assert!(parsed(&with("web = true")).notifies_browsers());
