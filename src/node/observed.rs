@@ -1,5 +1,6 @@
 //! Cluster status: state of the cluster as known to this node, for the admin API and metrics.
 
+mod empty_disks;
 mod files;
 mod gauges;
 mod lasting;
@@ -194,7 +195,7 @@ impl View {
             url: node.contact.url.clone(),
             admin_url: node.contact.admin_url.clone(),
             state: NodeState::Down,
-            empty: self.router.emptied().contains(&id),
+            empty: false,
             pid: None,
             version: None,
             leads: 0,
@@ -286,11 +287,8 @@ impl View {
         let voting =
             health.into_iter().flat_map(|health| health.replicas.iter().map(|(node, _)| node));
         let nodes = placed.iter().chain(voting.filter(|node| !placed.contains(node)));
-        let emptied = self.router.emptied();
         let replica = |node: &NodeId| {
             let known = health.and_then(|h| h.replicas.iter().find(|(known, _)| known == node));
-            // The leader still knows the progress of a replica whose disk is lost.
-            let known = known.filter(|_| !emptied.contains(node));
             let applied = known.filter(|_| self.router.is_up(*node)).map(|(_, matched)| *matched);
             // The leader reports progress only for voting replicas.
             let joining = health.is_some() && known.is_none();
@@ -345,6 +343,7 @@ impl Observed for View {
             time: clock::wall().0,
         };
         self.add_metrics(&map, &mut view);
+        self.mark_empty_disks(&map, &mut view);
         view.files = self.files(&map, &view.nodes);
         view.missing = admin::missing(&view);
         lock(&self.lasting).add_to(&mut view);

@@ -211,6 +211,16 @@ async fn a_dead_node_is_replaced_and_refused_when_it_returns() {
     cluster.node_ready("d").await;
     let mut phone = Socket::login(&cluster.url("d"), &bob.token, "phone").await;
     assert_eq!(phone.event("message").await["d"]["body"], "before");
+
+    // Two nodes lose their disks, and the map with them.
+    cluster.kill9_all();
+    for name in ["b", "d"] {
+        fs::remove_dir_all(cluster.data(name)).unwrap();
+    }
+    ["a", "b"].into_iter().for_each(|name| start(&cluster, name, "abd"));
+    let status = format!("status --url {}", cluster.admin_url("a"));
+    let text = answers(&cluster, &status, 1, "check the empty disk of node b").await;
+    assert!(text.contains("Lost majority") && !text.contains("order of the"), "{text}");
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ export interface Cluster {
   shards: Shard[];
   level?: { current: number; next?: number; waits_for?: string[] };
   missing?: Missing[];
+  files?: { copies?: number; stored?: number };
   time: number;
 }
 

@@ -16,11 +16,12 @@ const sentence = (text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}${/[.
  *
  * @param {Cluster} cluster
  */
-function tolerance({ nodes, shards }) {
+function tolerance({ nodes, shards, files }) {
   const copies = Math.min(...shards.map(({ replicas }) => replicas.length));
   const spare = Math.floor((copies - 1) / 2);
   const storage = copies > 1 ? `Each message is stored on ${copies} nodes.` : "Each message is stored on one node.";
   if (spare === 0) return `${storage} No node may fail.`;
+  if (files?.copies === 1 && files.stored) return `${storage} Each photo and file is on one node, and is lost with its disk.`;
   return `${storage} ${spare === 1 ? "One node" : `${spare} nodes`} of ${nodes.length} may fail at any time.`;
 }
 
