@@ -6,6 +6,7 @@ use std::time::Duration;
 use rookery_e2ee::ApproveError;
 
 use super::{Approval, Contact, Encryption, Notice, REQUEST, Shared, refused};
+use crate::clock;
 use crate::protocol::{Fault, Letter};
 
 /// Time between checks of an active device.
@@ -53,8 +54,10 @@ impl Shared {
     /// `requested` is the newest request.
     async fn register(&self, requested: &mut Option<String>) -> Result<Approval, Fault> {
         // A wrong clock must delete no key.
-        self.read_clock().await;
-        self.erase(|rules| rules.delete_old(self.now()))?;
+        if self.read_clock().await {
+            self.erase(|rules| rules.delete_old(self.now()))?;
+        }
+        self.change(|rules| rules.retire_groups(clock::since_epoch()))?;
         let (user, device) = {
             let store = self.lock();
             (store.rules().user().to_owned(), store.rules().device().to_owned())

@@ -219,12 +219,15 @@ impl Shared {
         self.directory.clock.now()
     }
 
-    /// Asks a node for the cluster's time. Waits while none can be reached.
-    async fn read_clock(&self) {
+    /// Asks a node for the cluster's time. Waits while none can be reached. Returns false after a
+    /// refusal.
+    async fn read_clock(&self) -> bool {
         let device = self.lock().rules().device().to_owned();
         if let Err(fault) = self.directory.supply(&device).await {
             tracing::debug!(%fault, "time of the cluster not read: the last reading stays");
+            return false;
         }
+        true
     }
 
     async fn wait_until_registered(&self) {

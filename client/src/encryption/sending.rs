@@ -7,6 +7,7 @@ use bytes::Bytes;
 use rookery_e2ee::{Outgoing, Refusal, Sealed};
 
 use super::{Encryption, Shared, refused};
+use crate::clock;
 use crate::media::MediaError;
 use crate::protocol::{Accepted, Fault, Letter, Resume};
 
@@ -63,7 +64,10 @@ impl Shared {
                 body: &letter.body,
                 ttl: letter.ttl_s.map(|seconds| Duration::from_secs(seconds.into())),
             };
-            let sealed = self.change(|rules| rules.seal(&outgoing, self.now()))?;
+            let sealed = self.change(|rules| {
+                rules.retire_groups(clock::since_epoch());
+                rules.seal(&outgoing, self.now())
+            })?;
             if matches!(sealed, Err(Refusal::NoPackages(_))) && attempts < PACKAGE_ATTEMPTS {
                 // A new device uploads its first key packages just after its approval.
                 attempts += 1;

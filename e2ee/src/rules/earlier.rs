@@ -234,7 +234,8 @@ impl Rules {
             self.earlier.contents.remove(incoming.mid);
             let mid = Some(incoming.mid.to_owned());
             let (sent, device, members) = (None, String::new(), None);
-            let kept = Kept { stream, mid, sent, device, kind, body, members, until };
+            let kept =
+                Kept { stream, mid, sent, device, kind, body, members, awaits_place: false, until };
             let opened = super::receiving::content_of(&kept);
             self.messages.insert(digest, Arc::new(kept));
             return opened;

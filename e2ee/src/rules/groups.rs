@@ -35,6 +35,17 @@ impl Rules {
         }
     }
 
+    /// Ends the use of groups that are a week old by the clock of this device, because a node can
+    /// stop the cluster's time. Call it regularly, and before each [`Rules::seal`].
+    pub fn retire_groups(&mut self, device_time: Duration) {
+        for group in self.groups.values_mut().filter(|group| group.replaced_at.is_none()) {
+            let seen_at = *group.seen_at.get_or_insert(device_time);
+            if device_time.abs_diff(seen_at) > GROUP_AGE_MAX {
+                group.made_at = Duration::ZERO;
+            }
+        }
+    }
+
     /// Returns the newest group of a stream, if it still has the right members and keys.
     pub(super) fn usable_group(
         &self,
@@ -56,7 +67,7 @@ impl Rules {
             None => is_left_out(name),
         });
         // A time far in the future comes from a wrong clock.
-        let is_recent = now.abs_diff(group.made_at) <= GROUP_AGE_MAX;
+        let is_recent = !group.made_at.is_zero() && now.abs_diff(group.made_at) <= GROUP_AGE_MAX;
         (has_no_other && has_all && is_recent).then_some(newest)
     }
 
@@ -139,6 +150,7 @@ impl Rules {
             left_out,
             invitation: None,
             made_at: now,
+            seen_at: None,
             replaced_at: None,
         };
         if let Some(welcome) = created.welcome {

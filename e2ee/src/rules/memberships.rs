@@ -38,9 +38,14 @@ impl Rules {
     /// Records the place of an own message among the changes of its group. Users who have joined
     /// before may ask for the message. Call it for the event `sent`, after [`Rules::accepted`] or
     /// [`Rules::open`].
+    ///
+    /// Only the first place counts: a node could otherwise repeat old messages after it has added a
+    /// member.
     pub fn placed(&mut self, conv: &str, mid: &str) {
         let is_it = |kept: &Kept| kept.stream == conv && kept.mid.as_deref() == Some(mid);
-        let Some((digest, kept)) = self.messages.iter().find(|(_, kept)| is_it(kept)) else {
+        let Some((digest, kept)) =
+            self.messages.iter().find(|(_, kept)| kept.awaits_place && is_it(kept))
+        else {
             return;
         };
         let Some(known) = kept.members.as_ref().and_then(|key| self.members.get(key)) else {
@@ -50,12 +55,14 @@ impl Rules {
         let members = self.memberships.iter().filter(|(_, membership)| membership.is_member);
         let joined = members.filter_map(|(key, _)| key.strip_prefix(&prefix));
         let all: BTreeSet<&str> = known.iter().map(String::as_str).chain(joined).collect();
-        if all.len() > known.len() {
-            let (digest, kept) = (digest.clone(), Kept::clone(kept));
-            let all: Vec<String> = all.into_iter().map(str::to_owned).collect();
-            let members = self.keep_members(conv, &all);
-            self.messages.insert(digest, Arc::new(Kept { members, ..kept }));
+        let all: Vec<String> = all.into_iter().map(str::to_owned).collect();
+        let has_grown = all.len() > known.len();
+        let (digest, mut kept) = (digest.clone(), Kept::clone(kept));
+        kept.awaits_place = false;
+        if has_grown {
+            kept.members = self.keep_members(conv, &all);
         }
+        self.messages.insert(digest, Arc::new(kept));
     }
 
     /// Returns whether a message to a group cannot reach a user, because that user or this one has

@@ -147,6 +147,9 @@ struct Group {
     invitation: Option<(String, String)>,
     /// Time of its creation. 0 if the next message must begin a new group.
     made_at: Duration,
+    /// Time of this device at the first call of [`Rules::retire_groups`] with this group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    seen_at: Option<Duration>,
     /// Time since which a newer generation exists.
     replaced_at: Option<Duration>,
 }
@@ -178,6 +181,9 @@ struct Kept {
     /// to groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     members: Option<String>,
+    /// Whether [`Rules::placed`] can still add to `members`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    awaits_place: bool,
     /// Time at which the content is deleted.
     until: Duration,
 }

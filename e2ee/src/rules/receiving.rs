@@ -156,6 +156,7 @@ impl Rules {
             left_out: Default::default(),
             invitation: None,
             made_at: now.min(incoming.at),
+            seen_at: None,
             replaced_at: None,
         };
         self.keep_joined(body, id, group, now);
@@ -223,6 +224,7 @@ impl Rules {
             device: device.clone(),
             kind: kind.clone(),
             body: if is_about_keys(&kind) { String::new() } else { body.clone() },
+            awaits_place: members.is_some(),
             members,
             until: incoming.ttl.map_or(latest, |ttl| latest.min(incoming.at + ttl)),
         };

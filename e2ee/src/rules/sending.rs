@@ -151,6 +151,7 @@ impl Rules {
         self.keep_group(id, Group { secrets, ..group }, now);
         self.encrypted.insert(outgoing.conv.to_owned());
         // This device cannot decrypt its own message.
+        let members = self.keep_members(outgoing.conv, outgoing.members);
         let kept = Kept {
             stream,
             mid: None,
@@ -158,7 +159,8 @@ impl Rules {
             device: self.device.clone(),
             kind: outgoing.kind.to_owned(),
             body: outgoing.body.to_owned(),
-            members: self.keep_members(outgoing.conv, outgoing.members),
+            awaits_place: members.is_some(),
+            members,
             until: now + outgoing.ttl.unwrap_or(KEPT).min(KEPT),
         };
         self.messages.insert(digest(&body), Arc::new(kept));

@@ -112,6 +112,19 @@ fn a_member_who_joins_before_a_message_arrives_gets_it_and_a_later_one_does_not(
     assert!(club.can_read(2, &letter));
 }
 
+#[test]
+fn a_node_that_repeats_an_old_message_gets_it_for_no_later_member() {
+    let mut club = Club::new();
+    let letter = club.write(1);
+    club.deliver(&letter);
+    club.change(3);
+    club.devices[1].placed(GROUP, &letter.mid);
+    let body = json!({"mids": [letter.mid]}).to_string();
+    let question = club.world.post(&mut club.devices[3], "u:bob", &[], (".missing", &body));
+    club.deliver(&question);
+    assert!(work(&mut club.world, &mut club.devices[1], &[]).is_empty(), "an answer to dan");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 

@@ -97,3 +97,16 @@ fn a_person_who_is_away_for_a_year_gets_messages_and_answers() {
     later.delete_old(world.now + 31 * DAY);
     assert_eq!(world.read(&mut later, &party), None);
 }
+
+#[test]
+fn a_group_is_renewed_after_a_week_although_the_time_of_the_cluster_stands_still() {
+    let (mut world, system) = world();
+    let [mut ann, mut bob] = world.devices(["ann/a", "bob/b"]);
+    world.send(&mut ann, "u:bob", &[], "first");
+    for (days, invitations) in [(0_u32, 1), (6, 1), (8, 2)] {
+        ann.retire_groups(system + days * DAY);
+        let letter = world.send(&mut ann, "u:bob", &[], "next");
+        assert_eq!(world.invitations.len(), invitations, "after {days} days");
+        assert_eq!(world.read(&mut bob, &letter), text("next"));
+    }
+}
