@@ -11,7 +11,7 @@ use super::problem::Code;
 use crate::audit::{self, Event};
 
 /// Events by method and route.
-const EVENTS: [(Method, &str, &str); 24] = [
+const EVENTS: [(Method, &str, &str); 25] = [
     (Method::POST, "/v1/register", "register"),
     (Method::POST, "/v1/login", "login"),
     (Method::POST, "/v1/token", "new_token"),
