@@ -187,7 +187,7 @@ export function project(row, notes, context) {
     from,
     at,
     kind,
-    body: edit?.body ?? body,
+    body: change ? "" : edit?.body ?? body,
     state: stateOf(row, context),
     reactions: [...group(reactions.map((note) => [note.from, [note.body ?? ""]]))]
       .map(([emoji, users]) => ({ emoji, users, ...markOf(reactions.filter((note) => note.body === emoji)) })),
