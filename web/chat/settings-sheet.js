@@ -163,9 +163,10 @@ export class SettingsSheet extends LiveElement {
             "aria-label": `Log out ${device.label || device.device}`,
           onclick: () => void this.#remove(device).then(show),
         }))),
-      devices.length > 1 ? el("section", { class: "card" },
+      // A login of a program may be missing in the list.
+      el("section", { class: "card" },
         leaving("Log out all other devices", () => void this.#signOutOthers().then(show)),
-        leaving("Log out on all devices", () => void this.#signOutEverywhere())) : null,
+        leaving("Log out on all devices", () => void this.#signOutEverywhere())),
       el("p", { class: "note padded", text: "You can use up to 8 devices." }));
     };
     this.#page("Devices", Object.assign(new DeviceApproval(), { chat: this.chat }), page);

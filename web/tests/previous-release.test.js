@@ -34,6 +34,12 @@ async function changeVersion(page, url) {
   await ready(page);
 }
 
+/** Returns the token of a connected page. Ends the pause of another one. @param {Page} page @returns {Promise<string | undefined>} */
+const liveToken = (page) => page.evaluate(() => {
+  const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
+  return chat.link.value.state === "live" ? chat.session.token : chat.reconnect();
+});
+
 /** Returns the safety number of the open conversation. @param {Page} page */
 async function safetyNumber(page) {
   await page.getByRole("button", { name: "Messages are end-to-end encrypted" }).click();
@@ -69,7 +75,10 @@ browserTest("profiles of the previous release keep their keys, history and files
   await keeps(ann, "outbox", 0);
 
   await visit.cluster.upgrade();
-  // The open tab of the previous release goes on.
+  // The open tab of the previous release goes on, also after its token is revoked. It still has its password.
+  const token = await eventually(() => liveToken(ann));
+  await visit.cluster.command("user", "logout", visit.user("ann"));
+  await eventually(async () => (await liveToken(ann) ?? token) !== token);
   await say(ann, "A wolpertinger of the old tab");
   await changeVersion(bob, ofBob);
   for (const text of ["An old", "A waiting", "of the old tab"]) await messages(bob).filter({ hasText: text }).waitFor();

@@ -15,7 +15,7 @@ const web = fileURLToPath(new URL("../", import.meta.url));
 /** Folders with tests. Those with a browser come first, because they take longest. */
 const FOLDERS = ["tests", "parts/tests", "client/tests", "chat/tests", "operator/tests", "tools/tests"];
 /** Files that take longest, in this order. They start first, so that both processes end at about the same time. */
-const LONGEST = ["encryption", "stories", "everyday", "nodes", "media", "hidden", "attachments", "clear-text", "demo", "archive"]
+const LONGEST = ["encryption", "year", "stories", "everyday", "nodes", "media", "hidden", "attachments", "clear-text", "demo", "archive"]
   .map((name) => `tests/${name}.test.js`);
 /** Files that run alone: calls encode video in real time, and uploads measure the memory of nodes. */
 const ALONE = /(^|[/-])(calls?|uploads)[.-][^/]*$/;
