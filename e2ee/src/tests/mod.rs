@@ -9,6 +9,7 @@ mod large;
 mod members;
 mod messages;
 mod recorded;
+mod restore;
 mod time;
 
 use std::collections::BTreeMap;
