@@ -55,7 +55,8 @@ export function startEncryption(chat) {
 /** @param {Chat} chat */
 async function start(chat) {
   const part = await load();
-  const running = part.openSeal(chat, await storeOf(chat), { isPublic: isPublicAccount });
+  await /** @type {import("../client/chat.js").Client} */ (chat).ready;
+  const running = part.openSeal(chat, undefined, { isPublic: isPublicAccount });
   encryption.set(running);
   running.requests.subscribe(() => void checkRequests(chat));
   running.device.subscribe(({ state }) => {
@@ -92,18 +93,6 @@ async function load() {
     // Nothing is sent unencrypted only because a file did not arrive.
     await pause(RETRY_MS);
   }
-}
-
-/**
- * Returns a store in memory if the browser does not open the database of the chat. The chat has found that out: another test
- * could have another result, and this device would then lose its keys.
- *
- * @param {Chat} chat
- */
-async function storeOf(chat) {
-  const client = /** @type {import("../client/chat.js").Client} */ (chat);
-  await client.ready;
-  return "isTemporary" in (client.data.store ?? {}) ? (await import("../client/memory-store.js")).memoryStore() : undefined;
 }
 
 /**

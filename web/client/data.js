@@ -255,7 +255,8 @@ export function indexedDbStore(name, onClosed) {
       new SideStore(name).erase();
       (await opening)?.close();
       opening = undefined;
-      for (const part of ["", " files"]) await result(indexedDB.deleteDatabase(name + part));
+      // The encryption may not have loaded yet, so its keys and texts are deleted here, too.
+      for (const part of ["", " files", " seal"]) await result(indexedDB.deleteDatabase(name + part));
     },
   };
 }

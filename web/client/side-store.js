@@ -7,10 +7,12 @@
 export const isWritten = ({ table, row }) => table === "drafts" || (table === "outbox" && row?.read === undefined);
 
 export class SideStore {
+  #name;
   #prefix;
 
   /** @param {string} name Name of the database. */
   constructor(name) {
+    this.#name = name;
     this.#prefix = `${name} side `;
   }
 
@@ -41,8 +43,10 @@ export class SideStore {
     for (const change of changes) if (isWritten(change)) this.#use((storage) => storage.removeItem(this.#keyOf(change)));
   }
 
+  /** Deletes all values, and the record of encrypted conversations. */
   erase() {
-    this.#use((storage) => this.#keys(storage).forEach((key) => storage.removeItem(key)));
+    const isOwn = (/** @type {string} */ key) => key.startsWith(this.#prefix) || key.startsWith(`${this.#name} seal `);
+    this.#use((storage) => Object.keys(storage).filter(isOwn).forEach((key) => storage.removeItem(key)));
   }
 
   /** @param {Change} change */
@@ -50,8 +54,8 @@ export class SideStore {
     return `${this.#prefix}row ${table} ${key}`;
   }
 
-  /** Returns keys in the order of the alphabet, which is that of unsent messages. @param {Storage} storage */
-  #keys(storage, start = "") {
+  /** Returns keys in the order of the alphabet, which is that of unsent messages. @param {Storage} storage @param {string} start */
+  #keys(storage, start) {
     return Object.keys(storage).filter((key) => key.startsWith(this.#prefix + start)).sort();
   }
 

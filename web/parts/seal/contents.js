@@ -8,9 +8,9 @@ import { KEEP_FOR } from "./streams.js";
 /** @typedef {{ kind: string, body: string }} Content */
 /**
  * Stored content. An own message has no `mid` until it arrives from a node. `until`: time at which the message disappears.
- * Own messages to a group have its members at that time, as `users`.
+ * Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
  *
- * @typedef {Content & { stream: string, mid?: string, until?: number, users?: string[] }} ContentRow
+ * @typedef {Content & { stream: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
  */
 
 /** Content of a message that only invites devices to a group. */
@@ -26,7 +26,8 @@ export const EARLIER = ".earlier";
 export async function contentRows(body, row, now, expires = Infinity) {
   const key = await hashOf(body);
   const until = expires < Infinity ? expires : undefined;
-  return [{ table: "contents", key, row: { ...row, ...row.kind === EARLIER && { body: "" }, until } }, endRow(key, Math.min(expires, now + KEEP_FOR)), ...midRows(key, row.mid)];
+  const stored = { ...row, ...row.kind === EARLIER && { body: "" }, ...row.users && { awaitsPlace: true }, until };
+  return [{ table: "contents", key, row: stored }, endRow(key, Math.min(expires, now + KEEP_FOR)), ...midRows(key, row.mid)];
 }
 
 /** Row that deletes a content at the end of its time. @param {Key} key @param {number} until @returns {Change} */

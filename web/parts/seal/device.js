@@ -5,7 +5,7 @@ import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./c
 import { insist } from "./directory.js";
 import { hashOf } from "./encoding.js";
 import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
-import { awaitedDevices } from "./restores.js";
+import { awaitedDevices, oncePerRestore } from "./restores.js";
 import { Supply } from "./supply.js";
 
 /** @import { Events, Refusal } from "../../client/rookery.js" */
@@ -186,8 +186,9 @@ export class OwnDevice {
     const own = await this.#directory.devices(user, 0);
     for (const entry of own?.chain.slice(own.served ?? own.chain.length) ?? []) await this.#append(entry);
     if (this.isIn(own)) {
-      // The nodes accept no chain that follows one which they never had.
-      if (own?.served === 0 && !(await this.#directory.served(user)).length && await this.#begin([])) return this.#join();
+      // The nodes accept no chain that follows one which they never had. Only a restore explains that.
+      const isLost = own?.served === 0 && !(await this.#directory.served(user)).length;
+      if (isLost && await oncePerRestore(this.#vault, () => this.#begin([]))) return this.#join();
       if (own?.isNew) await this.#directory.change(user, () => ({ isNew: false, isHeld: false }));
       return true;
     }

@@ -38,17 +38,21 @@ export class Memberships {
     });
   }
 
-  /** An own message has its place in the log. Those who have joined before may ask for it. @param {{ conv: string, mid: string }} message */
+  /**
+   * An own message has its place in the log. Those who have joined before may ask for it. Only the first place counts: a node
+   * could otherwise repeat old messages after it has added a member.
+   *
+   * @param {{ conv: string, mid: string }} message
+   */
   async sent({ conv, mid }) {
     const joined = (await this.#of(conv)).filter(({ isMember }) => isMember).map(({ user }) => user);
-    if (!joined.length) return;
     await this.#vault.locked(async () => {
       const { key } = await this.#vault.get("mids", mid) ?? {};
       /** @type {ContentRow | undefined} */
       const row = key && await this.#vault.get("contents", key);
-      if (row?.stream !== conv || !row.users) return;
+      if (row?.stream !== conv || !row.users || !row.awaitsPlace) return;
       const users = [...new Set([...row.users, ...joined])];
-      if (users.length > row.users.length) await this.#vault.write([{ table: "contents", key, row: { ...row, users } }]);
+      await this.#vault.write([{ table: "contents", key, row: { ...row, users, awaitsPlace: false } }]);
     });
   }
 

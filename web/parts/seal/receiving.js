@@ -87,7 +87,7 @@ export class Receiving {
       if (device.id !== `${from}/${sender?.all.get(device.key)}`) return;
       const content = unpack(plain);
       if (senders) {
-        changes.push(...groupRows(withGroup(rows, { stream, group, since: Math.min(at, now) }, now)));
+        changes.push(...groupRows(withGroup(rows, { stream, group, since: Math.min(at, now), seen: Date.now() }, now)));
         changes.push(...memberRows(group.id, senders), ...await this.#directory.outdated(senders));
       }
       const isOwn = from === this.#device.user && conv[0] === "g";

@@ -10,9 +10,10 @@ import { KEEP_FOR, expiredGroupRows } from "./streams.js";
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Vault } from "./vault.js" */
 /**
- * Last restore. `unseen`: devices of the user that the cluster has not listed since.
+ * Last restore. `unseen`: devices of the user that the cluster has not listed since. `hasBegun`: this device has tried to
+ * begin its chain anew.
  *
- * @typedef {{ era: number, at: number, unseen: string[] }} RestoreRow
+ * @typedef {{ era: number, at: number, unseen: string[], hasBegun?: boolean }} RestoreRow
  */
 
 export class Restores {
@@ -81,4 +82,22 @@ export async function awaitedDevices(vault, listed, now) {
     if (unseen.length < row.unseen.length) await vault.write([{ table: "self", key: "restore", row: { ...row, unseen } }]);
     return unseen;
   });
+}
+
+/**
+ * Begins a device chain, if this device has seen a restore and has begun none since. Returns whether the chain is new.
+ *
+ * @param {Vault} vault @param {() => Promise<boolean>} begin
+ */
+export async function oncePerRestore(vault, begin) {
+  /** @type {RestoreRow | undefined} */
+  const before = await vault.get("self", "restore");
+  if (!before || before.hasBegun) return false;
+  // A request without an answer does not count.
+  const isNew = await begin();
+  await vault.locked(async () => {
+    const row = await vault.get("self", "restore");
+    if (row?.era === before.era) await vault.write([{ table: "self", key: "restore", row: { ...row, hasBegun: true } }]);
+  });
+  return isNew;
 }

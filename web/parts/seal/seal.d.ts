@@ -8,7 +8,8 @@ import type { Chat, Conv, Live, Seal, Store } from "../../client/rookery.js";
 
 /**
  * Starts the encryption for the signed-in user, also after a later login. Keys are kept in `store`. Default: a database
- * of their own in IndexedDB, which all tabs share. It is deleted only together with the data of the chat.
+ * of their own in IndexedDB, which all tabs share. It is deleted only together with the data of the chat. A chat that has
+ * its data only in memory has its keys there, too.
  */
 export function openSeal(chat: Chat, store?: Store, options?: SealOptions): Encryption;
 

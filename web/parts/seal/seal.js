@@ -2,6 +2,7 @@
 
 import { indexedDbStore } from "../../client/data.js";
 import { live } from "../../client/live.js";
+import { memoryStore } from "../../client/memory-store.js";
 import { safetyNumber } from "./chain.js";
 import { forgetContent, newestMid } from "./contents.js";
 import { EncryptedConversations } from "./conversations.js";
@@ -28,6 +29,17 @@ import { Vault } from "./vault.js";
 const OPENED = 60_000;
 /** Time in which several changes are shown together. */
 const SHOW_AFTER = 100;
+
+/**
+ * Returns a store in memory if the chat in a browser has its data there. That chat is another device, whose keys would replace
+ * the stored ones. The chat decides: a second test of the database could have another result.
+ *
+ * @param {Client} chat
+ */
+function temporaryStore({ data }) {
+  const isBrowser = "indexedDB" in globalThis || "document" in globalThis;
+  return isBrowser && "isTemporary" in (data.store ?? {}) ? memoryStore() : undefined;
+}
 
 /** Parts for one signed-in user. */
 class Session {
@@ -130,7 +142,7 @@ class Encryption {
     const old = this.#session.peek();
     old?.stop();
     if (!me) return;
-    const session = new Session(this.#chat, me, this.#store, () => this.#changed(), this.#options);
+    const session = new Session(this.#chat, me, this.#store ?? temporaryStore(this.#chat), () => this.#changed(), this.#options);
     session.device.state.subscribe(this.device.set);
     session.device.requests.subscribe(this.requests.set);
     session.earlier.state.subscribe(this.earlier.set);

@@ -104,7 +104,7 @@ export class Sending {
     const row = newestOf(await this.#vault.all("groups", stream));
     if (!row) return;
     const [members, absences] = await Promise.all([this.#vault.get("members", row.group.id), this.#vault.all("absent")]);
-    return isPresent(row, members, devices, absences, this.#directory.clock.now()) ? row : undefined;
+    return isPresent(row, members, devices, absences, { now: this.#directory.clock.now(), own: Date.now() }) ? row : undefined;
   }
 
   /** Creates the next group of a stream. @param {string} stream @param {Reading} reading @returns {Promise<GroupRow>} */
@@ -118,7 +118,7 @@ export class Sending {
     const groupId = nextId(stream, await this.#vault.all("groups", stream));
     const { group, senders, welcome } = await create(groupId, id, keys, packages, now);
     /** @type {GroupRow} */
-    const row = { stream, group, since: now };
+    const row = { stream, group, since: now, seen: Date.now() };
     if (welcome) {
       const { sender, message } = await encrypt(group, senders[group.leaf], keys, pack(INVITATION));
       senders[group.leaf] = sender;

@@ -7,9 +7,9 @@ import { random, textOf, toHex, utf8 } from "./encoding.js";
 /** @import { Change } from "./vault.js" */
 /**
  * Stored MLS group. `since`: time of its creation, or 0 if the next message must begin a new group. `replaced`: time from which it has a newer generation.
- * `welcome`: invitation that no node has confirmed.
+ * `seen`: time of this device when it stored the group. `welcome`: invitation that no node has confirmed.
  *
- * @typedef {{ stream: string, group: Group, since: number, replaced?: number, welcome?: { cid: string, body: string } }} GroupRow
+ * @typedef {{ stream: string, group: Group, since: number, seen?: number, replaced?: number, welcome?: { cid: string, body: string } }} GroupRow
  */
 /** Device that had no key package: the first and the last time. @typedef {{ id: string, since: number, at: number }} Absence */
 
@@ -72,11 +72,13 @@ export function withGroup(rows, added, now) {
  * @param {readonly Member[]} members Members of this group.
  * @param {ReadonlyMap<string, string>} devices Expected devices: `USER/DEVICE` and their signature keys.
  * @param {readonly Absence[]} absences
- * @param {number} now
+ * @param {{ now: number, own: number }} times Time of the cluster, and that of this device.
  */
-export function isPresent({ since }, members, devices, absences, now) {
+export function isPresent({ since, seen }, members, devices, absences, { now, own }) {
   // A time in the future comes from a wrong clock.
-  if (since < now - RENEW_AFTER || since > now + DAY) return false;
+  if (!since || since < now - RENEW_AFTER || since > now + DAY) return false;
+  // A node can stop the time of the cluster.
+  if (Math.abs(own - (seen ?? own)) > RENEW_AFTER) return false;
   const ids = new Set(members.map(({ id }) => id));
   for (const { id, since: first, at } of absences) if (Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - first))) ids.add(id);
   return members.every(({ id, key }) => devices.get(id) === key) && [...devices.keys()].every((id) => ids.has(id));

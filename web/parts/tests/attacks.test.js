@@ -3,11 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createKeys, nextEntry, sign } from "../seal/chain.js";
+import { OwnDevice } from "../seal/device.js";
 import { Directory } from "../seal/directory.js";
 import { createPackage } from "../seal/mls.js";
 import { Vault } from "../seal/vault.js";
 import { eventually } from "../../tests/eventually.js";
-import { Device, Node } from "./people.js";
+import { Device, Node, setUp as setUpPeople } from "./people.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { Keys } from "../seal/chain.js" */
@@ -141,4 +142,48 @@ test("a device with the password alone cannot read along", async (t) => {
   await again.seal.verify("ann", false);
   await eventually(() => again.seal.device.value.digits);
   [spy, again].forEach((device) => device.stop());
+});
+
+test("a node that repeats old messages of a group gets them for no later member", async (t) => {
+  const { node, enter } = await setUpPeople(t);
+  const [ann] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
+  node.groups.set("g:club", ["ann", "bob"]);
+  await ann.send("g:club", "old");
+  await ann.send("g:club", "on its way");
+  const [old, late] = ann.messages.slice(-2);
+  const place = (/** @type {unknown} */ message) => Promise.all([ann.hearers.confirmed?.(message), ann.hearers.placed?.(message)]);
+  await place(old);
+  await ann.hearers.regrouped?.({ conv: "g:club", at: Date.now(), by: "bob", change: "added", users: ["eve"] });
+  await place(old);
+  await place(late);
+  const rows = await new Vault(ann.store).all("contents");
+  const readers = [old, late].map(({ mid }) => rows.find((row) => row.mid === mid).users.toSorted());
+  assert.deepEqual(readers, [["ann", "bob"], ["ann", "bob", "eve"]]);
+});
+
+test("a node that hides the own chain gets a new one only after a restore, and only once", async (t) => {
+  const { node, enter, join } = await setUpPeople(t);
+  const phone = await enter("ann", "phone").is("active");
+  (await join(phone, "laptop")).stop();
+  phone.stop();
+  const vault = new Vault(phone.store);
+  const { length } = node.chains.get("ann") ?? [];
+  /** Lets the phone look at its chain. Returns the number of entries that it appends besides those of this chain. */
+  const look = async () => {
+    let appended = 0;
+    /** @type {any} */
+    const call = async (/** @type {string} */ name, /** @type {unknown} */ given) => {
+      if (name === "POST /v1/devices") return void appended++;
+      return name === "GET /v1/users/{user}/devices" ? { entries: [] } : phone.call(name, given);
+    };
+    const device = new OwnDevice("ann", "phone", vault, new Directory(vault, call));
+    await device.started;
+    await device.look();
+    device.stop();
+    return appended - length;
+  };
+  assert.equal(await look(), 0);
+  await vault.write([{ table: "self", key: "restore", row: { era: 1, at: Date.now(), unseen: [] } }]);
+  assert.equal(await look(), 1 + length, "one new chain, and the known entries again");
+  assert.equal(await look(), 0);
 });

@@ -78,3 +78,30 @@ browserTest("tabs share their keys, and signing out deletes them", async (visit)
     await chat.close();
   }
 }, { allowed: /favicon/ });
+
+browserTest("a chat in memory leaves the stored keys alone, and a chat without the encryption deletes them", async (visit) => {
+  const login = { user: visit.user("ann"), password: "correct horse", register: true };
+  const page = await tab(await visit.profile(), visit.url, login);
+  await say(page, login.user, "a note");
+  await page.reload();
+  const [before, after, left] = await page.evaluate(async ([given, library, encryption]) => {
+    const [{ openChat, indexedDbStore, memoryStore: inMemory }, { openSeal: start }] = await Promise.all([import(library), import(encryption)]);
+    const vault = indexedDbStore(`rookery ${location.host} ${given.user} seal`);
+    const key = async () => (await vault.read("self", { from: "keys", to: "keys" }))[0].publicKey;
+    const first = await key();
+    // A chat whose database is too slow has the same store.
+    const temporary = openChat({ url: location.origin, login: given, store: inMemory() });
+    const seal = start(temporary);
+    for await (const { state } of seal.device) if (state !== "starting") break;
+    const second = await key();
+    seal.stop();
+    await temporary.close();
+    const chat = openChat({ url: location.origin });
+    await chat.ready;
+    await chat.signOut();
+    const names = [...(await indexedDB.databases()).map(({ name }) => name), ...Object.keys(localStorage)];
+    return [first, second, names.filter((name) => name?.includes(" seal"))];
+  }, /** @type {const} */ ([login, "/client/rookery.js", "/chat/parts/seal.js"]));
+  assert.equal(after, before);
+  assert.deepEqual(left, []);
+}, { allowed: /favicon/ });

@@ -150,3 +150,19 @@ test("a device publishes its long-lived package when the cluster can store one",
   await restart(bob);
   assert.ok(node.packages.get("bob/phone")?.long);
 });
+
+test("a group is renewed after a week although the time of the cluster stands still", async (t) => {
+  const { node, clocks, enter } = await setUp(t);
+  const bob = await enter("bob").is("active");
+  let ann = await enter("ann").is("active");
+  await ann.send("u:bob", "first");
+  for (const [days, invitations] of [[6, 1], [8, 2]]) {
+    clocks.wrong = days;
+    ann.stop();
+    ann = enter("ann", "phone", ann);
+    await eventually(async () => await new Vault(ann.store).get("self", "clock") < (1 - days) * DAY);
+    await ann.send("u:bob", "next");
+    assert.equal(node.messages.filter(({ kind }) => kind === ".mls").length, invitations);
+  }
+  assert.deepEqual(await bob.receive(), ["first", "next", "next"]);
+});
