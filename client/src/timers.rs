@@ -29,6 +29,9 @@ struct Timer {
     at: u64,
     by: String,
     seq: u64,
+    /// Whether the setting comes from a note. Whoever has only the user's password can write one.
+    #[serde(default)]
+    is_copy: bool,
 }
 
 #[derive(Deserialize)]
@@ -62,7 +65,7 @@ impl Timers {
     /// Pass decrypted events, and leave out clear text of encrypted conversations.
     pub fn apply(&mut self, event: &Event, me: &str) -> Option<String> {
         let (conv, timer) = timer_in(event, me)?;
-        if self.0.get(&conv).is_some_and(|old| old.rank(&conv) >= timer.rank(&conv)) {
+        if self.0.get(&conv).is_some_and(|old| !timer.replaces(old, &conv)) {
             return None;
         }
         self.0.insert(conv.clone(), timer);
@@ -71,6 +74,10 @@ impl Timers {
 }
 
 impl Timer {
+    fn replaces(&self, old: &Self, conv: &str) -> bool {
+        if self.is_copy == old.is_copy { self.rank(conv) > old.rank(conv) } else { old.is_copy }
+    }
+
     /// Returns the place of the setting in its conversation. The last one holds.
     fn rank(&self, conv: &str) -> (u64, &str, u64, u32) {
         let by = if conv.starts_with("g:") { "" } else { self.by.as_str() };
@@ -89,9 +96,12 @@ fn timer_in(event: &Event, me: &str) -> Option<(String, Timer)> {
         }
         _ => return None,
     };
+    let is_copy = kind.as_str() == STATE;
     let (conv, timer) = match kind.as_str() {
         TIMER => match serde_json::from_str(body).ok()? {
-            Change { ttl_s, at: None } => (conv.clone(), Timer { ttl_s, at, by: from.into(), seq }),
+            Change { ttl_s, at: None } => {
+                (conv.clone(), Timer { ttl_s, at, by: from.into(), seq, is_copy })
+            }
             Change { .. } => (conv.clone(), serde_json::from_str(body).ok()?),
         },
         STATE if conv.strip_prefix("u:") == Some(me) => {
@@ -101,6 +111,6 @@ fn timer_in(event: &Event, me: &str) -> Option<(String, Timer)> {
         _ => return None,
     };
     // A later setting would win against all changes until then.
-    let timer = Timer { at: timer.at.min(at), ..timer };
+    let timer = Timer { at: timer.at.min(at), is_copy, ..timer };
     (timer.ttl_s == 0 || TTL_S.contains(&timer.ttl_s)).then_some((conv, timer))
 }

@@ -103,14 +103,15 @@ mod tests {
         let open = || StoredTimers::open(folder.path().join("host/ann.timers")).unwrap();
         let copy = r#"{"conv":"u:bob","timer":{"ttl_s":7,"at":8,"by":"ann","seq":1}}"#;
         for (event, ttl_s) in [
+            (message("eve", 8, ".state", copy), None),
+            (message("ann", 8, ".state", copy), Some(7)),
             (message("bob", 2, ".timer", r#"{"ttl_s":60}"#), Some(60)),
             (message("bob", 3, "text", "without a time"), Some(60)),
             (message("bob", 4, ".timer", r#"{"ttl_s":1}"#), Some(60)),
             (message("bob", 5, ".timer", r#"{"ttl_s":0,"at":1,"by":"bob","seq":1}"#), Some(60)),
             (message("bob", 6, ".timer", r#"{"ttl_s":9,"at":999,"by":"bob","seq":1}"#), Some(9)),
             (message("bob", 7, ".timer", r#"{"ttl_s":0}"#), None),
-            (message("eve", 8, ".state", copy), None),
-            (message("ann", 9, ".state", copy), Some(7)),
+            (message("ann", 9, ".state", copy), None),
         ] {
             open().apply(&event, "ann");
             assert_eq!(open().ttl_s("u:bob"), ttl_s, "{event:?}");

@@ -179,7 +179,8 @@ export class Inbox {
     const isOutdated = known === 0 ? at < (talk.stateAt ?? 0) : (known ?? 0) > seq;
     if (!isOutdated) Object.assign(talk, { state: { ...state, seq }, stateAt: at });
     const timer = readTimer(state.timer, at);
-    if (timer && replaces(conv, timer, talk.timer)) talk.timer = timer;
+    // Whoever has only the user's password can write these notes.
+    if (timer && (!talk.timer || talk.timer.isCopy) && replaces(conv, timer, talk.timer)) talk.timer = { ...timer, isCopy: true };
   }
 
   /** Setting for disappearing messages. It never changes stored messages. @param {Row} row @param {boolean} [isOld] */
@@ -188,9 +189,11 @@ export class Inbox {
     const { timer, isRepeated } = /** @type {NonNullable<ReturnType<typeof timerIn>>} */ (timerIn(row));
     const talk = this.talk(conv);
     const old = talk.timer;
-    const isNewer = replaces(conv, timer, old);
+    const isOutdated = old && replaces(conv, old, timer);
+    // A copy gives way to each message, except an earlier one of the history.
+    const isNewer = old?.isCopy ? !(isOld && isOutdated) : replaces(conv, timer, old);
     if (isNewer) talk.timer = timer;
-    if (!isOld && !(old && replaces(conv, old, timer))) talk.owedBy = undefined;
+    if (!isOld && !isOutdated) talk.owedBy = undefined;
     // A repetition is news only for a device whose setting it changes.
     if (!isRepeated || (isNewer && timer.ttl_s !== (old?.ttl_s ?? 0))) this.put("messages", [conv, placeOf(row)], row, isOld);
   }
@@ -198,7 +201,7 @@ export class Inbox {
   /** Notes that the sender of a message may lack the timer. @param {TalkRow} talk @param {Row} row */
   #compareWithTimer(talk, { ttl_s = 0, at, erased }) {
     const { timer, missedAt = 0 } = talk;
-    if (!timer || erased || ttl_s === timer.ttl_s || at < Math.max(timer.at, missedAt + REPEAT_EVERY)) return;
+    if (!timer || timer.isCopy || erased || ttl_s === timer.ttl_s || at < Math.max(timer.at, missedAt + REPEAT_EVERY)) return;
     talk.owedBy ??= timer.by;
     talk.missedAt = at;
   }
@@ -225,7 +228,9 @@ export class Inbox {
     const row = { conv, mid, n, seq, era, at, from: by, kind: "group", change };
     this.put("messages", [conv, placeOf(row)], row);
     // New members cannot read the message that has set the timer.
-    if (change.change === "added" && talk.timer?.ttl_s && !users.includes(this.#me)) talk.owedBy = users.includes(by) ? talk.timer.by : by;
+    if (change.change === "added" && talk.timer?.ttl_s && !talk.timer.isCopy && !users.includes(this.#me)) {
+      talk.owedBy = users.includes(by) ? talk.timer.by : by;
+    }
     const isLeft = change.change === "left" && by === this.#me;
     if (isLeft || users?.includes(this.#me)) {
       talk.at = Math.max(talk.at, at);

@@ -3,7 +3,12 @@
 /** @import { Conv } from "./rookery.js" */
 /** @import { Row } from "./kinds.js" */
 
-/** Setting, with the time, the sender and the number of the message that has made it. @typedef {{ ttl_s: number, at: number, by: string, seq: number }} Timer */
+/**
+ * Setting, with the time, the sender and the number of the message that has made it. `isCopy`: only a clear-text note of the
+ * user's devices has told it, so it is never repeated.
+ *
+ * @typedef {{ ttl_s: number, at: number, by: string, seq: number, isCopy?: boolean }} Timer
+ */
 
 /** Kind of the message that changes the setting, or repeats it. */
 export const TIMER = ".timer";

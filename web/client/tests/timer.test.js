@@ -45,6 +45,20 @@ test("damaged settings, and clear text in an encrypted conversation, change noth
   assert.deepEqual(outcome(...wrong), [undefined, 0]);
 });
 
+test("a clear-text note replaces no setting, gives way to each one, and is never repeated", () => {
+  const note = (/** @type {number} */ at, /** @type {number} */ ttl_s) =>
+    change("ann", at, { conv: "u:bob", timer: { ttl_s, at, by: "ann", seq: 1 } }, { conv: "u:ann", kind: ".state" });
+  assert.deepEqual(outcome(change("bob", 1, { ttl_s: 60 }), note(2, 5)), [60, 1]);
+  assert.deepEqual(outcome(note(2, 60), note(3, 5)), [5, 0]);
+  assert.deepEqual(outcome(note(2, 5), change("bob", 3, { ttl_s: 60, at: 1, by: "bob", seq: 1 })), [60, 1]);
+  const owedAfter = (/** @type {ReturnType<typeof change>} */ setting) => {
+    const inbox = new Inbox(new Data(), "ann");
+    for (const row of [setting, change("bob", 1e6, {}, { kind: "text" })]) inbox.message(row);
+    return inbox.talk("u:bob").owedBy;
+  };
+  assert.deepEqual([note(2, 5), change("ann", 2, { ttl_s: 5 })].map(owedAfter), [undefined, "ann"]);
+});
+
 /** @type {ReturnType<typeof start> | undefined} */
 let starting;
 /** @type {Chat[]} */
