@@ -1,7 +1,7 @@
 // Leader: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
 import { Wire } from "./connection.js";
-import { beginEra, repeatedRow } from "./eras.js";
+import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 import { TimerKeeper } from "./timer-keeper.js";
@@ -60,9 +60,11 @@ export class Leader {
     this.#start();
   }
 
+  /** @returns {Promise<void>} */
   async #start() {
     const { session, options } = this.#chat;
     clearTimeout(this.#startTimer);
+    if (this.#isLost) return this.#drain();
     // Begins at the newest event. Older messages are loaded when the user wants to see them.
     if (!this.#data.position) await this.#list();
     // A new connection acknowledges its position.
@@ -209,46 +211,68 @@ export class Leader {
   async #drain() {
     if (this.#isBusy) return;
     this.#isBusy = true;
-    while (this.#queue.length && !this.#isOver) {
-      const batch = this.#queue.splice(0);
-      const chat = this.#chat;
-      // Events about messages that are already stored.
-      const stored = await Promise.all(batch.map((frame) =>
-        (isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRow(frame.d.mid) : repeatedRow(chat, frame))));
-      await chat.unseal(batch.filter((frame, i) => !stored[i] || isAboutMessage(frame)), true);
-      // The next leader gets these events again.
-      if (this.#isOver) break;
-      const inbox = chat.inbox();
-      let n = 0;
-      for (const [i, frame] of batch.entries()) {
-        n = frame.n ?? n;
-        let isKnown = false;
-        try {
-          isKnown = !!frame.n && inbox.add(frame, stored[i]);
-        } catch {
-          // An event that this version cannot read must not stop those after it.
-        }
-        if (!isKnown && frame.ev !== "caught_up") chat.share({ frame });
-      }
-      for (const { cid, conv, read } of this.#data.tables.outbox.values()) {
-        if (read !== undefined && this.#wire?.rules.isReported(conv, read)) inbox.put("outbox", cid);
-      }
-      if (n && !this.#isLost) inbox.put("self", "position", { n, epoch: this.#welcome.epoch });
-      await (this.#storing = this.#data.commit(inbox.changes, this.#end.signal));
-      this.#storing = undefined;
-      if (this.#isOver) break;
-      if (n) this.#wire?.run((rules) => rules.ack(n));
-      const { state, node } = chat.link.value;
-      for (const row of inbox.arrived) if (state === "live" || row.at > Date.now() - FRESH) chat.arrived(row);
-      if (batch.some(({ ev }) => ev === "caught_up")) {
-        chat.share({ link: { state: "live", node } });
-        if (!this.#isListed) this.#list();
-        this.#release();
-        this.#timers.look([...this.#data.tables.talks.values()].map(({ conv }) => conv));
-      } else if (state === "live") this.#timers.look(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
+    try {
+      while (this.#queue.length && !this.#isOver) await this.#storeBatch();
+      if (this.#isLost && !this.#isOver) await this.#changeLog();
+    } catch (error) {
+      console.warn("rookery: cannot store received events:", error);
+      if (!this.#isOver) this.#startLater();
+    } finally {
+      this.#isBusy = false;
     }
-    if (this.#isLost && !this.#isOver) await this.#changeLog();
-    this.#isBusy = false;
+  }
+
+  /** Begins again at the stored position, after a pause. */
+  #startLater() {
+    this.#hangUp();
+    this.#storing = undefined;
+    // No node can send the events of a lost log again.
+    if (!this.#isLost) this.#queue = [];
+    this.#startTimer = setTimeout(() => this.#start(), LONG_PAUSE);
+    this.#chat.share({ link: { state: "connecting", retryAt: Date.now() + LONG_PAUSE } });
+  }
+
+  async #storeBatch() {
+    const chat = this.#chat;
+    const received = [...this.#queue];
+    const isCaughtUp = received.some(({ ev }) => ev === "caught_up");
+    const { frames: overdue, changes } = isCaughtUp ? overdueErasures(this.#data) : { frames: [], changes: [] };
+    const batch = [...received, ...overdue];
+    // Events about messages that are already stored.
+    const stored = await Promise.all(batch.map((frame) =>
+      (isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRow(frame.d.mid) : repeatedRow(chat, frame))));
+    this.#queue.splice(0, received.length);
+    await chat.unseal(batch.filter((frame, i) => !stored[i] || isAboutMessage(frame)), true);
+    // The next leader gets these events again.
+    if (this.#isOver) return;
+    const inbox = chat.inbox();
+    let n = 0;
+    for (const [i, frame] of batch.entries()) {
+      n = frame.n ?? n;
+      let isKnown = false;
+      try {
+        isKnown = (!!frame.n || overdue.includes(frame)) && inbox.add(frame, stored[i]);
+      } catch {
+        // An event that this version cannot read must not stop those after it.
+      }
+      if (!isKnown && frame.ev !== "caught_up") chat.share({ frame });
+    }
+    for (const { cid, conv, read } of this.#data.tables.outbox.values()) {
+      if (read !== undefined && this.#wire?.rules.isReported(conv, read)) inbox.put("outbox", cid);
+    }
+    if (n && !this.#isLost) inbox.put("self", "position", { n, epoch: this.#welcome.epoch });
+    await (this.#storing = this.#data.commit([...inbox.changes, ...changes], this.#end.signal));
+    this.#storing = undefined;
+    if (this.#isOver) return;
+    if (n) this.#wire?.run((rules) => rules.ack(n));
+    const { state, node } = chat.link.value;
+    for (const row of inbox.arrived) if (state === "live" || row.at > Date.now() - FRESH) chat.arrived(row);
+    if (isCaughtUp) {
+      chat.share({ link: { state: "live", node } });
+      if (!this.#isListed) this.#list();
+      this.#release();
+      this.#timers.lookAtAll();
+    } else if (state === "live") this.#timers.look(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
   }
 
   async #changeLog() {

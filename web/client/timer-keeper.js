@@ -13,10 +13,18 @@ export class TimerKeeper {
   #chat;
   /** Planned repetitions. @type {Map<Conv, ReturnType<typeof setTimeout>>} */
   #planned = new Map();
+  /** Conversations whose repetition has failed. The next connection tries again. @type {Set<Conv>} */
+  #failed = new Set();
 
   /** @param {Client} chat */
   constructor(chat) {
     this.#chat = chat;
+  }
+
+  /** Called when a new connection has delivered all missed events. */
+  lookAtAll() {
+    this.#failed.clear();
+    this.look([...this.#chat.tables.talks.values()].map(({ conv }) => conv));
   }
 
   /** Called when this device has all events. @param {readonly Conv[]} convs Conversations that may have changed. */
@@ -30,7 +38,7 @@ export class TimerKeeper {
       if (replaces(conv, timer, talk.state.timer)) {
         talk.set({ timer }).catch((/** @type {unknown} */ error) => console.warn("rookery: cannot tell the other devices of a timer:", error));
       }
-      if (!owedBy || this.#planned.has(conv)) continue;
+      if (!owedBy || this.#planned.has(conv) || this.#failed.has(conv)) continue;
       // Few members draw a short wait, so that a large group gets few repetitions.
       const wait = conv[0] === "u" || owedBy === chat.user ? 0 : Math.max(WAIT_MIN, WAIT_MAX * (1 + Math.log(Math.random()) / 7));
       this.#planned.set(conv, setTimeout(() => this.#repeat(conv), wait));
@@ -49,7 +57,13 @@ export class TimerKeeper {
     // Another member has been faster.
     if (!owedBy) return;
     void chat.data.commit([{ table: "talks", key: conv, row }]);
-    // For example, only admins can post. Their devices repeat the setting then.
-    chat.talk(conv).sendTimer(row.timer).catch(() => {});
+    const { data } = chat;
+    chat.talk(conv).sendTimer(row.timer).catch((/** @type {{ code?: string }} */ error) => {
+      // For example, only admins can post. Their devices repeat the setting then.
+      if (error.code === "forbidden") return;
+      console.warn("rookery: cannot repeat a timer:", error);
+      this.#failed.add(conv);
+      if (data === chat.data && chat.leader) void data.commit([{ table: "talks", key: conv, row: { ...data.talk(conv), owedBy } }]);
+    });
   }
 }
