@@ -5,7 +5,6 @@ import { avatar } from "./avatar.js";
 import { CallButtons } from "./call-buttons.js";
 import { ComposeBox } from "./compose-box.js";
 import { presence } from "./dates.js";
-import { shareChoice } from "./disappearing.js";
 import { el, emit, LiveElement } from "./element.js";
 import { EncryptionNote, KeyNotice } from "./encryption-card.js";
 import { icon } from "./icon.js";
@@ -45,7 +44,6 @@ export class TalkView extends LiveElement {
       el("button", { type: "button", class: `icon-button ${name}`, title: label, "aria-label": label,
         onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
 
-    shareChoice(chat, conv);
     const bar = el("header", { class: "bar" },
       tool("back", "Back to the list", () => emit(this, "close-talk")),
       el("button", { type: "button", class: "identity", onclick: open }, this.#face,

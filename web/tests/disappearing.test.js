@@ -20,17 +20,26 @@ async function choose(page, time) {
   await page.getByRole("button", { name: "Set", exact: true }).click();
 }
 
+/** Stores a choice as older versions of the page did, and waits until a new start has used it. @param {Page} page @param {string} user @param {object} choice */
+async function startWithChoice(page, user, choice) {
+  const key = `disappearing u:${user}`;
+  await page.evaluate(([name, text]) => localStorage.setItem(name, text), [key, JSON.stringify(choice)]);
+  await page.reload();
+  await ready(page);
+  await eventually(() => page.evaluate((name) => !localStorage.getItem(name), key));
+}
+
 browserTest("disappearing messages are a setting for both sides and for new members, and a stored choice is kept", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   await talkTo(bob, visit.user("ann"));
   await say(bob, "Earlier");
   await ann.getByRole("link", { name: /Bob.*Earlier/ }).waitFor();
 
-  // Older versions of the page have stored the choice in this form.
-  await ann.evaluate((user) => localStorage.setItem(`disappearing u:${user}`, JSON.stringify({ seconds: 300, at: Date.now() })), visit.user("bob"));
-  await ann.reload();
-  await ready(ann);
+  // Bob's message has ended the first choice.
+  await startWithChoice(ann, visit.user("bob"), { seconds: 3_600, at: 1 });
+  await startWithChoice(ann, visit.user("bob"), { seconds: 300, at: Date.now() });
   await row(bob, "messages disappear after 5 minutes").waitFor();
+  assert.equal(await row(bob, "messages disappear after").count(), 1);
   await say(bob, "A secret");
   await ann.getByRole("link", { name: /Bob/ }).click();
   assert.deepEqual([await disappears(ann, "Earlier"), await disappears(ann, "A secret")], [false, true]);
@@ -55,5 +64,4 @@ browserTest("disappearing messages are a setting for both sides and for new memb
   await timer(bob, "1 day").waitFor();
   await say(bob, "Of a new member");
   assert.equal(await disappears(ann, "Of a new member"), true);
-  await eventually(() => ann.evaluate(() => !Object.keys(localStorage).some((key) => key.startsWith("disappearing"))));
 });
