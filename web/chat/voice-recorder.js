@@ -1,5 +1,6 @@
 // Bar that replaces the input while a voice message is recorded: time, waveform, pause, listening and cancelling.
 
+import { beginBusy } from "./busy.js";
 import { disappearing } from "./disappearing.js";
 import { el, emit } from "./element.js";
 import { icon } from "./icon.js";
@@ -122,13 +123,16 @@ export class VoiceRecorder extends HTMLElement {
       toast("Hold the button to record, and release it to send.");
       return;
     }
+    const endBusy = beginBusy();
     try {
       const { file, ...voice } = await recording.finish();
       const { talk } = this.context;
       const ttl = disappearing(talk);
-      talk.sendFile(file, { voice, ...this.replyTo && { replyTo: this.replyTo }, ...ttl && { ttl } }).catch(() => {});
+      await untilQueued(talk, talk.sendFile(file, { voice, ...this.replyTo && { replyTo: this.replyTo }, ...ttl && { ttl } }));
     } catch (error) {
       toastError(error);
+    } finally {
+      endBusy();
     }
   }
 
@@ -197,6 +201,22 @@ export class VoiceRecorder extends HTMLElement {
   }
 }
 customElements.define("voice-recorder", VoiceRecorder);
+
+/**
+ * Waits until a file is in the outbox. From then on, its upload keeps the tab busy, and its row shows a failure.
+ *
+ * @param {Context["talk"]} talk
+ * @param {Promise<unknown>} sending
+ */
+function untilQueued(talk, sending) {
+  const before = new Set(talk.messages.value.map(({ key }) => key));
+  return new Promise((resolve, reject) => {
+    const stop = talk.messages.subscribe((all) => {
+      if (all.some(({ key, progress }) => progress !== undefined && !before.has(key))) resolve(undefined);
+    });
+    void sending.then(resolve, reject).finally(stop);
+  });
+}
 
 /**
  * The newest levels, with silence before the first one.
