@@ -2,7 +2,7 @@
 
 import { sendOnce } from "../client/archive.js";
 import { newCid } from "../client/kinds.js";
-import { stories, STORY_S } from "./story-inbox.js";
+import { clusterTime, stories, STORY_S } from "./story-inbox.js";
 import { audienceOf, cidsOf, ownOf, peopleOf, receivers } from "./story-rules.js";
 
 /** @import { Chat, Conv, Message, PreparedFile } from "../client/rookery.js" */
@@ -29,7 +29,7 @@ export function people(chat) {
   const known = new Set(chat.conversations.value.map(({ conv }) => conv));
   const isKnown = (/** @type {Story} */ { conv, from }) => known.has(conv) && !chat.blocked.value.has(from);
   return peopleOf([...stories.value.values()].filter(isKnown), {
-    me: inner(chat).user, now: Date.now(), isMuted: (user) => settingsOf(chat, `u:${user}`).stories_muted === true,
+    me: inner(chat).user, now: clusterTime(chat), isMuted: (user) => settingsOf(chat, `u:${user}`).stories_muted === true,
   });
 }
 
@@ -66,8 +66,9 @@ export const setAudience = (chat, chosen) => changeSettings(chat, `u:${inner(cha
 export function ownStories(chat) {
   const sent = [...stories.value.values()];
   const known = new Set(sent.map(({ cid }) => cid));
-  const waiting = [...inner(chat).tables.outbox.values()].filter(({ kind, cid }) => kind === ".story" && !known.has(cid));
-  return ownOf([...sent, .../** @type {any[]} */ (waiting)], { me: inner(chat).user, now: Date.now() });
+  const waiting = [...inner(chat).tables.outbox.values()].filter(({ kind, cid }) => kind === ".story" && !known.has(cid))
+    .map((row) => (row.mid ? row : { ...row, at: row.at - inner(chat).data.clockAhead }));
+  return ownOf([...sent, .../** @type {any[]} */ (waiting)], { me: inner(chat).user, now: clusterTime(chat) });
 }
 
 /**

@@ -37,6 +37,9 @@ export const unseen = live(/** @type {ReadonlySet<string>} */ (new Set()));
 /** Returns the time at which a story disappears. @param {{ at: number, ttl_s?: number }} story */
 export const endOf = ({ at, ttl_s = STORY_S }) => at + Math.min(ttl_s, STORY_S) * 1_000;
 
+/** Returns the time on the cluster's clock, which has dated the stories. @param {Chat} chat */
+export const clusterTime = (chat) => Date.now() - /** @type {Client} */ (chat).data.clockAhead;
+
 /**
  * Keeps the stories of the signed-in user. Called before the first event arrives, so that no story is lost.
  *
@@ -59,11 +62,11 @@ export function keepStories(given) {
 
   function expire() {
     const ends = [...stories.value].map(([mid, story]) => /** @type {const} */ ([mid, endOf(story)]));
-    const over = ends.filter(([, end]) => end <= Date.now()).map(([mid]) => mid);
+    const over = ends.filter(([, end]) => end <= clusterTime(chat)).map(([mid]) => mid);
     if (over.length) return void remove(over);
     clearTimeout(timer);
     const next = Math.min(...ends.map(([, end]) => end));
-    if (next < Infinity) timer = setTimeout(expire, next - Date.now());
+    if (next < Infinity) timer = setTimeout(expire, next - clusterTime(chat));
   }
 
   /** Deletes stories, the copies of their texts, and their files. @param {string[]} mids */
@@ -102,6 +105,11 @@ export function keepStories(given) {
     loading = load();
   });
 
+  // Each connection measures the clock again.
+  chat.link.subscribe(({ state }) => {
+    if (state === "live") expire();
+  });
+
   // Only the tab with the socket hears this.
   chat.on("erased", (mid) => chat.share({ frame: /** @type {any} */ ({ ev: GONE, d: { mid } }) }));
 
@@ -110,7 +118,7 @@ export function keepStories(given) {
     if (ev !== "message" && ev !== "sent") return;
     // The device that has sent a message does not get its content back.
     const row = { from: chat.user, ...chat.tables.outbox.get(d.cid), ...d };
-    if (row.kind === ".story" && endOf(row) > Date.now()) put([storyOf(row)]);
+    if (row.kind === ".story" && endOf(row) > clusterTime(chat)) put([storyOf(row)]);
     if (row.kind === ".seen") void loading.then(() => {
       const story = stories.value.get(row.body);
       if (story && story.conv === row.conv) put([{ ...story, seen: { [row.from]: row.at, ...story.seen } }]);

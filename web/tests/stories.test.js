@@ -78,8 +78,8 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
 
 browserTest("a photo in a story can be seen for a day, and then leaves the device", async (visit) => {
   const { ann, bob } = await friends(visit);
-  // From here on, the test moves the clock of this page.
-  await bob.clock.install();
+  // From here on, the test moves the clock of this page. It is two days ahead of the cluster's.
+  await bob.clock.install({ time: Date.now() + 48 * 3_600_000 });
   await bob.reload();
   await bob.getByRole("heading", { name: "Chats" }).waitFor();
   // From the second visit on, the page needs no connection.
@@ -115,6 +115,8 @@ browserTest("a photo in a story can be seen for a day, and then leaves the devic
   await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
   await viewer.getByRole("button", { name: "Pause" }).click();
   assert.equal(await isStored(bob, "Swimming season"), true);
+  // A new connection would take the jumps for a wrong clock.
+  await bob.evaluate(() => /** @type {any} */ (document.querySelector("talk-list")).chat.lead(false));
   await bob.clock.fastForward("23:50:00");
   await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
   await bob.clock.fastForward("11:00");
