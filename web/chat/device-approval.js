@@ -97,7 +97,7 @@ export class DeviceApproval extends LiveElement {
   async #refuse(device, name) {
     if (!await ask({
       title: `Log out ${name}?`,
-      text: "That device then deletes its messages. Somebody else may know your password. Change it under Settings, Account.",
+      text: "If that device is online, it deletes its messages. Somebody else may know your password. Change it under Settings, Account.",
       choices: [{ value: "out", label: "Log out", danger: true }],
     })) return;
     try {
