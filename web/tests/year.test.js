@@ -143,12 +143,20 @@ async function restore(year, archive) {
   await year.goesOn("restored");
 }
 
-/** Another address of the service worker plays the next version. @param {Year} year */
+/** Another address of the service worker plays the next version. Its page registers the usual address, which is a second update. @param {Year} year */
 async function upgrade(year) {
   const { ann } = year;
+  // The open page lacks this mark, so only a page after both updates can have the usual worker in it.
+  await ann.addInitScript(() => Object.assign(window, { firstWorker: navigator.serviceWorker?.controller }));
   await ann.evaluate(() => navigator.serviceWorker.register("sw.js?next").then(() => {}));
-  await eventually(() => ann.evaluate(async () => !!(await navigator.serviceWorker.getRegistration())?.waiting));
-  await year.closed([ann], async () => {});
+  const isUpdated = () => ann.evaluate(async () => {
+    const { installing, waiting } = await navigator.serviceWorker.ready;
+    waiting?.postMessage("activate");
+    const { firstWorker } = /** @type {any} */ (window);
+    return !installing && !waiting && firstWorker === navigator.serviceWorker.controller && firstWorker?.scriptURL.endsWith("/sw.js");
+  });
+  // A reload interrupts the question.
+  await eventually(() => isUpdated().catch(() => false));
   await ready(ann);
   await year.goesOn("upgraded");
 }
