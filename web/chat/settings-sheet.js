@@ -233,7 +233,8 @@ export class SettingsSheet extends LiveElement {
     const name = el("input", { autocomplete: "off", autocapitalize: "none", "aria-label": "Your user name" });
     const answer = await ask({
       title: "Delete your account?",
-      text: "Your messages are deleted from the server and from your devices. You leave all groups, and nobody can write to you "
+      text: "Your messages are deleted from the server and from your connected devices. A device that is offline or logged out "
+        + "may keep its copy. You leave all groups, and nobody can write to you "
         + `any more. This cannot be undone. Enter “${user}” to go on.`,
       content: el("div", { class: "field" }, name),
       ready: () => name.value.trim() === user,
