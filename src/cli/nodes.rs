@@ -20,6 +20,10 @@ use super::{Failure, Outcome, say};
 const POLL: Duration = Duration::from_millis(300);
 /// Time without an answer of any node after which the command stops following a change.
 const SILENT_FOR: Duration = Duration::from_secs(30);
+/// Time without a copied file after which a command stops waiting for the files.
+const STALLED_FOR: Duration = Duration::from_secs(600);
+const STALLED: &str =
+    "the nodes have changed, but files do not get their copies; run `rookery status`";
 
 /// Arguments of `rookery nodes`.
 #[derive(Args)]
@@ -215,7 +219,7 @@ impl Furthest {
 /// their copies. Asks the other nodes if the first one stops.
 async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
     let (mut urls, mut shown, mut heard) = (Vec::new(), String::new(), clock::monotonic());
-    let mut furthest = Furthest::default();
+    let (mut furthest, mut moved) = (Furthest::default(), clock::monotonic());
     loop {
         match view(&client).await {
             Ok(mut view) => {
@@ -223,10 +227,14 @@ async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
                 let line = if json { json!(view).to_string() } else { text::progress(&view) };
                 if view.version >= version && line != shown {
                     say(&line);
+                    moved = clock::monotonic();
                 }
                 if view.version >= version && !view.is_unfinished() {
                     warn_of_lost_files(&view);
                     return Ok(());
+                }
+                if !view.changing && moved.elapsed() > STALLED_FOR {
+                    return Err(Failure::new(STALLED));
                 }
                 let members =
                     view.nodes.into_iter().filter(|node| node.state != MemberState::Waiting);
