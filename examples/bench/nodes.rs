@@ -70,7 +70,7 @@ impl Nodes {
 
     fn launch(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
         let node = &mut self.nodes[index];
-        let (config, log) = (self.config(), format!("{}.log", node.name));
+        let (config, log) = (self.dir.path().join(CONFIG), format!("{}.log", node.name));
         let mut command = Command::new(&stage.rookery);
         command.process_group(0);
         let process = NodeProcess::spawn(command, &node.name, &config, &self.dir.path().join(log));

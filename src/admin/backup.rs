@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use actors::files;
 use actors::ids::{Incarnation, ShardId, Timestamp};
 use actors::message::Refusal;
 use actors::packet::backup::Request;
@@ -40,6 +41,8 @@ pub struct BackupView {
     pub incarnation: Incarnation,
     /// Time of the cluster clock.
     pub time: Timestamp,
+    /// Whether the cluster can have files, also if this node runs without them.
+    pub may_have_files: bool,
 }
 
 /// Backups of the cluster, as known to this node.
@@ -49,6 +52,7 @@ pub struct Backups {
     incarnations: IncarnationStore,
     /// Data directory of this node.
     data: PathBuf,
+    has_bucket: bool,
     last: Mutex<Option<Timestamp>>,
 }
 
@@ -66,7 +70,8 @@ impl Backups {
         let text = std::fs::read_to_string(data.join(FILE)).unwrap_or_default();
         let last = text.trim().parse().ok().map(Timestamp);
         last.into_iter().for_each(|at| cluster.report_last_backup(at));
-        Arc::new(Self { name, cluster, incarnations, data, last: Mutex::new(last) })
+        let has_bucket = config.media.bucket.is_some();
+        Arc::new(Self { name, cluster, incarnations, data, has_bucket, last: Mutex::new(last) })
     }
 
     /// Returns the calls of a backup. They check no token: the caller adds this.
@@ -112,7 +117,7 @@ fn set_age(now: Timestamp, last: Timestamp) {
 
 /// `POST /admin/backup`
 async fn begin(State(backups): State<Arc<Backups>>) -> Result<Json<BackupView>, Problem> {
-    let Backups { name, cluster, incarnations, .. } = &*backups;
+    let Backups { name, cluster, incarnations, data, has_bucket, .. } = &*backups;
     let record = incarnations.read();
     let record = record.map_err(|error| Problem::new(Code::Unavailable, error.to_string()))?;
     Ok(Json(BackupView {
@@ -120,6 +125,9 @@ async fn begin(State(backups): State<Arc<Backups>>) -> Result<Json<BackupView>, 
         shards: cluster.shards(),
         incarnation: record.highest().unwrap_or(Incarnation::FIRST),
         time: cluster.agreed(),
+        may_have_files: *has_bucket
+            || cluster.nodes().others(cluster.me()).any(|(_, node)| node.contact.media.is_some())
+            || files::has_stored(data).unwrap_or(true),
     }))
 }
 

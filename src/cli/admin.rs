@@ -69,8 +69,11 @@ impl Access {
 }
 
 /// Connection to the admin API of one node.
+#[derive(Clone)]
 pub(crate) struct AdminClient {
     url: String,
+    /// URLs of all nodes.
+    urls: Vec<String>,
     token: String,
     pool: http::Pool,
 }
@@ -98,13 +101,13 @@ impl AdminClient {
             if access.urls.len() > 1
                 && http::get(url, "/readyz", ALIVE_WITHIN).await.is_ok_and(is_ready)
             {
-                return Ok(Self { url: url.clone(), token, pool });
+                return Ok(Self { url: url.clone(), urls: access.urls.clone(), token, pool });
             }
         }
         let mut tried = Vec::new();
-        for url in access.urls {
+        for url in access.urls.clone() {
             match http::get(&url, "/healthz", ALIVE_WITHIN).await {
-                Ok(_) => return Ok(Self { url, token, pool }),
+                Ok(_) => return Ok(Self { url, urls: access.urls, token, pool }),
                 Err(why) => tried.push(format!("\n  {url}: {why}")),
             }
         }
@@ -123,6 +126,11 @@ impl AdminClient {
     /// Returns a client for the admin API at another URL.
     pub(crate) fn at(self, url: String) -> Self {
         Self { url, ..self }
+    }
+
+    /// Returns a client for each given or configured URL.
+    pub(crate) fn all(&self) -> Vec<Self> {
+        self.urls.iter().map(|url| self.clone().at(url.clone())).collect()
     }
 
     /// Returns a client for the node with this name.

@@ -13,7 +13,7 @@ use rookery::admin::BackupView;
 use serde_json::{Value, json};
 
 use super::admin::AdminOptions;
-use super::check::plural;
+use super::check::{self, plural};
 use super::file_copy::{self, Copied};
 use super::snapshots::{self, Date};
 use super::{Failure, Outcome, progress, say};
@@ -62,7 +62,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
 
 async fn save(to: &Path, options: &Options) -> Outcome {
     let mut cluster = Cluster::connect(&options.admin, u64::from(options.speed) << 20).await?;
-    let BackupView { cluster: name, shards, incarnation, time } = cluster.begin().await?;
+    let BackupView { cluster: name, shards, incarnation, time, .. } = cluster.begin().await?;
     let catalog = Catalog::open(to, &name)?;
     let dir = catalog.unfinished();
     let saved = shards::copy(&mut cluster, &dir, shards).await?;
@@ -70,16 +70,22 @@ async fn save(to: &Path, options: &Options) -> Outcome {
     let contents =
         Contents { cluster: name, shards, incarnation, kind, time, files, config, saved };
     let mut snapshot = Snapshot { dir, contents };
-    if let Some(file) = options.admin.config() {
+    // With --url, the default file can belong to another cluster.
+    let is_own = |file: &&Path| {
+        check::load(file).is_ok_and(|it| it.cluster.name == snapshot.contents.cluster)
+    };
+    if let Some(file) = options.admin.config().filter(is_own) {
         let unreadable = |error| Failure::new(format!("{}: {error}", file.display()));
         snapshot.save_config(&std::fs::read(file).map_err(unreadable)?)?;
     }
-    let copied = file_copy::copy(&mut cluster, &mut snapshot, options.verify.is_some()).await?;
+    let earlier = catalog.newest()?;
+    let copied =
+        file_copy::copy(&mut cluster, &mut snapshot, earlier, options.verify.is_some()).await?;
     if options.verify.is_some() {
         archive::verify_parts(&snapshot, &mut progress::line("checking", "shards"))?;
     }
     let time = time.unwrap_or_default();
-    catalog.publish(&mut snapshot, &Date(time).free_name(to))?;
+    catalog.publish(&mut snapshot, &Date(time).name_after(&archive::backups_in(to)?))?;
     let mut pruned = Pruned::default();
     if snapshot.contents.has_all_files() {
         if let Err(failure) = cluster.complete(time).await {

@@ -1,7 +1,9 @@
 //! File copy: puts the photos and other files of a cluster into an archive or a backup.
 
+use std::collections::BTreeMap;
+
 use actors::archive::{FileListWriter, FilePool, Snapshot};
-use actors::files::{FileId, Stored};
+use actors::files::{DIRECTORIES, FileId, Stored};
 use bytes::Bytes;
 use rookery::media::Listed;
 
@@ -28,22 +30,35 @@ pub(crate) struct Copied {
     pub(crate) missing: Vec<FileId>,
 }
 
-/// Copies the files that the snapshot's pool lacks, and writes its list. With `verifies`, reads each
-/// file of the pool instead of trusting its size.
+/// Copies the files that the snapshot's pool lacks, and writes its list. Where nodes do not answer, the
+/// list keeps the files of the `earlier` backup. With `verifies`, reads each file of the pool instead of
+/// trusting its size.
 pub(crate) async fn copy(
     source: &mut impl FileSource,
     snapshot: &mut Snapshot,
+    earlier: Option<Snapshot>,
     verifies: bool,
 ) -> Result<Copied, Failure> {
     let mut copier = Copier { source, pool: snapshot.pool(), verifies, copied: Copied::default() };
     let mut list = FileListWriter::create(&snapshot.dir)?;
-    let Listed { items: prefixes, mut is_complete } = copier.source.directories().await?;
-    let mut show = progress::line("saving", "folders of files");
-    for (done, prefix) in (1..).zip(&prefixes) {
-        let saved = copier.directory(*prefix).await?;
-        saved.items.iter().try_for_each(|(id, stored)| list.add(id, stored))?;
-        is_complete &= saved.is_complete;
-        show(done, prefixes.len() as u64);
+    let mut earlier = earlier.as_ref().map(Snapshot::file_list).transpose()?;
+    let used = copier.source.directories().await?;
+    let (mut show, mut is_complete) = (progress::line("saving", "folders of files"), true);
+    for prefix in 0..DIRECTORIES {
+        let (mut files, mut is_listed) = (BTreeMap::new(), used.is_complete);
+        if let Ok(done) = used.items.binary_search(&prefix) {
+            let saved = copier.directory(prefix).await?;
+            files.extend(saved.items);
+            is_listed &= saved.is_complete;
+            show(done as u64 + 1, used.items.len() as u64);
+        }
+        if let Some(earlier) = earlier.as_mut().filter(|_| !is_listed) {
+            let mut kept = earlier.directory(prefix)?;
+            kept.retain(|(id, stored)| stored.blocked || copier.has(id, stored));
+            Stored::merge_into(&mut files, kept);
+        }
+        files.iter().try_for_each(|(id, stored)| list.add(id, stored))?;
+        is_complete &= is_listed;
     }
     snapshot.contents.files = Some(list.finish(is_complete && copier.copied.missing.is_empty())?);
     Ok(copier.copied)
@@ -74,14 +89,18 @@ impl<S: FileSource> Copier<'_, S> {
         Ok(listed)
     }
 
+    fn has(&self, id: &FileId, stored: &Stored) -> bool {
+        self.pool.has(id, stored) && (!self.verifies || self.pool.check(id, stored).is_ok())
+    }
+
     /// Copies the files that the pool lacks. Returns those that no node gives.
     async fn files(&mut self, files: &[(FileId, Stored)]) -> Result<Vec<FileId>, Failure> {
         let mut failed = Vec::new();
         for (id, stored) in files.iter().filter(|(_, stored)| !stored.blocked) {
-            let is_there = self.pool.has(id, stored);
-            if is_there && (!self.verifies || self.pool.check(id, stored).is_ok()) {
+            if self.has(id, stored) {
                 continue;
             }
+            let is_there = self.pool.has(id, stored);
             if !self.file(id, stored).await? {
                 failed.push(*id);
                 continue;

@@ -69,6 +69,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
             return Err(failure);
         }
     };
+    warn_of_other_secrets(&from, &config)?;
     for target in &targets {
         target.write_shards(&from, &mut progress::line(&target.node().node, "shards"))?;
         write_files(&from, &config, target).await?;
@@ -81,6 +82,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     if options.json {
         let mut report = snapshots::json(&from);
         report["restored"] = restored.iter().map(|(name, _)| name.as_str()).collect();
+        report["consequences"] = consequences(&from.contents, options.keep_epochs).into();
         // Scripts pass it to the next command, which ignores it.
         report["seed"] = "0".repeat(32).into();
         say(report);
@@ -118,6 +120,25 @@ fn write_config(from: &Snapshot, file: &Path) -> Result<bool, Failure> {
     let written = created.and_then(|mut out| out.write_all(&text).and_then(|()| out.sync_all()));
     written.map_err(|error| Failure::new(format!("cannot write {}: {error}", file.display())))?;
     Ok(true)
+}
+
+/// Warns if the configuration has other secrets than the saved one, as after a new installation.
+fn warn_of_other_secrets(from: &Snapshot, config: &Config) -> Outcome {
+    let text = from.config()?.and_then(|text| String::from_utf8(text).ok());
+    // A file that this version refuses cannot be used instead.
+    let Some(saved) = text.and_then(|text| Config::parse("", &text).ok()) else { return Ok(()) };
+    let identity = |Config { cluster, auth, .. }: &Config| {
+        [&*cluster.name, cluster.cookie.reveal(), auth.token_secret.reveal()].map(str::to_owned)
+    };
+    if identity(&saved) != identity(config) {
+        eprintln!(
+            "warning: cluster.name, cluster.cookie or auth.token_secret differ from {}/cluster.toml. \
+             Copy them from there before you start the nodes, or all users must sign in again. After \
+             a change of cluster.name, repeat this command",
+            from.dir.display()
+        );
+    }
+    Ok(())
 }
 
 /// Reserves the data directories, and checks the whole snapshot.
@@ -241,7 +262,8 @@ fn consequences(contents: &Contents, keeps_epochs: bool) -> Vec<String> {
             lines.push("the archive has no files: copy the folder `media` of each node".to_owned())
         }
         Some(files) if files.is_complete => {}
-        Some(_) => lines.push("files may be missing: not all nodes gave theirs".to_owned()),
+        Some(_) => lines
+            .push("files may be missing: not all nodes gave theirs when it was saved".to_owned()),
     }
     lines
 }

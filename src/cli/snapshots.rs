@@ -22,15 +22,20 @@ impl From<ArchiveError> for Failure {
 }
 
 impl Date {
-    /// Returns a name for a backup in `dir`: this second, or the next one that no backup has.
-    pub(crate) fn free_name(mut self, dir: &Path) -> String {
-        loop {
-            let name = self.to_string().replace(':', "").replace(" UTC", "Z").replace(' ', "T");
-            if !dir.join(&name).exists() {
-                return name;
-            }
-            self.0.0 += 1_000;
-        }
+    /// Returns the name of a backup: this second, or the one after the newest backup's name. So the
+    /// newest backup is the last one, also after a night with a wrong clock.
+    pub(crate) fn name_after(self, backups: &[PathBuf]) -> String {
+        let newest = backups.last().and_then(|dir| Self::of_name(dir.file_name()?.to_str()?));
+        let date = Self(self.0.max(Timestamp(newest.map_or(0, |date| date.0.0 + 1_000))));
+        date.to_string().replace(':', "").replace(" UTC", "Z").replace(' ', "T")
+    }
+
+    fn of_name(name: &str) -> Option<Self> {
+        let two = |at: usize| name.get(at..at + 2)?.parse::<u8>().ok();
+        let (year, month) = (name.get(..4)?.parse().ok()?, two(5)?.try_into().ok()?);
+        let day = time::Date::from_calendar_date(year, month, two(8)?).ok()?;
+        let at = day.with_hms(two(11)?, two(13)?, two(15)?).ok()?.assume_utc();
+        Some(Self(Timestamp(u64::try_from(at.unix_timestamp()).ok()? * 1_000)))
     }
 }
 
@@ -91,13 +96,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_backups_in_one_second_get_names_that_the_catalog_finds_in_order() {
+    fn a_new_backup_is_the_last_one_whatever_the_clock_says() {
         let (dir, date) = (tempfile::tempdir().unwrap(), Date(Timestamp(1_772_848_799_900)));
         assert_eq!(date.to_string(), "2026-03-07 01:59:59 UTC");
-        for _ in 0..2 {
-            std::fs::create_dir(dir.path().join(date.free_name(dir.path()))).unwrap();
+        for date in [date, date, Date(Timestamp(0))] {
+            let name = date.name_after(&archive::backups_in(dir.path()).unwrap());
+            std::fs::create_dir(dir.path().join(name)).unwrap();
         }
-        let names = ["2026-03-07T015959Z", "2026-03-07T020000Z"];
+        let names = ["2026-03-07T015959Z", "2026-03-07T020000Z", "2026-03-07T020001Z"];
         assert_eq!(all_in(dir.path()).unwrap(), names.map(|name| dir.path().join(name)));
     }
 }

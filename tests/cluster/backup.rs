@@ -202,6 +202,14 @@ async fn an_interrupted_restore_starts_no_node_and_can_be_repeated() {
         next.start_node("a");
         assert_eq!(next.exit("a").await.code(), Some(3));
         assert!(next.log("a").contains("repeat `rookery restore`"), "{}", next.log("a"));
+        if awaited == "restore" {
+            // Data that the operator puts back is not part of the interrupted restore.
+            let old = next.data("a").join("node.id");
+            fs::copy(chat.cluster.data("a").join("node.id"), &old).unwrap();
+            let (code, text) = next.run(&["restore", to]);
+            assert!(code == Some(2) && text.contains("is not empty"), "{text}");
+            fs::remove_file(old).unwrap();
+        }
     }
     fs::remove_file(&part).unwrap();
     fs::write(&part, content).unwrap();
@@ -220,12 +228,13 @@ async fn a_backup_without_some_files_fails_and_displaces_no_other() {
     let (dir, cluster) =
         (ROOKERY.scratch(), Cluster::with(ROOKERY, 3, "[media]\ncopies = 1").await);
     let to = dir.path().to_str().unwrap();
-    let first = done(&cluster, &["backup", "--to", to]).await;
     let (id, _) = uploads(&cluster, &cluster.user("ann").await, &[100]).await.remove(0);
+    let first = done(&cluster, &["backup", "--to", to]).await;
     let has_file = |name: &&String| cluster.data(name).join("media/files").join(&id[..2]).exists();
     cluster.kill9(cluster.names().iter().find(has_file).unwrap());
     let (code, report, text) = run(&cluster, &["backup", "--to", to, "--keep", "1"]).await;
     assert!(code == Some(1) && text.contains("is incomplete"), "{text}");
     assert_eq!((&report["complete"], &report["deleted"]), (&json!(false), &json!([])));
+    assert_eq!(report["files"], 1, "the file of the earlier backup stays");
     assert!(Path::new(first["path"].as_str().unwrap()).exists());
 }

@@ -12,7 +12,7 @@ use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 
 use super::contents::CONTENTS;
-use super::file_pool::{FilePool, POOL, listed};
+use super::file_pool::{FileList, FilePool, POOL, listed};
 use super::{
     ArchiveError, Snapshot, create_directory, create_file, failed, flush_directory, names_in,
     remove,
@@ -37,8 +37,6 @@ pub struct Pruned {
     pub deleted: Vec<PathBuf>,
     /// Old backups that stay, because they have more than twice the mailboxes of the newest one.
     pub larger: Vec<PathBuf>,
-    /// Number of deleted files.
-    pub files: u64,
     /// Damage that has kept unused files from being deleted.
     pub damage: Option<ArchiveError>,
 }
@@ -87,9 +85,11 @@ impl Catalog {
         self.dir.join(UNFINISHED)
     }
 
-    /// Returns the newest backup whose description is readable.
+    /// Returns the newest backup whose description and list of files are undamaged.
     pub fn newest(&self) -> Result<Option<Snapshot>, ArchiveError> {
-        Ok(backups_in(&self.dir)?.iter().rev().find_map(|dir| Snapshot::open(dir).ok()))
+        let has_list = |snapshot: &Snapshot| snapshot.file_list().and_then(FileList::check).is_ok();
+        let mut dirs = backups_in(&self.dir)?.into_iter().rev();
+        Ok(dirs.find_map(|dir| Snapshot::open(&dir).ok().filter(has_list)))
     }
 
     /// Gives the written backup its name.
@@ -124,14 +124,14 @@ impl Catalog {
             }
         }
         match self.delete_unused_files() {
-            Ok(files) => pruned.files = files,
+            Ok(()) => {}
             Err(damage @ ArchiveError::Damaged { .. }) => pruned.damage = Some(damage),
             Err(error) => return Err(error),
         }
         Ok(pruned)
     }
 
-    fn delete_unused_files(&self) -> Result<u64, ArchiveError> {
+    fn delete_unused_files(&self) -> Result<(), ArchiveError> {
         let mut lists = Vec::new();
         for dir in backups_in(&self.dir)? {
             let snapshot = Snapshot::open(&dir)?;
@@ -140,7 +140,7 @@ impl Catalog {
             lists.push(snapshot.file_list()?);
         }
         let pool = FilePool::within(&self.dir);
-        (0..DIRECTORIES).map(|prefix| pool.retain(prefix, &listed(&mut lists, prefix)?)).sum()
+        (0..DIRECTORIES).try_for_each(|prefix| pool.retain(prefix, &listed(&mut lists, prefix)?))
     }
 }
 
@@ -175,6 +175,11 @@ mod tests {
         if is_complete { catalog.prune(2, &snapshot).unwrap() } else { Pruned::default() }
     }
 
+    /// Returns the days whose files are in the pool.
+    fn pooled(dir: &Path) -> Vec<u8> {
+        (1..=9).filter(|day| FilePool::within(dir).path(&file(*day).0).exists()).collect()
+    }
+
     /// Returns the days of the backups, after a check of their files.
     fn days(dir: &Path) -> Vec<u8> {
         let dirs = backups_in(dir).unwrap();
@@ -190,9 +195,11 @@ mod tests {
         for (day, is_complete) in [(1, true), (2, true), (3, false), (4, false)] {
             back_up(dir.path(), day, 10, is_complete);
         }
-        assert_eq!(back_up(dir.path(), 5, 10, true).files, 1);
+        back_up(dir.path(), 5, 10, true);
+        assert_eq!(pooled(dir.path()), [2, 3, 4, 5]);
         assert_eq!(days(dir.path()), [2, 3, 4, 5]);
-        assert_eq!(back_up(dir.path(), 6, 10, true).files, 3);
+        back_up(dir.path(), 6, 10, true);
+        assert_eq!(pooled(dir.path()), [5, 6]);
         assert_eq!(days(dir.path()), [5, 6]);
     }
 
@@ -211,7 +218,7 @@ mod tests {
         back_up(dir.path(), 1, 10, true);
         fs::write(dir.path().join("2026-03-01T020000Z/file-list"), [255; 8]).unwrap();
         let pruned = back_up(dir.path(), 2, 10, true);
-        assert!(pruned.damage.is_some() && pruned.files == 0, "{pruned:?}");
+        assert!(pruned.damage.is_some() && pooled(dir.path()) == [1, 2], "{pruned:?}");
     }
 
     #[test]

@@ -95,20 +95,19 @@ impl FilePool {
         flush_directory(&self.0)
     }
 
-    /// Deletes all files with this placement prefix that are not in `kept`. Returns their number.
+    /// Deletes all files with this placement prefix that are not in `kept`.
     pub(super) fn retain(
         &self,
         prefix: u16,
         kept: &BTreeMap<FileId, Stored>,
-    ) -> Result<u64, ArchiveError> {
-        let (dir, mut deleted) = (self.directory(prefix), 0);
+    ) -> Result<(), ArchiveError> {
+        let dir = self.directory(prefix);
         for name in names_in(&dir)? {
             if name.parse().is_ok_and(|id: FileId| !kept.contains_key(&id)) {
                 remove(&dir.join(name))?;
-                deleted += 1;
             }
         }
-        Ok(deleted)
+        Ok(())
     }
 
     fn directory(&self, prefix: u16) -> PathBuf {

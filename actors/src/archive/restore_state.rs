@@ -3,7 +3,7 @@
 //! ```text
 //! restore    sealed `RestoreState`; missing in a directory that was never restored
 //! ```
-//! All nodes of a restored cluster need one random *seed*. The ids of their directories and the new
+//! All nodes of a restored cluster need one new ULID, the *seed*. The ids of their directories and the new
 //! epochs of the mailboxes follow from it. The seed must differ between two restores of one backup.
 //! Otherwise a client would continue at a position of the first restore, and miss messages.
 //!
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::replay::{load, store};
 use super::{ArchiveError, damaged, failed};
 use crate::codec;
-use crate::ids::{Epoch, Incarnation, NodeId, ShardId, UserId};
+use crate::ids::{Epoch, Incarnation, NodeId, ShardId, Timestamp, UserId};
 use crate::level;
 use crate::mailbox::image::{self, head_of};
 use crate::map::lookup::Origin;
@@ -34,6 +34,8 @@ const RENEWED_BYTES: usize = 16 << 20;
 /// State of a restored data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RestoreState {
+    /// The backup is being checked, and the directory has no data yet. No node may start.
+    Reserved,
     /// The data is incomplete. No node may start.
     Unfinished,
     /// The data is complete, and no node has used it.
@@ -69,7 +71,10 @@ impl RestoreState {
             bytes => {
                 let state = codec::open(VERSION, &bytes.map_err(failed(&file))?);
                 let why = "checksum mismatch: delete it if the node has run since its restore";
-                state.map(Some).map_err(|_| damaged(&file, why))
+                let state = state.map_err(|_| damaged(&file, why))?;
+                // The operator has given up the restore, and has put the old data back.
+                let is_void = state == Self::Reserved && dir.join("node.id").exists();
+                Ok((!is_void).then_some(state))
             }
         }
     }
@@ -103,6 +108,7 @@ impl Written {
             return Ok(());
         }
         let (mut waiting, mut bytes) = (Vec::new(), 0);
+        let restored = Timestamp(ulid::Ulid(seed).timestamp_ms());
         for shard in (0..shards).map(ShardId) {
             let Some(ShardImage { at, replicas, head, .. }) = disks.image(shard) else { continue };
             // The head begins with the number of its chunks.
@@ -112,7 +118,7 @@ impl Written {
             let mut checkpoint = unchanged.clone();
             for (user, chunks) in mailboxes(disks, shard)? {
                 let (mut mailbox, mut stored) = load(disks, shard, &user, chunks)?;
-                mailbox.renew(Epoch(derived(seed, &format!("epoch {user}"))));
+                mailbox.renew(Epoch(derived(seed, &format!("epoch {user}"))), restored);
                 let changes = image::save(&mut mailbox, &mut stored, level);
                 bytes += changes.puts.iter().map(|(_, value)| value.len()).sum::<usize>();
                 checkpoint.puts.extend(changes.puts);

@@ -49,15 +49,15 @@ pub struct Restore {
 pub struct Target {
     dir: PathBuf,
     to: Restore,
-    /// State before this restore.
-    before: Option<RestoreState>,
+    /// Whether the directory had no earlier attempt.
+    is_new: bool,
     /// Directories that this restore has created, the innermost first.
     created: Vec<PathBuf>,
 }
 
 impl Target {
     /// Reserves a data directory. It must be empty, or have an earlier attempt that no node has used.
-    pub fn reserve(dir: &Path, to: Restore, from: &Snapshot) -> Result<Self, ArchiveError> {
+    pub fn reserve(dir: &Path, mut to: Restore, from: &Snapshot) -> Result<Self, ArchiveError> {
         let (archive, wanted) = (from.contents.shards, to.node.shards);
         if archive != wanted {
             return Err(ArchiveError::Shards { archive, wanted });
@@ -65,7 +65,9 @@ impl Target {
         check_owner(dir)?;
         let before = RestoreState::read(dir)?;
         let is_free = match &before {
-            None => names_in(dir)?.iter().all(|name| KEPT.contains(&name.as_str())),
+            None | Some(RestoreState::Reserved) => {
+                names_in(dir)?.iter().all(|name| KEPT.contains(&name.as_str()))
+            }
             Some(RestoreState::Unfinished) => true,
             Some(RestoreState::Written(written)) => written.snapshot == from.contents.id(),
             Some(RestoreState::Started(_)) => false,
@@ -77,8 +79,13 @@ impl Target {
         let full = std::path::absolute(dir).map_err(failed(dir))?;
         let created = full.ancestors().take_while(|dir| !dir.exists()).map(Into::into).collect();
         create_directory(dir)?;
-        RestoreState::Unfinished.write(dir)?;
-        Ok(Self { dir: dir.to_owned(), to, before, created })
+        match &before {
+            None => RestoreState::Reserved.write(dir)?,
+            // The other nodes of that restore have the same seed.
+            Some(RestoreState::Written(written)) => to.seed = to.seed.or(written.seed),
+            Some(_) => {}
+        }
+        Ok(Self { dir: dir.to_owned(), to, is_new: before.is_none(), created })
     }
 
     /// Returns the data directory.
@@ -95,8 +102,8 @@ impl Target {
 
     /// Undoes [`Target::reserve`]. Only before any data is written.
     pub fn release(self) -> Result<(), ArchiveError> {
-        if let Some(before) = self.before {
-            return Ok(before.write(&self.dir)?);
+        if !self.is_new {
+            return Ok(());
         }
         remove(&self.dir.join(FILE))?;
         // A directory stays if it has other content by now.
@@ -112,6 +119,11 @@ impl Target {
     ) -> Result<(), ArchiveError> {
         let (Self { dir, to, .. }, contents) = (self, &from.contents);
         let lock = store::lock(dir)?;
+        if matches!(RestoreState::read(dir)?, None | Some(RestoreState::Started(_))) {
+            // A node has run here during the check.
+            return Err(ArchiveError::NotEmpty(dir.clone()));
+        }
+        RestoreState::Unfinished.write(dir)?;
         for name in names_in(dir)?.iter().filter(|name| !KEPT.contains(&name.as_str())) {
             remove(&dir.join(name))?;
         }

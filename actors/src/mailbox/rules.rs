@@ -228,11 +228,9 @@ impl Mailbox {
     }
 
     /// Begins a new epoch. Clients then load the log again. Only for a mailbox that is not in use.
-    pub(crate) fn renew(&mut self, epoch: Epoch) {
+    pub(crate) fn renew(&mut self, epoch: Epoch, restored: Timestamp) {
         self.epoch = epoch;
-        if let Some(access) = self.access.used() {
-            access.skip_lost();
-        }
+        self.access.skip_lost(restored);
         if let Some(keys) = self.keys.used() {
             keys.forget_single();
         }

@@ -19,8 +19,10 @@ const REMOVED_MAX: usize = 128;
 const ENDED_MAX: usize = 1_024;
 /// Maximum number of logins that a mailbox remembers for each device.
 const LOGINS_MAX: usize = 4;
-/// Numbers of revocations that a restore skips: more than a user reaches between backup and restore.
+/// Numbers of revocations that a restore skips at least.
 const SKIPPED_BY_RESTORE: u32 = 1 << 16;
+/// Beginning of 2026. The seconds since then fit into the number of revocations for a century.
+const RESTORES_SINCE: Timestamp = Timestamp(1_767_225_600_000);
 /// Maximum length of a device's label in bytes.
 pub const LABEL_BYTES_MAX: usize = 64;
 
@@ -247,9 +249,11 @@ impl Access {
     }
 
     /// Skips the numbers of the revocations that a restore has lost. Tokens carry these numbers, and
-    /// would otherwise seem to be newer than the next revocations.
-    pub(crate) const fn skip_lost(&mut self) {
-        self.revocations = self.revocations.saturating_add(SKIPPED_BY_RESTORE);
+    /// would otherwise seem to be newer than the next revocations. The time of the restore makes the
+    /// number higher than after any earlier restore of the same backup.
+    pub(crate) fn skip_lost(&mut self, restored: Timestamp) {
+        let seconds = u32::try_from(restored.since(RESTORES_SINCE).as_secs()).unwrap_or_default();
+        self.revocations = self.revocations.saturating_add(SKIPPED_BY_RESTORE).max(seconds);
     }
 
     /// Forgets the login of a device that was silent for too long. Its tokens stay valid.
@@ -347,11 +351,22 @@ mod tests {
         let (mut restored, mut lost) = (Access::new(), Access::new());
         (1..=3).for_each(|id| lost.revoke(Revocation::Login(LoginId(id)), Timestamp(id)));
         let grant = login(&lost, 4);
-        restored.skip_lost();
+        restored.skip_lost(Timestamp(0));
         assert_eq!(restored.check(&grant, None), Ok(()));
         restored.revoke(Revocation::All { except: None }, Timestamp(5));
         assert_eq!(restored.check(&grant, None), REVOKED);
         assert_eq!(restored.check(&login(&restored, 5), None), Ok(()));
+    }
+
+    #[test]
+    fn a_login_after_one_restore_can_be_revoked_after_the_next() {
+        let (mut first, mut second) = (Access::new(), Access::new());
+        let day = |days: u64| Timestamp(RESTORES_SINCE.0 + days * 86_400_000);
+        first.skip_lost(day(10));
+        first.revoke(Revocation::All { except: None }, day(10));
+        second.skip_lost(day(11));
+        second.revoke(Revocation::All { except: None }, day(11));
+        assert_eq!(second.check(&login(&first, 1), None), REVOKED);
     }
 
     #[test]

@@ -26,7 +26,9 @@ pub(super) async fn open(options: &Options) -> Result<(Located, Option<Origin>),
         Some(RestoreState::Started(origin)) => {
             return Ok((locating::locate(options).await?, Some(origin)));
         }
-        Some(RestoreState::Unfinished) => return Err(ArchiveError::Unfinished(data.clone()).into()),
+        Some(RestoreState::Reserved | RestoreState::Unfinished) => {
+            return Err(ArchiveError::Unfinished(data.clone()).into());
+        }
         Some(RestoreState::Written(written)) => written,
     };
     let lock = store::lock(data)?;

@@ -28,6 +28,10 @@ const LATER: Duration = Duration::from_millis(5);
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 /// Time for a list of files. After a start, a node first reads the records of all its files.
 const LIST_WITHIN: Duration = Duration::from_secs(200);
+/// Number of pauses for nodes with files that do not answer, in one backup.
+const FILE_PAUSES: u32 = 30;
+/// Call that only a node with files knows.
+const DIRECTORY_0: &str = "/admin/backup/directories/0";
 
 /// Connection to a running cluster. Changes to another node if one fails.
 pub(super) struct Cluster {
@@ -38,6 +42,9 @@ pub(super) struct Cluster {
     bytes_per_second: u64,
     /// Earliest time of the next request.
     next: Instant,
+    may_have_files: bool,
+    /// Number of pauses that are left for nodes with files.
+    file_pauses: u32,
 }
 
 impl Cluster {
@@ -48,12 +55,17 @@ impl Cluster {
             backup: rand::Rng::random(&mut rand::rng()),
             bytes_per_second: speed,
             next: clock::monotonic(),
+            may_have_files: true,
+            file_pauses: FILE_PAUSES,
         })
     }
 
     /// Begins a backup. The node records this in its audit log.
     pub(super) async fn begin(&mut self) -> Result<BackupView, Failure> {
-        parse(&self.call(Method::POST, "/admin/backup", None, ANSWER_WITHIN).await?)
+        let view = self.call(Method::POST, "/admin/backup", None, ANSWER_WITHIN).await?;
+        let view: BackupView = parse(&view)?;
+        self.may_have_files = view.may_have_files;
+        Ok(view)
     }
 
     /// Reports that the backup of this time is complete.
@@ -138,28 +150,58 @@ impl Cluster {
             self.node = node;
         }
     }
+
+    /// Changes to a node that stores files. Returns whether there is one.
+    async fn find_node_with_files(&mut self) -> bool {
+        for node in std::iter::once(self.node.clone()).chain(self.node.all()) {
+            let answer = node.send(Method::GET, DIRECTORY_0, None, LIST_WITHIN).await;
+            if answer.is_ok_and(|(status, _)| status != StatusCode::NOT_FOUND) {
+                self.node = node;
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Returns a list of the nodes. Asks again while it is incomplete.
+    async fn listed<T: DeserializeOwned>(&mut self, path: &str) -> Result<Listed<T>, Failure> {
+        loop {
+            let listed: Listed<T> = parse(&self.call(Method::GET, path, None, LIST_WITHIN).await?)?;
+            if listed.is_complete || !self.waits_for_files().await {
+                return Ok(listed);
+            }
+        }
+    }
+
+    /// Pauses for a node that may return. Returns `false` if the backup has waited long enough.
+    async fn waits_for_files(&mut self) -> bool {
+        let Some(left) = self.file_pauses.checked_sub(1) else { return false };
+        self.file_pauses = left;
+        sleep(AGAIN_AFTER).await;
+        true
+    }
 }
 
 impl FileSource for Cluster {
     async fn directories(&mut self) -> Result<Listed<u16>, Failure> {
-        let (get, path) = (Method::GET, "/admin/backup/directories");
-        match self.send(&get, path, None, LIST_WITHIN).await? {
-            (status, list) if status.is_success() => parse(&list),
-            // The node runs without files.
-            (StatusCode::NOT_FOUND, _) => Ok(Listed { items: Vec::new(), is_complete: false }),
-            _ => parse(&self.call(get, path, None, LIST_WITHIN).await?),
+        if !self.find_node_with_files().await {
+            return Ok(Listed { items: Vec::new(), is_complete: !self.may_have_files });
         }
+        self.listed("/admin/backup/directories").await
     }
 
     async fn list(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure> {
-        let path = format!("/admin/backup/directories/{prefix}");
-        parse(&self.call(Method::GET, &path, None, LIST_WITHIN).await?)
+        self.listed(&format!("/admin/backup/directories/{prefix}")).await
     }
 
     async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure> {
         let path = format!("/admin/backup/files/{id}?from={from}");
-        let (status, bytes) = self.send(&Method::GET, &path, None, ANSWER_WITHIN).await?;
-        Ok(status.is_success().then_some(bytes))
+        loop {
+            let (status, bytes) = self.send(&Method::GET, &path, None, ANSWER_WITHIN).await?;
+            if !status.is_server_error() || !self.waits_for_files().await {
+                return Ok(status.is_success().then_some(bytes));
+            }
+        }
     }
 }
 

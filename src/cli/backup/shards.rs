@@ -58,7 +58,10 @@ pub(super) async fn copy(
     }
     let mut saved = Vec::new();
     for shard in copies.shards() {
-        copies.cluster.step(shard, Step::End).await?;
+        // The other leaders forget the backup by themselves.
+        if copies.cluster.step(shard, Step::End).await.is_err() {
+            break;
+        }
     }
     for copy in copies.whole.into_values() {
         saved.push(copy.finish()?);
