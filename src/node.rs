@@ -110,22 +110,10 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     view.add_media(files.media());
     let from = (&node, &registry, &view, started);
     let (draining, listening) = Draining::new(&config, &node, &registry, &view);
-    background.push(tokio::spawn(leaving::watch(
-        node.router().clone(),
-        Arc::clone(&draining),
-        own.data.clone(),
-    )));
-    let operators = files
-        .operator_routes()
-        .merge(backups.routes())
-        .merge(admin::drain_routes(&view, &draining));
-    let nodes = admin::nodes_routes(
-        node.router().clone(),
-        own.data.clone(),
-        view.clone(),
-        config.media.clone(),
-    );
-    let operators = operators.merge(nodes);
+    let leaving = leaving::watch(node.router().clone(), Arc::clone(&draining), own.data.clone());
+    background.push(tokio::spawn(leaving));
+    let operators = operator_routes(&config, &own, node.router(), &view, &draining);
+    let operators = operators.merge(files.operator_routes()).merge(backups.routes());
     let routes = routes(&config, &own, from, (&tokens, senders.web), (rest, &files, operators))?;
     let mut served =
         listeners.serve(&starting, node.runtimes(), routes, listening).map_err(other)?;
@@ -198,6 +186,19 @@ fn other(error: impl ToString) -> NodeError {
 
 fn listen(address: SocketAddr) -> Result<std::net::TcpListener, NodeError> {
     rest::bind(address).map_err(|source| NodeError::Listen { address, source })
+}
+
+/// Returns the calls of operators about the drain and the nodes.
+fn operator_routes(
+    config: &Config,
+    own: &config::Node,
+    router: &Router,
+    view: &Arc<View>,
+    draining: &Arc<Draining>,
+) -> Routes {
+    let (data, media) = (own.data.clone(), config.media.clone());
+    let nodes = admin::nodes_routes(router.clone(), data, view.clone(), media);
+    admin::drain_routes(view, draining).merge(nodes)
 }
 
 fn routes(
