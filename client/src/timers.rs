@@ -29,7 +29,7 @@ struct Timer {
     at: u64,
     by: String,
     seq: u64,
-    /// Whether the setting comes from a note. Whoever has only the user's password can write one.
+    /// Whether the setting comes from a note. The user's password is enough to write one.
     #[serde(default)]
     is_copy: bool,
 }

@@ -56,7 +56,7 @@ export class Data {
    * - `people`: profiles, with the time of their request. Groups are stored by their conversation.
    * - `drafts`: unsent text of each conversation.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
-   * - `self`: `session`, `position`, `log` and `clockAhead`.
+   * - `self`: `session`, `position`, `log`, `expiring` and `clockAhead`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, self: Map<string, any> }}
