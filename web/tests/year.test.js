@@ -143,20 +143,20 @@ async function restore(year, archive) {
   await year.goesOn("restored");
 }
 
-/** Another address of the service worker plays the next version. Its page registers the usual address, which is a second update. @param {Year} year */
+/** Another address of the service worker plays the next version. @param {Year} year */
 async function upgrade(year) {
   const { ann } = year;
-  // The open page lacks this mark, so only a page after both updates can have the usual worker in it.
-  await ann.addInitScript(() => Object.assign(window, { firstWorker: navigator.serviceWorker?.controller }));
-  await ann.evaluate(() => navigator.serviceWorker.register("sw.js?next").then(() => {}));
-  const isUpdated = () => ann.evaluate(async () => {
-    const { installing, waiting } = await navigator.serviceWorker.ready;
-    waiting?.postMessage("activate");
-    const { firstWorker } = /** @type {any} */ (window);
-    return !installing && !waiting && firstWorker === navigator.serviceWorker.controller && firstWorker?.scriptURL.endsWith("/sw.js");
+  // Later pages would register the usual address again, which is a second update.
+  await ann.addInitScript(() => {
+    const { serviceWorker } = navigator;
+    if (serviceWorker) serviceWorker.register = () => serviceWorker.ready;
   });
-  // A reload interrupts the question.
-  await eventually(() => isUpdated().catch(() => false));
+  const activate = () => ann.evaluate(async () => {
+    const { installing } = await navigator.serviceWorker.register("sw.js?next");
+    installing?.addEventListener("statechange", () => installing.state === "installed" && installing.postMessage("activate"));
+  });
+  await Promise.all([ann.waitForEvent("load"), activate()]);
+  assert.match(await ann.evaluate(() => navigator.serviceWorker.controller?.scriptURL ?? ""), /\?next$/);
   await ready(ann);
   await year.goesOn("upgraded");
 }
