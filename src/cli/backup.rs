@@ -174,7 +174,7 @@ fn verify(dir: &Path, json: bool) -> Outcome {
     }
     match all.last().filter(|newest| !snapshots::is_complete(&newest.contents)) {
         Some(newest) => Err(Failure::new(format!(
-            "{} lacks files or messages of the cluster; run `rookery backup` again",
+            "{} may lack files or messages, because not all nodes took part; save the cluster again",
             newest.dir.display()
         ))),
         None => Ok(()),

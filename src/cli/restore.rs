@@ -4,8 +4,8 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use actors::archive::{self, Contents, Kind, Restore, Snapshot, Target};
-use actors::files::{DIRECTORIES, rules};
+use actors::archive::{self, Contents, FilePool, Kind, Restore, Snapshot, Target};
+use actors::files::{DIRECTORIES, FileId, Stored, rules};
 use actors::ids::NodeId;
 use actors::map::ClusterMap;
 use actors::store::{DiskTrust, StoreId, Wanted, install_real_fsync};
@@ -45,6 +45,9 @@ pub(crate) struct Options {
     /// saved.
     #[arg(long)]
     keep_epochs: bool,
+    /// Leave out photos and other files that are damaged in the backup, instead of refusing it.
+    #[arg(long)]
+    without_damaged_files: bool,
     /// Print the result as JSON.
     #[arg(long)]
     json: bool,
@@ -53,7 +56,7 @@ pub(crate) struct Options {
 /// Writes the data directories of some nodes.
 pub(crate) async fn run(options: Options) -> Outcome {
     let dir = options.dir.as_ref().or(options.from.as_ref()).cloned().unwrap_or_default();
-    let from = Snapshot::open(&snapshots::all_in(&dir)?.pop().unwrap_or_default())?;
+    let from = newest(&dir)?;
     let has_written_config = write_config(&from, &options.config)?;
     // Without it, opening the store names the remedy.
     let _without_effect = install_real_fsync();
@@ -72,7 +75,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     warn_of_other_secrets(&from, &config)?;
     for target in &targets {
         target.write_shards(&from, &mut progress::line(&target.node().node, "shards"))?;
-        write_files(&from, &config, target).await?;
+        write_files(&from, &config, target, &options).await?;
     }
     let mut restored = Vec::new();
     for target in targets {
@@ -113,10 +116,31 @@ pub(crate) async fn run(options: Options) -> Outcome {
     Ok(())
 }
 
+/// Opens the newest backup in a directory. Refuses that of a cluster which had lost its data.
+fn newest(dir: &Path) -> Result<Snapshot, Failure> {
+    let mut all = snapshots::all_in(dir)?;
+    let newest = Snapshot::open(&all.pop().unwrap_or_default())?;
+    // Damage in an earlier backup does not matter.
+    let mut earlier = all.iter().rev().filter_map(|dir| Snapshot::open(dir).ok());
+    match earlier.find(|it| it.contents.is_much_larger_than(&newest.contents)) {
+        None => Ok(newest),
+        Some(larger) => Err(Failure::configuration(format!(
+            "the newest backup has far fewer accounts than an earlier one; name one of these folders\n  \
+             {}: {}\n  {}: {}",
+            larger.dir.display(),
+            snapshots::summary(&larger.contents),
+            newest.dir.display(),
+            snapshots::summary(&newest.contents),
+        ))),
+    }
+}
+
 /// Writes the saved configuration, unless the file exists. Returns whether it did.
 fn write_config(from: &Snapshot, file: &Path) -> Result<bool, Failure> {
     let Some(text) = from.config()?.filter(|_| !file.exists()) else { return Ok(false) };
-    let created = std::fs::File::options().write(true).create_new(true).mode(0o600).open(file);
+    let created = std::fs::create_dir_all(file.parent().unwrap_or(file)).and_then(|()| {
+        std::fs::File::options().write(true).create_new(true).mode(0o600).open(file)
+    });
     let written = created.and_then(|mut out| out.write_all(&text).and_then(|()| out.sync_all()));
     written.map_err(|error| Failure::new(format!("cannot write {}: {error}", file.display())))?;
     Ok(true)
@@ -174,7 +198,12 @@ fn prepare(
         targets.push(Target::reserve(&own.data, to, from)?);
     }
     archive::verify_parts(from, &mut progress::line("checking", "shards"))?;
-    archive::verify_files(std::slice::from_ref(from), &mut progress::line("checking", "files"))?;
+    if !options.without_damaged_files {
+        archive::verify_files(
+            std::slice::from_ref(from),
+            &mut progress::line("checking", "files"),
+        )?;
+    }
     Ok(config)
 }
 
@@ -200,7 +229,12 @@ fn names(options: &Options, config: &Config) -> Result<Vec<String>, Failure> {
 }
 
 /// Writes the files that a node stores. With a bucket, the first node writes all files there.
-async fn write_files(from: &Snapshot, config: &Config, target: &Target) -> Outcome {
+async fn write_files(
+    from: &Snapshot,
+    config: &Config,
+    target: &Target,
+    options: &Options,
+) -> Outcome {
     let (me, pool) = (target.node().node_id, from.pool());
     let with_media = config.ids().filter(|(_, node)| node.media.is_some());
     let mut nodes: Vec<NodeId> = with_media.map(|(id, _)| id).collect();
@@ -220,10 +254,13 @@ async fn write_files(from: &Snapshot, config: &Config, target: &Target) -> Outco
     let (mut list, mut show) = (from.file_list()?, progress::line(&target.node().node, "files"));
     let (mut done, total) = (0, from.contents.files.unwrap_or_default().count);
     for prefix in 0..DIRECTORIES {
-        let files = list.directory(prefix)?;
+        let mut files = list.directory(prefix)?;
         let before = done;
         done += files.iter().filter(|(_, stored)| !stored.blocked).count() as u64;
         if rules::storage_nodes(prefix, &nodes, copies).contains(&me) {
+            if options.without_damaged_files {
+                files.retain(|(id, stored)| stored.blocked || is_undamaged(&pool, id, stored));
+            }
             let add = async |(id, stored)| import.add(id, stored, &pool.path(&id)).await;
             let mut added = stream::iter(files).map(add).buffer_unordered(FILES_AT_ONCE);
             while let Some(added) = added.next().await {
@@ -235,6 +272,14 @@ async fn write_files(from: &Snapshot, config: &Config, target: &Target) -> Outco
         }
     }
     Ok(())
+}
+
+fn is_undamaged(pool: &FilePool, id: &FileId, stored: &Stored) -> bool {
+    let is_undamaged = pool.check(id, stored).is_ok();
+    if !is_undamaged {
+        eprintln!("warning: the damaged file {id} is left out");
+    }
+    is_undamaged
 }
 
 /// Returns the lines that say what the restore undoes, and what the snapshot lacks.

@@ -152,7 +152,10 @@ pub const fn store_exit_code(error: &StoreError) -> u8 {
 pub const fn archive_exit_code(error: &ArchiveError) -> u8 {
     match error {
         ArchiveError::Store(error) => store_exit_code(error),
-        ArchiveError::Damaged { .. } | ArchiveError::Newer(_) | ArchiveError::Unfinished(_) => 3,
+        ArchiveError::Damaged { .. }
+        | ArchiveError::DamagedContent(_)
+        | ArchiveError::Newer(_)
+        | ArchiveError::Unfinished(_) => 3,
         ArchiveError::NothingSaved(_)
         | ArchiveError::NotEmpty(_)
         | ArchiveError::Occupied(_)

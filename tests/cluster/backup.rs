@@ -172,11 +172,19 @@ async fn a_damaged_backup_is_refused_and_nothing_is_written() {
     done(&next, &["backup", "--verify", to]).await;
 
     fs::write(&parts(&dir.path().join("files"))[0], [0; 1_000]).unwrap();
+    let (code, _, text) = run(&next, &["restore", to, "--without-damaged-files"]).await;
+    assert!(code == Some(0) && text.contains(&format!("{} is left out", files[0].0)), "{text}");
+    fs::remove_dir_all(next.data("a")).unwrap();
     assert_eq!(done(&cluster, &["backup", "--to", to, "--verify"]).await["new_files"], 1);
     done(&next, &["restore", to]).await;
     next.start_all();
     next.ready().await;
     serves_files(&next, &ann, &files).await;
+
+    let emptied = Cluster::start(ROOKERY, 1).await;
+    done(&emptied, &["backup", "--to", to]).await;
+    let (code, _, text) = run(&emptied, &["restore", to]).await;
+    assert!(code == Some(2) && text.contains("far fewer accounts"), "{text}");
 }
 
 #[tokio::test]

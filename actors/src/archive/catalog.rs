@@ -44,13 +44,14 @@ pub struct Pruned {
 /// Returns the backups in a directory, oldest first. An archive or a single backup stands for itself.
 pub fn backups_in(dir: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
     let names = names_in(dir)?;
-    if names.iter().any(|name| name == CONTENTS || name == "shard-0") {
+    let has_parts = |dir: &PathBuf| [CONTENTS, "shard-0"].iter().any(|it| dir.join(it).exists());
+    if has_parts(&dir.to_owned()) {
         return Ok(vec![dir.to_owned()]);
     }
     let fits = |(found, form): (u8, u8)| found == form || form == b'0' && found.is_ascii_digit();
     let is_backup =
         |name: &&String| name.len() == NAME.len() && name.bytes().zip(NAME.bytes()).all(fits);
-    Ok(names.iter().filter(is_backup).map(|name| dir.join(name)).collect())
+    Ok(names.iter().filter(is_backup).map(|name| dir.join(name)).filter(has_parts).collect())
 }
 
 impl Catalog {
@@ -114,7 +115,7 @@ impl Catalog {
             };
             if complete < keep {
                 complete += usize::from(contents.is_some_and(|it| it.has_all_files()));
-            } else if contents.is_some_and(|it| it.mailboxes() > 2 * newest.contents.mailboxes()) {
+            } else if contents.is_some_and(|it| it.is_much_larger_than(&newest.contents)) {
                 pruned.larger.push(dir);
             } else {
                 fs::rename(&dir, self.unfinished()).map_err(failed(&dir))?;
@@ -201,6 +202,15 @@ mod tests {
         back_up(dir.path(), 6, 10, true);
         assert_eq!(pooled(dir.path()), [5, 6]);
         assert_eq!(days(dir.path()), [5, 6]);
+    }
+
+    #[test]
+    fn a_folder_that_only_has_the_name_of_a_backup_stays() {
+        let dir = tempfile::tempdir().unwrap();
+        let other = dir.path().join("2020-01-01T000000Z");
+        fs::create_dir(&other).unwrap();
+        (1..=3).for_each(|day| drop(back_up(dir.path(), day, 10, true)));
+        assert!(other.exists());
     }
 
     #[test]

@@ -168,6 +168,12 @@ impl Contents {
         self.saved.iter().map(|shard| shard.mailboxes).sum()
     }
 
+    /// Returns whether the cluster has lost most of its data between this snapshot and a later one.
+    #[must_use]
+    pub fn is_much_larger_than(&self, later: &Self) -> bool {
+        self.mailboxes() > 2 * later.mailboxes()
+    }
+
     /// Returns the shards of which confirmed messages may be missing.
     pub fn incomplete_shards(&self) -> impl Iterator<Item = ShardId> {
         self.saved.iter().filter(|saved| !saved.is_complete).map(|saved| saved.shard)

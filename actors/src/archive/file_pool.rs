@@ -13,8 +13,8 @@ use aws_lc_rs::digest::{Context, SHA256};
 
 use super::pair_file::{CHUNK_BYTES, FLUSH_BYTES, PairReader, PairWriter};
 use super::{
-    ArchiveError, SavedFiles, create_directory, create_file, damaged, failed, flush_directory,
-    names_in, open_part, remove,
+    ArchiveError, SavedFiles, create_directory, create_file, failed, flush_directory, names_in,
+    open_part, remove,
 };
 use crate::codec;
 use crate::files::{FileId, Stored, directory_name};
@@ -71,6 +71,9 @@ impl FilePool {
     /// Reads a file, and compares it with its hash.
     pub fn check(&self, id: &FileId, stored: &Stored) -> Result<(), ArchiveError> {
         let path = self.path(id);
+        if !self.has(id, stored) {
+            return Err(ArchiveError::DamagedContent(path));
+        }
         let (mut file, mut hash) = (open_part(&path)?, Context::new(&SHA256));
         let mut buffer = vec![0; stored.size.clamp(1, CHUNK_BYTES as u64) as usize];
         while let read @ 1.. = file.read(&mut buffer).map_err(failed(&path))? {
@@ -78,7 +81,7 @@ impl FilePool {
         }
         match hash.finish().as_ref() == stored.sha256 {
             true => Ok(()),
-            false => Err(damaged(&path, "checksum mismatch")),
+            false => Err(ArchiveError::DamagedContent(path)),
         }
     }
 

@@ -83,6 +83,13 @@ pub enum ArchiveError {
         /// Cause.
         why: &'static str,
     },
+    /// The content of a photo or another file is damaged or missing.
+    #[error(
+        "{} is damaged or missing; use a copy of the whole directory, or repair it from the running \
+         cluster with `rookery backup --to DIR --verify`. `restore --without-damaged-files` leaves it out",
+        .0.display()
+    )]
+    DamagedContent(PathBuf),
     /// A newer program has written the archive or backup.
     #[error("{} was written by a newer version; use that version of rookery", .0.display())]
     Newer(PathBuf),
@@ -93,7 +100,7 @@ pub enum ArchiveError {
     )]
     NothingSaved(PathBuf),
     /// The target has content.
-    #[error("{} is not empty; move its content away, or choose another directory", .0.display())]
+    #[error("{} is not empty; choose another directory, or stop its node and move its content away", .0.display())]
     NotEmpty(PathBuf),
     /// The directory for backups has another purpose.
     #[error("{} has the data of a node, an archive or other files; choose another directory", .0.display())]

@@ -54,7 +54,7 @@ async fn agree(options: &Options, written: &Written) -> Result<u128, StartError>
     let others = options.members.iter().filter(|member| member.name != own.name);
     let addresses: BTreeSet<String> = others.map(|member| member.dial.clone()).collect();
     let lookup = Lookup::new(&options.cookie)?;
-    let mut round = 0;
+    let (mut round, mut was_silent) = (0, true);
     loop {
         let answers: Vec<Option<Origin>> =
             locating::ask_for(&lookup, &addresses, lookup::ORIGIN, &(), ANSWER_WITHIN).await;
@@ -64,14 +64,18 @@ async fn agree(options: &Options, written: &Written) -> Result<u128, StartError>
         if answers.is_empty() && written.node == NodeId(1) {
             return Ok(StoreId::draw().0);
         }
+        if std::mem::replace(&mut was_silent, answers.is_empty()) != answers.is_empty() {
+            round = 0;
+        }
         match (round % LOG_EVERY, answers.is_empty()) {
             (0, true) => tracing::warn!(
                 "waiting for the first node of the restored cluster: restore and start node {}",
                 options.members[0].name
             ),
             (0, false) => tracing::warn!(
-                "another node runs with other data: stop it, and restore the same backup there. If \
-                 the running nodes have the right data, start this node with an empty directory"
+                "another node runs with another backup or with older data: restore the same backup on \
+                 all nodes. If the running nodes have the right data, start this one with an empty \
+                 directory"
             ),
             _ => {}
         }

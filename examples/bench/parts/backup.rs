@@ -44,6 +44,7 @@ pub(super) async fn backup(stage: &Stage) -> anyhow::Result<Found> {
         }
         stored = mib;
         let Backup { seconds, command, nodes } = save(stage, &nodes).await?;
+        stage.say(&format!("saved in {} s with {} MiB of memory", short(seconds), short(command)));
         rows.push(vec![mib.to_string(), short(seconds), short(command), short(nodes)]);
         found.figures.push(Figure::new(format!("memory for {mib} MiB"), "MiB", vec![command]));
     }
@@ -66,6 +67,8 @@ async fn beside(stage: &Stage, nodes: &Nodes, found: &mut Found) -> anyhow::Resu
             save(stage, nodes).await
         };
         let (busy, _) = tokio::try_join!(report(stage, nodes, &arguments), after_warmup)?;
+        // Printed at once: the figures stay useful if a later step fails.
+        stage.say(&format!("p99: {} ms, then {}", short(alone), short(p99(&busy))));
         columns.push(&[alone, p99(&busy), p99(&busy) / alone]);
     }
     found.figures.push(Figure::new("1,000 messages/s alone: p99", "ms", columns.take(0)));

@@ -102,16 +102,19 @@ impl Cluster {
         body: Option<Value>,
         within: Duration,
     ) -> Result<Bytes, Failure> {
-        let deadline = clock::monotonic() + PATIENCE;
+        let (deadline, mut is_first) = (clock::monotonic() + PATIENCE, true);
         loop {
             let (status, bytes) = self.send(&method, path, body.as_ref(), within).await?;
             if status.is_success() {
                 return Ok(bytes);
             }
+            let refusal = self.node.refusal(status, &bytes);
             if !status.is_server_error() || clock::monotonic() > deadline {
-                let refusal = self.node.refusal(status, &bytes);
                 // The exit code for unknown users does not fit here.
                 return Err(Failure { code: if refusal.code == 2 { 2 } else { 1 }, ..refusal });
+            }
+            if std::mem::take(&mut is_first) {
+                eprintln!("waiting up to {} s: {}", PATIENCE.as_secs(), refusal.message);
             }
             self.change_node().await;
         }
