@@ -31,7 +31,14 @@ export function close(chat, cid, leader) {
   turns.set(chat, previous);
   /** @type {Promise<unknown>} */
   const last = previous.get(conv) ?? Promise.resolve();
-  previous.set(conv, last.then(() => encrypt(chat, oldest(chat, conv) ?? cid)).then((row) => row && leader.submit(row)));
+  previous.set(conv, last.then(async () => {
+    // An earlier turn can have encrypted this message, and given it to an earlier leader.
+    const own = chat.data.tables.outbox.get(cid);
+    if (own?.sealed) leader.submit(own);
+    const next = oldest(chat, conv) ?? (own?.sealed ? undefined : cid);
+    const row = next && await encrypt(chat, next);
+    if (row) leader.submit(row);
+  }));
 }
 
 /** Returns the oldest message of a conversation that waits for its encryption. @param {Client} chat @param {string} [conv] */

@@ -8,6 +8,7 @@ import { isBefore, project } from "../kinds.js";
 import { live } from "../live.js";
 import { memoryStore, openChat } from "../rookery.js";
 import { close, open } from "../seal.js";
+import { eventually } from "../../tests/eventually.js";
 import { until } from "./cluster.js";
 
 /** @import { Conv } from "../rookery.js" */
@@ -99,8 +100,9 @@ test("a message that is submitted twice is encrypted once, and an error stops no
   /** @type {(string | undefined)[]} */
   const submitted = [];
   const leader = { submit: (/** @type {Row} */ { sealed, refusal }) => void submitted.push(sealed?.body ?? refusal?.code) };
-  for (const cid of ["a", "a", "broken", "b"]) close(/** @type {any} */ ({ options: { seal }, data }), cid, leader);
-  while (submitted.length < 4) await new Promise((resolve) => { setTimeout(resolve, 1); });
+  const chat = /** @type {any} */ ({ options: { seal }, data, leader });
+  for (const cid of ["a", "a", "broken", "b"]) close(chat, cid, leader);
+  await eventually(() => submitted.length >= 4);
   assert.deepEqual([closed, submitted], [["a", "b"], ["1", "1", "unavailable", "2"]]);
 });
 
