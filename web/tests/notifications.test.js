@@ -17,7 +17,31 @@ const act = (page, conv, method, ...given) => page.evaluate(async ([name, action
 
 /** Returns the visible notification of a conversation. @param {Page} page @param {string} conv */
 const shown = (page, conv) => page.evaluate(async (tag) => (await (await navigator.serviceWorker.ready).getNotifications({ tag }))
-  .map((/** @type {any} */ { title, body, timestamp }) => ({ text: `${title} | ${body}`, timestamp }))[0], conv);
+  .map((/** @type {any} */ { title, body }) => ({ text: `${title} | ${body}` }))[0], conv);
+
+/**
+ * Returns a function that runs an action, and waits until it has shown a notification. Tests must not poll `shown` for this:
+ * Chromium forgets a notification that is asked for between its storing and its display.
+ *
+ * @param {Pick<Page, "evaluate">} scope Tab or service worker.
+ */
+async function notifiedBy(scope) {
+  await scope.evaluate(() => {
+    const { prototype } = ServiceWorkerRegistration;
+    const { showNotification } = prototype;
+    const state = Object.assign(globalThis, { shownCount: 0 });
+    prototype.showNotification = async function (...given) {
+      await showNotification.apply(this, given);
+      state.shownCount++;
+    };
+  });
+  const count = () => scope.evaluate(() => /** @type {any} */ (globalThis).shownCount);
+  return async (/** @type {() => Promise<unknown>} */ action) => {
+    const before = await count();
+    await action();
+    await eventually(async () => await count() > before);
+  };
+}
 
 /** Returns a function that hands a push to the service worker, and returns its notification. @param {Page} page @param {string} user */
 async function pushesTo(page, user) {
@@ -26,14 +50,11 @@ async function pushesTo(page, user) {
   session.on("ServiceWorker.workerRegistrationUpdated", ({ registrations }) => { registrationId ||= registrations[0]?.registrationId ?? ""; });
   await session.send("ServiceWorker.enable");
   await eventually(() => registrationId);
+  const notified = await notifiedBy(await eventually(() => page.context().serviceWorkers().at(-1)));
   return async (/** @type {string} */ conv, unread = 1) => {
-    const old = await shown(page, conv);
     const data = JSON.stringify({ user, conv, kind: "message", unread });
-    await session.send("ServiceWorker.deliverPushMessage", { origin: new URL(page.url()).origin, registrationId, data });
-    return eventually(async () => {
-      const next = await shown(page, conv);
-      return next?.timestamp === old?.timestamp ? undefined : next?.text;
-    });
+    await notified(() => session.send("ServiceWorker.deliverPushMessage", { origin: new URL(page.url()).origin, registrationId, data }));
+    return (await eventually(() => shown(page, conv))).text;
   };
 }
 
@@ -79,7 +100,8 @@ browserTest("notifications show the text of encrypted messages without a tab, un
   await tab.getByRole("button", { name: /^Notifications/ }).click();
   await tab.getByRole("checkbox", { name: /^Show message text/ }).uncheck();
   await tab.evaluate(() => { document.hasFocus = () => false; });
-  await act(ann, group, "send", "Not for the screen");
+  const notified = await notifiedBy(tab);
+  await notified(() => act(ann, group, "send", "Not for the screen"));
   assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
   await tab.close();
   assert.equal(await push(group, 7), "Lake | 7 new messages");
