@@ -38,7 +38,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     verify: Option<Option<PathBuf>>,
     /// Maximum speed in MiB a second, so that the chat stays quick.
-    #[arg(long, value_name = "MIB", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "MIB", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     speed: u32,
     /// Print the result as JSON.
     #[arg(long)]
