@@ -179,7 +179,7 @@ export class Inbox {
     const isOutdated = known === 0 ? at < (talk.stateAt ?? 0) : (known ?? 0) > seq;
     if (!isOutdated) Object.assign(talk, { state: { ...state, seq }, stateAt: at });
     const timer = readTimer(state.timer, at);
-    // Whoever has only the user's password can write these notes.
+    // The user's password is enough to write these notes.
     if (timer && (!talk.timer || talk.timer.isCopy) && replaces(conv, timer, talk.timer)) talk.timer = { ...timer, isCopy: true };
   }
 

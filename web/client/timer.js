@@ -36,7 +36,7 @@ export function readTimer(value, latest) {
  * @returns {{ timer: Timer, isRepeated: boolean } | undefined}
  */
 export function timerIn({ kind, body = "", client, at, from, seq }) {
-  // Whoever has only the password of a user can send clear text to an encrypted conversation.
+  // The password of a user is enough to send clear text to an encrypted conversation.
   if (kind !== TIMER || client?.unencrypted) return;
   try {
     const given = Object(JSON.parse(body));
