@@ -101,7 +101,7 @@ mod tests {
         assert_eq!(date.to_string(), "2026-03-07 01:59:59 UTC");
         for date in [date, date, Date(Timestamp(0))] {
             let name = date.name_after(&archive::backups_in(dir.path()).unwrap());
-            std::fs::create_dir(dir.path().join(name)).unwrap();
+            std::fs::create_dir_all(dir.path().join(name).join("shard-0")).unwrap();
         }
         let names = ["2026-03-07T015959Z", "2026-03-07T020000Z", "2026-03-07T020001Z"];
         assert_eq!(all_in(dir.path()).unwrap(), names.map(|name| dir.path().join(name)));
