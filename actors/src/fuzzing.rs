@@ -45,7 +45,7 @@ pub fn peers(bytes: &[u8]) -> bool {
 /// Decodes bytes as any file or value of a data directory. Returns whether they were valid as one.
 #[must_use]
 pub fn stored(bytes: &[u8]) -> bool {
-    let read = [store::fuzz(bytes), state::fuzz(bytes), mailbox::image::fuzz(bytes)];
+    let read = [store::fuzz(bytes), state::fuzz(bytes), mailbox::checkpoint::fuzz(bytes)];
     read.contains(&true)
 }
 
@@ -142,7 +142,7 @@ fn example_facts() -> Facts {
 #[must_use]
 pub fn stored_seeds() -> Vec<Vec<u8>> {
     let mut seeds = store::seeds();
-    for (key, value) in mailbox::image::seeds() {
+    for (key, value) in mailbox::checkpoint::seeds() {
         seeds.extend([key, value]);
     }
     seeds.extend(state::seeds());

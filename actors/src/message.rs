@@ -3,7 +3,7 @@
 
 pub mod access;
 mod content;
-mod erasing;
+mod erasure;
 pub mod group;
 pub mod history;
 pub mod keys;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use content::{Content, Extra, TTL_S};
-pub use erasing::Ended;
+pub use erasure::ErasureTarget;
 
 use crate::ids::{
     Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Number, Seq, Timestamp, UserId,
@@ -73,12 +73,12 @@ pub struct Entry {
     /// right, so only `n` tells the order.
     pub at: Timestamp,
     /// Content of the entry.
-    pub what: What,
+    pub what: EntryKind,
 }
 
 /// Content of a log entry. The event's name in the protocol is in parentheses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum What {
+pub enum EntryKind {
     /// Another user has sent a message to this user (`message`).
     Message {
         /// Server id of the message.
@@ -202,7 +202,7 @@ impl Entry {
     #[must_use]
     pub const fn last(&self) -> Number {
         match &self.what {
-            What::Referred { count, .. } => {
+            EntryKind::Referred { count, .. } => {
                 Number(self.n.0.saturating_add((*count as u64).saturating_sub(1)))
             }
             _ => self.n,
@@ -216,7 +216,7 @@ impl Entry {
             return None;
         }
         let gone = (n.0 + 1).saturating_sub(self.n.0);
-        if let What::Referred { seq, count, .. } = &mut self.what {
+        if let EntryKind::Referred { seq, count, .. } = &mut self.what {
             self.n.0 += gone;
             seq.0 = seq.0.saturating_add(gone);
             *count -= u32::try_from(gone).unwrap_or(*count);
@@ -231,7 +231,7 @@ impl Entry {
             let mut one = rest.take()?;
             if one.last() > one.n {
                 rest = one.clone().after(one.n);
-                if let What::Referred { count, .. } = &mut one.what {
+                if let EntryKind::Referred { count, .. } = &mut one.what {
                     *count = 1;
                 }
             }
@@ -240,7 +240,7 @@ impl Entry {
     }
 }
 
-impl What {
+impl EntryKind {
     /// Returns whether both share one group message or group change in memory.
     #[must_use]
     pub fn is_shared_with(&self, other: &Self) -> bool {

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Conversation, DeviceId, Number, Seq, SessionId, ShardId, Timestamp, UserId};
 use crate::message::access::{Access, Grant};
-use crate::message::people::{AccountPart, Shown};
+use crate::message::people::{AccountPart, VisibleProfile};
 use crate::message::{Accepted, CidUse, Entry, Position, Refusal, Resume, Send};
 
 /// Packet from one node to another.
@@ -324,7 +324,7 @@ pub enum Tell {
     /// others either. Until the first such message, the session assumes `false`.
     Hides(bool),
     /// Profile summaries of some of the users requested with `ProfilesWanted`.
-    Profiles(Vec<(UserId, Shown)>),
+    Profiles(Vec<(UserId, VisibleProfile)>),
     /// A part of the user's account has changed.
     Changed(AccountPart),
     /// Tokens of the user were revoked. A session whose token is among them ends.

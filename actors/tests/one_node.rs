@@ -18,7 +18,7 @@ use actors::inbox::{Inbox, inbox};
 use actors::level::{KnownLevels, NEWEST};
 use actors::mailbox::rules::{LARGE_GROUP, Policy};
 use actors::map::Contact;
-use actors::message::{Accepted, Content, Entry, Extra, Refusal, Send, What};
+use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Refusal, Send};
 use actors::node::{Health, Node, Options};
 use actors::packet::{Answer, Ask, LeaderRequest, Packet, Question, Start, Tell};
 use actors::router::Inbound;
@@ -203,7 +203,7 @@ async fn a_message_not_fetched_for_thirty_days_expires_and_its_sender_is_notifie
     assert_eq!(alice.backlog().await, []);
     let accepted = send(&node, "alice", "bob", "c-1").await;
     let sent = alice.entry().await;
-    assert!(matches!(&sent.what, What::Sent { mid, .. } if *mid == accepted.mid), "{sent:?}");
+    assert!(matches!(&sent.what, EntryKind::Sent { mid, .. } if *mid == accepted.mid), "{sent:?}");
     clocks.pass(20);
     // A device that was silent for 30 days is removed. So alice must be active in between. After
     // each jump of the clock she needs a new session, because the node ends a silent one.
@@ -228,7 +228,7 @@ async fn a_message_not_fetched_for_thirty_days_expires_and_its_sender_is_notifie
     };
     let conv = Conversation::User(user("bob"));
     let (mid, seq) = (accepted.mid, accepted.seq);
-    assert_eq!(expired.what, What::Expired { conv, mid, seq });
+    assert_eq!(expired.what, EntryKind::Expired { conv, mid, seq });
     let mut bob = Socket::attach(&node, "bob");
     assert_eq!(bob.backlog().await, [], "an expired message must not be delivered");
     let mut carol = Socket::attach(&node, "carol");

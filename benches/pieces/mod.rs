@@ -16,7 +16,7 @@ use actors::level::NEWEST;
 use actors::mailbox::change::Change;
 use actors::mailbox::rules::{Mailbox, Now, Policy};
 use actors::message::access::Grant;
-use actors::message::{Accepted, Content, Entry, Extra, Position, Resumed, Send, What};
+use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Position, Resumed, Send};
 use actors::packet::{
     Answer, Ask, Enclosed, Envelope, LeaderRequest, Packet, Question, Start, StreamPosition, Tell,
 };
@@ -122,7 +122,7 @@ fn input() -> Piece {
 }
 
 fn message(n: u64) -> Entry {
-    let what = What::Message {
+    let what = EntryKind::Message {
         mid: MessageId::new(at(n), u128::from(n)),
         from: alice(),
         device: phone(),
@@ -481,7 +481,7 @@ fn write_check_mark() -> Piece {
 fn write_receipt() -> Piece {
     let conv = Conversation::User(bob(17));
     let (by, delivered, read) = (Some(bob(17)), Seq(12_345), Seq(0));
-    let what = What::Receipt { conv, by, delivered, read };
+    let what = EntryKind::Receipt { conv, by, delivered, read };
     let entry = Entry { n: Number(12_345), at: at(1), what };
     piece("gateway: write a receipt", 1, move || {
         black_box(benchmarked::writes_event(FORMAT, black_box(&entry).clone()));

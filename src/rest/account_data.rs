@@ -7,7 +7,7 @@ use std::time::Duration;
 use actors::ids::{Number, UserId};
 use actors::message::Refusal;
 use actors::message::group::Call;
-use actors::message::history::{LIMIT_MAX, Wanted};
+use actors::message::history::{HistoryFilter, LIMIT_MAX};
 use actors::message::people::Profile;
 use actors::packet::{Answer, Question};
 use axum::Json;
@@ -367,7 +367,7 @@ async fn groups(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
 }
 
 async fn messages(rest: &Rest, user: &UserId, after: Number) -> Result<(Vec<u8>, Stage), Refusal> {
-    let wanted = Wanted { after: Some(after), limit: LIMIT_MAX, ..Wanted::default() };
+    let wanted = HistoryFilter { after: Some(after), limit: LIMIT_MAX, ..HistoryFilter::default() };
     let answer = ask(rest, user, Question::History(Box::new(wanted))).await?;
     let (entries, next) = match answer {
         Answer::History { entries, more, .. } => {

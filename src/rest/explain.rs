@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use actors::ids::{Conversation, MessageId, Number, Seq, UserId};
 use actors::message::history::{ConversationSummary, LIMIT_MAX};
-use actors::message::{Entry, What};
+use actors::message::{Entry, EntryKind};
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -126,11 +126,11 @@ impl Way {
     /// Reads an entry in the log of `owner`. `None` if it is no message.
     fn of(entry: Entry, owner: &UserId) -> Option<Self> {
         let (conv, from, device, seq, at) = match entry.what {
-            What::Message { from, device, seq, .. } => {
+            EntryKind::Message { from, device, seq, .. } => {
                 (Conversation::User(from.clone()), from, device, seq, entry.at)
             }
-            What::Sent { conv, device, seq, at, .. } => (conv, owner.clone(), device, seq, at),
-            What::GroupMessage { group, from, device, seq, at, .. } => {
+            EntryKind::Sent { conv, device, seq, at, .. } => (conv, owner.clone(), device, seq, at),
+            EntryKind::GroupMessage { group, from, device, seq, at, .. } => {
                 (Conversation::Group(group), from, device, seq, at)
             }
             _ => return None,

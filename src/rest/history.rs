@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{Conversation, Number, Timestamp, UserId};
-use actors::message::history::{ConversationSummary, LIMIT_MAX, Wanted};
+use actors::message::history::{ConversationSummary, HistoryFilter, LIMIT_MAX};
 use actors::message::people::ProfileSummary;
-use actors::message::{Entry, Refusal, What};
+use actors::message::{Entry, EntryKind, Refusal};
 use actors::packet::{Answer, Question};
 use actors::router::ProfilesFor;
 use axum::Json;
@@ -263,7 +263,7 @@ pub(super) async fn page(
 ) -> Result<Response, Problem> {
     let conv = names::conversation(&conv);
     let conv = conv.map_err(|_| Problem::field("conv", "must be u:<user> or g:<group>"))?;
-    let wanted = Wanted { conv: Some(conv), ..wanted(&part)? };
+    let wanted = HistoryFilter { conv: Some(conv), ..wanted(&part)? };
     let (direction, question) = (Direction::of(&wanted), Question::History(Box::new(wanted)));
     Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, Numbered::Yes))
 }
@@ -288,7 +288,7 @@ pub(super) async fn search(
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     let from = from.map(|from| input::name("from", UserId::parse(&from)));
-    let wanted = Wanted { from: from.transpose()?, ..wanted(&part)? };
+    let wanted = HistoryFilter { from: from.transpose()?, ..wanted(&part)? };
     let (direction, question) = (Direction::of(&wanted), Question::History(Box::new(wanted)));
     Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, Numbered::Yes))
 }
@@ -353,7 +353,7 @@ enum Direction {
 }
 
 impl Direction {
-    fn of(wanted: &Wanted) -> Self {
+    fn of(wanted: &HistoryFilter) -> Self {
         if wanted.forward() { Self::Newer } else { Self::Older }
     }
 }
@@ -411,13 +411,13 @@ fn chat<'a>(
 
 fn message<'a>(entry: &'a Entry, user: &'a UserId, numbered: Numbered) -> Option<Message<'a>> {
     let (mid, conv, from, device, seq, at, cid, content) = match &entry.what {
-        What::Message { mid, from, device, seq, content } => {
+        EntryKind::Message { mid, from, device, seq, content } => {
             (mid, Conversation::User(from.clone()), from, device, seq, entry.at, None, content)
         }
-        What::GroupMessage { group, mid, from, device, seq, at, content } => {
+        EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
             (mid, Conversation::Group(group.clone()), from, device, seq, *at, None, content)
         }
-        What::Sent { mid, conv, seq, at, cid, device, content } => {
+        EntryKind::Sent { mid, conv, seq, at, cid, device, content } => {
             (mid, conv.clone(), user, device, seq, *at, Some(cid.as_str()), content)
         }
         _ => return None,
@@ -442,15 +442,15 @@ fn message<'a>(entry: &'a Entry, user: &'a UserId, numbered: Numbered) -> Option
     })
 }
 
-fn wanted(part: &Part) -> Result<Wanted, Problem> {
+fn wanted(part: &Part) -> Result<HistoryFilter, Problem> {
     let offset = number("offset", part.offset.as_deref(), u64::from(OFFSET_MAX))?.unwrap_or(0);
-    Ok(Wanted {
+    Ok(HistoryFilter {
         after: number("after", part.after.as_deref(), END)?.map(Number),
         before: number("before", part.before.as_deref(), END)?.map(Number),
         offset: u32::try_from(offset).unwrap_or(OFFSET_MAX),
         since: number("since_ms", part.since_ms.as_deref(), END)?.map(Timestamp),
         limit: limit(part.limit.as_deref())?,
-        ..Wanted::default()
+        ..HistoryFilter::default()
     })
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use actors::ids::{Conversation, MessageId, UserId};
-use actors::message::history::Wanted;
-use actors::message::{Entry, Refusal, What};
+use actors::message::history::HistoryFilter;
+use actors::message::{Entry, EntryKind, Refusal};
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::extract::{Path, Query, State};
@@ -79,8 +79,8 @@ pub(super) async fn erase(
         return Err(Problem::field("everyone", "must be `true`"));
     }
     let conv = match find(&rest, &user, mid).await?.map(|entry| entry.what) {
-        Some(What::Sent { conv, .. }) => conv,
-        Some(What::GroupMessage { group, .. }) => Conversation::Group(group),
+        Some(EntryKind::Sent { conv, .. }) => conv,
+        Some(EntryKind::GroupMessage { group, .. }) => Conversation::Group(group),
         Some(_) => return Err(Refusal::MayNotErase.into()),
         None => return Err(no_such_message(mid)),
     };
@@ -97,7 +97,7 @@ pub(super) async fn find(
     user: &UserId,
     mid: MessageId,
 ) -> Result<Option<Entry>, Problem> {
-    let mut wanted = Wanted { mid: Some(mid), limit: 1, ..Wanted::default() };
+    let mut wanted = HistoryFilter { mid: Some(mid), limit: 1, ..HistoryFilter::default() };
     // One search reads a limited part of the log. In a long log, several are needed.
     for _ in 0..SEARCHES_MAX {
         let question = Question::History(Box::new(wanted.clone()));

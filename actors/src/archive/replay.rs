@@ -6,7 +6,7 @@ use raft::eraftpb::Entry;
 
 use crate::codec::BadBytes;
 use crate::ids::{ShardId, UserId};
-use crate::mailbox::image::{Opening, Stored, head_keys};
+use crate::mailbox::checkpoint::{CheckpointIndex, Loader, head_keys};
 use crate::mailbox::rules::Mailbox;
 use crate::shard::replica::decode_batch;
 use crate::shard::state::State;
@@ -46,14 +46,14 @@ pub(super) fn load(
     shard: ShardId,
     user: &UserId,
     chunks: u16,
-) -> Result<(Mailbox, Stored), StoreError> {
+) -> Result<(Mailbox, CheckpointIndex), StoreError> {
     let read = |keys: Vec<Vec<u8>>| -> Result<Vec<Vec<u8>>, StoreError> {
         let values = wait(|reply| disks.load(shard, keys, reply))?;
         let values: Option<Vec<Vec<u8>>> = values.into_iter().collect();
         values.ok_or_else(|| bad_mailbox(shard, user, BadBytes::Malformed))
     };
     let bad = |why| bad_mailbox(shard, user, why);
-    let opening = Opening::new(user.clone(), &read(head_keys(user, chunks))?).map_err(bad)?;
+    let opening = Loader::new(user.clone(), &read(head_keys(user, chunks))?).map_err(bad)?;
     let rest = read(opening.keys())?;
     opening.finish(&rest).map_err(bad)
 }

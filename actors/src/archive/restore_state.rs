@@ -20,7 +20,7 @@ use super::{ArchiveError, damaged, failed};
 use crate::codec;
 use crate::ids::{Epoch, Incarnation, NodeId, ShardId, Timestamp, UserId};
 use crate::level;
-use crate::mailbox::image::{self, head_of};
+use crate::mailbox::checkpoint::{self, head_of};
 use crate::map::lookup::Origin;
 use crate::shard::worker::{Disks, Storage, newer_log};
 use crate::store::{self, Checkpoint, Incarnations, Known, ShardImage, StoreError, StoreId};
@@ -119,7 +119,7 @@ impl Written {
             for (user, chunks) in mailboxes(disks, shard)? {
                 let (mut mailbox, mut stored) = load(disks, shard, &user, chunks)?;
                 mailbox.renew(Epoch(derived(seed, &format!("epoch {user}"))), restored);
-                let changes = image::save(&mut mailbox, &mut stored, level);
+                let changes = checkpoint::save(&mut mailbox, &mut stored, level);
                 bytes += changes.puts.iter().map(|(_, value)| value.len()).sum::<usize>();
                 checkpoint.puts.extend(changes.puts);
                 checkpoint.deletes.extend(changes.deletes);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::ticks::Index;
+use super::receipts::Index;
 use super::{AccessRules, Group, Member, Watermarks};
 use crate::ids::{Seq, Timestamp, UserId};
 use crate::message::Refusal;

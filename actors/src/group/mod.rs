@@ -19,7 +19,7 @@
 //! **Large groups: one body, many references.** The mailboxes of 100 members are spread over about
 //! 50 of 64 shards. If each mailbox stored the message, it would be replicated and written about 50
 //! times on three nodes each. So in a group of `LARGE_GROUP` members or more, a mailbox stores only
-//! a reference (`What::Referred`). Consecutive references share one log entry and one envelope.
+//! a reference (`EntryKind::Referred`). Consecutive references share one log entry and one envelope.
 //!
 //! The message itself is sent once to each node that leads a shard of members
 //! (`router::group_messages`), for the connected members. Members who connect later get it from any
@@ -34,9 +34,9 @@
 //! device that was added late.
 
 mod access;
-mod calls;
-mod copies;
-mod ticks;
+mod commands;
+mod former_members;
+mod receipts;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -44,8 +44,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use self::access::AccessRules;
-pub use self::copies::FormerMembers;
-use self::ticks::Index;
+pub use self::former_members::FormerMembers;
+use self::receipts::Index;
 use crate::ids::{Seq, ShardId, Timestamp, UserId, shard_of};
 use crate::message::Refusal;
 use crate::message::group::{Info, Progress};

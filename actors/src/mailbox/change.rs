@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::message::access::{Grant, LoginId, Revocation};
 use crate::message::group::Call;
-use crate::message::{Accepted, Ended, Refusal, Send};
+use crate::message::{Accepted, ErasureTarget, Refusal, Send};
 use crate::message::{keys, people};
 
 /// A change of one mailbox.
@@ -128,7 +128,7 @@ pub enum Change {
         place: Option<Seq>,
     },
     /// Erases the copies of messages whose time is over. Since level 2.
-    EndMessages(Vec<Ended>),
+    EndMessages(Vec<ErasureTarget>),
     /// Replaces the push subscription of a device. Since level 2.
     Subscribe {
         /// The device.

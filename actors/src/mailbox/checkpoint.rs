@@ -13,28 +13,28 @@
 //!
 //! The newest run of each kind is open and is written again by each checkpoint. All other runs are
 //! sealed: they are only deleted as a whole. A sealed run of log entries changes when messages in it
-//! are erased (`cleaning`).
+//! are erased (`erasure::purge`).
 
-mod erased;
-mod reading;
+mod erasure_part;
+mod loader;
 mod rows;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use erased::Erased;
-pub use reading::{Opening, profile};
-use rows::{Kept, RowsOf, Runs, drop_unless_put, save_rows};
+use erasure_part::ErasurePart;
+pub use loader::{Loader, profile};
+use rows::{RowRuns, RunList, Runs, drop_unless_put, save_rows};
 use serde::{Deserialize, Serialize};
 
 use super::cids;
-use super::cleaning::Cleaning;
 use super::conversation_index;
+use super::erasure::PurgeSchedule;
 use super::groups::Membership;
 use super::ledger::Row;
-use super::log::Sealed;
+use super::log::SealedRun;
 use super::rules::{Device, LARGE_GROUP, Mailbox, Now, Peer, Policy};
 use super::sparse::{Empty as _, Sparse};
-use super::time_index::{TimeMark, Waiting};
+use super::time_index::{BacklogSize, TimeMark};
 use crate::codec::{self, BadBytes};
 use crate::group::{AccessRules, Group};
 use crate::ids::{
@@ -63,13 +63,13 @@ pub struct Changes {
 
 /// Index of the mailbox data in this replica's checkpoints.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Stored {
+pub struct CheckpointIndex {
     chunks: u16,
     open_log: Option<Number>,
-    rows_of: Sparse<RowsOf>,
+    rows_of: Sparse<RowRuns>,
 }
 
-impl Stored {
+impl CheckpointIndex {
     /// Returns the number of chunks of the head, or 0 before the first checkpoint.
     #[must_use]
     pub const fn chunks(&self) -> u16 {
@@ -89,19 +89,19 @@ struct Head {
     low: Number,
     head: Number,
     newest_at: Timestamp,
-    sealed: VecDeque<Sealed>,
+    sealed: VecDeque<SealedRun>,
     open_log: Option<Number>,
     first_row: u64,
-    rows: Kept,
+    rows: RunList,
 }
 
 /// Second part of a head: size of the undelivered entries, and the runs of the owner's own message
 /// ids with the absolute number of the first id.
 #[derive(Default, Serialize, Deserialize)]
 struct Tail {
-    waiting: Waiting,
+    waiting: BacklogSize,
     first_cid: u64,
-    cids: Kept,
+    cids: RunList,
 }
 
 /// Third part of a head: the owner's memberships, and the group itself if the owner is a group.
@@ -116,14 +116,14 @@ struct Groups {
 #[derive(Default, Serialize, Deserialize)]
 struct Index {
     conversations: conversation_index::Head,
-    rows: Kept,
+    rows: RunList,
     joined: BTreeMap<UserId, Seq>,
     erased: bool,
 }
 
 /// Fifth part of a head: the newest message of a group to which members' mailboxes only refer.
 #[derive(Default, Serialize, Deserialize)]
-struct Referred {
+struct ReferencePart {
     upto: Seq,
 }
 
@@ -152,7 +152,7 @@ fn run_key(user: &UserId, part: u8, first: u64) -> Vec<u8> {
 
 /// Returns the key of a run of log entries.
 #[must_use]
-pub fn log_key(user: &UserId, run: Sealed) -> Vec<u8> {
+pub fn log_key(user: &UserId, run: SealedRun) -> Vec<u8> {
     run_key(user, b'l', run.first.0)
 }
 
@@ -180,7 +180,7 @@ pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, BadBytes> {
 
 /// Returns the changes that a checkpoint must write for this mailbox, in the format of a level.
 /// `stored` and the log then record these runs as written.
-pub fn save(mailbox: &mut Mailbox, stored: &mut Stored, level: u8) -> Changes {
+pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> Changes {
     let mut changes = Changes::default();
     save_log(mailbox, stored, &mut changes);
     let mut kept = stored.rows_of.take();
@@ -200,7 +200,7 @@ pub fn save(mailbox: &mut Mailbox, stored: &mut Stored, level: u8) -> Changes {
     changes
 }
 
-fn save_log(mailbox: &mut Mailbox, stored: &mut Stored, changes: &mut Changes) {
+fn save_log(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, changes: &mut Changes) {
     let low = mailbox.log.low();
     let owner = mailbox.owner.clone();
     while mailbox.log.sealed.front().is_some_and(|run| run.last <= low) {
@@ -210,11 +210,11 @@ fn save_log(mailbox: &mut Mailbox, stored: &mut Stored, changes: &mut Changes) {
             .pop_front()
             .expect("the loop condition has checked that a run exists");
         changes.deletes.push(log_key(&owner, run));
-        if let Some(cleaning) = mailbox.log.cleaning.used() {
+        if let Some(cleaning) = mailbox.log.purge.used() {
             cleaning.runs.remove(&run.first);
         }
     }
-    let changed = mailbox.log.cleaning.used().map(Cleaning::take_changed);
+    let changed = mailbox.log.purge.used().map(PurgeSchedule::take_changed);
     for (run, bytes) in changed.unwrap_or_default() {
         if mailbox.log.sealed.contains(&run) {
             changes.puts.push((log_key(&owner, run), bytes));
@@ -227,7 +227,7 @@ fn save_log(mailbox: &mut Mailbox, stored: &mut Stored, changes: &mut Changes) {
     }
     let (sealed, open) = runs.finish();
     for (first, last, bytes) in sealed {
-        let run = Sealed { first: Number(first), last: Number(last) };
+        let run = SealedRun { first: Number(first), last: Number(last) };
         changes.puts.push((log_key(&owner, run), bytes));
         mailbox.log.seal(run);
     }
@@ -239,7 +239,7 @@ fn save_log(mailbox: &mut Mailbox, stored: &mut Stored, changes: &mut Changes) {
     drop_unless_put(before.map(|n| run_key(&owner, b'l', n.0)), changes);
 }
 
-fn save_head(mailbox: &Mailbox, stored: &mut Stored, level: u8, changes: &mut Changes) {
+fn save_head(mailbox: &Mailbox, stored: &mut CheckpointIndex, level: u8, changes: &mut Changes) {
     let mut bytes = level::encode(level, &head(mailbox, stored));
     let (waiting, cids) = (mailbox.waiting.clone(), stored.rows_of.cids.clone());
     codec::append(&mut bytes, &Tail { waiting, first_cid: mailbox.cids.first(), cids });
@@ -253,7 +253,7 @@ fn save_head(mailbox: &Mailbox, stored: &mut Stored, level: u8, changes: &mut Ch
         codec::append(&mut bytes, mailbox.access());
         // Eighth part: members who can post in a group, and the group's link.
         codec::append(&mut bytes, &group_access(mailbox));
-        codec::append(&mut bytes, &Erased::of(mailbox, stored.rows_of.erasures.clone()));
+        codec::append(&mut bytes, &ErasurePart::of(mailbox, stored.rows_of.erasures.clone()));
         // Last parts, only if they are needed: push subscriptions, and a key directory.
         let has_keys = !mailbox.keys().is_unused();
         if has_keys || !mailbox.subscriptions.is_empty() {
@@ -287,7 +287,7 @@ fn groups(mailbox: &Mailbox) -> Groups {
     Groups { groups: mailbox.groups.clone(), group: mailbox.group.clone() }
 }
 
-fn index(mailbox: &Mailbox, rows: Kept) -> Index {
+fn index(mailbox: &Mailbox, rows: RunList) -> Index {
     let joined = mailbox.group.as_ref().map_or_else(BTreeMap::new, |group| group.joined().clone());
     Index {
         conversations: mailbox.conversations.head().clone(),
@@ -297,8 +297,8 @@ fn index(mailbox: &Mailbox, rows: Kept) -> Index {
     }
 }
 
-fn referred(mailbox: &Mailbox) -> Referred {
-    Referred { upto: mailbox.group.as_ref().map_or(Seq(0), |group| group.referred()) }
+fn referred(mailbox: &Mailbox) -> ReferencePart {
+    ReferencePart { upto: mailbox.group.as_ref().map_or(Seq(0), |group| group.referred()) }
 }
 
 fn group_access(mailbox: &Mailbox) -> AccessRules {
@@ -308,13 +308,13 @@ fn group_access(mailbox: &Mailbox) -> AccessRules {
 
 /// Returns the sizes of the last three parts of a head in bytes, last one first.
 #[cfg(test)]
-pub(super) fn last_bytes(mailbox: &Mailbox, stored: &Stored) -> [usize; 3] {
+pub(super) fn last_bytes(mailbox: &Mailbox, stored: &CheckpointIndex) -> [usize; 3] {
     let index = codec::encode(&index(mailbox, stored.rows_of.conversations.clone()));
     let people = codec::encode(mailbox.people());
     [people.len(), codec::encode(&referred(mailbox)).len(), index.len()]
 }
 
-fn head(mailbox: &Mailbox, stored: &Stored) -> Head {
+fn head(mailbox: &Mailbox, stored: &CheckpointIndex) -> Head {
     Head {
         epoch: mailbox.epoch,
         password: mailbox.password.clone(),
@@ -340,7 +340,7 @@ fn head(mailbox: &Mailbox, stored: &Stored) -> Head {
 /// of a command does not depend on them.
 #[must_use]
 pub fn digest(mailbox: &Mailbox) -> u64 {
-    let mut head = head(mailbox, &Stored::default());
+    let mut head = head(mailbox, &CheckpointIndex::default());
     head.sealed.clear();
     let mut bytes = codec::encode(&head);
     codec::append(&mut bytes, &groups(mailbox));
@@ -387,7 +387,7 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
         || codec::decode_all::<Row>(bytes).is_ok()
         || codec::decode_all::<cids::Row>(bytes).is_ok()
         || codec::decode_all::<u32>(bytes).is_ok();
-    let Ok(opening) = Opening::new(owner, &[bytes.to_vec()]) else {
+    let Ok(opening) = Loader::new(owner, &[bytes.to_vec()]) else {
         return run || head_of(bytes).is_some();
     };
     let values = vec![Vec::new(); opening.keys().len()];
@@ -430,12 +430,12 @@ pub(crate) fn seeds() -> Vec<Pair> {
     if let Ok(ann) = UserId::parse("ann") {
         let _blocked = mailbox.wants(people::Call::Block(ann), &mut Vec::new());
     }
-    let mut puts = save(&mut mailbox, &mut Stored::default(), level::NEWEST).puts;
+    let mut puts = save(&mut mailbox, &mut CheckpointIndex::default(), level::NEWEST).puts;
     if let Ok(club) = GroupId::parse("club") {
         let mut group = Mailbox::new(UserId::of_group(&club), epoch);
         let call = Call::Create { title: "Club".into(), members: vec![bob.clone()] };
         let _made = group.call(&bob, &call, 4, now(1), &mut Vec::new());
-        puts.extend(save(&mut group, &mut Stored::default(), level::OLDEST).puts);
+        puts.extend(save(&mut group, &mut CheckpointIndex::default(), level::OLDEST).puts);
     }
     puts
 }
@@ -444,13 +444,13 @@ pub(crate) fn seeds() -> Vec<Pair> {
 mod tests {
     use proptest::prelude::*;
 
-    use super::reading::{Whole, read_head};
+    use super::loader::{FullHead, read_head};
     use super::*;
 
     /// Returns a valid head.
     fn head() -> (Head, Tail, Groups) {
         let (_, bytes) = seeds().into_iter().find(|(key, _)| head_of(key).is_some()).unwrap();
-        let Whole { head, tail, groups, .. } = read_head(&bytes).unwrap();
+        let FullHead { head, tail, groups, .. } = read_head(&bytes).unwrap();
         (head, tail, groups)
     }
 
@@ -465,14 +465,16 @@ mod tests {
             |head, _, last| head.rows.sealed = [(1, last)].into(),
             |_, tail, last| tail.cids.sealed = [(last, 1)].into(),
             |_, tail, last| tail.cids.open = Some(last),
-            |head, _, last| head.sealed = [Sealed { first: Number(1), last: Number(last) }].into(),
+            |head, _, last| {
+                head.sealed = [SealedRun { first: Number(1), last: Number(last) }].into()
+            },
         ];
         for (at, change) in changes.into_iter().enumerate() {
             let (mut head, mut tail, groups) = head();
             change(&mut head, &mut tail, last);
             let bytes = codec::encode(&(head, tail, groups));
             let _any = fuzz(&bytes);
-            let opening = Opening::new(UserId::parse("bob").unwrap(), &[bytes]);
+            let opening = Loader::new(UserId::parse("bob").unwrap(), &[bytes]);
             assert!(opening.is_err(), "change {at}");
         }
     }
@@ -482,7 +484,7 @@ mod tests {
         let owner = UserId::parse("bob").unwrap();
         let disk: BTreeMap<Vec<u8>, Vec<u8>> = seeds().into_iter().collect();
         let read = |without: &[usize]| {
-            let opening = Opening::new(owner.clone(), &[disk[&chunk_key(&owner, 0)].clone()]);
+            let opening = Loader::new(owner.clone(), &[disk[&chunk_key(&owner, 0)].clone()]);
             let opening = opening.unwrap();
             let mut values: Vec<_> = opening.keys().iter().map(|key| disk[key].clone()).collect();
             let run = values.last_mut().unwrap();

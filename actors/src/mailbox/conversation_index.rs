@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sparse::Empty;
 use crate::ids::{Conversation, Number, Timestamp};
-use crate::message::What;
+use crate::message::EntryKind;
 
 /// Number of entries between two recorded arrival times.
 const TIMED_EVERY: u64 = 64;
@@ -54,7 +54,7 @@ pub(super) struct Head {
 
 /// A conversation in the chat list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Found<'a> {
+pub struct ChatListRow<'a> {
     /// The conversation.
     pub conv: &'a Conversation,
     /// Newest entry, except for silent messages. The list is sorted by it.
@@ -122,19 +122,23 @@ impl ConversationIndex {
         &mut self,
         (n, last): (Number, Number),
         (before, at): (Timestamp, Timestamp),
-        (what, level): (&What, u8),
+        (what, level): (&EntryKind, u8),
     ) {
         let (conv, part) = match what {
-            What::Message { from, .. } => (Some(Conversation::User(from.clone())), Part::Theirs),
-            What::GroupMessage { group, .. } | What::Referred { group, .. } => {
+            EntryKind::Message { from, .. } => {
+                (Some(Conversation::User(from.clone())), Part::Theirs)
+            }
+            EntryKind::GroupMessage { group, .. } | EntryKind::Referred { group, .. } => {
                 (Some(Conversation::Group(group.clone())), Part::Theirs)
             }
-            What::Sent { conv, .. } => (Some(conv.clone()), Part::Own),
-            What::Group { group, .. } => (Some(Conversation::Group(group.clone())), Part::Change),
-            What::Receipt { .. }
-            | What::Expired { .. }
-            | What::Read { .. }
-            | What::Erased { .. } => (None, Part::Change),
+            EntryKind::Sent { conv, .. } => (Some(conv.clone()), Part::Own),
+            EntryKind::Group { group, .. } => {
+                (Some(Conversation::Group(group.clone())), Part::Change)
+            }
+            EntryKind::Receipt { .. }
+            | EntryKind::Expired { .. }
+            | EntryKind::Read { .. }
+            | EntryKind::Erased { .. } => (None, Part::Change),
         };
         let silent = if level >= 2 && what.is_silent() { SILENT } else { 0 };
         let row = conv.map_or(NONE, |conv| silent | self.id(conv) << 2 | part as u32);
@@ -225,12 +229,12 @@ impl ConversationIndex {
         before: Number,
         most: usize,
         mirror: Option<&Conversation>,
-    ) -> Vec<Found<'_>> {
+    ) -> Vec<ChatListRow<'_>> {
         let mirror = self.mirror(mirror);
         // State of each conversation: not seen yet, outside this part of the list, or its index in
         // the list.
         let mut seen: Vec<Option<Option<usize>>> = vec![None; self.head.names.len()];
-        let mut list: Vec<Found<'_>> = Vec::new();
+        let mut list: Vec<ChatListRow<'_>> = Vec::new();
         let mut lacking = 0;
         for (at, row) in self.rows.iter().enumerate().rev() {
             let Some((id, part)) = audible(*row, mirror) else { continue };
@@ -243,7 +247,7 @@ impl ConversationIndex {
                     *place = Some(Some(list.len()));
                     lacking += usize::from(message.is_none());
                     let conv = &self.head.names[id as usize - 1];
-                    list.push(Found { conv, newest: n, last: message });
+                    list.push(ChatListRow { conv, newest: n, last: message });
                 }
                 Some(Some(at)) if message.is_some() && list[*at].last.is_none() => {
                     list[*at].last = message;

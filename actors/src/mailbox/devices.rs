@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::rules::{DEVICES_MAX, Device, Effect, Mailbox, Now, Peer};
 use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
-use crate::message::{Refusal, What};
+use crate::message::{EntryKind, Refusal};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Enclosed, Envelope};
 
@@ -104,7 +104,7 @@ impl Mailbox {
         let read = self.read(&conv, seq, effects);
         let others = self.devices.iter().any(|other| other.id != device);
         if let Some(seq) = read.filter(|_| others) {
-            self.record(What::Read { conv, seq, device }, now, effects);
+            self.record(EntryKind::Read { conv, seq, device }, now, effects);
         }
     }
 

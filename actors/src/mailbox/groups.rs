@@ -6,12 +6,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ledger::{Ledger, Row};
-use super::rules::{Effect, Mailbox, Now, Spreading};
+use super::rules::{Effect, Fanout, Mailbox, Now};
 use super::time_index::mark;
 use crate::group::{Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
 use crate::message::group::{Call, News};
-use crate::message::{Accepted, CidUse, Ended, Entry, REFERENCES_MAX, Refusal, Send, What};
+use crate::message::{
+    Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal, Send,
+};
 use crate::packet::{Enclosed, Envelope};
 
 /// Membership of the owner in a group.
@@ -127,10 +129,16 @@ impl Membership {
 impl Mailbox {
     /// Applies the next entry of a group to this member's mailbox. The shard delivers each entry
     /// exactly once and in order.
-    pub fn hear(&mut self, what: &What, cid: Option<&Cid>, now: Now, effects: &mut Vec<Effect>) {
+    pub fn hear(
+        &mut self,
+        what: &EntryKind,
+        cid: Option<&Cid>,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
         if self.erased {
             // An admin added the user before the group learned of the erasure. Leave again.
-            if let What::Group { group, news, .. } = what
+            if let EntryKind::Group { group, news, .. } = what
                 && takes_in(news, &self.owner)
             {
                 effects.push(left(group, &self.owner));
@@ -138,7 +146,7 @@ impl Mailbox {
             return;
         }
         match what {
-            What::GroupMessage { group, mid, from, device, seq, at, content } => {
+            EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
                 let Some(known) = self.groups.get_mut(group) else { return };
                 known.received = *seq;
                 match cid.filter(|_| *from == self.owner) {
@@ -148,7 +156,7 @@ impl Mailbox {
                             (*mid, *seq, *at, cid.clone(), device.clone());
                         let cid_use = CidUse::new(&cid, &conv, content);
                         let content = Arc::clone(content);
-                        let copy = What::Sent { mid, conv, seq, at, cid, device, content };
+                        let copy = EntryKind::Sent { mid, conv, seq, at, cid, device, content };
                         self.record(copy, now, effects);
                         self.cids.push(cid_use, self.log.newest_at(), now.policy.expiry);
                     }
@@ -158,23 +166,23 @@ impl Mailbox {
                     }
                 }
             }
-            What::Referred { group, seq, count } => {
+            EntryKind::Referred { group, seq, count } => {
                 let Some(known) = self.groups.get_mut(group) else { return };
                 let (seq, count) = (*seq, (*count).clamp(1, REFERENCES_MAX));
                 known.received = Seq(seq.0.saturating_add(u64::from(count - 1)));
                 known.wait(self.log.head().next(), seq, count);
                 let group = group.clone();
-                self.record(What::Referred { group, seq, count }, now, effects);
+                self.record(EntryKind::Referred { group, seq, count }, now, effects);
             }
-            What::Group { group, seq, by, news, .. } => {
+            EntryKind::Group { group, seq, by, news, .. } => {
                 let concerns_them = self.follow(group, *seq, by, news);
                 if concerns_them {
                     self.record(what.clone(), now, effects);
                 }
             }
-            What::Erased { conv, mid, seq } => {
+            EntryKind::Erased { conv, mid, seq } => {
                 let (conv, mid, seq) = (conv.clone(), *mid, *seq);
-                self.erase_copy(Ended { conv, mid, seq }, now, effects);
+                self.erase_copy(ErasureTarget { conv, mid, seq }, now, effects);
             }
             _ => {}
         }
@@ -265,7 +273,7 @@ impl Mailbox {
         let Watermarks { delivered, read } = known.sent;
         if known.sent != old {
             let conv = Conversation::Group(group);
-            self.record(What::Receipt { conv, by: None, delivered, read }, now, effects);
+            self.record(EntryKind::Receipt { conv, by: None, delivered, read }, now, effects);
         }
     }
 
@@ -336,7 +344,7 @@ impl Mailbox {
             from: from.clone(),
         });
         let device = send.device;
-        let what = What::GroupMessage { group, mid, from, device, seq, at, content };
+        let what = EntryKind::GroupMessage { group, mid, from, device, seq, at, content };
         self.spread(what, Some(send.cid), now, effects);
         Ok(Accepted { mid, seq, at, dup: false })
     }
@@ -378,7 +386,7 @@ impl Mailbox {
         let (Some(held), Some(group)) = (&mut self.group, self.owner.group()) else { return };
         let news = Arc::new(news);
         held.before(&news, seq);
-        let what = What::Group { group, seq, at, by: by.clone(), news: Arc::clone(&news) };
+        let what = EntryKind::Group { group, seq, at, by: by.clone(), news: Arc::clone(&news) };
         self.spread(what, None, now, effects);
         let low = Seq(self.log.low().0);
         if let Some(held) = &mut self.group {
@@ -390,14 +398,14 @@ impl Mailbox {
     }
 
     /// Appends the next entry to the group's log and sends it to all members.
-    fn spread(&mut self, what: What, cid: Option<Cid>, now: Now, effects: &mut Vec<Effect>) {
+    fn spread(&mut self, what: EntryKind, cid: Option<Cid>, now: Now, effects: &mut Vec<Effect>) {
         let Some(group) = &mut self.group else { return };
         let roster = group.roster();
         let is_large = group.size() >= now.large && !now.policy.history.is_zero();
         // A reference does not tell whether its message is silent or urgent. From level 2 on,
         // members get such messages as copies. Most of them are short.
         let refers = is_large
-            && matches!(what, What::GroupMessage { .. })
+            && matches!(what, EntryKind::GroupMessage { .. })
             && (now.level < 2 || !what.is_silent() && !what.is_urgent());
         if refers {
             group.refer(Seq(self.log.head().next().0));
@@ -409,7 +417,7 @@ impl Mailbox {
         // delivered at once.
         self.delivered = entry.n;
         self.log.push(entry);
-        effects.push(Effect::Spread(Box::new(Spreading { roster, what, cid, refers })));
+        effects.push(Effect::Spread(Box::new(Fanout { roster, what, cid, refers })));
         self.settle(now);
     }
 
@@ -442,9 +450,4 @@ impl Mailbox {
 }
 
 #[cfg(test)]
-#[path = "groups_tests.rs"]
 mod tests;
-
-#[cfg(test)]
-#[path = "referred_tests.rs"]
-mod referred_tests;

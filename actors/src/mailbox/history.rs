@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use super::conversation_index::Part;
-use super::log::Found;
+use super::log::ReadResult;
 use super::rules::Mailbox;
 use crate::ids::{Conversation, Number, Seq, Timestamp, millis};
-use crate::message::history::{ConversationSummary, Wanted};
+use crate::message::history::{ConversationSummary, HistoryFilter};
 
 /// Maximum difference between an entry's time and the time in its message id. Two shards with
 /// different clocks set them.
@@ -23,7 +23,7 @@ impl Mailbox {
     #[must_use]
     pub fn candidates(
         &self,
-        wanted: &Wanted,
+        wanted: &HistoryFilter,
         searched: Option<Number>,
         most: usize,
     ) -> Vec<Number> {
@@ -64,7 +64,7 @@ impl Mailbox {
 
     /// Returns how many candidates to fetch at once if the answer still lacks `lacking` messages.
     #[must_use]
-    pub const fn worth(wanted: &Wanted, lacking: usize) -> usize {
+    pub const fn worth(wanted: &HistoryFilter, lacking: usize) -> usize {
         const SEARCH: usize = 256;
         if wanted.looks_into() && lacking < SEARCH { SEARCH } else { lacking }
     }
@@ -80,7 +80,7 @@ impl Mailbox {
         let before = before.unwrap_or(Number(u64::MAX));
         let list = self.conversations.list(before, most, Some(&self.mirror()));
         let unread = self.unread_in(list.iter().map(|found| found.conv));
-        let conversation = |(found, unread): (&super::conversation_index::Found<'_>, u64)| {
+        let conversation = |(found, unread): (&super::conversation_index::ChatListRow<'_>, u64)| {
             let (conv, newest) = (found.conv.clone(), found.newest);
             let none = ConversationSummary {
                 conv,
@@ -122,8 +122,10 @@ impl Mailbox {
     #[must_use]
     pub fn came(&self, n: Number) -> Timestamp {
         let found = match self.log.read(Number(n.0.saturating_sub(1)), 1, 0) {
-            Found::Entries(entries) => entries.first().filter(|entry| entry.n == n).map(|e| e.at),
-            Found::OnDisk(_) => None,
+            ReadResult::Entries(entries) => {
+                entries.first().filter(|entry| entry.n == n).map(|e| e.at)
+            }
+            ReadResult::OnDisk(_) => None,
         };
         found.unwrap_or(self.log.newest_at())
     }
@@ -200,5 +202,4 @@ impl Mailbox {
 }
 
 #[cfg(test)]
-#[path = "history_tests.rs"]
 mod tests;

@@ -21,7 +21,7 @@ const TAKEN_MAX: usize = 16;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyDirectory {
     chain: Vec<Box<str>>,
-    packages: BTreeMap<DeviceId, Available>,
+    packages: BTreeMap<DeviceId, PackageStock>,
     /// Packages of the last requests, by their random number.
     taken: VecDeque<(u128, Packages)>,
     /// Long-lived package of each device that has one. Since level 3. A checkpoint has them in a
@@ -32,7 +32,7 @@ pub struct KeyDirectory {
 
 /// Packages of a device that nobody has taken.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Available {
+struct PackageStock {
     /// Hash of all packages in the last upload.
     upload: u64,
     single: VecDeque<Package>,
@@ -131,7 +131,7 @@ impl KeyDirectory {
             let devices = self.devices(user);
             self.packages.retain(|device, _| devices.contains(device));
         }
-        self.packages.insert(device, Available { upload, single: single.into(), last });
+        self.packages.insert(device, PackageStock { upload, single: single.into(), last });
     }
 
     fn append(&mut self, user: &UserId, entry: Box<str>) -> Result<(), Refusal> {
@@ -224,7 +224,7 @@ mod tests {
     use super::*;
     use crate::ids::{Epoch, Timestamp};
     use crate::level::NEWEST;
-    use crate::mailbox::image::{self, Opening, Stored};
+    use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
     use crate::mailbox::rules::{Now, Policy};
     use crate::message::keys::tests::entry;
 
@@ -328,12 +328,11 @@ mod tests {
         mailbox.change_keys(replace_with_long("laptop")).unwrap();
         mailbox.change_keys(replace("phone", &["a", "b"])).unwrap();
         take(&mut mailbox, 1, None);
-        let changes = image::save(&mut mailbox, &mut Stored::default(), NEWEST);
+        let changes = checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), NEWEST);
         let head: Vec<_> = changes.puts.into_iter().map(|(_, value)| value).collect();
-        let (restored, _) =
-            Opening::new(mailbox.owner.clone(), &head).unwrap().finish(&[]).unwrap();
+        let (restored, _) = Loader::new(mailbox.owner.clone(), &head).unwrap().finish(&[]).unwrap();
         assert_eq!(restored.keys(), mailbox.keys());
-        assert_eq!(image::digest(&restored), image::digest(&mailbox));
+        assert_eq!(checkpoint::digest(&restored), checkpoint::digest(&mailbox));
         assert!(mailbox.keys().weight() > 0);
     }
 

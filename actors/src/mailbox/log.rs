@@ -5,22 +5,22 @@
 //! memory and on disk.
 //!
 //! Replicas agree on the *logical* log: its numbers (`low`, `head`) and the entries between them.
-//! The *location* of an entry may differ from replica to replica: `Sealed` lists the runs in this
+//! The *location* of an entry may differ from replica to replica: `SealedRun` lists the runs in this
 //! replica's checkpoints.
 
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-use super::cleaning::Cleaning;
+use super::erasure::PurgeSchedule;
 use super::sparse::Sparse;
 use crate::ids::{Number, Timestamp};
 use crate::message::Entry;
 
 /// A run of consecutive entries, stored on disk under one key. Changes only when messages in it are
-/// erased (`cleaning`).
+/// erased (`erasure::purge`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Sealed {
+pub struct SealedRun {
     /// Oldest entry of the run. Part of the run's key.
     pub first: Number,
     /// Newest entry of the run.
@@ -29,11 +29,11 @@ pub struct Sealed {
 
 /// Result of a read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Found {
+pub enum ReadResult {
     /// The entries found. Empty if the log has no newer entries.
     Entries(Vec<Entry>),
     /// The next entries are on disk, in this run.
-    OnDisk(Sealed),
+    OnDisk(SealedRun),
 }
 
 /// The numbered entries of a mailbox.
@@ -45,11 +45,11 @@ pub struct Log {
     head: Number,
     newest_at: Timestamp,
     /// Runs on disk, oldest first. They may overlap with `warm`.
-    pub(super) sealed: VecDeque<Sealed>,
+    pub(super) sealed: VecDeque<SealedRun>,
     /// Entries in memory: the newest ones, up to `head`.
     pub(super) warm: VecDeque<Entry>,
     /// Content to remove.
-    pub(super) cleaning: Sparse<Cleaning>,
+    pub(super) purge: Sparse<PurgeSchedule>,
 }
 
 impl PartialEq for Log {
@@ -68,11 +68,11 @@ impl Log {
         low: Number,
         head: Number,
         newest_at: Timestamp,
-        sealed: VecDeque<Sealed>,
+        sealed: VecDeque<SealedRun>,
         warm: VecDeque<Entry>,
     ) -> Self {
-        let cleaning = Cleaning::restore(&warm).into();
-        Self { low, head, newest_at, sealed, warm, cleaning }
+        let purge = PurgeSchedule::restore(&warm).into();
+        Self { low, head, newest_at, sealed, warm, purge }
     }
 
     /// Returns the newest entry that was dropped. All entries before it were dropped, too.
@@ -100,7 +100,7 @@ impl Log {
         self.head = entry.last();
         self.newest_at = entry.at;
         if let Some(end) = entry.ends() {
-            self.cleaning.pushed(end);
+            self.purge.pushed(end);
         }
         self.warm.push_back(entry);
     }
@@ -132,19 +132,19 @@ impl Log {
 
     /// Returns entries after `after`: at most `count`, and about `bytes` in total.
     #[must_use]
-    pub fn read(&self, after: Number, count: usize, bytes: usize) -> Found {
+    pub fn read(&self, after: Number, count: usize, bytes: usize) -> ReadResult {
         let first = after.max(self.low).next();
         if first > self.head {
-            return Found::Entries(Vec::new());
+            return ReadResult::Entries(Vec::new());
         }
         if first < self.warm_from() {
-            let holds = |s: &&Sealed| s.first <= first && first <= s.last;
+            let holds = |s: &&SealedRun| s.first <= first && first <= s.last;
             if let Some(segment) = self.sealed.iter().find(holds) {
-                return Found::OnDisk(*segment);
+                return ReadResult::OnDisk(*segment);
             }
         }
         let skip = self.warm.partition_point(|entry| entry.last() < first);
-        Found::Entries(page(self.warm.range(skip..), Number(first.0 - 1), count, bytes))
+        ReadResult::Entries(page(self.warm.range(skip..), Number(first.0 - 1), count, bytes))
     }
 
     /// Returns the entries that are in no sealed run yet.
@@ -163,7 +163,8 @@ impl Log {
     /// Returns the approximate memory size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
-        self.warm.iter().map(Entry::weight).sum::<usize>() + self.sealed.len() * size_of::<Sealed>()
+        self.warm.iter().map(Entry::weight).sum::<usize>()
+            + self.sealed.len() * size_of::<SealedRun>()
     }
 
     pub(super) fn check(&self) {

@@ -2,7 +2,7 @@
 //!
 //! Owns      the send queue (`SendQueue`): proposals in flight, and acknowledgements waiting to be
 //!           merged. The mailbox's lasting content is part of the shard's replicated state
-//!           (`rules`, `log`, `ledger`, `cids`). Its disk format is in `image`.
+//!           (`rules`, `log`, `ledger`, `cids`). Its disk format is in `checkpoint`.
 //! Promises  proposes the messages of one session in the order in which they were sent. Answers
 //!           each proposal once, or reports that the session's stream is broken.
 //! Never     reads a message body, knows whether the user is online, or touches disk or network.
@@ -24,26 +24,22 @@ use ractor::{Actor, ActorProcessingErr, ActorRef, MessagingErr};
 use crate::clock;
 use crate::ids::UserId;
 
-mod applying;
 pub mod change;
+pub mod checkpoint;
 pub mod cids;
-mod cleaning;
 pub mod conversation_index;
 mod devices;
-mod erase;
-mod erase_message;
-mod erasures;
+mod dispatch;
+pub mod erasure;
 mod expiry;
 pub mod groups;
 pub mod history;
-pub mod image;
 mod indexed_queue;
 pub mod key_directory;
 pub mod ledger;
 pub mod log;
 mod logins;
-mod people;
-mod questions;
+mod queries;
 pub mod rules;
 pub mod send_queue;
 mod sparse;
@@ -51,6 +47,7 @@ mod subscriptions;
 #[cfg(test)]
 mod tests;
 pub mod time_index;
+mod user_settings;
 
 use send_queue::{Input, Output, SendQueue};
 

@@ -6,8 +6,8 @@ use crate::mailbox::cids::Cids;
 use crate::mailbox::groups::Membership;
 use crate::mailbox::key_directory::KeyDirectory;
 use crate::mailbox::log::Log;
-use crate::mailbox::people::People;
 use crate::mailbox::time_index::TimeMark;
+use crate::mailbox::user_settings::UserSettings;
 use crate::message::access::Access;
 use crate::message::{DeviceInfo, Position, Resume, Resumed, Send};
 use crate::packet::Start;
@@ -139,7 +139,7 @@ impl Mailbox {
             + self.waiting.weight()
             + self.groups.values().map(Membership::weight).sum::<usize>()
             + self.group.as_ref().map_or(0, |group| group.weight())
-            + self.people.used_weight(People::weight)
+            + self.people.used_weight(UserSettings::weight)
             + self.access.used_weight(Access::weight)
             + self.weight_of_subscriptions()
             + self.keys.used_weight(KeyDirectory::weight)

@@ -12,15 +12,15 @@ use serde::{Deserialize, Serialize};
 
 use super::cids::Cids;
 use super::conversation_index::ConversationIndex;
-use super::erasures::Erasures;
+use super::erasure::ErasedIds;
 use super::groups::Membership;
 use super::key_directory::KeyDirectory;
 use super::ledger::{Ledger, Row};
 use super::log::Log;
-use super::people::People;
 use super::sparse::Sparse;
 use super::subscriptions::Subscriptions;
-use super::time_index::{TimeMark, Waiting, mark};
+use super::time_index::{BacklogSize, TimeMark, mark};
+use super::user_settings::UserSettings;
 use crate::group::{Group, Roster, Watermarks};
 use crate::ids::{
     Cid, Conversation, DeviceId, Epoch, GroupId, MessageId, Number, Seq, Timestamp, UserId,
@@ -28,7 +28,7 @@ use crate::ids::{
 use crate::message::access::Access;
 use crate::message::group::Call;
 use crate::message::people::AccountPart;
-use crate::message::{Accepted, CidUse, Entry, Refusal, Send, What};
+use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Enclosed, Envelope};
 
@@ -98,7 +98,7 @@ pub enum Effect {
     /// Send an envelope to another mailbox.
     Enclose(Envelope),
     /// Tell the members of a group about the group's next entry.
-    Spread(Box<Spreading>),
+    Spread(Box<Fanout>),
     /// A device was added to the account: tell the others.
     DeviceNew(DeviceId),
     /// A device was removed from the account: close its socket.
@@ -113,11 +113,11 @@ pub enum Effect {
 
 /// The next entry of a group, and the members to tell about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Spreading {
+pub struct Fanout {
     /// Members, grouped by the shard of their mailbox.
     pub roster: Roster,
     /// Group message or group change.
-    pub what: What,
+    pub what: EntryKind,
     /// Id that the sender gave to a group message.
     pub cid: Option<Cid>,
     /// Whether the members' mailboxes store only a reference to the message.
@@ -171,7 +171,7 @@ pub struct Mailbox {
     /// Newest entry that at least one device has acknowledged, together with all entries before it.
     pub(super) delivered: Number,
     /// Size of the entries after `delivered`.
-    pub(super) waiting: Waiting,
+    pub(super) waiting: BacklogSize,
     /// Times at which entries had been acknowledged by every device.
     pub(super) settled: VecDeque<TimeMark>,
     /// Times at which entries arrived.
@@ -186,11 +186,11 @@ pub struct Mailbox {
     /// Conversation of each entry.
     pub(super) conversations: Sparse<ConversationIndex>,
     /// Messages erased for everyone.
-    pub(super) erasures: Erasures,
+    pub(super) erasures: ErasedIds,
     /// Whether the account was erased.
     pub(super) erased: bool,
     /// The owner's profile, block list and privacy settings.
-    pub(super) people: Sparse<People>,
+    pub(super) people: Sparse<UserSettings>,
     /// The owner's logins and revoked tokens.
     pub(super) access: Sparse<Access>,
     pub(super) subscriptions: Subscriptions,
@@ -209,7 +209,7 @@ impl Mailbox {
             devices: Vec::new(),
             peers: BTreeMap::new(),
             delivered: Number(0),
-            waiting: Waiting::default(),
+            waiting: BacklogSize::default(),
             settled: VecDeque::new(),
             arrived: VecDeque::new(),
             log: Log::default(),
@@ -218,7 +218,7 @@ impl Mailbox {
             groups: BTreeMap::new(),
             group: None,
             conversations: Sparse::default(),
-            erasures: Erasures::default(),
+            erasures: ErasedIds::default(),
             erased: false,
             people: Sparse::default(),
             access: Sparse::default(),
@@ -294,7 +294,7 @@ impl Mailbox {
             n,
             from: send.from.clone(),
         });
-        let what = What::Message {
+        let what = EntryKind::Message {
             mid,
             from: send.from.clone(),
             device: send.device.clone(),
@@ -332,7 +332,11 @@ impl Mailbox {
                     }
                 }
                 let cid_use = CidUse::new(&cid, &conv, &content);
-                self.record(What::Sent { mid, conv, seq, at, cid, device, content }, now, effects);
+                self.record(
+                    EntryKind::Sent { mid, conv, seq, at, cid, device, content },
+                    now,
+                    effects,
+                );
                 self.cids.push(cid_use, self.log.newest_at(), now.policy.expiry);
             }
             Enclosed::Receipt { by, delivered, read } if self.group.is_some() => {
@@ -350,7 +354,7 @@ impl Mailbox {
             }
             Enclosed::Expired { by, mid, seq } => {
                 let conv = Conversation::User(by);
-                self.record(What::Expired { conv, mid, seq }, now, effects);
+                self.record(EntryKind::Expired { conv, mid, seq }, now, effects);
             }
             Enclosed::Erased(message) => self.erase_copy(message, now, effects),
         }
@@ -374,10 +378,10 @@ impl Mailbox {
         debug_assert!(peer.sent_read <= peer.sent_delivered);
         let (delivered, read) = (peer.sent_delivered, peer.sent_read);
         let conv = Conversation::User(by.clone());
-        self.record(What::Receipt { conv, by: Some(by), delivered, read }, now, effects);
+        self.record(EntryKind::Receipt { conv, by: Some(by), delivered, read }, now, effects);
     }
 
-    pub(super) fn record(&mut self, what: What, now: Now, effects: &mut Vec<Effect>) {
+    pub(super) fn record(&mut self, what: EntryKind, now: Now, effects: &mut Vec<Effect>) {
         let at = now.time_after(self.log.newest_at());
         let newest_at = self.log.newest_at();
         let mut entry = Entry { n: self.log.head().next(), at, what };

@@ -412,5 +412,4 @@ impl SendQueue {
 }
 
 #[cfg(test)]
-#[path = "send_queue_tests.rs"]
 mod tests;

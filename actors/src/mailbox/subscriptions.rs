@@ -58,7 +58,7 @@ mod tests {
     use super::*;
     use crate::ids::{Epoch, Timestamp, UserId};
     use crate::level::NEWEST;
-    use crate::mailbox::image::{self, Opening, Stored};
+    use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
     use crate::mailbox::rules::{LARGE_GROUP, Now, Policy};
     use crate::message::access::{Grant, LoginId, Revocation};
 
@@ -121,15 +121,15 @@ mod tests {
     #[test]
     fn a_checkpoint_has_the_subscriptions() {
         for mut mailbox in [mailbox(), Mailbox::new(UserId::parse("ann").unwrap(), Epoch(1))] {
-            let changes = image::save(&mut mailbox, &mut Stored::default(), NEWEST);
+            let changes = checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), NEWEST);
             let head: Vec<_> =
-                changes.puts.iter().filter(|(key, _)| image::head_of(key).is_some()).collect();
+                changes.puts.iter().filter(|(key, _)| checkpoint::head_of(key).is_some()).collect();
             let chunks: Vec<_> = head.into_iter().map(|(_, value)| value.clone()).collect();
-            let opening = Opening::new(mailbox.owner.clone(), &chunks).unwrap();
+            let opening = Loader::new(mailbox.owner.clone(), &chunks).unwrap();
             let runs = opening.keys().iter().map(|_| Vec::new()).collect::<Vec<_>>();
             let (restored, _) = opening.finish(&runs).unwrap();
             assert_eq!(restored.subscriptions, mailbox.subscriptions);
-            assert_eq!(image::digest(&restored), image::digest(&mailbox));
+            assert_eq!(checkpoint::digest(&restored), checkpoint::digest(&mailbox));
         }
     }
 }

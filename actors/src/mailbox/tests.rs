@@ -6,22 +6,22 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use super::image::{self, Opening, Stored};
-use super::log::Found;
+use super::checkpoint::{self, CheckpointIndex, Loader};
+use super::log::ReadResult;
 use super::rules::{DEVICES_MAX, Effect, Mailbox, Now, Policy};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq};
 use crate::ids::{ShardId, Timestamp, UserId};
 use crate::level::{NEWEST, OLDEST};
 use crate::message::{Accepted, Content, Entry, Extra, Position};
-use crate::message::{Refusal, Resume, Resumed, Send, What};
+use crate::message::{EntryKind, Refusal, Resume, Resumed, Send};
 use crate::packet::{Enclosed, Envelope, Start};
 use crate::shard::state::{Batch, Command, State};
 
 mod account;
+mod cids;
 mod clocks;
-mod own;
-mod reading;
-use own::{copied, used};
+mod read_reports;
+use cids::{copied, used};
 
 const DAY: Duration = Duration::from_secs(86_400);
 const CREATED_AT: Timestamp = Timestamp(1_000_000);
@@ -130,7 +130,7 @@ fn a_message_is_logged_and_copied_to_its_sender() {
     assert_eq!(result, Ok(Accepted { mid, seq, at, dup: false }));
     let send = message("alice", "c1", "hi");
     let (from, device, content) = (send.from, send.device, send.content);
-    let what = What::Message {
+    let what = EntryKind::Message {
         mid,
         from: from.clone(),
         device: device.clone(),
@@ -338,11 +338,11 @@ fn heads_from_before_people_ids_and_bytes_were_kept_are_read() {
     bench.connect("phone").unwrap();
     bench.append("alice", "c1").0.unwrap();
     bench.ack("phone", 1);
-    let mut stored = Stored::default();
-    let changes = image::save(&mut bench.mailbox, &mut stored, OLDEST);
+    let mut stored = CheckpointIndex::default();
+    let changes = checkpoint::save(&mut bench.mailbox, &mut stored, OLDEST);
     let value = |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
-    let mut chunks: Vec<_> = image::head_keys(&user("bob"), 1).iter().map(value).collect();
-    let [people, referred, index] = image::last_bytes(&bench.mailbox, &stored);
+    let mut chunks: Vec<_> = checkpoint::head_keys(&user("bob"), 1).iter().map(value).collect();
+    let [people, referred, index] = checkpoint::last_bytes(&bench.mailbox, &stored);
     // Removes the last parts of a head one after the other. The result is the format of older
     // versions, which lacked the block list, large groups, the conversation index, groups, message
     // ids and byte counts.
@@ -357,7 +357,7 @@ fn heads_from_before_people_ids_and_bytes_were_kept_are_read() {
         let end = chunks[0].len() - count;
         let gone = chunks[0].split_off(end);
         assert!(what == "conversations" || gone == vec![0; count], "the mailbox has no {what}");
-        let opening = Opening::new(user("bob"), &chunks).unwrap();
+        let opening = Loader::new(user("bob"), &chunks).unwrap();
         let values: Vec<_> = opening.keys().iter().map(value).collect();
         assert_eq!(opening.finish(&values).unwrap().0, bench.mailbox);
     }
@@ -368,21 +368,21 @@ fn replicas_that_count_bytes_from_different_moments_agree() {
     let mut bench = Bench::new(30);
     bench.connect("phone").unwrap();
     bench.append("alice", "c1").0.unwrap();
-    let mut stored = Stored::default();
-    let changes = image::save(&mut bench.mailbox, &mut stored, OLDEST);
+    let mut stored = CheckpointIndex::default();
+    let changes = checkpoint::save(&mut bench.mailbox, &mut stored, OLDEST);
     let value = |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
-    let mut chunks: Vec<_> = image::head_keys(&user("bob"), 1).iter().map(value).collect();
+    let mut chunks: Vec<_> = checkpoint::head_keys(&user("bob"), 1).iter().map(value).collect();
     let (no_ids, no_groups) = (3, 2);
     let counted = crate::codec::encode(&bench.mailbox.waiting).len() + no_ids + no_groups;
     let end = chunks[0].len()
         - counted
-        - image::last_bytes(&bench.mailbox, &stored).iter().sum::<usize>();
+        - checkpoint::last_bytes(&bench.mailbox, &stored).iter().sum::<usize>();
     chunks[0].truncate(end);
-    let opening = Opening::new(user("bob"), &chunks).unwrap();
+    let opening = Loader::new(user("bob"), &chunks).unwrap();
     let values: Vec<_> = opening.keys().iter().map(value).collect();
     let older = opening.finish(&values).unwrap().0;
     assert_ne!(older.undelivered_bytes(), bench.mailbox.undelivered_bytes());
-    assert_eq!(image::digest(&older), image::digest(&bench.mailbox));
+    assert_eq!(checkpoint::digest(&older), checkpoint::digest(&bench.mailbox));
 }
 
 #[test]
@@ -481,7 +481,7 @@ fn deliver(undelivered: &mut BTreeSet<MessageId>, expired: &BTreeSet<MessageId>,
 struct World {
     bench: Bench,
     never: Mailbox,
-    stored: Stored,
+    stored: CheckpointIndex,
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
     entries: Vec<Entry>,
     taken: BTreeMap<(u8, u8), (Accepted, Timestamp)>,
@@ -499,7 +499,7 @@ impl World {
         Self {
             never: bench.mailbox.clone(),
             bench,
-            stored: Stored::default(),
+            stored: CheckpointIndex::default(),
             disk: BTreeMap::new(),
             entries: Vec::new(),
             taken: BTreeMap::new(),
@@ -588,7 +588,7 @@ impl World {
         if self.bench.mailbox.device(&name).is_some() {
             let delivered = self.entries.iter().filter(|entry| entry.n <= n);
             for entry in delivered {
-                if let What::Message { mid, .. } = &entry.what {
+                if let EntryKind::Message { mid, .. } = &entry.what {
                     deliver(&mut self.undelivered, &self.expired, *mid);
                 }
             }
@@ -600,7 +600,7 @@ impl World {
         let conv = Conversation::User(user(name));
         self.both(|m, _, out| m.read(&conv, Seq(seq), out));
         for entry in &self.entries {
-            if let What::Message { mid, from, seq: place, .. } = &entry.what
+            if let EntryKind::Message { mid, from, seq: place, .. } = &entry.what
                 && from.as_str() == name
                 && place.0 <= seq
             {
@@ -610,13 +610,13 @@ impl World {
     }
 
     fn checkpoint(&mut self) {
-        let changes = image::save(&mut self.bench.mailbox, &mut self.stored, NEWEST);
+        let changes = checkpoint::save(&mut self.bench.mailbox, &mut self.stored, NEWEST);
         for key in changes.deletes {
             assert!(self.disk.remove(&key).is_some(), "only existing keys are deleted");
         }
         self.disk.extend(changes.puts);
-        let to = image::sealed_to(&self.bench.mailbox);
-        image::evict(&mut self.bench.mailbox, to);
+        let to = checkpoint::sealed_to(&self.bench.mailbox);
+        checkpoint::evict(&mut self.bench.mailbox, to);
     }
 
     fn reopen(&mut self) {
@@ -625,8 +625,8 @@ impl World {
         let at = |keys: Vec<Vec<u8>>| -> Vec<Vec<u8>> {
             keys.iter().map(|key| self.disk[key].clone()).collect()
         };
-        let chunks = at(image::head_keys(&owner, self.stored.chunks()));
-        let opening = Opening::new(owner, &chunks).unwrap();
+        let chunks = at(checkpoint::head_keys(&owner, self.stored.chunks()));
+        let opening = Loader::new(owner, &chunks).unwrap();
         let values = at(opening.keys());
         let (mailbox, stored) = opening.finish(&values).unwrap();
         assert_eq!(mailbox, self.bench.mailbox);
@@ -641,9 +641,10 @@ impl World {
         let mut after = Number(0);
         loop {
             let page = match mailbox.log().read(after, 7, 5000) {
-                Found::Entries(page) => page,
-                Found::OnDisk(run) => {
-                    let run = image::entries(&self.disk[&image::log_key(&user("bob"), run)]);
+                ReadResult::Entries(page) => page,
+                ReadResult::OnDisk(run) => {
+                    let run =
+                        checkpoint::entries(&self.disk[&checkpoint::log_key(&user("bob"), run)]);
                     let first = after.max(mailbox.log().low());
                     run.unwrap().into_iter().filter(|entry| entry.n > first).collect()
                 }
@@ -698,7 +699,7 @@ impl World {
         let mailbox = &self.bench.mailbox;
         mailbox.check();
         self.never.check();
-        assert_eq!(image::digest(mailbox), image::digest(&self.never), "replicas agree");
+        assert_eq!(checkpoint::digest(mailbox), checkpoint::digest(&self.never), "replicas agree");
         let cids = mailbox.cids();
         for (cid, (to, at)) in &self.own {
             let (now, lasts) = (self.bench.now(), at.after(30 * DAY) > self.bench.clock);
@@ -729,7 +730,7 @@ impl World {
         assert_eq!(self.undelivered, self.expired, "each undelivered message ended as expired");
         let log = self.bench.mailbox.log();
         assert_eq!(log.low(), log.head(), "all entries are dropped in the end");
-        let (log, rows) = (image::sealed_to(&self.bench.mailbox), self.disk.len());
+        let (log, rows) = (checkpoint::sealed_to(&self.bench.mailbox), self.disk.len());
         assert!(rows <= usize::from(self.stored.chunks()), "{rows} keys are left, up to {log}");
     }
 }

@@ -11,7 +11,7 @@ use crate::ids::{Number, Timestamp};
 /// Marks per time span. Sets the precision of expiry and history limits.
 pub(super) const MARKS_PER_SPAN: u32 = 120;
 
-/// Bytes per step of `Waiting`. A full mailbox of 64 MiB needs 4,096 steps, and a few messages need
+/// Bytes per step of `BacklogSize`. A full mailbox of 64 MiB needs 4,096 steps, and a few messages need
 /// one.
 const STEP_BYTES: u64 = 16 * 1024;
 
@@ -48,13 +48,13 @@ pub(super) fn mark(marks: &mut VecDeque<TimeMark>, at: Timestamp, n: Number, spa
 /// log's beginning. Only the leader's quota check uses it. The outcome of a command must not depend
 /// on it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Waiting {
+pub struct BacklogSize {
     bytes: u64,
     /// Newest entry of each step and the step's size in bytes, oldest first.
     steps: VecDeque<(Number, u64)>,
 }
 
-impl Waiting {
+impl BacklogSize {
     /// Returns the size of the undelivered entries in bytes: never too low, and at most one step
     /// too high.
     #[must_use]

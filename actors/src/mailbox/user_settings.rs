@@ -13,19 +13,20 @@ use super::sparse::Empty;
 use crate::ids::{Conversation, Seq, UserId};
 use crate::message::Refusal;
 use crate::message::people::{
-    AccountPart, BLOCKED_MAX, Call, LastSeen, Profile, ProfileSummary, Settings, Shown, ShownTo,
+    AccountPart, Audience, BLOCKED_MAX, Call, LastSeen, Profile, ProfileSummary, Settings,
+    VisibleProfile,
 };
 use crate::packet::Signal;
 
 /// Settings of a mailbox owner. Most owners never change them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct People {
+pub(super) struct UserSettings {
     blocked: BTreeSet<UserId>,
     last_seen: LastSeen,
     profile: Profile,
 }
 
-impl Empty for People {
+impl Empty for UserSettings {
     const EMPTY: &'static Self = &Self {
         blocked: BTreeSet::new(),
         last_seen: LastSeen::Everyone,
@@ -37,20 +38,20 @@ impl Empty for People {
     }
 }
 
-impl People {
+impl UserSettings {
     /// Returns the owner's profile summary for the chat and member lists of `user`.
-    pub(super) fn summary_for(&self, user: &UserId) -> Shown {
+    pub(super) fn summary_for(&self, user: &UserId) -> VisibleProfile {
         let Profile { name, avatar, .. } = &self.profile;
         let to = match self.blocked.is_empty() || avatar.is_none() {
-            true => ShownTo::All,
-            false => ShownTo::Asker,
+            true => Audience::All,
+            false => Audience::Asker,
         };
         let avatar = avatar.as_deref().filter(|_| !self.blocked.contains(user));
         let profile = ProfileSummary {
             name: name.as_deref().map(Into::into),
             avatar: avatar.map(Into::into),
         };
-        Shown { profile, to }
+        VisibleProfile { profile, to }
     }
 
     pub(super) fn weight(&self) -> usize {
@@ -60,7 +61,7 @@ impl People {
 }
 
 impl Mailbox {
-    pub(super) fn people(&self) -> &People {
+    pub(super) fn people(&self) -> &UserSettings {
         &self.people
     }
 
@@ -169,11 +170,10 @@ impl Mailbox {
 
     /// Returns the owner's profile summary for the lists of `user`. Empty for an erased account.
     #[must_use]
-    pub fn summary_for(&self, user: &UserId) -> Shown {
+    pub fn summary_for(&self, user: &UserId) -> VisibleProfile {
         self.people().summary_for(user)
     }
 }
 
 #[cfg(test)]
-#[path = "people_tests.rs"]
 mod tests;

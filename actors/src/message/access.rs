@@ -64,7 +64,7 @@ pub enum Revocation {
 
 /// Login that a device uses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Used {
+struct DeviceLogin {
     device: DeviceId,
     login: LoginId,
     label: Option<Box<str>>,
@@ -72,7 +72,7 @@ struct Used {
 
 /// A device that the user has removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Removed {
+struct RemovedDevice {
     device: DeviceId,
     revocation: u32,
     at: Timestamp,
@@ -90,9 +90,9 @@ pub struct Access {
     kept: Vec<LoginId>,
     /// Logins that have ended, each with the number of its revocation.
     ended: VecDeque<(LoginId, u32)>,
-    removed: VecDeque<Removed>,
+    removed: VecDeque<RemovedDevice>,
     /// Logins that the devices use. Of several logins of a device, the newest is the last.
-    used: Vec<Used>,
+    used: Vec<DeviceLogin>,
     locked: bool,
 }
 
@@ -130,7 +130,7 @@ impl Access {
         self.newest_of(device)?.label.as_deref()
     }
 
-    fn newest_of(&self, device: &DeviceId) -> Option<&Used> {
+    fn newest_of(&self, device: &DeviceId) -> Option<&DeviceLogin> {
         self.used.iter().rev().find(|used| used.device == *device)
     }
 
@@ -191,9 +191,9 @@ impl Access {
     #[must_use]
     pub fn weight(&self) -> usize {
         size_of::<Self>()
-            + self.used.capacity() * size_of::<Used>()
+            + self.used.capacity() * size_of::<DeviceLogin>()
             + self.ended.len() * size_of::<(LoginId, u32)>()
-            + self.removed.len() * size_of::<Removed>()
+            + self.removed.len() * size_of::<RemovedDevice>()
     }
 
     /// Records that a device uses a token.
@@ -213,7 +213,7 @@ impl Access {
         }
         // Most users have one device. Each replica stores this list.
         used.reserve_exact(1);
-        used.push(Used { device: device.clone(), login, label });
+        used.push(DeviceLogin { device: device.clone(), login, label });
         self.used = used;
     }
 
@@ -244,7 +244,7 @@ impl Access {
         }
         self.revocations += 1;
         self.removed.retain(|known| known.device != device);
-        self.removed.push_back(Removed { device, revocation: self.revocations, at: now });
+        self.removed.push_back(RemovedDevice { device, revocation: self.revocations, at: now });
         self.forget_oldest(now);
     }
 

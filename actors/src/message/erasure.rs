@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Content, Entry, What};
+use super::{Content, Entry, EntryKind};
 use crate::ids::{Conversation, MessageId, Seq, Timestamp};
 
 /// A message to erase in one mailbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ended {
+pub struct ErasureTarget {
     /// The conversation, as the mailbox's owner names it.
     pub conv: Conversation,
     /// Server id of the message.
@@ -19,7 +19,7 @@ pub struct Ended {
     pub seq: Seq,
 }
 
-impl What {
+impl EntryKind {
     /// Returns the id of a message. A reference and all other entries have none.
     #[must_use]
     pub const fn mid(&self) -> Option<MessageId> {
@@ -106,7 +106,7 @@ mod tests {
             let extra = if is_urgent { extra.urgent() } else { extra };
             let kind = Kind::parse("text").unwrap();
             let content = Content { kind, body: "hi".into(), reply_to: None, extra };
-            let what = What::Message {
+            let what = EntryKind::Message {
                 mid: MessageId(1),
                 from: UserId::parse("ann").unwrap(),
                 device: DeviceId::parse("phone").unwrap(),

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Entry, What};
+use super::{Entry, EntryKind};
 use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
 
 /// Maximum number of conversations or messages in one answer.
 pub const LIMIT_MAX: u16 = 200;
 /// Filter for stored messages.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wanted {
+pub struct HistoryFilter {
     /// Only messages of this conversation. All conversations if absent.
     pub conv: Option<Conversation>,
     /// Only messages from this sender.
@@ -53,7 +53,7 @@ pub struct ConversationSummary {
     pub title: Option<Box<str>>,
 }
 
-impl Wanted {
+impl HistoryFilter {
     /// Returns whether the search runs from the oldest message to the newest. The answer is in this
     /// order in any case.
     #[must_use]
@@ -81,8 +81,10 @@ impl Wanted {
     #[must_use]
     pub fn takes(&self, entry: &Entry, owner: &UserId) -> bool {
         let (mid, from) = match &entry.what {
-            What::Message { mid, from, .. } | What::GroupMessage { mid, from, .. } => (mid, from),
-            What::Sent { mid, .. } => (mid, owner),
+            EntryKind::Message { mid, from, .. } | EntryKind::GroupMessage { mid, from, .. } => {
+                (mid, from)
+            }
+            EntryKind::Sent { mid, .. } => (mid, owner),
             _ => return false,
         };
         self.mid.is_none_or(|wanted| wanted == *mid)

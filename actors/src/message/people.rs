@@ -120,16 +120,16 @@ impl ProfileSummary {
 
 /// Profile summary, and whether it is the same for all users.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shown {
+pub struct VisibleProfile {
     /// The profile summary.
     pub profile: ProfileSummary,
     /// Users for whom this summary is valid.
-    pub to: ShownTo,
+    pub to: Audience,
 }
 
 /// Users for whom a profile summary is valid.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ShownTo {
+pub enum Audience {
     /// All users: no user is blocked, or the summary has nothing to hide from blocked users.
     #[default]
     All,

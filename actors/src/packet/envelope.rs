@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Seq, Timestamp, UserId};
-use crate::message::{Content, Ended, REFERENCES_MAX, What};
+use crate::message::{Content, EntryKind, ErasureTarget, REFERENCES_MAX};
 use crate::mutant::{Mutant, is_planted};
 
 /// Message from one mailbox to another, possibly in a different shard. Envelopes are numbered per
@@ -57,13 +57,13 @@ pub enum Enclosed {
         seq: Seq,
     },
     /// Next entry of a group, for all members in one shard. Here `to` is the group that sends it.
-    /// An envelope with `What::Referred` counts as one envelope for each message to which it
+    /// An envelope with `EntryKind::Referred` counts as one envelope for each message to which it
     /// refers.
     Spread {
         /// The members, in alphabetical order.
         members: Arc<[UserId]>,
         /// Group message, group change, or reference to group messages.
-        what: What,
+        what: EntryKind,
         /// Id that the sender gave to a group message. Present only if the sender is one of these
         /// members.
         cid: Option<Cid>,
@@ -83,7 +83,7 @@ pub enum Enclosed {
         by: UserId,
     },
     /// Notice to the author of a message: the message was erased for everyone. Since level 2.
-    Erased(Ended),
+    Erased(ErasureTarget),
 }
 
 impl Envelope {
@@ -96,7 +96,7 @@ impl Envelope {
     #[must_use]
     pub fn count(&self) -> u64 {
         match &self.what {
-            Enclosed::Spread { what: What::Referred { count, .. }, .. }
+            Enclosed::Spread { what: EntryKind::Referred { count, .. }, .. }
                 if !is_planted(Mutant::CountsPostsOnce) =>
             {
                 u64::from(*count).max(1)
@@ -112,7 +112,9 @@ impl Envelope {
         if known >= self.count() {
             return None;
         }
-        if let Enclosed::Spread { what: What::Referred { seq, count, .. }, .. } = &mut self.what {
+        if let Enclosed::Spread { what: EntryKind::Referred { seq, count, .. }, .. } =
+            &mut self.what
+        {
             seq.0 = seq.0.saturating_add(known);
             *count -= u32::try_from(known).unwrap_or(0);
         }
@@ -123,10 +125,14 @@ impl Envelope {
     /// messages of one group for the same members. Otherwise returns `next`.
     fn join(&mut self, next: Self) -> Option<Self> {
         if let (
-            Enclosed::Spread { members, what: What::Referred { group, seq, count }, cid: None },
+            Enclosed::Spread {
+                members,
+                what: EntryKind::Referred { group, seq, count },
+                cid: None,
+            },
             Enclosed::Spread {
                 members: others,
-                what: What::Referred { group: other, seq: follows, count: more },
+                what: EntryKind::Referred { group: other, seq: follows, count: more },
                 cid: None,
             },
         ) = (&mut self.what, &next.what)

@@ -77,12 +77,12 @@ mod tests {
 
     use super::*;
     use crate::ids::{BootId, DeviceId, GroupId, Kind, MessageId, NodeId, Seq, Timestamp, UserId};
-    use crate::message::{Content, Extra, What};
+    use crate::message::{Content, EntryKind, Extra};
 
-    fn post(seq: u64) -> What {
+    fn post(seq: u64) -> EntryKind {
         let kind = Kind::parse("text").unwrap();
         let content = Content { kind, body: "hi".into(), reply_to: None, extra: Extra::None };
-        What::GroupMessage {
+        EntryKind::GroupMessage {
             group: GroupId::parse("club").unwrap(),
             mid: MessageId(seq.into()),
             from: UserId::parse("ann").unwrap(),
@@ -93,10 +93,11 @@ mod tests {
         }
     }
 
-    fn told(count: u64, first: u64, posts: &[What]) -> ToSession {
+    fn told(count: u64, first: u64, posts: &[EntryKind]) -> ToSession {
         let session = SessionId { node: NodeId(1), boot: BootId(1), count };
         let numbered = (first..).map(Number).zip(posts);
-        let entry = |(n, what): (Number, &What)| Entry { n, at: Timestamp(7), what: what.clone() };
+        let entry =
+            |(n, what): (Number, &EntryKind)| Entry { n, at: Timestamp(7), what: what.clone() };
         let entries = numbered.map(entry).collect();
         let tell = Tell::Entries { generation: 3, entries, head: Number(first + 10) };
         ToSession { session, tell }

@@ -6,7 +6,7 @@ use super::{Presence, Signal, backup};
 use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, UserId};
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
-use crate::message::history::{ConversationSummary, Wanted};
+use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{CidUse, DeviceInfo, Entry, group, keys, people};
 
 /// Request to the leader of a mailbox's shard, with exactly one answer.
@@ -61,13 +61,13 @@ pub enum Question {
         limit: u16,
     },
     /// Search the user's stored messages.
-    History(Box<Wanted>),
+    History(Box<HistoryFilter>),
     /// To a group: search the messages since a member joined. Entries are numbered by `seq`.
     GroupLog {
         /// User who asks.
         by: UserId,
         /// Filter for the messages.
-        wanted: Box<Wanted>,
+        wanted: Box<HistoryFilter>,
     },
     /// Get the user's presence.
     Presence {

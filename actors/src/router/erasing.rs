@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::{Inbound, Router};
 use crate::clock;
 use crate::ids::{Conversation, MessageId, NodeId, SessionId, UserId};
-use crate::message::history::Wanted;
+use crate::message::history::HistoryFilter;
 use crate::message::{Entry, Refusal};
 use crate::packet::{Answer, Ask, LeaderRequest, Question, Tell, ToSession};
 
@@ -61,7 +61,7 @@ impl Router {
         within: Duration,
     ) -> bool {
         let conv = Some(conv.clone());
-        let wanted = Wanted { conv, mid: Some(mid), limit: 1, ..Wanted::default() };
+        let wanted = HistoryFilter { conv, mid: Some(mid), limit: 1, ..HistoryFilter::default() };
         let answer = self.ask(user, Question::History(Box::new(wanted)), within).await;
         matches!(answer, Ok(Answer::History { entries, .. }) if !entries.is_empty())
     }

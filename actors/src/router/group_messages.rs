@@ -1,6 +1,6 @@
 //! Group message cache: recent messages of large groups, for delivery to their members.
 //!
-//! The mailboxes of a large group's members hold only references to messages (`What::Referred`).
+//! The mailboxes of a large group's members hold only references to messages (`EntryKind::Referred`).
 //! The leader of the group's shard sends each message once to every node that leads shards of
 //! members. It arrives there before the references do. A message that is missing here is fetched
 //! from a replica of the group's shard and then cached, because other members will need it, too.
@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::ids::{Conversation, GroupId, Seq};
-use crate::message::{Entry, What};
+use crate::message::{Entry, EntryKind};
 use crate::mutant::{Mutant, is_planted};
 use crate::user::rules::Input;
 
 /// Approximate size limit of the cache, in bytes per node.
 const BYTES_MAX: usize = 16 * 1024 * 1024;
 
-type CacheGeneration = BTreeMap<GroupId, BTreeMap<Seq, What>>;
+type CacheGeneration = BTreeMap<GroupId, BTreeMap<Seq, EntryKind>>;
 
 /// A range of consecutive group messages to fetch: group, first, last.
 pub type Wanted = (GroupId, Seq, Seq);
@@ -45,7 +45,7 @@ impl GroupMessageCache {
     pub fn put<'a>(&self, posts: impl IntoIterator<Item = &'a Entry>) {
         let mut cache = self.lock();
         for post in posts {
-            let What::GroupMessage { group, seq, .. } = &post.what else { continue };
+            let EntryKind::GroupMessage { group, seq, .. } = &post.what else { continue };
             if cache.bytes >= BYTES_MAX / 2 {
                 (cache.old, cache.bytes) = (std::mem::take(&mut cache.new), 0);
             }
@@ -60,13 +60,13 @@ impl GroupMessageCache {
     }
 
     /// Removes the content of a group message, if this entry reports its erasure.
-    pub fn erase(&self, what: &What) {
-        let What::Erased { conv: Conversation::Group(group), seq, .. } = what else { return };
+    pub fn erase(&self, what: &EntryKind) {
+        let EntryKind::Erased { conv: Conversation::Group(group), seq, .. } = what else { return };
         let mut cache = self.lock();
         let CachedMessages { new, old, .. } = &mut *cache;
         for generation in [new, old] {
             let message = generation.get_mut(group).and_then(|known| known.get_mut(seq));
-            message.into_iter().for_each(What::erase);
+            message.into_iter().for_each(EntryKind::erase);
         }
     }
 
@@ -77,7 +77,7 @@ impl GroupMessageCache {
         }
         let cache = self.lock();
         for entry in entries {
-            if let What::Referred { group, seq, .. } = &entry.what
+            if let EntryKind::Referred { group, seq, .. } = &entry.what
                 && let Some(post) = cache.find(group, *seq)
             {
                 entry.what = post.clone();
@@ -109,7 +109,7 @@ impl GroupMessageCache {
 /// Whether an entry holds only a reference to a group message.
 #[must_use]
 pub const fn is_reference(entry: &Entry) -> bool {
-    matches!(entry.what, What::Referred { .. })
+    matches!(entry.what, EntryKind::Referred { .. })
 }
 
 /// Returns the ranges of messages to fetch for these references. Short gaps between two references
@@ -120,7 +120,7 @@ pub fn wanted(entries: &[Entry]) -> Vec<Wanted> {
     let mut wanted: Vec<Wanted> = Vec::new();
     let mut newest: BTreeMap<&GroupId, usize> = BTreeMap::new();
     for entry in entries {
-        let What::Referred { group, seq, .. } = &entry.what else { continue };
+        let EntryKind::Referred { group, seq, .. } = &entry.what else { continue };
         let known = newest.get(group).and_then(|at| wanted.get_mut(*at));
         match known {
             Some((_, _, last)) if *last < *seq && seq.0 - last.0 <= BETWEEN => *last = *seq,
@@ -134,7 +134,7 @@ pub fn wanted(entries: &[Entry]) -> Vec<Wanted> {
 }
 
 impl CachedMessages {
-    fn find(&self, group: &GroupId, seq: Seq) -> Option<&What> {
+    fn find(&self, group: &GroupId, seq: Seq) -> Option<&EntryKind> {
         let on = |generation: &'_ CacheGeneration| {
             generation.get(group).is_some_and(|known| known.contains_key(&seq))
         };
@@ -158,7 +158,7 @@ mod tests {
     fn post(seq: u64, body: usize) -> Entry {
         let kind = Kind::parse("text").unwrap();
         let body = "x".repeat(body).into();
-        let what = What::GroupMessage {
+        let what = EntryKind::GroupMessage {
             group: club(),
             mid: MessageId(seq.into()),
             from: UserId::parse("ann").unwrap(),
@@ -171,7 +171,7 @@ mod tests {
     }
 
     fn places(n: u64, seq: u64, count: u32) -> Entry {
-        let what = What::Referred { group: club(), seq: Seq(seq), count };
+        let what = EntryKind::Referred { group: club(), seq: Seq(seq), count };
         Entry { n: Number(n), at: Timestamp(9), what }
     }
 
@@ -199,7 +199,10 @@ mod tests {
     fn nearby_ranges_of_a_group_are_fetched_together() {
         let other = |n, seq| {
             let group = GroupId::parse("team").unwrap();
-            Entry { what: What::Referred { group, seq: Seq(seq), count: 1 }, ..places(n, seq, 1) }
+            Entry {
+                what: EntryKind::Referred { group, seq: Seq(seq), count: 1 },
+                ..places(n, seq, 1)
+            }
         };
         let entries = [places(1, 3, 1), other(2, 9), places(3, 5, 1), post(4, 1), places(5, 40, 1)];
         let team = GroupId::parse("team").unwrap();

@@ -21,7 +21,7 @@ use crate::clock;
 use crate::cluster::Class;
 use crate::ids::{NodeId, SessionId, UserId};
 use crate::inbox::inbox;
-use crate::message::people::{ProfileSummary, Shown, ShownTo};
+use crate::message::people::{Audience, ProfileSummary, VisibleProfile};
 use crate::packet::{Packet, ProfileChanged, ProfilesWanted, Tell};
 
 /// Maximum time that a list waits for its summaries.
@@ -114,23 +114,23 @@ impl ProfileCache {
     fn keep(
         &self,
         by: &UserId,
-        heard: &BTreeMap<UserId, Shown>,
+        heard: &BTreeMap<UserId, VisibleProfile>,
         silent: BTreeSet<UserId>,
         (asked, now): (Instant, Instant),
     ) {
         let mut kept = write(&self.0);
         kept.make_room(heard.len() + silent.len(), now);
-        for (user, Shown { profile, to }) in heard {
+        for (user, VisibleProfile { profile, to }) in heard {
             let (user, fresh) =
                 (user.clone(), Kept { profile: profile.clone(), until: now + FRESH });
             let changed = match to {
-                ShownTo::All => kept.changes.since(asked, &user, None),
-                ShownTo::Asker => kept.changes.since(asked, &user, Some(by)),
+                Audience::All => kept.changes.since(asked, &user, None),
+                Audience::Asker => kept.changes.since(asked, &user, Some(by)),
             };
             match to {
                 _ if changed => {}
-                ShownTo::All => drop(kept.for_all.insert(user, fresh)),
-                ShownTo::Asker => drop(kept.for_one.insert((user, by.clone()), fresh)),
+                Audience::All => drop(kept.for_all.insert(user, fresh)),
+                Audience::Asker => drop(kept.for_one.insert((user, by.clone()), fresh)),
             }
         }
         for user in silent {
@@ -214,7 +214,7 @@ impl Router {
         &self,
         missing: &mut BTreeSet<UserId>,
         by: &UserId,
-    ) -> BTreeMap<UserId, Shown> {
+    ) -> BTreeMap<UserId, VisibleProfile> {
         let (inbox, mut arrivals) = inbox();
         let session = Registered(self, self.open_session(inbox));
         let deadline = clock::monotonic() + PATIENCE;
@@ -303,8 +303,8 @@ mod tests {
         ProfileSummary { name: Some(name.into()), avatar: None }
     }
 
-    fn heard(name: &str, to: ShownTo) -> BTreeMap<UserId, Shown> {
-        [(user(name), Shown { profile: named(name), to })].into()
+    fn heard(name: &str, to: Audience) -> BTreeMap<UserId, VisibleProfile> {
+        [(user(name), VisibleProfile { profile: named(name), to })].into()
     }
 
     /// Returns the cached names of these users, as seen by `by`.
@@ -317,7 +317,7 @@ mod tests {
     #[test]
     fn summaries_expire_and_their_number_is_limited() {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
-        profiles.keep(&user("ann"), &heard("bob", ShownTo::All), BTreeSet::new(), (now, now));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (now, now));
         assert_eq!(known(&profiles, "ann", &["bob", "cat"], now), ["bob"]);
         assert!(
             known(&profiles, "ann", &["bob"], now + FRESH).is_empty(),
@@ -330,7 +330,7 @@ mod tests {
         assert!(read(&profiles.0).len() <= KEPT_MAX);
         profiles.keep(
             &user("ann"),
-            &heard("cat", ShownTo::Asker),
+            &heard("cat", Audience::Asker),
             BTreeSet::new(),
             (now, now + SILENT),
         );
@@ -340,8 +340,8 @@ mod tests {
     #[test]
     fn a_personal_summary_is_not_shared() {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
-        profiles.keep(&user("ann"), &heard("bob", ShownTo::Asker), BTreeSet::new(), (now, now));
-        profiles.keep(&user("ann"), &heard("cat", ShownTo::All), BTreeSet::new(), (now, now));
+        profiles.keep(&user("ann"), &heard("bob", Audience::Asker), BTreeSet::new(), (now, now));
+        profiles.keep(&user("ann"), &heard("cat", Audience::All), BTreeSet::new(), (now, now));
         assert_eq!(known(&profiles, "ann", &["bob", "cat"], now), ["bob", "cat"]);
         assert_eq!(known(&profiles, "dan", &["bob", "cat"], now), ["cat"]);
     }
@@ -349,7 +349,7 @@ mod tests {
     #[test]
     fn a_block_invalidates_the_cached_summary() {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
-        for to in [ShownTo::All, ShownTo::Asker] {
+        for to in [Audience::All, Audience::Asker] {
             profiles.keep(&user("ann"), &heard("bob", to), BTreeSet::new(), (now, now));
             profiles.forget(&ProfileChanged { of: user("bob"), by: user("ann") }, now);
             assert!(known(&profiles, "ann", &["bob"], now).is_empty(), "{to:?}");
@@ -362,7 +362,7 @@ mod tests {
         let changed = asked + Duration::from_millis(5);
         let late = asked + Duration::from_millis(200);
         profiles.forget(&ProfileChanged { of: user("bob"), by: user("ann") }, changed);
-        for to in [ShownTo::All, ShownTo::Asker] {
+        for to in [Audience::All, Audience::Asker] {
             for by in ["ann", "dan"] {
                 profiles.keep(&user(by), &heard("bob", to), BTreeSet::new(), (asked, late));
                 let mut shown = [(user("bob"), named("bob"))].into();
@@ -376,7 +376,7 @@ mod tests {
             ["bob"],
             "the summary for dan has not changed"
         );
-        profiles.keep(&user("ann"), &heard("bob", ShownTo::All), BTreeSet::new(), (late, late));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (late, late));
         assert_eq!(known(&profiles, "ann", &["bob"], late), ["bob"], "requested after the change");
     }
 
@@ -389,10 +389,10 @@ mod tests {
             profiles.forget(&changed(&format!("u{at}")), asked);
         }
         assert!(read(&profiles.0).changes.count <= CHANGES_MAX);
-        profiles.keep(&user("ann"), &heard("bob", ShownTo::All), BTreeSet::new(), (asked, asked));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (asked, asked));
         assert!(known(&profiles, "ann", &["bob"], asked).is_empty());
         let later = asked + Duration::from_millis(1);
-        profiles.keep(&user("ann"), &heard("bob", ShownTo::All), BTreeSet::new(), (later, later));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (later, later));
         assert_eq!(known(&profiles, "ann", &["bob"], later), ["bob"]);
     }
 
@@ -405,7 +405,7 @@ mod tests {
         assert_eq!(ask(now + SILENT).1, [user("bob")].into());
         let (_, missing) = profiles.find(vec![user("bob")], &user("dan"), now);
         assert_eq!(missing, [user("bob")].into(), "other readers send their own requests");
-        profiles.keep(&user("cat"), &heard("bob", ShownTo::All), BTreeSet::new(), (now, now));
+        profiles.keep(&user("cat"), &heard("bob", Audience::All), BTreeSet::new(), (now, now));
         profiles.keep(&user("ann"), &BTreeMap::new(), [user("bob")].into(), (now, now));
         assert_eq!(known(&profiles, "ann", &["bob"], now + SILENT), ["bob"]);
     }

@@ -20,16 +20,16 @@ const OWN: u32 = 1 << 31;
 pub(super) struct Cids {
     /// Latest uses of ids on this socket, newest last.
     recent: VecDeque<CidUse>,
-    known: Known,
+    known: KnownCids,
     /// Sends waiting for the mailbox's answer about their ids, oldest first.
-    waiting: VecDeque<Asking>,
-    asked: Option<Asked>,
+    waiting: VecDeque<HeldSend>,
+    asked: Option<OpenQuestion>,
     questions: u32,
 }
 
 /// Ids known to be in use, as short forms (32-bit hashes).
 #[derive(Debug, Default)]
-enum Known {
+enum KnownCids {
     /// No answer from the mailbox yet.
     #[default]
     Nothing,
@@ -41,7 +41,7 @@ enum Known {
 
 /// Send waiting for the mailbox's answer about its id.
 #[derive(Debug)]
-pub(super) struct Asking {
+pub(super) struct HeldSend {
     pub(super) request: RequestRef,
     pub(super) send: Box<Send>,
     pub(super) since: Duration,
@@ -49,7 +49,7 @@ pub(super) struct Asking {
 }
 
 #[derive(Debug)]
-struct Asked {
+struct OpenQuestion {
     request: u32,
     /// Number of waiting sends that the question covers, from the oldest on.
     of: usize,
@@ -72,8 +72,8 @@ impl Cids {
     /// heard of every id in use.
     pub(super) fn is_doubtful(&self, cid: CidUse, knows_all_cids: bool) -> bool {
         match &self.known {
-            Known::All(known) => !knows_all_cids || known.binary_search(&cid.short()).is_ok(),
-            Known::Nothing | Known::TooMany => true,
+            KnownCids::All(known) => !knows_all_cids || known.binary_search(&cid.short()).is_ok(),
+            KnownCids::Nothing | KnownCids::TooMany => true,
         }
     }
 
@@ -90,13 +90,13 @@ impl Cids {
 
     /// Adds an id, in its short form, to those in use.
     pub(super) fn learn(&mut self, cid: u32) {
-        if let Known::All(known) = &mut self.known
+        if let KnownCids::All(known) = &mut self.known
             && let Err(place) = known.binary_search(&cid)
         {
             if known.len() < KNOWN_MAX {
                 known.insert(place, cid);
             } else {
-                self.known = Known::TooMany;
+                self.known = KnownCids::TooMany;
             }
         }
     }
@@ -112,7 +112,7 @@ impl Cids {
     }
 
     /// Adds a send to the waiting ones.
-    pub(super) fn wait(&mut self, asking: Asking) {
+    pub(super) fn wait(&mut self, asking: HeldSend) {
         self.waiting.push_back(asking);
     }
 
@@ -129,9 +129,9 @@ impl Cids {
         }
         self.questions += 1;
         let (request, of) = (OWN | self.questions, self.waiting.len());
-        self.asked = Some(Asked { request, of, at: now });
+        self.asked = Some(OpenQuestion { request, of, at: now });
         let uses = self.waiting.iter().map(|asking| asking.cid).collect();
-        Some((request, Question::Cids { uses, all: matches!(self.known, Known::Nothing) }))
+        Some((request, Question::Cids { uses, all: matches!(self.known, KnownCids::Nothing) }))
     }
 
     /// Drops the open question, because its leader may be gone, so that it is asked again.
@@ -146,17 +146,17 @@ impl Cids {
         request: u32,
         taken: Vec<bool>,
         all: Option<Vec<u32>>,
-    ) -> Vec<(Asking, bool)> {
+    ) -> Vec<(HeldSend, bool)> {
         let Some(asked) = self.asked.take_if(|asked| asked.request == request) else {
             return Vec::new();
         };
-        if let Known::Nothing = self.known {
+        if let KnownCids::Nothing = self.known {
             self.known = match all {
                 Some(mut all) if all.len() <= KNOWN_MAX => {
                     all.sort_unstable();
-                    Known::All(all)
+                    KnownCids::All(all)
                 }
-                _ => Known::TooMany,
+                _ => KnownCids::TooMany,
             };
         }
         let of = asked.of.min(taken.len()).min(self.waiting.len());
@@ -165,7 +165,7 @@ impl Cids {
 
     /// Removes and returns the oldest waiting send if its id is not doubtful and no question is
     /// open.
-    pub(super) fn next(&mut self, knows_all_cids: bool) -> Option<Asking> {
+    pub(super) fn next(&mut self, knows_all_cids: bool) -> Option<HeldSend> {
         let cid = self.waiting.front()?.cid;
         if self.asked.is_some() || self.is_doubtful(cid, knows_all_cids) {
             return None;
@@ -180,7 +180,7 @@ impl Cids {
 
     /// Removes and returns the waiting sends that match `such`. The mailbox is asked again about
     /// the others.
-    pub(super) fn take(&mut self, such: impl FnMut(&Asking) -> bool) -> VecDeque<Asking> {
+    pub(super) fn take(&mut self, such: impl FnMut(&HeldSend) -> bool) -> VecDeque<HeldSend> {
         let (taken, left) = std::mem::take(&mut self.waiting).into_iter().partition(such);
         self.waiting = left;
         if !VecDeque::is_empty(&taken) {

@@ -157,7 +157,7 @@ pub enum Output {
 /// The client requested more presence subscriptions than one session may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("users: one session can watch at most {most} users; unwatch some first")]
-pub struct WatchesTooMany {
+pub struct TooManyWatches {
     /// Maximum number of watched users.
     pub most: usize,
 }

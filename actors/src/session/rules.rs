@@ -1,21 +1,21 @@
 //! Session rules: attaches a client connection to its mailbox, and survives a change of leader.
 
-mod asks;
-mod attaching;
-mod watching;
+mod attachment;
+mod pending_requests;
+mod presence;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use asks::Waiting;
-pub(super) use watching::Watching;
+use pending_requests::PendingRequests;
+pub(super) use presence::PresenceWatches;
 
 use super::cids;
 use super::streams::{Context, Streams};
 use super::{AckedTooFar, Limits, Output, RequestRef};
 use crate::ids::{DeviceId, Epoch, Number, SessionId, ShardId, Timestamp, UserId, shard_of};
 use crate::message::access::{Grant, LoginId};
-use crate::message::{Entry, Position, Resume, Resumed, Send, What};
+use crate::message::{Entry, EntryKind, Position, Resume, Resumed, Send};
 use crate::packet::{Ask, LeaderRequest, Start, Tell};
 
 /// State of one client connection, kept by its gateway.
@@ -41,9 +41,9 @@ pub struct Session {
     asked: Duration,
     /// Time of the last report of client activity to the leader.
     alive: Option<Duration>,
-    waiting: Option<Box<Waiting>>,
+    waiting: Option<Box<PendingRequests>>,
     streams: Option<Box<Streams>>,
-    watching: Option<Box<Watching>>,
+    watching: Option<Box<PresenceWatches>>,
     /// Whether the user has other sessions.
     others: bool,
     /// Whether the user hides their presence from everyone. They are then shown nobody else's
@@ -407,7 +407,7 @@ impl Session {
             return;
         };
         for entry in entries {
-            if let What::Sent { cid, .. } = &entry.what {
+            if let EntryKind::Sent { cid, .. } = &entry.what {
                 streams.copied(cid);
             }
         }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::cids::{Asking, Cids};
-use super::rules::Watching;
+use super::cids::{Cids, HeldSend};
+use super::rules::PresenceWatches;
 use super::{Limits, Output, RequestRef};
 use crate::ids::{Cid, SessionId, ShardId, UserId, shard_of};
 use crate::message::{Accepted, CidUse, Refusal, Send};
@@ -24,7 +24,7 @@ pub(super) struct Context<'a> {
     /// Whether the session has heard of everything logged for its user, as far as it can tell.
     pub(super) knows_all_cids: bool,
     /// Presence subscriptions of the session. Their shards are watched for new leaders, too.
-    pub(super) watching: Option<&'a Watching>,
+    pub(super) watching: Option<&'a PresenceWatches>,
 }
 
 /// Messages of one session that no leader has accepted or refused yet.
@@ -49,7 +49,7 @@ struct Stream {
     flow: Flow,
     watched: bool,
     /// Waiting messages, oldest first.
-    waiting: VecDeque<Pending>,
+    waiting: VecDeque<PendingSend>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +64,7 @@ enum Flow {
 }
 
 #[derive(Debug)]
-struct Pending {
+struct PendingSend {
     request: RequestRef,
     position: StreamPosition,
     /// Position in the previous generation. An acceptance with that position is valid, too.
@@ -128,7 +128,7 @@ impl Streams {
         self.cids.remember(cid, context.limits.cids_max);
         self.bytes += send.content.weight();
         self.count += 1;
-        let asking = Asking { request, send: Box::new(send), since: context.now, cid };
+        let asking = HeldSend { request, send: Box::new(send), since: context.now, cid };
         // A message never overtakes earlier ones that wait.
         if self.cids.is_empty() && !self.cids.is_doubtful(cid, context.knows_all_cids) {
             self.forward(context, asking, out);
@@ -137,8 +137,8 @@ impl Streams {
         }
     }
 
-    fn forward(&mut self, context: Context<'_>, asking: Asking, out: &mut Vec<Output>) {
-        let Asking { request, send, since, cid } = asking;
+    fn forward(&mut self, context: Context<'_>, asking: HeldSend, out: &mut Vec<Output>) {
+        let HeldSend { request, send, since, cid } = asking;
         let to = send.to.owner();
         let shard = shard_of(&to, context.shards);
         self.cids.learn(cid.short());
@@ -154,7 +154,7 @@ impl Streams {
                 waiting: VecDeque::with_capacity(1),
             }
         });
-        let mut pending = Pending {
+        let mut pending = PendingSend {
             request,
             position: NOWHERE,
             before: NOWHERE,
@@ -187,7 +187,7 @@ impl Streams {
     pub(super) fn told(
         &mut self,
         context: Context<'_>,
-        told: Vec<(Asking, bool)>,
+        told: Vec<(HeldSend, bool)>,
         out: &mut Vec<Output>,
     ) {
         for (asking, taken) in told {
@@ -466,7 +466,7 @@ fn reopen(
     }
 }
 
-fn forward(session: SessionId, to: &UserId, shard: ShardId, pending: &Pending) -> Output {
+fn forward(session: SessionId, to: &UserId, shard: ShardId, pending: &PendingSend) -> Output {
     let ask = Ask::Send { position: pending.position, send: pending.send.clone() };
     Output::LeaderRequest(LeaderRequest { shard, user: to.clone(), session, ask })
 }

@@ -13,7 +13,7 @@ use crate::ids::{
 use crate::message::access::{Access, Grant, Revocation};
 use crate::message::people::AccountPart;
 use crate::message::{
-    Accepted, CidUse, Content, Entry, Extra, Position, Refusal, Resume, Resumed, Send, What,
+    Accepted, CidUse, Content, Entry, EntryKind, Extra, Position, Refusal, Resume, Resumed, Send,
 };
 use crate::packet::{Answer, Ask, Closed, LeaderRequest, Question, Start, StreamPosition, Tell};
 
@@ -56,7 +56,7 @@ fn message(to: &str, cid: &str, body: &str) -> Send {
 }
 
 fn entry(n: u64) -> Entry {
-    let what = What::Message {
+    let what = EntryKind::Message {
         mid: MessageId(u128::from(n)),
         from: user("bob"),
         device: device("d"),
@@ -464,7 +464,7 @@ fn a_cid_used_for_something_else_is_a_conflict() {
 
 /// Returns the log entry for a message that the user sent from another device.
 fn copy(n: u64, send: Send) -> Entry {
-    let what = What::Sent {
+    let what = EntryKind::Sent {
         mid: MessageId(1),
         conv: send.to,
         seq: Seq(1),

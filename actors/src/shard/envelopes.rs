@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::command::Happened;
 use super::state::State;
 use crate::ids::{Epoch, Number, ShardId, UserId, shard_of};
-use crate::mailbox::rules::{Effect, Spreading};
-use crate::message::{Entry, What};
+use crate::mailbox::rules::{Effect, Fanout};
+use crate::message::{Entry, EntryKind};
 use crate::packet::backup::Mark;
 use crate::packet::{Enclosed, Envelope};
 
@@ -54,12 +54,12 @@ impl State {
     fn spread_message(
         &mut self,
         group: &UserId,
-        Spreading { roster, what, cid, refers }: Spreading,
+        Fanout { roster, what, cid, refers }: Fanout,
         happened: &mut Vec<Happened>,
     ) {
         let place = match &what {
-            What::GroupMessage { group, seq, from, .. } if refers => {
-                let referred = What::Referred { group: group.clone(), seq: *seq, count: 1 };
+            EntryKind::GroupMessage { group, seq, from, .. } if refers => {
+                let referred = EntryKind::Referred { group: group.clone(), seq: *seq, count: 1 };
                 Some((referred, shard_of(from, self.shards)))
             }
             _ => None,
@@ -73,7 +73,7 @@ impl State {
             self.head.outbox.put(*to, Envelope { to: group.clone(), what });
             happened.push(Happened::Enclosed(*to));
         }
-        if let What::GroupMessage { seq, at, .. } = &what
+        if let EntryKind::GroupMessage { seq, at, .. } = &what
             && refers
         {
             let post = Entry { n: Number(seq.0), at: *at, what: what.clone() };
@@ -164,7 +164,7 @@ mod tests {
                 let Enclosed::Spread { what, cid, .. } = envelope.what else {
                     panic!("not a group message")
                 };
-                let is_reference = matches!(what, What::Referred { count: 1, .. });
+                let is_reference = matches!(what, EntryKind::Referred { count: 1, .. });
                 assert_eq!(is_reference, refers && to != senders);
                 assert_eq!(cid.is_none(), is_reference);
             }

@@ -182,7 +182,7 @@ mod tests {
 
     use super::*;
     use crate::ids::{GroupId, Seq, UserId};
-    use crate::message::{REFERENCES_MAX, What};
+    use crate::message::{EntryKind, REFERENCES_MAX};
 
     /// Builds receipts, with references to group messages between them. Consecutive references are
     /// merged for sending.
@@ -192,7 +192,7 @@ mod tests {
             Enclosed::Receipt { by: user.clone(), delivered: Seq(seq), read: Seq(0) }
         } else {
             let group = GroupId::parse("club").unwrap();
-            let what = What::Referred { group, seq: Seq(seq), count: 1 };
+            let what = EntryKind::Referred { group, seq: Seq(seq), count: 1 };
             Enclosed::Spread { members: [user.clone()].into(), what, cid: None }
         };
         Envelope { to: user, what }
@@ -202,7 +202,7 @@ mod tests {
     fn said(envelope: &Envelope) -> Vec<u64> {
         let first = match &envelope.what {
             Enclosed::Receipt { delivered, .. } => delivered.0,
-            Enclosed::Spread { what: What::Referred { seq, .. }, .. } => seq.0,
+            Enclosed::Spread { what: EntryKind::Referred { seq, .. }, .. } => seq.0,
             _ => 0,
         };
         (first..first + envelope.count()).collect()
@@ -212,7 +212,7 @@ mod tests {
     fn merged_references_are_limited() {
         let places = |seq, count| {
             let group = GroupId::parse("club").unwrap();
-            let what = What::Referred { group, seq: Seq(seq), count };
+            let what = EntryKind::Referred { group, seq: Seq(seq), count };
             let what = Enclosed::Spread { members: Vec::new().into(), what, cid: None };
             Envelope { to: UserId::parse("bob").unwrap(), what }
         };

@@ -19,7 +19,7 @@ use crate::codec::{self, BadBytes};
 use crate::ids::{Epoch, Number, ShardId, Timestamp, UserId};
 use crate::level;
 use crate::mailbox::change::{Change, Outcome};
-use crate::mailbox::image::{self, Changes, Stored};
+use crate::mailbox::checkpoint::{self, Changes, CheckpointIndex};
 use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
 use crate::map::ClusterMap;
 use crate::message::group::Call;
@@ -49,7 +49,7 @@ struct Cold {
 
 struct Warm {
     mailbox: Mailbox,
-    stored: Stored,
+    stored: CheckpointIndex,
     touched: u64,
 }
 
@@ -147,7 +147,7 @@ impl State {
     }
 
     /// Puts a loaded mailbox into memory.
-    pub fn warm(&mut self, user: UserId, mailbox: Mailbox, stored: Stored) {
+    pub fn warm(&mut self, user: UserId, mailbox: Mailbox, stored: CheckpointIndex) {
         if let Some(slot @ Slot::Cold(_)) = self.slots.get_mut(&user) {
             let touched = self.applied;
             self.ends.extend(mailbox.next_end().map(|end| (user, end)));
@@ -290,7 +290,7 @@ impl State {
 
     pub(super) fn create(&mut self, user: &UserId, epoch: Epoch) {
         let mailbox = Mailbox::new(user.clone(), epoch);
-        let warm = Warm { mailbox, stored: Stored::default(), touched: self.applied };
+        let warm = Warm { mailbox, stored: CheckpointIndex::default(), touched: self.applied };
         self.slots.insert(user.clone(), Slot::Warm(Box::new(warm)));
     }
 
@@ -422,10 +422,10 @@ impl State {
             let Some(Slot::Warm(warm)) = self.slots.get_mut(&user) else {
                 continue;
             };
-            let changes = image::save(&mut warm.mailbox, &mut warm.stored, self.head.level);
+            let changes = checkpoint::save(&mut warm.mailbox, &mut warm.stored, self.head.level);
             all.puts.extend(changes.puts);
             all.deletes.extend(changes.deletes);
-            saved.push((user, image::sealed_to(&warm.mailbox)));
+            saved.push((user, checkpoint::sealed_to(&warm.mailbox)));
         }
         (self.head.encode(), all, saved)
     }
@@ -435,7 +435,7 @@ impl State {
     pub fn checkpointed(&mut self, saved: &[(UserId, Number)]) {
         for (user, sealed_to) in saved {
             if let Some(Slot::Warm(warm)) = self.slots.get_mut(user) {
-                image::evict(&mut warm.mailbox, *sealed_to);
+                checkpoint::evict(&mut warm.mailbox, *sealed_to);
             }
         }
     }
@@ -450,7 +450,7 @@ impl State {
         for (user, slot) in &self.slots {
             codec::append(&mut bytes, user);
             if let Slot::Warm(warm) = slot {
-                codec::append(&mut bytes, &image::digest(&warm.mailbox));
+                codec::append(&mut bytes, &checkpoint::digest(&warm.mailbox));
             }
         }
         xxhash_rust::xxh3::xxh3_64(&bytes)

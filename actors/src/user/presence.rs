@@ -42,7 +42,7 @@ pub struct TooManyWatchers;
 
 /// Current facts about a user's presence.
 #[derive(Debug, Clone, Copy)]
-pub struct Sight {
+pub struct Observation {
     /// Whether the user has an attached session.
     pub attached: bool,
     /// Whether the user was probably online a moment ago. Used only while the leader is new.
@@ -60,7 +60,7 @@ struct Lease {
 
 /// User with at least one watching session.
 #[derive(Debug)]
-struct Watched {
+struct WatchedUser {
     /// Online status that the watchers were told last.
     online: bool,
     /// Time of the pending offline event, which is cancelled if the user attaches before.
@@ -73,7 +73,7 @@ struct Watched {
 pub struct Watchers {
     /// Time from which sessions have normally attached to this leader.
     settled: Duration,
-    users: BTreeMap<UserId, Watched>,
+    users: BTreeMap<UserId, WatchedUser>,
     /// Users with a pending offline event, ordered by its time.
     going: BTreeSet<(Duration, UserId)>,
     expire_due: Duration,
@@ -89,7 +89,7 @@ impl Watchers {
 
     /// Returns whether a user counts as online.
     #[must_use]
-    pub fn is_online(&self, user: &UserId, sight: Sight) -> bool {
+    pub fn is_online(&self, user: &UserId, sight: Observation) -> bool {
         let reported = self.users.get(user).map(|watched| watched.online);
         // All watchers get the same status, so the last reported one comes before a guess.
         sight.attached || reported.unwrap_or(sight.lately && sight.now < self.settled)
@@ -99,13 +99,14 @@ impl Watchers {
     pub fn watch(
         &mut self,
         user: &UserId,
-        (session, by): (SessionId, UserId),
-        sight: Sight,
+        session: SessionId,
+        by: UserId,
+        sight: Observation,
         out: &mut Vec<Change>,
     ) -> Result<bool, TooManyWatchers> {
         self.look(user, sight.attached, sight.now, out);
         let online = self.is_online(user, sight);
-        let new = || Watched { online, goes: None, leases: Vec::new() };
+        let new = || WatchedUser { online, goes: None, leases: Vec::new() };
         let watched = self.users.entry(user.clone()).or_insert_with(new);
         let until = sight.now + LEASE;
         let known = watched.leases.iter().position(|lease| lease.session == session);
@@ -191,7 +192,7 @@ impl Watchers {
 
     /// Panics if an invariant is broken.
     pub fn check(&self) {
-        let going = |(user, w): (&UserId, &Watched)| w.goes.map(|at| (at, user.clone()));
+        let going = |(user, w): (&UserId, &WatchedUser)| w.goes.map(|at| (at, user.clone()));
         let goes: BTreeSet<_> = self.users.iter().filter_map(going).collect();
         assert_eq!(goes, self.going, "each pending offline event is listed once");
         for watched in self.users.values() {
@@ -202,7 +203,7 @@ impl Watchers {
     }
 }
 
-impl Watched {
+impl WatchedUser {
     fn change(&self, user: &UserId, now: Duration) -> Change {
         let due = self.leases.iter().filter(|lease| lease.until > now);
         let to = due.map(|lease| (lease.session, lease.by.clone())).collect();
@@ -230,8 +231,8 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    fn sight(attached: bool, now: Duration) -> Sight {
-        Sight { attached, lately: false, now }
+    fn sight(attached: bool, now: Duration) -> Observation {
+        Observation { attached, lately: false, now }
     }
 
     /// Returns the event for these watchers that bob went online or offline.
@@ -253,9 +254,9 @@ mod tests {
         }
 
         fn watch(&mut self, count: u64, attached: bool, ms: u64) -> bool {
-            let by = (session(count), user("ann"));
+            let (session, by) = (session(count), user("ann"));
             let sight = sight(attached, at(ms));
-            let online = self.watchers.watch(&user("bob"), by, sight, &mut self.out);
+            let online = self.watchers.watch(&user("bob"), session, by, sight, &mut self.out);
             self.watchers.check();
             online.unwrap()
         }
@@ -305,10 +306,10 @@ mod tests {
     fn a_new_leader_waits_for_recent_users_to_attach() {
         for (lately, comes) in [(true, true), (true, false), (false, true), (false, false)] {
             let mut watchers = Watchers::new(at(1_000));
-            let sight = Sight { attached: false, lately, now: at(1_200) };
+            let sight = Observation { attached: false, lately, now: at(1_200) };
             assert_eq!(watchers.is_online(&user("bob"), sight), lately);
-            let (by, mut out) = ((session(1), user("ann")), Vec::new());
-            let online = watchers.watch(&user("bob"), by, sight, &mut out).unwrap();
+            let (session, by, mut out) = (session(1), user("ann"), Vec::new());
+            let online = watchers.watch(&user("bob"), session, by, sight, &mut out).unwrap();
             assert_eq!((online, out), (lately, Vec::new()));
             let mut bench = Bench { watchers, out: Vec::new() };
             if comes {
@@ -320,7 +321,7 @@ mod tests {
             assert_eq!(bench.tick(5_000), gone);
         }
         let watchers = Watchers::new(at(1_000));
-        let late = Sight { attached: false, lately: true, now: at(5_000) };
+        let late = Observation { attached: false, lately: true, now: at(5_000) };
         assert!(!watchers.is_online(&user("bob"), late), "no guess once sessions had time");
     }
 
@@ -350,15 +351,16 @@ mod tests {
                 .watchers
                 .watch(
                     &user("bob"),
-                    (session(count), user("ann")),
+                    session(count),
+                    user("ann"),
                     sight(false, at(5_000)),
                     &mut bench.out,
                 )
                 .unwrap();
         }
         let mut again = |count| {
-            let by = (session(count), user("ann"));
-            bench.watchers.watch(&user("bob"), by, sight(false, at(5_001)), &mut bench.out)
+            let (session, by) = (session(count), user("ann"));
+            bench.watchers.watch(&user("bob"), session, by, sight(false, at(5_001)), &mut bench.out)
         };
         assert_eq!(again(0), Err(TooManyWatchers));
         assert_eq!(again(7), Ok(false), "an existing subscription can be renewed");
@@ -397,8 +399,8 @@ mod tests {
                         watchers.look(&bob, attached, now, &mut out);
                     }
                     Step::Watch(count) => {
-                        let by = (session(count), user("ann"));
-                        let online = watchers.watch(&bob, by, sight(attached, now), &mut out);
+                        let (session, by) = (session(count), user("ann"));
+                        let online = watchers.watch(&bob, session, by, sight(attached, now), &mut out);
                         known.insert(count, online.unwrap());
                     }
                     Step::Unwatch(count) => {

@@ -6,12 +6,12 @@
 //! acknowledgements make room. A slow client therefore costs a few words of memory, however long
 //! its backlog is.
 
+mod duplicate_sockets;
 mod events;
-mod others;
-mod rivals;
+mod session_count;
 
+use duplicate_sockets::stays;
 pub use events::{Input, Limits, Output};
-use rivals::stays;
 
 use crate::ids::{DeviceId, Number, SessionId, Timestamp};
 use crate::message::{Entry, Position, Resumed};
@@ -388,5 +388,4 @@ fn closed(gone: &Attachment, why: Closed) -> Output {
 }
 
 #[cfg(test)]
-#[path = "tests.rs"]
 mod tests;

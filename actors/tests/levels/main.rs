@@ -17,7 +17,7 @@ use actors::codec;
 use actors::fuzzing;
 use actors::ids::{ShardId, UserId};
 use actors::level::NEWEST;
-use actors::mailbox::image::{self, Opening, Stored};
+use actors::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use actors::mailbox::rules::Mailbox;
 use actors::packet::Packet;
 use actors::shard::replica::members;
@@ -90,9 +90,9 @@ fn a_recorded_log_leads_to_the_same_state() {
 }
 
 /// Reads a mailbox from a checkpoint.
-fn read(disk: &Disk, user: &UserId, chunks: u16) -> (Mailbox, Stored) {
+fn read(disk: &Disk, user: &UserId, chunks: u16) -> (Mailbox, CheckpointIndex) {
     let values = |keys: Vec<Vec<u8>>| keys.iter().map(|key| disk[key].clone()).collect::<Vec<_>>();
-    let opening = Opening::new(user.clone(), &values(image::head_keys(user, chunks))).unwrap();
+    let opening = Loader::new(user.clone(), &values(checkpoint::head_keys(user, chunks))).unwrap();
     let runs = values(opening.keys());
     opening.finish(&runs).unwrap()
 }
@@ -103,7 +103,7 @@ fn restart(state: &mut State, disk: &mut Disk) -> State {
     changes.deletes.iter().for_each(|key| drop(disk.remove(key)));
     disk.extend(changes.puts);
     let mut mailboxes = BTreeMap::new();
-    for user in disk.keys().filter_map(|key| image::head_of(key)) {
+    for user in disk.keys().filter_map(|key| checkpoint::head_of(key)) {
         *mailboxes.entry(user).or_default() += 1;
     }
     let shard = state.shard();
@@ -191,12 +191,14 @@ fn stored_data_is_read_and_written_as_it_was() {
             assert_eq!(new, old, "level {level}, line {line}: {kind}");
         }
         let mut written = Disk::new();
-        for user in disk.keys().filter_map(|key| image::head_of(key)) {
+        for user in disk.keys().filter_map(|key| checkpoint::head_of(key)) {
             let (mut mailbox, _) = read(&disk, &user, 1);
-            written.extend(image::save(&mut mailbox, &mut Stored::default(), level).puts);
+            written.extend(
+                checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), level).puts,
+            );
         }
         let comparable = |disk: Disk| -> Disk {
-            let of_head = |key: &[u8]| image::head_of(key).is_some();
+            let of_head = |key: &[u8]| checkpoint::head_of(key).is_some();
             let values = disk.into_iter().map(|(key, value)| {
                 let value = if of_head(&key) { without_version(level, value) } else { value };
                 (key, value)

@@ -13,7 +13,7 @@ use actors::ids::{
 use actors::inbox;
 use actors::message::access::Grant;
 use actors::message::{
-    Accepted, Content, DeviceInfo, Entry, Extra, Position, Refusal, Resumed, What,
+    Accepted, Content, DeviceInfo, Entry, EntryKind, Extra, Position, Refusal, Resumed,
 };
 use actors::packet::{
     Answer, Ask, LeaderRequest, Presence, PresenceRequest, Question, Signal, Tell,
@@ -207,7 +207,7 @@ pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<Te
 pub(super) fn entry(n: u64, body: &str) -> Entry {
     let kind = Kind::parse("text").unwrap();
     let content = Arc::new(Content { kind, body: body.into(), reply_to: None, extra: Extra::None });
-    let what = What::Message {
+    let what = EntryKind::Message {
         mid: MessageId(u128::from(n)),
         from: UserId::parse("bob").unwrap(),
         device: DeviceId::parse("d").unwrap(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use actors::ids::{Conversation, DeviceId, MessageId, Number, Seq, Timestamp, UserId, millis};
 use actors::message::people::AccountPart;
-use actors::message::{Accepted, Content, DeviceInfo, Entry, Position, Resumed, What};
+use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind, Position, Resumed};
 use actors::packet::{Answer, Presence, Signal};
 
 use super::content::{write_content, written};
@@ -76,7 +76,7 @@ impl Outgoing {
     /// Returns whether the frame is a message of another user.
     pub(crate) const fn is_message(&self) -> bool {
         let (Self::Entry(entry) | Self::Stored(entry)) = self else { return false };
-        matches!(entry.what, What::Message { .. } | What::GroupMessage { .. })
+        matches!(entry.what, EntryKind::Message { .. } | EntryKind::GroupMessage { .. })
     }
 }
 
@@ -336,17 +336,17 @@ impl Encoder<'_> {
 
     fn entry(self, entry: &Entry, is_stored: bool) -> Vec<u8> {
         match &entry.what {
-            What::Message { mid, from, device, seq, content } => {
+            EntryKind::Message { mid, from, device, seq, content } => {
                 let conv = Conversation::User(from.clone());
                 let message = Written { mid: *mid, conv, from, device, seq: *seq, at: entry.at };
                 self.message(entry.n, &message, content)
             }
-            What::GroupMessage { group, mid, from, device, seq, at, content } => {
+            EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
                 let conv = Conversation::Group(group.clone());
                 let message = Written { mid: *mid, conv, from, device, seq: *seq, at: *at };
                 self.message(entry.n, &message, content)
             }
-            What::Group { group, seq, at, by, news } => {
+            EntryKind::Group { group, seq, at, by, news } => {
                 let mut frame = self.event("group", Some(entry.n), FRAME_ABOUT + news.weight());
                 frame.map(5 + group::fields_of(news));
                 conversation(&mut frame, &Conversation::Group(group.clone()));
@@ -359,13 +359,13 @@ impl Encoder<'_> {
             }
             // Shard leaders replace this reference by the group message. If the cluster has lost
             // that message, the client gets `expired` and can continue with the next entry.
-            What::Referred { group, seq, .. } => {
+            EntryKind::Referred { group, seq, .. } => {
                 let (conv, mid) = (Conversation::Group(group.clone()), MessageId(0));
-                let what = What::Expired { conv, mid, seq: *seq };
+                let what = EntryKind::Expired { conv, mid, seq: *seq };
                 self.entry(&Entry { what, ..*entry }, is_stored)
             }
-            What::Sent { .. } => self.sent(entry, is_stored),
-            What::Receipt { conv, by, delivered, read } => {
+            EntryKind::Sent { .. } => self.sent(entry, is_stored),
+            EntryKind::Receipt { conv, by, delivered, read } => {
                 let mut frame = self.event("receipt", Some(entry.n), FRAME_ABOUT);
                 frame.map(4 + usize::from(by.is_some()));
                 conversation(&mut frame, conv);
@@ -378,19 +378,19 @@ impl Encoder<'_> {
                 finish(frame)
             }
             // The log has no gaps, so the device that has read gets an event without content.
-            What::Read { device, .. } if self.device == Some(device) => {
+            EntryKind::Read { device, .. } if self.device == Some(device) => {
                 let mut frame = self.event("none", Some(entry.n), 48);
                 frame.map(0);
                 finish(frame)
             }
-            What::Read { conv, seq, .. } => {
+            EntryKind::Read { conv, seq, .. } => {
                 let mut frame = self.event("read", Some(entry.n), FRAME_ABOUT);
                 frame.map(2);
                 conversation(&mut frame, conv);
                 frame.key("seq").number(seq.0);
                 finish(frame)
             }
-            What::Expired { conv, mid: id, seq } => {
+            EntryKind::Expired { conv, mid: id, seq } => {
                 let mut frame = self.event("expired", Some(entry.n), FRAME_ABOUT);
                 frame.map(3);
                 conversation(&mut frame, conv);
@@ -398,7 +398,7 @@ impl Encoder<'_> {
                 frame.key("seq").number(seq.0);
                 finish(frame)
             }
-            What::Erased { conv, mid: id, seq } => {
+            EntryKind::Erased { conv, mid: id, seq } => {
                 let mut frame = self.event("erased", Some(entry.n), FRAME_ABOUT);
                 frame.map(3);
                 conversation(&mut frame, conv);
@@ -424,7 +424,7 @@ impl Encoder<'_> {
 
     /// Encodes the event `sent`. The sending device already has the content.
     fn sent(self, entry: &Entry, is_stored: bool) -> Vec<u8> {
-        let What::Sent { mid: id, conv, seq, at, cid, device, content } = &entry.what else {
+        let EntryKind::Sent { mid: id, conv, seq, at, cid, device, content } = &entry.what else {
             return Vec::new();
         };
         let own = self.device == Some(device) && !is_stored && !content.is_erased();

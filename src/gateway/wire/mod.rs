@@ -35,7 +35,7 @@ pub(crate) use schemas::{COMMON_ERRORS, EVENTS, Event, OPS, Op, REFUSED, Shape};
 pub(crate) use signal::SignalRequest;
 
 use actors::ids::{DeviceId, MessageId, Number, Seq, Timestamp, millis};
-use actors::message::{Entry, Refusal, What};
+use actors::message::{Entry, EntryKind, Refusal};
 
 pub use crate::codes::Code;
 
@@ -125,6 +125,6 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
 fn copy_of(draft: Draft) -> Outgoing {
     let Ok(device) = DeviceId::parse("phone") else { return Outgoing::CaughtUp(Number(0)) };
     let (Draft { to: conv, cid, content }, at) = (draft, Timestamp(1));
-    let what = What::Sent { mid: MessageId(1), conv, seq: Seq(1), at, cid, device, content };
+    let what = EntryKind::Sent { mid: MessageId(1), conv, seq: Seq(1), at, cid, device, content };
     Outgoing::Entry(Entry { n: Number(1), at, what })
 }

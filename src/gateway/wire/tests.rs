@@ -8,7 +8,7 @@ use actors::ids::{
 };
 use actors::message::group::{Access, Call, Info, News, Posters, Progress};
 use actors::message::{
-    Accepted, Content, DeviceInfo, Entry, Extra, Position, Resume, Resumed, What,
+    Accepted, Content, DeviceInfo, Entry, EntryKind, Extra, Position, Resume, Resumed,
 };
 use actors::packet::Presence;
 use proptest::prelude::{any, prop};
@@ -162,7 +162,9 @@ fn stored_client_data_is_mended_in_both_formats() {
         (r#"{"a":1,"a":{"b":2}}"#, json!({"a": {"b": 2}})),
     ] {
         let (mut entry, _) = entries().remove(0);
-        let What::Message { content: stored, .. } = &mut entry.what else { panic!("a message") };
+        let EntryKind::Message { content: stored, .. } = &mut entry.what else {
+            panic!("a message")
+        };
         *stored = content(Some(client));
         assert_eq!(told(&Outgoing::Entry(entry), None)["d"]["client"], mended, "{client}");
     }
@@ -252,7 +254,7 @@ fn entries() -> Vec<(Entry, Value)> {
     let mid = MessageId(2);
     let id = "00000000000000000000000002";
     let conv = || Conversation::User(user("bob"));
-    let sent = |client| What::Sent {
+    let sent = |client| EntryKind::Sent {
         mid,
         conv: conv(),
         seq: Seq(3),
@@ -261,7 +263,7 @@ fn entries() -> Vec<(Entry, Value)> {
         device: device.clone(),
         content: content(client),
     };
-    let message = What::Message {
+    let message = EntryKind::Message {
         mid,
         from: user("bob"),
         device: device.clone(),
@@ -269,11 +271,11 @@ fn entries() -> Vec<(Entry, Value)> {
         content: content(Some(r#"{"a": [1, {"b": -1}]}"#)),
     };
     let by = Some(user("bob"));
-    let receipt = What::Receipt { conv: conv(), by, delivered: Seq(57), read: Seq(55) };
-    let expired = What::Expired { conv: conv(), mid, seq: Seq(9) };
+    let receipt = EntryKind::Receipt { conv: conv(), by, delivered: Seq(57), read: Seq(55) };
+    let expired = EntryKind::Expired { conv: conv(), mid, seq: Seq(9) };
     let read = |device: &str| {
         let device = DeviceId::parse(device).unwrap();
-        What::Read { conv: conv(), seq: Seq(9), device }
+        EntryKind::Read { conv: conv(), seq: Seq(9), device }
     };
     let all = [
         (
@@ -510,7 +512,7 @@ fn group_events_and_replies_match_the_protocol() {
     let (seq, at, by) = (Seq(4), Timestamp(70), UserId::parse("al").unwrap());
     let told_news = |news: News| {
         let (group, by, news) = (group.clone(), by.clone(), Arc::new(news));
-        let what = What::Group { group, seq, at, by, news };
+        let what = EntryKind::Group { group, seq, at, by, news };
         told(&Outgoing::Entry(Entry { n: Number(9), at: Timestamp(71), what }), None)
     };
     for (news, change, more) in [
@@ -645,7 +647,7 @@ proptest! {
         for frame in frames {
             let Ok(Request::Send(draft)) = frame.unwrap().request else { panic!("a message") };
             prop_assert_eq!(&*draft.content.body, &body);
-            let what = What::Message {
+            let what = EntryKind::Message {
                 mid: MessageId(1),
                 from: UserId::parse("bob").unwrap(),
                 device: DeviceId::parse("d").unwrap(),

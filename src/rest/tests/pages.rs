@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, Kind, MessageId, Number, Seq, Timestamp, UserId};
-use actors::message::{Content, Entry, Extra, What};
+use actors::message::{Content, Entry, EntryKind, Extra};
 use actors::packet::Answer;
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ fn entries_with(ns: &[u64], client: Option<&str>) -> Vec<Entry> {
     let kind = Kind::parse("text").unwrap();
     let extra = Extra::new(None, client.map(Into::into));
     let content = Arc::new(Content { kind, body: "hi".into(), reply_to: None, extra });
-    let what = |n: u64| What::Message {
+    let what = |n: u64| EntryKind::Message {
         mid: MessageId(n.into()),
         from: UserId::parse("bob").unwrap(),
         device: DeviceId::parse("phone").unwrap(),

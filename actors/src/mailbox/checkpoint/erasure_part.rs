@@ -4,25 +4,25 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::Kept;
+use super::RunList;
 use crate::group::FormerMembers;
 use crate::ids::{Number, Timestamp};
 use crate::mailbox::rules::Mailbox;
 
 /// Ninth part of a head, since level 2: the runs of erased messages with the absolute number of the
-/// first one, the runs of log entries to clean (`Cleaning`), and the former members of a group.
+/// first one, the runs of log entries to clean (`PurgeSchedule`), and the former members of a group.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Erased {
+pub(super) struct ErasurePart {
     pub(super) first: u64,
-    pub(super) rows: Kept,
+    pub(super) rows: RunList,
     pub(super) to_clean: BTreeMap<Number, Timestamp>,
     pub(super) former: FormerMembers,
 }
 
-impl Erased {
+impl ErasurePart {
     /// Returns this part for a mailbox.
-    pub(super) fn of(mailbox: &Mailbox, rows: Kept) -> Self {
-        let to_clean = mailbox.log.cleaning.runs.clone();
+    pub(super) fn of(mailbox: &Mailbox, rows: RunList) -> Self {
+        let to_clean = mailbox.log.purge.runs.clone();
         let former = mailbox.group.as_ref().map(|group| group.former().clone()).unwrap_or_default();
         Self { first: mailbox.erasures.first(), rows, to_clean, former }
     }

@@ -5,53 +5,56 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::{Erased, Groups, Head, Index, Kept, Referred, RowsOf, Stored, Tail, entries, run_key};
+use super::{
+    CheckpointIndex, ErasurePart, Groups, Head, Index, ReferencePart, RowRuns, RunList, Tail,
+    entries, run_key,
+};
 use crate::codec::{self, BadBytes};
 use crate::group::AccessRules;
 use crate::ids::{Number, Seq, UserId};
 use crate::level::{self, Written};
 use crate::mailbox::cids::{self, Cids};
 use crate::mailbox::conversation_index::ConversationIndex;
-use crate::mailbox::erasures::Erasures;
+use crate::mailbox::erasure::ErasedIds;
 use crate::mailbox::key_directory::KeyDirectory;
 use crate::mailbox::ledger::{Ledger, Row};
 use crate::mailbox::log::Log;
-use crate::mailbox::people::People;
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::subscriptions::Subscriptions;
+use crate::mailbox::user_settings::UserSettings;
 use crate::message::Entry;
 use crate::message::access::Access;
-use crate::message::people::Shown;
+use crate::message::people::VisibleProfile;
 
 /// A head with all its trailing parts.
-pub(super) struct Whole {
+pub(super) struct FullHead {
     pub(super) head: Head,
     pub(super) tail: Tail,
     pub(super) groups: Groups,
     /// `None` in the formats that have no conversation index.
     index: Option<Index>,
-    referred: Referred,
-    people: People,
-    newer: Newer,
-    optional: Optional,
+    referred: ReferencePart,
+    people: UserSettings,
+    newer: Level2Parts,
+    optional: OptionalParts,
 }
 
 /// Parts that heads have since level 2.
 #[derive(Default, Deserialize)]
-struct Newer {
+struct Level2Parts {
     access: Access,
     group_access: AccessRules,
-    erased: Erased,
+    erased: ErasurePart,
 }
 
 /// Parts at the end of a head that most mailboxes lack.
 #[derive(Default)]
-struct Optional {
+struct OptionalParts {
     subscriptions: Subscriptions,
     keys: KeyDirectory,
 }
 
-impl Optional {
+impl OptionalParts {
     fn read(bytes: &[u8]) -> Result<Self, BadBytes> {
         if bytes.is_empty() {
             return Ok(Self::default());
@@ -74,29 +77,29 @@ impl Optional {
 /// people, referred messages, conversation index, groups, the owner's own message ids, and the size
 /// of undelivered entries. Missing parts are empty. Undelivered entries from before the last change
 /// then count as 0 bytes, but their number is still limited.
-pub(super) fn read_head(bytes: &[u8]) -> Result<Whole, BadBytes> {
+pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
     let Written { level, bytes } = level::read(bytes)?;
     if level >= 2 {
         let (parts, rest) = codec::decode_start(bytes)?;
         let (head, tail, groups, index, referred, people, newer) = parts;
-        let optional = Optional::read(rest)?;
+        let optional = OptionalParts::read(rest)?;
         let index = Some(index);
-        return Ok(Whole { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
     }
-    let (newer, optional) = (Newer::default(), Optional::default());
+    let (newer, optional) = (Level2Parts::default(), OptionalParts::default());
     if let Ok((head, tail, groups, index, referred, people)) = codec::decode(bytes) {
         let index = Some(index);
-        return Ok(Whole { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
     }
-    let people = People::default();
+    let people = UserSettings::default();
     if let Ok((head, tail, groups, index, referred)) = codec::decode(bytes) {
         let index = Some(index);
-        return Ok(Whole { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
     }
-    let referred = Referred::default();
+    let referred = ReferencePart::default();
     if let Ok((head, tail, groups, index)) = codec::decode(bytes) {
         let index = Some(index);
-        return Ok(Whole { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
     }
     let waiting = |(head, waiting)| (head, Tail { waiting, ..Tail::default() });
     let (head, tail, groups) = codec::decode(bytes).or_else(|_| {
@@ -105,12 +108,12 @@ pub(super) fn read_head(bytes: &[u8]) -> Result<Whole, BadBytes> {
             .or_else(|_| codec::decode(bytes).map(|head| (head, Tail::default())));
         older.map(|(head, tail)| (head, tail, Groups::default()))
     })?;
-    Ok(Whole { head, tail, groups, index: None, referred, people, newer, optional })
+    Ok(FullHead { head, tail, groups, index: None, referred, people, newer, optional })
 }
 
 /// Returns whether all counters of a head are below a safe limit, so that counting on cannot
 /// overflow.
-fn is_sound(Whole { head, tail, groups, index, referred, newer, .. }: &Whole) -> bool {
+fn is_sound(FullHead { head, tail, groups, index, referred, newer, .. }: &FullHead) -> bool {
     let erased = &newer.erased;
     const END: u64 = 1 << 60;
     let firsts = [head.first_row, tail.first_cid, erased.first];
@@ -118,7 +121,7 @@ fn is_sound(Whole { head, tail, groups, index, referred, newer, .. }: &Whole) ->
     let rows =
         [&head.rows, &tail.cids, &erased.rows].into_iter().chain(index.as_ref().map(|i| &i.rows));
     let lasts = rows.clone().flat_map(|kept| kept.sealed.iter().map(|(_, last)| *last));
-    let firsts = rows.flat_map(Kept::firsts);
+    let firsts = rows.flat_map(RunList::firsts);
     let log = head.sealed.iter().flat_map(|run| [run.first.0, run.last.0]);
     numbers.chain(lasts).chain(firsts).chain(log).all(|number| number < END)
         && groups.groups.values().all(|known| known.is_sound(END))
@@ -128,7 +131,7 @@ fn is_sound(Whole { head, tail, groups, index, referred, newer, .. }: &Whole) ->
 
 /// Decodes the rows of all runs, without the rows before `first`, which had been removed before.
 fn read_rows<T: DeserializeOwned>(
-    kept: &Kept,
+    kept: &RunList,
     first: u64,
     runs: &[Vec<u8>],
 ) -> Result<VecDeque<T>, BadBytes> {
@@ -150,7 +153,7 @@ fn ends_at(entries: &VecDeque<Entry>, head: Number) -> bool {
 }
 
 /// Reads only the owner's profile summary from a head, as shown in the lists of `user`.
-pub fn profile(chunks: &[Vec<u8>], user: &UserId) -> Result<Shown, BadBytes> {
+pub fn profile(chunks: &[Vec<u8>], user: &UserId) -> Result<VisibleProfile, BadBytes> {
     let whole = match chunks {
         [one] => read_head(one)?,
         many => read_head(&many.concat())?,
@@ -159,13 +162,13 @@ pub fn profile(chunks: &[Vec<u8>], user: &UserId) -> Result<Shown, BadBytes> {
 }
 
 /// A partly read mailbox: its head is decoded, and names the remaining keys to read.
-pub struct Opening {
+pub struct Loader {
     owner: UserId,
-    whole: Whole,
+    whole: FullHead,
     chunks: u16,
 }
 
-impl Opening {
+impl Loader {
     /// Decodes a head from its chunks.
     pub fn new(owner: UserId, chunks: &[Vec<u8>]) -> Result<Self, BadBytes> {
         let bytes = chunks.concat();
@@ -181,7 +184,7 @@ impl Opening {
     /// the conversation index, then of erased messages, and last the open run of log entries.
     #[must_use]
     pub fn keys(&self) -> Vec<Vec<u8>> {
-        let Whole { head, tail, index, newer, .. } = &self.whole;
+        let FullHead { head, tail, index, newer, .. } = &self.whole;
         let erased = &newer.erased;
         let rows = head.rows.firsts().map(|first| run_key(&self.owner, b'd', first));
         let cids = tail.cids.firsts().map(|first| run_key(&self.owner, b'c', first));
@@ -193,10 +196,10 @@ impl Opening {
     }
 
     /// Restores the mailbox from the values of `keys()`.
-    pub fn finish(self, values: &[Vec<u8>]) -> Result<(Mailbox, Stored), BadBytes> {
-        let Whole { head: h, tail, mut groups, index, referred, people, newer, optional } =
+    pub fn finish(self, values: &[Vec<u8>]) -> Result<(Mailbox, CheckpointIndex), BadBytes> {
+        let FullHead { head: h, tail, mut groups, index, referred, people, newer, optional } =
             self.whole;
-        let Newer { access, group_access, erased: removed } = newer;
+        let Level2Parts { access, group_access, erased: removed } = newer;
         let split =
             |values, count| <[_]>::split_at_checked(values, count).ok_or(BadBytes::Malformed);
         let (rows, values) = split(values, h.rows.firsts().count())?;
@@ -205,7 +208,7 @@ impl Opening {
         let (noted, values) = split(values, runs)?;
         let (removals, log) = split(values, removed.rows.firsts().count())?;
         let (conversations, kept, joined, erased) = match index {
-            None => (ConversationIndex::from(h.head), Kept::default(), BTreeMap::new(), false),
+            None => (ConversationIndex::from(h.head), RunList::default(), BTreeMap::new(), false),
             Some(Index { conversations, rows, joined, erased }) => {
                 let noted = read_rows(&rows, conversations.first(), noted)?;
                 (ConversationIndex::restore(conversations, noted), rows, joined, erased)
@@ -226,16 +229,17 @@ impl Opening {
             return Err(BadBytes::Malformed);
         }
         let (rows_kept, cids_kept) = (h.rows, tail.cids);
-        let rows_of = RowsOf {
+        let rows_of = RowRuns {
             ledger: rows_kept,
             cids: cids_kept,
             conversations: kept,
             erasures: removed.rows,
         };
-        let stored = Stored { chunks: self.chunks, open_log: h.open_log, rows_of: rows_of.into() };
+        let stored =
+            CheckpointIndex { chunks: self.chunks, open_log: h.open_log, rows_of: rows_of.into() };
         let mut log = Log::restore(h.low, h.head, h.newest_at, h.sealed, warm);
         if !removed.to_clean.is_empty() {
-            log.cleaning.runs = removed.to_clean;
+            log.purge.runs = removed.to_clean;
         }
         let mailbox = Mailbox {
             owner: self.owner,
@@ -253,7 +257,7 @@ impl Opening {
             groups: groups.groups,
             group: groups.group,
             conversations: conversations.into(),
-            erasures: Erasures::restore(removed.first, removals),
+            erasures: ErasedIds::restore(removed.first, removals),
             erased,
             people: people.into(),
             access: access.into(),

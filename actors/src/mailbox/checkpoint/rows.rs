@@ -16,16 +16,20 @@ const RUN_BYTES: usize = 16 * 1024;
 
 /// Runs of each kind of rows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct RowsOf {
-    pub(super) ledger: Kept,
-    pub(super) cids: Kept,
-    pub(super) conversations: Kept,
-    pub(super) erasures: Kept,
+pub(super) struct RowRuns {
+    pub(super) ledger: RunList,
+    pub(super) cids: RunList,
+    pub(super) conversations: RunList,
+    pub(super) erasures: RunList,
 }
 
-impl Empty for RowsOf {
-    const EMPTY: &'static Self =
-        &Self { ledger: Kept::NEW, cids: Kept::NEW, conversations: Kept::NEW, erasures: Kept::NEW };
+impl Empty for RowRuns {
+    const EMPTY: &'static Self = &Self {
+        ledger: RunList::NEW,
+        cids: RunList::NEW,
+        conversations: RunList::NEW,
+        erasures: RunList::NEW,
+    };
 
     fn is_unused(&self) -> bool {
         self == Self::EMPTY
@@ -34,12 +38,12 @@ impl Empty for RowsOf {
 
 /// Runs of one kind of rows, each with the absolute numbers of its first and last row.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(super) struct RunList {
     pub(super) sealed: VecDeque<(u64, u64)>,
     pub(super) open: Option<u64>,
 }
 
-impl Kept {
+impl RunList {
     const NEW: Self = Self { sealed: VecDeque::new(), open: None };
 
     /// Returns the first row of each run, oldest first.
@@ -53,7 +57,7 @@ impl Kept {
 pub(super) fn save_rows<'a, T: Serialize + 'a, R: Iterator<Item = &'a T>>(
     owner: &UserId,
     part: u8,
-    kept: &mut Kept,
+    kept: &mut RunList,
     first: u64,
     from: impl FnOnce(u64) -> R,
     changes: &mut Changes,

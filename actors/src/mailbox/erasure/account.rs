@@ -7,9 +7,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::groups::left;
-use super::rules::{Effect, ISSUER_MARK, Mailbox};
-use super::sparse::Sparse;
+use crate::mailbox::groups::left;
+use crate::mailbox::rules::{Effect, ISSUER_MARK, Mailbox};
+use crate::mailbox::sparse::Sparse;
 
 impl Mailbox {
     /// Erases the account. Senders of messages that were never fetched are told that these expired.

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use super::rules::{Effect, Mailbox, Now, Spreading};
 use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
-use crate::message::{Ended, Entry, Refusal, What};
+use crate::mailbox::rules::{Effect, Fanout, Mailbox, Now};
+use crate::message::{Entry, EntryKind, ErasureTarget, Refusal};
 use crate::packet::{Enclosed, Envelope};
 
 /// Maximum difference between the time in a message id and the arrival of a copy. See `history`.
@@ -49,21 +49,21 @@ impl Mailbox {
             return Ok(());
         }
         if let Some(group) = self.owner.group() {
-            self.erase_post(Ended { conv: Conversation::Group(group), mid, seq }, effects);
+            self.erase_post(ErasureTarget { conv: Conversation::Group(group), mid, seq }, effects);
             return Ok(());
         }
         if from != self.owner {
             let conv = Conversation::User(self.owner.clone());
-            let what = Enclosed::Erased(Ended { conv, mid, seq });
+            let what = Enclosed::Erased(ErasureTarget { conv, mid, seq });
             effects.push(Effect::Enclose(Envelope { to: from.clone(), what }));
         }
-        self.erase_copy(Ended { conv: Conversation::User(from), mid, seq }, now, effects);
+        self.erase_copy(ErasureTarget { conv: Conversation::User(from), mid, seq }, now, effects);
         Ok(())
     }
 
     /// Erases the copies of messages whose time is over. Each mailbox does that for its own copies,
     /// and a group also for the members whose mailboxes only refer to the message.
-    pub fn end_messages(&mut self, ended: Vec<Ended>, now: Now, effects: &mut Vec<Effect>) {
+    pub fn end_messages(&mut self, ended: Vec<ErasureTarget>, now: Now, effects: &mut Vec<Effect>) {
         if self.erased {
             return;
         }
@@ -77,27 +77,32 @@ impl Mailbox {
     }
 
     /// Erases a message in the log of a group, and in the mailboxes of the members.
-    fn erase_post(&mut self, message: Ended, effects: &mut Vec<Effect>) {
+    fn erase_post(&mut self, message: ErasureTarget, effects: &mut Vec<Effect>) {
         let Some(group) = &mut self.group else { return };
-        let Ended { conv, mid, seq } = message;
+        let ErasureTarget { conv, mid, seq } = message;
         let (roster, former) = (group.roster_at(seq), group.former_at(seq));
         for user in former {
-            let what = Enclosed::Erased(Ended { conv: conv.clone(), mid, seq });
+            let what = Enclosed::Erased(ErasureTarget { conv: conv.clone(), mid, seq });
             effects.push(Effect::Enclose(Envelope { to: user.clone(), what }));
         }
         self.erase_content(mid, Some(Number(seq.0)));
-        let what = What::Erased { conv, mid, seq };
-        let spreading = Spreading { roster, what, cid: None, refers: false };
+        let what = EntryKind::Erased { conv, mid, seq };
+        let spreading = Fanout { roster, what, cid: None, refers: false };
         effects.push(Effect::Spread(Box::new(spreading)));
     }
 
     /// Erases this mailbox's copy of a message, and tells the owner's devices. A repetition has no
     /// effect.
-    pub(super) fn erase_copy(&mut self, message: Ended, now: Now, effects: &mut Vec<Effect>) {
-        let Ended { conv, mid, seq } = message;
+    pub(in crate::mailbox) fn erase_copy(
+        &mut self,
+        message: ErasureTarget,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
+        let ErasureTarget { conv, mid, seq } = message;
         if !self.erasures.contains(mid) {
             self.erase_content(mid, None);
-            self.record(What::Erased { conv, mid, seq }, now, effects);
+            self.record(EntryKind::Erased { conv, mid, seq }, now, effects);
         }
     }
 
@@ -129,5 +134,4 @@ impl Mailbox {
 }
 
 #[cfg(test)]
-#[path = "erase_message_tests.rs"]
 mod tests;

@@ -7,45 +7,45 @@
 
 use std::collections::BTreeMap;
 
-use super::log::{Log, Sealed};
-use super::rules::Mailbox;
-use super::sparse::Empty;
 use crate::codec;
 use crate::ids::{Conversation, MessageId, Number, Timestamp};
-use crate::message::{Ended, Entry, What};
+use crate::mailbox::log::{Log, SealedRun};
+use crate::mailbox::rules::Mailbox;
+use crate::mailbox::sparse::Empty;
+use crate::message::{Entry, EntryKind, ErasureTarget};
 
 /// Work that is left in a log.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Cleaning {
+pub(in crate::mailbox) struct PurgeSchedule {
     /// Runs on disk to read, by their first entry. The time is that at which the first message in
     /// the run disappears. `ERASED` stands for a run that may contain erased messages.
-    pub(super) runs: BTreeMap<Number, Timestamp>,
+    pub(in crate::mailbox) runs: BTreeMap<Number, Timestamp>,
     /// Time at which the first of the other messages disappears.
     open: Option<Timestamp>,
     /// Changed runs for the next checkpoint.
-    changed: Vec<(Sealed, Vec<u8>)>,
+    changed: Vec<(SealedRun, Vec<u8>)>,
 }
 
 const ERASED: Timestamp = Timestamp(0);
 
-impl Cleaning {
+impl PurgeSchedule {
     /// Creates the record of a log with these entries in memory.
-    pub(super) fn restore<'a>(open: impl IntoIterator<Item = &'a Entry>) -> Self {
+    pub(in crate::mailbox) fn restore<'a>(open: impl IntoIterator<Item = &'a Entry>) -> Self {
         Self { open: first_end(open), ..Self::default() }
     }
 
     /// Records a new message that will disappear at `end`.
-    pub(super) fn pushed(&mut self, end: Timestamp) {
+    pub(in crate::mailbox) fn pushed(&mut self, end: Timestamp) {
         self.open = self.open.into_iter().chain([end]).min();
     }
 
     /// Returns the changed runs, for a checkpoint.
-    pub(super) fn take_changed(&mut self) -> Vec<(Sealed, Vec<u8>)> {
+    pub(in crate::mailbox) fn take_changed(&mut self) -> Vec<(SealedRun, Vec<u8>)> {
         std::mem::take(&mut self.changed)
     }
 }
 
-impl Empty for Cleaning {
+impl Empty for PurgeSchedule {
     const EMPTY: &'static Self = &Self { runs: BTreeMap::new(), open: None, changed: Vec::new() };
 
     fn is_unused(&self) -> bool {
@@ -60,40 +60,40 @@ fn first_end<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Option<Timesta
 
 impl Log {
     /// Removes the content of a message from memory.
-    pub(super) fn erase(&mut self, mid: MessageId) {
+    pub(in crate::mailbox) fn erase(&mut self, mid: MessageId) {
         let copies = self.warm.iter_mut().filter(|entry| entry.what.mid() == Some(mid));
         copies.for_each(|entry| entry.what.erase());
         self.cleaned();
     }
 
     /// Updates the record after entries or their contents were removed from memory.
-    pub(super) fn cleaned(&mut self) {
-        if self.cleaning.open.is_some() {
+    pub(in crate::mailbox) fn cleaned(&mut self) {
+        if self.purge.open.is_some() {
             self.note_open();
         }
     }
 
     /// Schedules the cleaning of the runs that contain entries from `from` to `to`.
-    pub(super) fn clean_between(&mut self, from: Number, to: Number) {
+    pub(in crate::mailbox) fn clean_between(&mut self, from: Number, to: Number) {
         let runs = self.sealed.iter().filter(|run| run.first <= to && run.last >= from);
-        self.cleaning.runs.extend(runs.map(|run| (run.first, ERASED)));
+        self.purge.runs.extend(runs.map(|run| (run.first, ERASED)));
     }
 
     /// Records a run that a checkpoint seals. Its entries are still in memory.
-    pub(super) fn seal(&mut self, run: Sealed) {
+    pub(in crate::mailbox) fn seal(&mut self, run: SealedRun) {
         let skip = self.warm.partition_point(|entry| entry.last() < run.first);
         let entries = self.warm.range(skip..).take_while(|entry| entry.n <= run.last);
         if let Some(end) = first_end(entries) {
-            self.cleaning.runs.insert(run.first, end);
+            self.purge.runs.insert(run.first, end);
         }
         self.sealed.push_back(run);
     }
 
     /// Updates the time at which the first message outside of the sealed runs disappears.
-    pub(super) fn note_open(&mut self) {
+    pub(in crate::mailbox) fn note_open(&mut self) {
         let open = first_end(self.unsealed());
-        if open != self.cleaning.open {
-            self.cleaning.open = open;
+        if open != self.purge.open {
+            self.purge.open = open;
         }
     }
 }
@@ -102,14 +102,14 @@ impl Mailbox {
     /// Returns the time at which the first message disappears.
     #[must_use]
     pub fn next_end(&self) -> Option<Timestamp> {
-        let cleaning = &self.log.cleaning;
+        let cleaning = &self.log.purge;
         let runs = cleaning.runs.values().copied().filter(|end| *end != ERASED);
         runs.chain(cleaning.open).min()
     }
 
     /// Returns the messages in memory whose time is over.
     #[must_use]
-    pub fn ended(&self, now: Timestamp) -> Vec<Ended> {
+    pub fn ended(&self, now: Timestamp) -> Vec<ErasureTarget> {
         self.ended_in(&self.log.warm, now)
     }
 
@@ -117,20 +117,20 @@ impl Mailbox {
         &self,
         entries: impl IntoIterator<Item = &'a Entry>,
         now: Timestamp,
-    ) -> Vec<Ended> {
+    ) -> Vec<ErasureTarget> {
         let over = entries.into_iter().filter(|entry| entry.ends().is_some_and(|end| end <= now));
         let ended = over.filter_map(|entry| {
             let (conv, mid, seq) = match &entry.what {
-                What::Message { from, mid, seq, .. } => {
+                EntryKind::Message { from, mid, seq, .. } => {
                     (Conversation::User(from.clone()), *mid, *seq)
                 }
-                What::Sent { conv, mid, seq, .. } => (conv.clone(), *mid, *seq),
-                What::GroupMessage { group, mid, seq, .. } => {
+                EntryKind::Sent { conv, mid, seq, .. } => (conv.clone(), *mid, *seq),
+                EntryKind::GroupMessage { group, mid, seq, .. } => {
                     (Conversation::Group(group.clone()), *mid, *seq)
                 }
                 _ => return None,
             };
-            Some(Ended { conv, mid, seq })
+            Some(ErasureTarget { conv, mid, seq })
         });
         ended.filter(|ended| !self.erasures.contains(ended.mid)).collect()
     }
@@ -138,9 +138,9 @@ impl Mailbox {
     /// Returns a run on disk that may contain erased messages, or messages whose time is over at
     /// `now`. Without `now`, only the former.
     #[must_use]
-    pub fn run_to_clean(&self, now: Option<Timestamp>) -> Option<Sealed> {
+    pub fn run_to_clean(&self, now: Option<Timestamp>) -> Option<SealedRun> {
         let now = now.unwrap_or(ERASED);
-        let mut due = self.log.cleaning.runs.iter().filter(|(_, due)| **due <= now);
+        let mut due = self.log.purge.runs.iter().filter(|(_, due)| **due <= now);
         due.find_map(|(first, _)| self.log.sealed.iter().find(|run| run.first == *first)).copied()
     }
 
@@ -149,10 +149,10 @@ impl Mailbox {
     /// deleted meanwhile.
     pub fn clean_run(
         &mut self,
-        run: Sealed,
+        run: SealedRun,
         entries: &[Entry],
         now: Timestamp,
-    ) -> Option<Vec<Ended>> {
+    ) -> Option<Vec<ErasureTarget>> {
         let ends = (entries.first().map(|entry| entry.n), entries.last().map(Entry::last));
         if !self.log.sealed.contains(&run) || ends != (Some(run.first), Some(run.last)) {
             return None;
@@ -160,13 +160,13 @@ impl Mailbox {
         let mut clean = entries.to_vec();
         self.hide_erased(&mut clean);
         match first_end(&clean) {
-            Some(end) => drop(self.log.cleaning.runs.insert(run.first, end)),
-            None => drop(self.log.cleaning.runs.remove(&run.first)),
+            Some(end) => drop(self.log.purge.runs.insert(run.first, end)),
+            None => drop(self.log.purge.runs.remove(&run.first)),
         }
         if clean != entries {
             let mut bytes = Vec::new();
             clean.iter().for_each(|entry| codec::append(&mut bytes, entry));
-            self.log.cleaning.changed.push((run, bytes));
+            self.log.purge.changed.push((run, bytes));
         }
         Some(self.ended_in(&clean, now))
     }

@@ -11,8 +11,8 @@ use crate::mailbox::rules::Policy;
 use crate::message::group::MEMBERS_MAX;
 use crate::message::{Content, Extra};
 
-#[path = "groups_access_tests.rs"]
 mod access;
+mod references;
 
 const AT: Now = Now {
     level: NEWEST,
@@ -51,12 +51,12 @@ fn post(from: &str, cid: &str) -> Send {
 }
 
 /// A group, and the mailboxes of four users. Envelopes between them are delivered at once.
-struct Club {
+struct Bench {
     group: Mailbox,
     people: BTreeMap<UserId, Mailbox>,
 }
 
-impl Club {
+impl Bench {
     fn new() -> Self {
         let people = ["ann", "bob", "cat", "dan"].into_iter();
         let people = people.map(|name| (user(name), Mailbox::new(user(name), Epoch(1)))).collect();
@@ -75,7 +75,7 @@ impl Club {
             let mut more = Vec::new();
             match effect {
                 Effect::Spread(spreading) => {
-                    let Spreading { roster, what, cid, .. } = *spreading;
+                    let Fanout { roster, what, cid, .. } = *spreading;
                     for member in roster.iter().flat_map(|(_, members)| members.iter()) {
                         let mailbox = self.people.get_mut(member).unwrap();
                         mailbox.hear(&what, cid.as_ref(), AT, &mut more);
@@ -137,16 +137,16 @@ impl Club {
         self.settle(effects);
     }
 
-    fn log(&self, who: &str) -> Vec<What> {
+    fn log(&self, who: &str) -> Vec<EntryKind> {
         self.people[&user(who)].log.warm.iter().map(|entry| entry.what.clone()).collect()
     }
 
     /// Returns the sequence numbers of the group's entries in a user's log.
     fn places(&self, who: &str) -> Vec<u64> {
-        let place = |what: &What| match what {
-            What::GroupMessage { seq, .. } | What::Sent { seq, .. } | What::Group { seq, .. } => {
-                Some(seq.0)
-            }
+        let place = |what: &EntryKind| match what {
+            EntryKind::GroupMessage { seq, .. }
+            | EntryKind::Sent { seq, .. }
+            | EntryKind::Group { seq, .. } => Some(seq.0),
             _ => None,
         };
         self.log(who).iter().filter_map(place).collect()
@@ -154,8 +154,8 @@ impl Club {
 
     /// Returns the newest receipt that a user got: delivered and read.
     fn told(&self, who: &str) -> (u64, u64) {
-        let ticks = |what: &What| match what {
-            What::Receipt { by: None, delivered, read, .. } => Some((delivered.0, read.0)),
+        let ticks = |what: &EntryKind| match what {
+            EntryKind::Receipt { by: None, delivered, read, .. } => Some((delivered.0, read.0)),
             _ => None,
         };
         self.log(who).iter().filter_map(ticks).next_back().unwrap_or_default()
@@ -170,7 +170,7 @@ impl Club {
 
 #[test]
 fn members_get_the_same_order_during_their_membership() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &["bob", "ann", "bob"]).unwrap();
     club.write("bob", "b1").unwrap();
     club.call("ann", &Call::Add(users(&["cat", "bob"]))).unwrap();
@@ -193,7 +193,7 @@ fn members_get_the_same_order_during_their_membership() {
 
 #[test]
 fn a_repeated_request_gets_the_first_answer() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &["bob"]).unwrap();
     club.create("ann", &["bob"]).unwrap();
     assert_eq!(club.create("ann", &["cat"]), Err(Refusal::Conflict));
@@ -212,7 +212,7 @@ fn a_repeated_request_gets_the_first_answer() {
 /// messages.
 #[test]
 fn a_refused_message_stays_refused() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &[]).unwrap();
     assert_eq!(club.write("bob", "b1"), Err(Refusal::NotAMember));
     club.call("ann", &Call::Add(users(&["bob"]))).unwrap();
@@ -223,7 +223,7 @@ fn a_refused_message_stays_refused() {
 
 #[test]
 fn only_admins_change_the_members() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     let update = Call::Update { title: None, icon: None, status: Some("away".into()) };
     assert_eq!(club.call("ann", &update), Err(Refusal::NotFound), "the group does not exist yet");
     club.create("ann", &["bob", "cat"]).unwrap();
@@ -250,13 +250,13 @@ fn only_admins_change_the_members() {
 
 #[test]
 fn the_oldest_member_follows_the_last_admin() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("dan", &[]).unwrap();
     club.call("dan", &Call::Add(users(&["cat"]))).unwrap();
     club.call("dan", &Call::Add(users(&["ann"]))).unwrap();
     club.call("dan", &Call::Leave).unwrap();
     assert_eq!(club.members(), [(user("cat"), true), (user("ann"), false)]);
-    let role = |what: &&What| matches!(what, What::Group { news, .. } if matches!(**news, News::Role { .. }));
+    let role = |what: &&EntryKind| matches!(what, EntryKind::Group { news, .. } if matches!(**news, News::Role { .. }));
     assert_eq!(
         club.log("ann").iter().filter(role).count(),
         1,
@@ -282,7 +282,7 @@ fn the_number_of_members_is_limited() {
 
 #[test]
 fn receipts_cover_all_other_members() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &["bob", "cat"]).unwrap();
     club.write("ann", "a1").unwrap();
     club.acknowledge_all("bob");
@@ -307,18 +307,18 @@ fn receipts_cover_all_other_members() {
 
 #[test]
 fn a_restored_group_equals_the_saved_one() {
-    use crate::mailbox::image::{Opening, Stored, head_of, save};
-    let mut club = Club::new();
+    use crate::mailbox::checkpoint::{CheckpointIndex, Loader, head_of, save};
+    let mut club = Bench::new();
     club.create("ann", &["bob", "cat"]).unwrap();
     club.write("ann", "a1").unwrap();
     club.acknowledge_all("bob");
-    let Club { group, people } = &mut club;
+    let Bench { group, people } = &mut club;
     for mailbox in people.values_mut().chain([group]) {
         let puts: BTreeMap<_, _> =
-            save(mailbox, &mut Stored::default(), NEWEST).puts.into_iter().collect();
+            save(mailbox, &mut CheckpointIndex::default(), NEWEST).puts.into_iter().collect();
         let (key, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
         assert_eq!(head_of(key).as_ref(), Some(&mailbox.owner));
-        let opening = Opening::new(mailbox.owner.clone(), std::slice::from_ref(head)).unwrap();
+        let opening = Loader::new(mailbox.owner.clone(), std::slice::from_ref(head)).unwrap();
         let values: Vec<_> = opening.keys().iter().map(|key| puts[key].clone()).collect();
         let (read, _) = opening.finish(&values).unwrap();
         read.check();
@@ -355,7 +355,7 @@ proptest! {
     #[test]
     fn receipts_agree_with_a_count_of_all_members(steps in prop::collection::vec(step(), 1..80)) {
         const NAMES: [&str; 4] = ["ann", "bob", "cat", "dan"];
-        let mut club = Club::new();
+        let mut club = Bench::new();
         club.create("ann", &["bob", "cat"]).unwrap();
         let mut written: Vec<(usize, u64)> = Vec::new();
         for (at, step) in steps.into_iter().enumerate() {

@@ -8,10 +8,10 @@ use proptest::prelude::*;
 use super::*;
 use crate::group::Watermarks;
 use crate::ids::{Cid, DeviceId, Epoch, GroupId, Kind, MessageId, UserId};
-use crate::mailbox::image::{self, Opening, Stored};
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::{Effect, Now, Policy};
 use crate::message::group::News;
-use crate::message::{Content, Entry, Extra, Send, What};
+use crate::message::{Content, Entry, EntryKind, Extra, Send};
 use crate::packet::Enclosed;
 
 const DAY: u64 = 86_400_000;
@@ -61,7 +61,7 @@ impl Bench {
         }));
     }
 
-    fn club(&mut self, what: impl FnOnce(Seq) -> What, cid: Option<&Cid>) {
+    fn club(&mut self, what: impl FnOnce(Seq) -> EntryKind, cid: Option<&Cid>) {
         self.club += 1;
         let (mut effects, now) = (Vec::new(), self.now());
         self.mailbox.hear(&what(Seq(self.club)), cid, now, &mut effects);
@@ -73,14 +73,21 @@ impl Bench {
         let (mid, from) = (MessageId::new(at, self.club.into()), user(from));
         let (group, device) = (GroupId::parse("club").unwrap(), DeviceId::parse("phone").unwrap());
         let cid = Cid::parse(&format!("p{}", self.club)).unwrap();
-        let what =
-            |seq| What::GroupMessage { group, mid, from, device, seq, at, content: content(body) };
+        let what = |seq| EntryKind::GroupMessage {
+            group,
+            mid,
+            from,
+            device,
+            seq,
+            at,
+            content: content(body),
+        };
         self.club(what, Some(&cid));
     }
 
     fn change(&mut self, by: &str, news: News) {
         let (group, at, by) = (GroupId::parse("club").unwrap(), Timestamp(self.at), user(by));
-        self.club(|seq| What::Group { group, seq, at, by, news: Arc::new(news) }, None);
+        self.club(|seq| EntryKind::Group { group, seq, at, by, news: Arc::new(news) }, None);
     }
 
     fn step(&mut self, what: u8, pick: u8) {
@@ -137,7 +144,7 @@ impl Bench {
     }
 
     /// Returns the result of a search, in the same steps as the shard leader.
-    fn found(&self, wanted: &Wanted) -> Vec<Number> {
+    fn found(&self, wanted: &HistoryFilter) -> Vec<Number> {
         let (mut found, mut searched) = (Vec::new(), None);
         loop {
             let candidates = self.mailbox.candidates(wanted, searched, 3);
@@ -161,19 +168,19 @@ impl Bench {
 
 fn conv(entry: &Entry) -> Option<(Conversation, Part)> {
     Some(match &entry.what {
-        What::Message { from, .. } => (Conversation::User(from.clone()), Part::Theirs),
-        What::GroupMessage { group, .. } => (Conversation::Group(group.clone()), Part::Theirs),
-        What::Sent { conv, .. } => (conv.clone(), Part::Own),
-        What::Group { group, .. } => (Conversation::Group(group.clone()), Part::Change),
+        EntryKind::Message { from, .. } => (Conversation::User(from.clone()), Part::Theirs),
+        EntryKind::GroupMessage { group, .. } => (Conversation::Group(group.clone()), Part::Theirs),
+        EntryKind::Sent { conv, .. } => (conv.clone(), Part::Own),
+        EntryKind::Group { group, .. } => (Conversation::Group(group.clone()), Part::Change),
         _ => return None,
     })
 }
 
 fn is_silent(entry: &Entry) -> bool {
     match &entry.what {
-        What::Message { content, .. }
-        | What::GroupMessage { content, .. }
-        | What::Sent { content, .. } => content.kind.is_silent(),
+        EntryKind::Message { content, .. }
+        | EntryKind::GroupMessage { content, .. }
+        | EntryKind::Sent { content, .. } => content.kind.is_silent(),
         _ => false,
     }
 }
@@ -203,13 +210,13 @@ proptest! {
     ) {
         let mut bench = Bench::new();
         let restart = restart.index(steps.len());
-        let mut stored = Stored::default();
+        let mut stored = CheckpointIndex::default();
         let mut disk: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
         for (at, (what, pick)) in steps.into_iter().enumerate() {
             bench.step(what, pick);
             bench.mailbox.check();
             if at % 40 == 7 || at == restart {
-                let changes = image::save(&mut bench.mailbox, &mut stored, crate::level::NEWEST);
+                let changes = checkpoint::save(&mut bench.mailbox, &mut stored, crate::level::NEWEST);
                 disk.extend(changes.puts);
                 changes.deletes.iter().for_each(|key| drop(disk.remove(key)));
             }
@@ -217,8 +224,8 @@ proptest! {
                 let read = |keys: Vec<Vec<u8>>| -> Vec<Vec<u8>> {
                     keys.iter().map(|key| disk[key].clone()).collect()
                 };
-                let chunks = read(image::head_keys(&user("bob"), stored.chunks()));
-                let opening = Opening::new(user("bob"), &chunks).unwrap();
+                let chunks = read(checkpoint::head_keys(&user("bob"), stored.chunks()));
+                let opening = Loader::new(user("bob"), &chunks).unwrap();
                 let values = read(opening.keys());
                 let (mailbox, kept) = opening.finish(&values).unwrap();
                 prop_assert_eq!(&mailbox, &bench.mailbox);
@@ -244,7 +251,7 @@ proptest! {
                 Conversation::User(user) => {
                     let read = bench.mailbox.peer(user).read;
                     let unread = bench.kept().filter(|entry| {
-                        matches!(&entry.what, What::Message { from, seq, .. } if from == user && *seq > read)
+                        matches!(&entry.what, EntryKind::Message { from, seq, .. } if from == user && *seq > read)
                             && !is_silent(entry)
                     });
                     prop_assert_eq!(conversation.unread, unread.count() as u64);
@@ -254,7 +261,7 @@ proptest! {
             let Some(known) = bench.mailbox.groups.get(group) else { continue };
             let Watermarks { read, .. } = known.marks().had;
             let unread = bench.kept().filter(|entry| {
-                matches!(&entry.what, What::GroupMessage { seq, .. } if *seq > read)
+                matches!(&entry.what, EntryKind::GroupMessage { seq, .. } if *seq > read)
                     && !is_silent(entry)
             });
             prop_assert_eq!(conversation.unread, unread.count() as u64);
@@ -271,20 +278,20 @@ proptest! {
                 let of_it = wanted_conv.as_ref().is_none_or(|conv| *conv == of);
                 (of_it && part != Part::Change).then_some(entry.n)
             }).collect();
-            let wanted = Wanted { conv: wanted_conv, limit, ..Wanted::default() };
+            let wanted = HistoryFilter { conv: wanted_conv, limit, ..HistoryFilter::default() };
             let newest = |all: &[Number]| all[all.len().saturating_sub(limit.into())..].to_vec();
             prop_assert_eq!(bench.found(&wanted), newest(&all));
             let old: Vec<Number> = all.iter().copied().filter(|n| *n < middle).collect();
-            let before = Wanted { before: Some(middle), ..wanted.clone() };
+            let before = HistoryFilter { before: Some(middle), ..wanted.clone() };
             prop_assert_eq!(bench.found(&before), newest(&old));
             let new = all.iter().copied().filter(|n| *n > middle);
-            let after = Wanted { after: Some(middle), ..wanted.clone() };
+            let after = HistoryFilter { after: Some(middle), ..wanted.clone() };
             prop_assert_eq!(bench.found(&after), new.take(limit.into()).collect::<Vec<_>>());
             let skipped = &all[..all.len().saturating_sub(2)];
-            let offset = Wanted { offset: 2, ..wanted.clone() };
+            let offset = HistoryFilter { offset: 2, ..wanted.clone() };
             prop_assert_eq!(bench.found(&offset), newest(skipped));
             let Some(at) = bench.log.get(cut.index(bench.log.len().max(1))).map(|e| e.at) else { continue };
-            let since = Wanted { since: Some(at), ..wanted };
+            let since = HistoryFilter { since: Some(at), ..wanted };
             let late = |n: &Number| bench.log[usize::try_from(n.0).unwrap() - 1].at >= at;
             let late: Vec<Number> = all.into_iter().filter(late).collect();
             prop_assert_eq!(bench.found(&since), newest(&late));
@@ -300,13 +307,14 @@ fn a_message_is_found_by_its_id_and_its_sender() {
     }
     let kept: Vec<Entry> = bench.kept().cloned().collect();
     for entry in kept {
-        let What::Message { mid, from, .. } = &entry.what else { continue };
-        let wanted = Wanted { mid: Some(*mid), limit: 1, ..Wanted::default() };
+        let EntryKind::Message { mid, from, .. } = &entry.what else { continue };
+        let wanted = HistoryFilter { mid: Some(*mid), limit: 1, ..HistoryFilter::default() };
         assert_eq!(bench.found(&wanted), [entry.n]);
-        let from = Wanted { from: Some(from.clone()), limit: 200, ..Wanted::default() };
+        let from =
+            HistoryFilter { from: Some(from.clone()), limit: 200, ..HistoryFilter::default() };
         assert!(bench.found(&from).contains(&entry.n));
     }
-    let none = Wanted { mid: Some(MessageId(1)), limit: 1, ..Wanted::default() };
+    let none = HistoryFilter { mid: Some(MessageId(1)), limit: 1, ..HistoryFilter::default() };
     assert_eq!(bench.found(&none), []);
 }
 
@@ -334,11 +342,11 @@ fn a_message_to_oneself_appears_once_and_is_read() {
     let copies = bench.kept().filter(|entry| conv_is(entry, &own)).count();
     assert_eq!(copies, 2, "the log must have the sent and the received copy: {:?}", bench.log);
     for conv in [Some(own.clone()), None] {
-        let wanted = Wanted { conv, limit: 10, ..Wanted::default() };
+        let wanted = HistoryFilter { conv, limit: 10, ..HistoryFilter::default() };
         let found = bench.found(&wanted);
         let is_own = |n: &Number| {
             let entry = &bench.log[usize::try_from(n.0).unwrap() - 1];
-            matches!(entry.what, What::Sent { .. })
+            matches!(entry.what, EntryKind::Sent { .. })
         };
         assert!(found.len() == 1 && is_own(&found[0]), "{found:?}");
     }
@@ -360,8 +368,9 @@ fn a_search_ignores_entries_after_its_start() {
     let fill = |bench: &mut Bench| (0..6).for_each(|_| bench.step(0, 0));
     fill(&mut bench);
     let head = bench.mailbox.log.head();
-    let all = Wanted { after: Some(Number(0)), limit: 200, ..Wanted::default() }.as_of(head);
-    let few = Wanted { before: Some(Number(3)), ..all.clone() }.as_of(head);
+    let all = HistoryFilter { after: Some(Number(0)), limit: 200, ..HistoryFilter::default() }
+        .as_of(head);
+    let few = HistoryFilter { before: Some(Number(3)), ..all.clone() }.as_of(head);
     fill(&mut bench);
     assert_eq!(bench.found(&all).last(), Some(&head));
     assert_eq!(bench.found(&few).last(), Some(&Number(2)));

@@ -8,7 +8,7 @@ use crate::level::Version;
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::{Effect, LARGE_GROUP, Mailbox, Now, Policy};
 use crate::message::group::{Call, News};
-use crate::message::{Refusal, What};
+use crate::message::{EntryKind, Refusal};
 use crate::packet::Enclosed;
 use crate::shard::state::{Batch, Command, State};
 
@@ -153,7 +153,7 @@ fn an_erased_user_leaves_all_groups() {
         // The erased user ignores changes of other members.
         let news = Arc::new(News::Removed(vec![user("bob")]));
         let other =
-            What::Group { group: club.clone(), seq: Seq(3), at: wall, by: user("ann"), news };
+            EntryKind::Group { group: club.clone(), seq: Seq(3), at: wall, by: user("ann"), news };
         let mut effects = Vec::new();
         bob.hear(&other, None, now, &mut effects);
         assert_eq!(effects, []);

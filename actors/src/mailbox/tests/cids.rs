@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Bench, CREATED_AT, DAY, message, user};
 use crate::ids::{Conversation, MessageId, Seq};
 use crate::level::NEWEST;
-use crate::mailbox::image::{self, Opening, Stored};
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::message::{CidUse, Send};
 use crate::packet::Enclosed;
 
@@ -27,7 +27,7 @@ pub(super) fn used(to: &str, cid: &str) -> CidUse {
 fn own_ids_outlive_the_log_and_checkpoints() {
     let mut bench = Bench::new(0);
     bench.connect("phone").unwrap();
-    let (mut stored, mut disk) = (Stored::default(), BTreeMap::new());
+    let (mut stored, mut disk) = (CheckpointIndex::default(), BTreeMap::new());
     let copy = |bench: &mut Bench, to, n: u32| {
         let what = copied(to, &format!("c{n}"));
         bench.mailbox.receive(what, bench.now(), &mut Vec::new());
@@ -40,12 +40,12 @@ fn own_ids_outlive_the_log_and_checkpoints() {
     bench.expire();
     assert_eq!(bench.low(), 2_500, "without history, no entry is left");
     let mut checkpoint = |bench: &mut Bench| {
-        let changes = image::save(&mut bench.mailbox, &mut stored, NEWEST);
+        let changes = checkpoint::save(&mut bench.mailbox, &mut stored, NEWEST);
         changes.deletes.iter().for_each(|key| drop(disk.remove(key).unwrap()));
         disk.extend(changes.puts);
         let at = |keys: Vec<Vec<u8>>| keys.iter().map(|key| disk[key].clone()).collect::<Vec<_>>();
-        let chunks = at(image::head_keys(&user("bob"), stored.chunks()));
-        let opening = Opening::new(user("bob"), &chunks).unwrap();
+        let chunks = at(checkpoint::head_keys(&user("bob"), stored.chunks()));
+        let opening = Loader::new(user("bob"), &chunks).unwrap();
         let runs = at(opening.keys());
         assert_eq!(
             chunks.len() + runs.len(),

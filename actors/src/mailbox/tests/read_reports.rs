@@ -21,7 +21,7 @@ fn reading_on_one_device_is_in_the_log_for_the_others() {
     assert_eq!(read(&mut bench, 1), [], "there is no other device");
     bench.connect("laptop").unwrap();
     let conv = Conversation::User(user("alice"));
-    let entry = What::Read { conv, seq: Seq(3), device: device("phone") };
+    let entry = EntryKind::Read { conv, seq: Seq(3), device: device("phone") };
     assert_eq!(read(&mut bench, 9), [entry], "a higher number means the newest message");
     assert_eq!(read(&mut bench, 2), [], "nothing has changed");
     bench.mailbox.check();

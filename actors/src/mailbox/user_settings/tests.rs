@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, Kind, MessageId, ShardId, Timestamp};
 use crate::mailbox::change::{Change, Outcome};
-use crate::mailbox::image::{self, Opening, Stored};
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::message::{Content, Extra, Send};
 use crate::packet::Enclosed;
 use crate::shard::state::{Batch, Command, Happened, State};
@@ -72,13 +72,13 @@ impl Bench {
 
     /// Restores bob's mailbox from a checkpoint. Also returns the chunks of its head.
     fn stored(&self) -> (Mailbox, Vec<Vec<u8>>) {
-        let (mut mailbox, mut stored) = (self.bob().clone(), Stored::default());
-        let changes = image::save(&mut mailbox, &mut stored, crate::level::NEWEST);
+        let (mut mailbox, mut stored) = (self.bob().clone(), CheckpointIndex::default());
+        let changes = checkpoint::save(&mut mailbox, &mut stored, crate::level::NEWEST);
         let value =
             |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
         let chunks: Vec<_> =
-            image::head_keys(&user("bob"), stored.chunks()).iter().map(value).collect();
-        let opening = Opening::new(user("bob"), &chunks).unwrap();
+            checkpoint::head_keys(&user("bob"), stored.chunks()).iter().map(value).collect();
+        let opening = Loader::new(user("bob"), &chunks).unwrap();
         let values: Vec<_> = opening.keys().iter().map(value).collect();
         (opening.finish(&values).unwrap().0, chunks)
     }
@@ -88,12 +88,12 @@ impl Bench {
     }
 
     /// Returns bob's profile summary. It must be the same from memory and from disk.
-    fn profile(&self, by: &str) -> Shown {
+    fn profile(&self, by: &str) -> VisibleProfile {
         let (by, (_, chunks)) = (user(by), self.stored());
         let shown = self.bob().summary_for(&by);
-        assert_eq!(image::profile(&chunks, &by).unwrap(), shown);
+        assert_eq!(checkpoint::profile(&chunks, &by).unwrap(), shown);
         assert!(
-            image::profile(&chunks[1..], &by).is_err(),
+            checkpoint::profile(&chunks[1..], &by).is_err(),
             "a head without its first chunk is refused"
         );
         shown
@@ -238,27 +238,36 @@ fn a_summary_differs_between_readers_only_after_a_block() {
         name: Some("Bob".into()),
         avatar: avatar.map(Into::into),
     };
-    assert_eq!(bench.profile("ann"), Shown::default());
+    assert_eq!(bench.profile("ann"), VisibleProfile::default());
     bench.wants(Call::Describe(Profile { name: Some("Bob".into()), ..Profile::default() }));
     bench.wants(Call::Block(user("ann")));
-    assert_eq!(bench.profile("ann"), Shown { profile: profile(None), to: ShownTo::All });
+    assert_eq!(bench.profile("ann"), VisibleProfile { profile: profile(None), to: Audience::All });
     bench.wants(Call::Describe(Profile { avatar: Some("blob:1".into()), ..Profile::default() }));
-    assert_eq!(bench.profile("ann"), Shown { profile: profile(None), to: ShownTo::Asker });
+    assert_eq!(
+        bench.profile("ann"),
+        VisibleProfile { profile: profile(None), to: Audience::Asker }
+    );
     assert_eq!(
         bench.profile("cat"),
-        Shown { profile: profile(Some("blob:1")), to: ShownTo::Asker }
+        VisibleProfile { profile: profile(Some("blob:1")), to: Audience::Asker }
     );
     for at in 0..BLOCKED_MAX - 1 {
         bench.wants(Call::Block(user(&format!("{at:064}"))));
     }
     assert!(bench.stored().1.len() > 1, "the head must have several chunks");
-    assert_eq!(bench.profile("ann"), Shown { profile: profile(None), to: ShownTo::Asker });
+    assert_eq!(
+        bench.profile("ann"),
+        VisibleProfile { profile: profile(None), to: Audience::Asker }
+    );
     for name in bench.bob().blocked() {
         bench.wants(Call::Unblock(name));
     }
-    assert_eq!(bench.profile("ann"), Shown { profile: profile(Some("blob:1")), to: ShownTo::All });
+    assert_eq!(
+        bench.profile("ann"),
+        VisibleProfile { profile: profile(Some("blob:1")), to: Audience::All }
+    );
     bench.change(Change::Erase);
-    assert_eq!(bench.profile("ann"), Shown::default());
+    assert_eq!(bench.profile("ann"), VisibleProfile::default());
 }
 
 #[test]

@@ -11,10 +11,10 @@ use crate::session::{Output, RequestRef};
 
 /// Unanswered requests that may have to be repeated.
 #[derive(Debug, Default)]
-pub(super) struct Waiting {
+pub(super) struct PendingRequests {
     questions: BTreeMap<RequestRef, (Question, Duration)>,
     /// Questions to groups' mailboxes.
-    elsewhere: BTreeMap<RequestRef, Elsewhere>,
+    elsewhere: BTreeMap<RequestRef, GroupQuestion>,
     /// Requests for earlier entries. Only the first one has been sent; the others wait for their
     /// turn.
     pulls: VecDeque<Pull>,
@@ -25,7 +25,7 @@ pub(super) struct Waiting {
 
 /// Question to a group's mailbox, with the start of its wait.
 #[derive(Debug)]
-struct Elsewhere {
+struct GroupQuestion {
     owner: UserId,
     question: Question,
     since: Duration,
@@ -42,7 +42,7 @@ struct Pull {
     asked: Option<Duration>,
 }
 
-impl Waiting {
+impl PendingRequests {
     fn is_empty(&self) -> bool {
         self.questions.is_empty()
             && self.elsewhere.is_empty()
@@ -130,7 +130,7 @@ impl Session {
         }
         let owner = UserId::of_group(group);
         out.push(self.elsewhere(request, &owner, &question));
-        let asked = Elsewhere { owner, question, since: now, again };
+        let asked = GroupQuestion { owner, question, since: now, again };
         self.waiting().elsewhere.insert(request, asked);
     }
 
@@ -312,7 +312,7 @@ impl Session {
         }
     }
 
-    fn waiting(&mut self) -> &mut Waiting {
+    fn waiting(&mut self) -> &mut PendingRequests {
         self.waiting.get_or_insert_default()
     }
 

@@ -14,19 +14,19 @@ use super::{Identity, Session};
 use crate::ids::{Conversation, ShardId, UserId, shard_of};
 use crate::message::Refusal;
 use crate::packet::{Answer, Ask, LeaderRequest, Presence, PresenceRequest};
-use crate::session::{Output, RequestRef, WatchesTooMany};
+use crate::session::{Output, RequestRef, TooManyWatches};
 
 /// Presence subscriptions and unanswered `watch` requests of one session.
 #[derive(Debug, Default)]
-pub(in crate::session) struct Watching {
-    users: BTreeMap<UserId, Watched>,
+pub(in crate::session) struct PresenceWatches {
+    users: BTreeMap<UserId, Watch>,
     /// Users without a reply from their leader, with the time of the next repetition.
     asked: BTreeMap<UserId, Duration>,
     requests: Vec<Request>,
 }
 
 #[derive(Debug)]
-struct Watched {
+struct Watch {
     shard: ShardId,
     until: Duration,
     /// Presence last reported by the leader of the user's shard.
@@ -46,7 +46,7 @@ struct Request {
     since: Duration,
 }
 
-impl Watching {
+impl PresenceWatches {
     /// Returns whether replies from leaders are missing.
     pub(in crate::session) fn asks(&self) -> bool {
         !self.asked.is_empty() || !self.requests.is_empty()
@@ -98,12 +98,7 @@ impl Session {
         for user in &open {
             let watched = watching.users.entry(user.clone()).or_insert_with(|| {
                 new.push(user.clone());
-                Watched {
-                    shard: shard_of(user, shards),
-                    until: now,
-                    reported: None,
-                    answered: false,
-                }
+                Watch { shard: shard_of(user, shards), until: now, reported: None, answered: false }
             });
             watched.until = now + lasts;
         }
@@ -121,7 +116,7 @@ impl Session {
         users: &[UserId],
         now: Duration,
         out: &mut Vec<Output>,
-    ) -> Result<(), WatchesTooMany> {
+    ) -> Result<(), TooManyWatches> {
         let ended = self.watching.as_ref().map(|watching| watching.ended(now));
         self.unwatch(&ended.unwrap_or_default(), out);
         let watched = |user: &&UserId| {
@@ -130,7 +125,7 @@ impl Session {
         let before = self.watching.as_ref().map_or(0, |watching| watching.users.len());
         let new: BTreeSet<&UserId> = users.iter().filter(|user| !watched(user)).collect();
         let most = self.limits.watched_max;
-        if before + new.len() > most { Err(WatchesTooMany { most }) } else { Ok(()) }
+        if before + new.len() > most { Err(TooManyWatches { most }) } else { Ok(()) }
     }
 
     /// Ends the subscriptions to these users.
@@ -380,5 +375,4 @@ fn is_news(before: Presence, now: Presence) -> bool {
 }
 
 #[cfg(test)]
-#[path = "watching_tests.rs"]
 mod tests;

@@ -13,9 +13,9 @@ use crate::packet::{Answer, Ask, LeaderRequest, Question, Start, StreamPosition,
 use crate::session::{Limits, Output, RequestRef, Session};
 
 /// Random number generator with a seed (xorshift).
-struct Dice(u64);
+struct Xorshift(u64);
 
-impl Dice {
+impl Xorshift {
     fn below(&mut self, end: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -34,7 +34,7 @@ struct Leader {
 
 struct World {
     session: Session,
-    dice: Dice,
+    dice: Xorshift,
     now: u64,
     unreliable: bool,
     leaders: BTreeMap<ShardId, Leader>,
@@ -64,7 +64,7 @@ impl World {
                 SHARDS,
                 Arc::new(Limits { cids_max: 2, ..Limits::default() }),
             ),
-            dice: Dice(seed | 1),
+            dice: Xorshift(seed | 1),
             now: 0,
             unreliable: true,
             leaders: (0..SHARDS).map(|shard| (ShardId(shard), Leader::default())).collect(),

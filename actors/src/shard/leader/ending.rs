@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{Output, ShardLeader};
 use crate::ids::{Timestamp, UserId};
 use crate::mailbox::change::Change;
-use crate::message::Ended;
+use crate::message::ErasureTarget;
 use crate::packet::{Enclosed, Envelope};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::Command;
@@ -50,7 +50,7 @@ impl ShardLeader {
     }
 
     /// Proposes the erasure of these messages. A lost proposal is repeated.
-    pub fn propose_ends(replica: &mut Replica, user: &UserId, ended: Vec<Ended>) {
+    pub fn propose_ends(replica: &mut Replica, user: &UserId, ended: Vec<ErasureTarget>) {
         for part in ended.chunks(AT_ONCE) {
             let command = Command::Mailbox(user.clone(), Change::EndMessages(part.to_vec()));
             let _again_next_time = replica.propose(command, Origin::Shard);

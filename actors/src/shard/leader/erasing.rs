@@ -7,7 +7,7 @@ use super::history::refuse;
 use super::{Asked, Output, ShardLeader};
 use crate::ids::{Conversation, MessageId, SessionId, Timestamp, UserId, millis};
 use crate::mailbox::change::Change;
-use crate::message::{Entry, Refusal, What};
+use crate::message::{Entry, EntryKind, Refusal};
 use crate::shard::replica::Replica;
 
 /// Request to erase a message that the ledger does not know any more.
@@ -67,13 +67,13 @@ impl ShardLeader {
     ) {
         let is_erased = found.is_some_and(|entry| entry.what.is_erased());
         let (seq, from, at) = match found.map(|entry| (&entry.what, entry.at)) {
-            Some((What::GroupMessage { group, from, seq, at, .. }, _))
+            Some((EntryKind::GroupMessage { group, from, seq, at, .. }, _))
                 if owner.group().as_ref() == Some(group) =>
             {
                 (*seq, from, *at)
             }
-            Some((What::Message { from, seq, .. }, at)) if from == by => (*seq, from, at),
-            Some((What::Sent { conv: Conversation::User(to), .. }, _)) if to == by => {
+            Some((EntryKind::Message { from, seq, .. }, at)) if from == by => (*seq, from, at),
+            Some((EntryKind::Sent { conv: Conversation::User(to), .. }, _)) if to == by => {
                 return refuse(asker, Refusal::MayNotErase, out);
             }
             _ => return refuse(asker, Refusal::NotFound, out),
@@ -105,9 +105,14 @@ mod tests {
     }
 
     /// Returns the proposed `since`, or the refusal, for a message in the mailbox of bob or of a group.
-    fn judge(by: &str, is_admin: bool, at: Timestamp, what: What) -> Result<Timestamp, Refusal> {
+    fn judge(
+        by: &str,
+        is_admin: bool,
+        at: Timestamp,
+        what: EntryKind,
+    ) -> Result<Timestamp, Refusal> {
         let owner = match &what {
-            What::GroupMessage { group, .. } => UserId::of_group(group),
+            EntryKind::GroupMessage { group, .. } => UserId::of_group(group),
             _ => user("bob"),
         };
         let erases = ToErase { by: user(by), mid: MessageId(1), since: SINCE, is_admin };
@@ -130,7 +135,7 @@ mod tests {
         let content = Content { kind, body: "hi".into(), reply_to: None, extra: Extra::None };
         let (content, device) = (Arc::new(content), DeviceId::parse("phone").unwrap());
         let (mid, seq, at) = (MessageId(1), Seq(7), SINCE);
-        let received = || What::Message {
+        let received = || EntryKind::Message {
             mid,
             from: user("ann"),
             device: device.clone(),
@@ -147,11 +152,11 @@ mod tests {
 
         let (conv, cid) = (Conversation::User(user("ann")), Cid::parse("c").unwrap());
         let (device, content) = (device.clone(), Arc::clone(&content));
-        let sent = What::Sent { mid, conv, seq, at, cid, device, content };
+        let sent = EntryKind::Sent { mid, conv, seq, at, cid, device, content };
         assert_eq!(judge("ann", false, SINCE, sent.clone()), Err(Refusal::MayNotErase));
         assert_eq!(judge("cat", false, SINCE, sent), Err(Refusal::NotFound), "not in this chat");
 
-        let post = |at| What::GroupMessage {
+        let post = |at| EntryKind::GroupMessage {
             group: GroupId::parse("club").unwrap(),
             mid,
             from: user("ann"),

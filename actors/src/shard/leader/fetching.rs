@@ -23,7 +23,7 @@ use super::reading::paged;
 use super::{Output, Read, ShardLeader};
 use crate::ids::{Conversation, GroupId, MessageId, Number, Seq, SessionId, UserId};
 use crate::mailbox::log::page;
-use crate::message::{Entry, Refusal, What};
+use crate::message::{Entry, EntryKind, Refusal};
 use crate::packet::{Closed, Fetched, Tell};
 use crate::router::group_messages::{is_reference, wanted};
 use crate::shard::replica::Replica;
@@ -222,7 +222,7 @@ impl ShardLeader {
 /// Returns the first and the last sequence number of these messages.
 fn span(messages: &[Entry]) -> Option<(Seq, Seq)> {
     let seqs = messages.iter().filter_map(|entry| match entry.what {
-        What::GroupMessage { seq, .. } => Some(seq),
+        EntryKind::GroupMessage { seq, .. } => Some(seq),
         _ => None,
     });
     let first = seqs.clone().min()?;
@@ -238,10 +238,10 @@ fn cut(lacking: &Lacking, entries: &mut Vec<Entry>) {
     }
 }
 
-/// Replaces references to the group's messages up to `gone`, which are deleted, by `What::Expired`.
+/// Replaces references to the group's messages up to `gone`, which are deleted, by `EntryKind::Expired`.
 fn give_up(entries: &mut [Entry], group: &GroupId, gone: Seq) {
     for entry in entries {
-        if let What::Referred { group: of, seq, .. } = &entry.what
+        if let EntryKind::Referred { group: of, seq, .. } = &entry.what
             && of == group
             && *seq <= gone
         {
@@ -249,7 +249,7 @@ fn give_up(entries: &mut [Entry], group: &GroupId, gone: Seq) {
             // not wait forever.
             tracing::error!(%group, seq = seq.0, "group message deleted before a member received it");
             let (conv, seq) = (Conversation::Group(of.clone()), *seq);
-            entry.what = What::Expired { conv, mid: MessageId(0), seq };
+            entry.what = EntryKind::Expired { conv, mid: MessageId(0), seq };
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::ids::{BootId, Cid, DeviceId, Epoch, Kind, NodeId, ReplicaId, ShardId,
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, News};
-use crate::message::history::Wanted as Sought;
+use crate::message::history::HistoryFilter;
 use crate::message::{Content, Extra, Send};
 use crate::packet::{Answer, Ask, Enclosed, Envelope, Fetch, LeaderRequest, Question};
 use crate::router::group_messages::GroupMessageCache;
@@ -42,7 +42,7 @@ fn post(name: &str, seq: u64, bytes: usize) -> Entry {
         reply_to: None,
         extra: Extra::None,
     };
-    let what = What::GroupMessage {
+    let what = EntryKind::GroupMessage {
         group: group(name),
         mid: MessageId(seq.into()),
         from: user("ann"),
@@ -106,7 +106,7 @@ impl Bench {
         self.settle();
     }
 
-    fn hear(&mut self, what: What) {
+    fn hear(&mut self, what: EntryKind) {
         let members = [user("bob")].into();
         let to = UserId::of_group(&group("club"));
         let envelope = Envelope { to, what: Enclosed::Spread { members, what, cid: None } };
@@ -122,10 +122,10 @@ impl Bench {
         for (name, _) in groups {
             let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("bob")] });
             let (group, by) = (group(name), user("ann"));
-            bench.hear(What::Group { group, seq: Seq(1), at: Timestamp(1), by, news });
+            bench.hear(EntryKind::Group { group, seq: Seq(1), at: Timestamp(1), by, news });
         }
         for (name, count) in groups {
-            bench.hear(What::Referred { group: group(name), seq: Seq(2), count: *count });
+            bench.hear(EntryKind::Referred { group: group(name), seq: Seq(2), count: *count });
         }
         bench
     }
@@ -198,7 +198,7 @@ fn ticket(out: &[Output]) -> u64 {
 }
 
 /// Returns the pages sent: each session with the contents of its page.
-fn pages(out: &[Output]) -> Vec<(u64, Vec<What>)> {
+fn pages(out: &[Output]) -> Vec<(u64, Vec<EntryKind>)> {
     let pages = out.iter().filter_map(|output| match output {
         Output::Connected(_, Input::Page { session, entries, .. }) => {
             Some((session.count, entries.iter().map(|entry| entry.what.clone()).collect()))
@@ -208,7 +208,7 @@ fn pages(out: &[Output]) -> Vec<(u64, Vec<What>)> {
     pages.collect()
 }
 
-fn whats(entries: &[Entry]) -> Vec<What> {
+fn whats(entries: &[Entry]) -> Vec<EntryKind> {
     entries.iter().map(|entry| entry.what.clone()).collect()
 }
 
@@ -283,7 +283,7 @@ fn requests_alternate_between_replica_and_leader() {
     let (conv, mid, seq) = (Conversation::Group(group("club")), MessageId(0), Seq(2));
     assert_eq!(
         pages(&out),
-        [(1, vec![What::Expired { conv, mid, seq }])],
+        [(1, vec![EntryKind::Expired { conv, mid, seq }])],
         "the leader has deleted the message"
     );
 }
@@ -374,7 +374,8 @@ fn further_readers_are_refused_at_the_limit() {
 #[test]
 fn pending_questions_are_limited_and_unique() {
     let mut bench = Bench::with(&[("club", 2)]);
-    let sought = || Question::History(Box::new(Sought { limit: 9, ..Sought::default() }));
+    let sought =
+        || Question::History(Box::new(HistoryFilter { limit: 9, ..HistoryFilter::default() }));
     let out = bench.ask(1, sought());
     for _ in 0..1_000 {
         assert!(bench.ask(1, sought()).is_empty(), "a repeated question causes no further request");
@@ -424,7 +425,7 @@ fn group_on_disk() -> (Bench, Fetch) {
     let made = Change::Group { by: ann.clone(), call, epoch: Epoch(1) };
     bench.change(Command::Mailbox(owner.clone(), made));
     for at in 0..20 {
-        let What::GroupMessage { content, device, .. } = post("club", 1, 2_000).what else {
+        let EntryKind::GroupMessage { content, device, .. } = post("club", 1, 2_000).what else {
             panic!()
         };
         let (cid, to) =

@@ -11,9 +11,9 @@ use super::erasing::ToErase;
 use super::fetching::Lacking;
 use super::{For, Output, ShardLeader};
 use crate::ids::{Epoch, Number, SessionId, Timestamp, UserId};
-use crate::mailbox::log::{Found, Sealed};
+use crate::mailbox::log::{ReadResult, SealedRun};
 use crate::mailbox::rules::Mailbox;
-use crate::message::history::{ConversationSummary, LIMIT_MAX, Wanted};
+use crate::message::history::{ConversationSummary, HistoryFilter, LIMIT_MAX};
 use crate::message::{Entry, Refusal};
 use crate::packet::{Answer, Question, Tell};
 use crate::shard::replica::Replica;
@@ -39,7 +39,7 @@ enum Asked {
         more: Option<Number>,
     },
     Messages {
-        wanted: Box<Wanted>,
+        wanted: Box<HistoryFilter>,
         rounds: u32,
         searched: Option<Number>,
         found: Vec<Entry>,
@@ -118,7 +118,7 @@ impl ShardLeader {
         erases: ToErase,
         out: &mut Vec<Output>,
     ) {
-        let wanted = Wanted { mid: Some(erases.mid), limit: 1, ..Wanted::default() };
+        let wanted = HistoryFilter { mid: Some(erases.mid), limit: 1, ..HistoryFilter::default() };
         let asked = messages(wanted, mailbox, Some(erases));
         self.begin(replica, (owner, mailbox), asked, asker, out);
     }
@@ -238,18 +238,18 @@ impl Search {
     }
 
     /// Takes the entries that are in memory, and returns the runs on disk that contain the others.
-    fn fetch(&mut self, mailbox: &Mailbox) -> Vec<Sealed> {
-        let mut runs: Vec<Sealed> = Vec::new();
+    fn fetch(&mut self, mailbox: &Mailbox) -> Vec<SealedRun> {
+        let mut runs: Vec<SealedRun> = Vec::new();
         for n in &self.wanted {
             if runs.iter().rev().any(|run| run.first <= *n && *n <= run.last) {
                 continue;
             }
             match mailbox.log().read(Number(n.0 - 1), 1, 0) {
-                Found::Entries(entries) => {
+                ReadResult::Entries(entries) => {
                     let entry = entries.into_iter().find(|entry| entry.n == *n);
                     self.fetched.extend(entry.map(|entry| (entry.n, entry)));
                 }
-                Found::OnDisk(run) => runs.push(run),
+                ReadResult::OnDisk(run) => runs.push(run),
             }
         }
         runs
@@ -343,7 +343,7 @@ fn single(run: &[Entry], n: Number) -> Option<Entry> {
     entry.clone().after(from)?.each().next().filter(|entry| entry.n == n)
 }
 
-fn messages(wanted: Wanted, mailbox: &Mailbox, erases: Option<ToErase>) -> Asked {
+fn messages(wanted: HistoryFilter, mailbox: &Mailbox, erases: Option<ToErase>) -> Asked {
     let mut wanted = Box::new(wanted.as_of(mailbox.log().head()));
     wanted.limit = wanted.limit.clamp(1, LIMIT_MAX);
     Asked::Messages { wanted, rounds: 0, searched: None, found: Vec::new(), erases }
@@ -363,10 +363,10 @@ mod tests {
 
     use super::*;
     use crate::ids::{BootId, DeviceId, GroupId, Kind, MessageId, NodeId, Seq};
-    use crate::message::{Content, Extra, What};
+    use crate::message::{Content, EntryKind, Extra};
 
     /// Returns a search in the log of bob that will examine these entries next.
-    fn search(wanted: Wanted, rounds: u32, next: &[u64]) -> Search {
+    fn search(wanted: HistoryFilter, rounds: u32, next: &[u64]) -> Search {
         let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
         let asked = Asked::Messages {
             wanted: Box::new(wanted),
@@ -388,7 +388,8 @@ mod tests {
 
     fn told(rounds: u32, wanted: &[u64]) -> Answer {
         let from = Some(UserId::parse("ann").unwrap());
-        let search = search(Wanted { from, limit: 10, ..Wanted::default() }, rounds, wanted);
+        let search =
+            search(HistoryFilter { from, limit: 10, ..HistoryFilter::default() }, rounds, wanted);
         let mut out = Vec::new();
         search.answer(&mut out);
         match out.pop() {
@@ -412,7 +413,7 @@ mod tests {
         let message = |n: u64, at: u64| {
             let kind = Kind::parse("text").unwrap();
             let content = Content { kind, body: "".into(), reply_to: None, extra: Extra::None };
-            let what = What::Message {
+            let what = EntryKind::Message {
                 mid: MessageId(n.into()),
                 from: UserId::parse("ann").unwrap(),
                 device: DeviceId::parse("phone").unwrap(),
@@ -422,7 +423,7 @@ mod tests {
             (Number(n), Entry { n: Number(n), at: Timestamp(at), what })
         };
         let since = Some(Timestamp(5_000_000));
-        let wanted = Wanted { since, limit: 10, ..Wanted::default() };
+        let wanted = HistoryFilter { since, limit: 10, ..HistoryFilter::default() };
         let mut search = search(wanted, 0, &[3, 2, 1]);
         search.fetched =
             [message(1, 5_000_001), message(2, 1_000_000), message(3, 9_000_000)].into();
@@ -433,7 +434,7 @@ mod tests {
 
     fn posts(n: u64, seq: u64, count: u32) -> Entry {
         let group = GroupId::parse("01J00000000000000000000000").unwrap();
-        let what = What::Referred { group, seq: Seq(seq), count };
+        let what = EntryKind::Referred { group, seq: Seq(seq), count };
         Entry { n: Number(n), at: Timestamp(7), what }
     }
 

@@ -4,7 +4,7 @@ use super::{Notice, Source};
 use crate::group::Roster;
 use crate::ids::{Conversation, DeviceId, NodeId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
-use crate::mailbox::log::Sealed;
+use crate::mailbox::log::SealedRun;
 use crate::mailbox::send_queue;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
@@ -56,7 +56,7 @@ pub enum Output {
     Load(UserId, u16),
     /// Request to read this run of the user's log from disk. Afterwards the worker calls
     /// `run_loaded`.
-    LoadRun(UserId, Sealed, For),
+    LoadRun(UserId, SealedRun, For),
     /// New message of a large group, for the caches (`GroupMessageCache`) of the nodes that lead the members'
     /// shards.
     Show(Roster, Box<Entry>),

@@ -10,8 +10,8 @@ use crate::ids::{
 };
 use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, LinkHash, News};
-use crate::message::history::Wanted;
-use crate::message::{CidUse, Content, Extra, Send, What};
+use crate::message::history::HistoryFilter;
+use crate::message::{CidUse, Content, EntryKind, Extra, Send};
 use crate::packet::{Ask, Enclosed, Envelope, LeaderRequest};
 use crate::shard::leader::Quota;
 use crate::shard::raft_log::{LogPosition, RaftLog};
@@ -47,7 +47,7 @@ fn copy(body: &str) -> Envelope {
 }
 
 fn history() -> Question {
-    Question::History(Box::new(Wanted { limit: 10, ..Wanted::default() }))
+    Question::History(Box::new(HistoryFilter { limit: 10, ..HistoryFilter::default() }))
 }
 
 fn conversations() -> Question {
@@ -147,7 +147,7 @@ fn answers(out: Vec<Output>) -> Vec<Result<Answer, Refusal>> {
 fn bodies(answers: &[Result<Answer, Refusal>]) -> Vec<&str> {
     let [Ok(Answer::History { entries, .. })] = answers else { panic!("{answers:?}") };
     let bodies = entries.iter().filter_map(|entry| match &entry.what {
-        What::Sent { content, .. } => Some(&*content.body),
+        EntryKind::Sent { content, .. } => Some(&*content.body),
         _ => None,
     });
     bodies.collect()
@@ -252,7 +252,7 @@ fn a_list_of_groups_contains_a_group_that_was_just_created() {
     let group = GroupId::parse("club").unwrap();
     let (to, members) = (UserId::of_group(&group), [user("ann")].into());
     let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("ann")] });
-    let what = What::Group { group, seq: Seq(1), at: Timestamp(1), by: user("ann"), news };
+    let what = EntryKind::Group { group, seq: Seq(1), at: Timestamp(1), by: user("ann"), news };
     bench.receive(Envelope { to, what: Enclosed::Spread { members, what, cid: None } });
     assert_eq!(bench.ask("ann", Question::Groups), []);
     let answers = bench.apply();

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::ids::{Conversation, SessionId, ShardId, UserId};
-use crate::message::{CidUse, What};
+use crate::message::{CidUse, EntryKind};
 use crate::packet::{Enclosed, Envelope};
 
 /// Client ids from one batch of envelopes.
@@ -62,7 +62,7 @@ impl PendingCids {
                 Some((to.clone(), CidUse::new(cid, conv, content)))
             }
             Enclosed::Spread {
-                what: What::GroupMessage { group, from, content, .. },
+                what: EntryKind::GroupMessage { group, from, content, .. },
                 cid: Some(cid),
                 ..
             } => {
@@ -73,7 +73,9 @@ impl PendingCids {
         };
         let ids = envelopes.iter().filter_map(copy).collect();
         let members = envelopes.iter().filter_map(|envelope| match &envelope.what {
-            Enclosed::Spread { members, what: What::Group { .. }, .. } => Some(Arc::clone(members)),
+            Enclosed::Spread { members, what: EntryKind::Group { .. }, .. } => {
+                Some(Arc::clone(members))
+            }
             _ => None,
         });
         let members = members.collect();

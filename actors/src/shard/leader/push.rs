@@ -16,9 +16,9 @@ use std::time::Duration;
 
 use super::{Acknowledged, Output, ShardLeader};
 use crate::ids::{Conversation, DeviceId, Epoch, Kind, Number, Timestamp, UserId, millis};
-use crate::mailbox::log::Found;
+use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
-use crate::message::{DeviceInfo, Entry, What};
+use crate::message::{DeviceInfo, Entry, EntryKind};
 use crate::shard::replica::Replica;
 
 /// Pause after the first notification of a conversation. It doubles with each further notification
@@ -160,7 +160,7 @@ impl Push {
         // Groups have mailboxes, too, but no devices.
         let is_message = matches!(
             entry.what,
-            What::Message { .. } | What::GroupMessage { .. } | What::Referred { .. }
+            EntryKind::Message { .. } | EntryKind::GroupMessage { .. } | EntryKind::Referred { .. }
         );
         let wakes = is_message && !entry.what.is_silent() && user.is_user();
         if wakes {
@@ -359,7 +359,7 @@ impl ShardLeader {
     fn tell_kinds(&self, mailbox: &Mailbox, notices: Vec<Notice>, out: &mut Vec<Output>) {
         for mut notice in notices {
             let before = Number(notice.n.0.saturating_sub(1));
-            if let Found::Entries(mut entries) = mailbox.log().read(before, 1, 0) {
+            if let ReadResult::Entries(mut entries) = mailbox.log().read(before, 1, 0) {
                 self.group_messages.fill(&mut entries);
                 let what =
                     entries.first().map(|entry| &entry.what).filter(|what| !what.is_erased());

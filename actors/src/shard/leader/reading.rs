@@ -3,7 +3,7 @@
 use super::fetching::Lacking;
 use super::{For, Output, Read, ShardLeader};
 use crate::ids::{Number, UserId};
-use crate::mailbox::log::{Found, page};
+use crate::mailbox::log::{ReadResult, page};
 use crate::message::Entry;
 use crate::packet::Tell;
 use crate::shard::replica::Replica;
@@ -22,10 +22,12 @@ impl ShardLeader {
         };
         let head = mailbox.log().head();
         match mailbox.log().read(read.after, usize::from(read.count), read.bytes as usize) {
-            Found::Entries(entries) => {
+            ReadResult::Entries(entries) => {
                 self.complete(replica, Lacking::Page(user.clone(), read, head), entries, out);
             }
-            Found::OnDisk(run) => out.push(Output::LoadRun(user.clone(), run, For::Page(read))),
+            ReadResult::OnDisk(run) => {
+                out.push(Output::LoadRun(user.clone(), run, For::Page(read)))
+            }
         }
     }
 

@@ -4,9 +4,9 @@
 
 use super::{Slot, State};
 use crate::ids::{Timestamp, UserId};
-use crate::mailbox::log::Sealed;
+use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::Effect;
-use crate::message::{Ended, Entry, What};
+use crate::message::{Entry, EntryKind, ErasureTarget};
 
 impl State {
     /// Updates the time at which the first message of a mailbox disappears.
@@ -16,7 +16,7 @@ impl State {
             Effect::Spread(spreading) => (&spreading.what, Timestamp(0)),
             _ => return,
         };
-        if matches!(what, What::Erased { .. }) {
+        if matches!(what, EntryKind::Erased { .. }) {
             self.find_end(user);
         } else if let Some(end) = what.ends_after(at) {
             let first = self.ends.entry(user.clone()).or_insert(end);
@@ -33,7 +33,7 @@ impl State {
     }
 
     /// Returns the mailboxes with messages whose time is over, with those messages in memory.
-    pub fn ended(&mut self, now: Timestamp) -> Vec<(UserId, Vec<Ended>)> {
+    pub fn ended(&mut self, now: Timestamp) -> Vec<(UserId, Vec<ErasureTarget>)> {
         let due = self.ends.iter().filter(|(_, end)| **end <= now);
         let due: Vec<UserId> = due.map(|(user, _)| user.clone()).collect();
         let mut all = Vec::new();
@@ -51,7 +51,7 @@ impl State {
     /// Returns runs on disk to read, at most one of each mailbox in memory. See
     /// `Mailbox::run_to_clean`.
     #[must_use]
-    pub fn runs_to_clean(&self, now: Option<Timestamp>) -> Vec<(UserId, Sealed)> {
+    pub fn runs_to_clean(&self, now: Option<Timestamp>) -> Vec<(UserId, SealedRun)> {
         let run = |(user, slot): (&UserId, &Slot)| match slot {
             Slot::Warm(warm) => Some((user.clone(), warm.mailbox.run_to_clean(now)?)),
             Slot::Cold(_) => None,
@@ -64,10 +64,10 @@ impl State {
     pub fn clean_run(
         &mut self,
         user: &UserId,
-        run: Sealed,
+        run: SealedRun,
         entries: &[Entry],
         now: Timestamp,
-    ) -> (Vec<Ended>, Option<Sealed>) {
+    ) -> (Vec<ErasureTarget>, Option<SealedRun>) {
         let Some(Slot::Warm(warm)) = self.slots.get_mut(user) else { return (Vec::new(), None) };
         let Some(ended) = warm.mailbox.clean_run(run, entries, now) else {
             return (Vec::new(), None);

@@ -2,7 +2,7 @@
 
 use super::{Cold, Slot, State, Warm};
 use crate::ids::UserId;
-use crate::mailbox::image::Stored;
+use crate::mailbox::checkpoint::CheckpointIndex;
 use crate::mailbox::rules::Mailbox;
 
 impl State {
@@ -16,7 +16,8 @@ impl State {
             .filter_map(|(user, slot)| match slot {
                 Slot::Warm(warm) if !self.dirty.contains(user) && !keep(user) => {
                     let is_clean = warm.mailbox.run_to_clean(None).is_none();
-                    (is_clean && warm.stored != Stored::default()).then_some((warm.touched, user))
+                    (is_clean && warm.stored != CheckpointIndex::default())
+                        .then_some((warm.touched, user))
                 }
                 _ => None,
             })

@@ -5,13 +5,13 @@
 use super::{Core, Hosted};
 use crate::ids::{SessionId, ShardId, Timestamp, UserId};
 use crate::mailbox::change::Change;
-use crate::mailbox::log::Sealed;
+use crate::mailbox::log::SealedRun;
 use crate::message::Entry;
 use crate::shard::leader::{For, ShardLeader};
 
 /// Returns the runs of a shard that are on disk and may contain content to remove. Only the leader
 /// looks for messages whose time is over.
-pub(super) fn runs(hosted: &Hosted, wall: Timestamp) -> Vec<(ShardId, UserId, Sealed)> {
+pub(super) fn runs(hosted: &Hosted, wall: Timestamp) -> Vec<(ShardId, UserId, SealedRun)> {
     // During a checkpoint, some of the runs are not on disk yet.
     if hosted.storing.is_running() || hosted.replica.is_installing() {
         return Vec::new();
@@ -40,7 +40,7 @@ impl Core {
     pub(super) fn clean_run(
         &mut self,
         shard: ShardId,
-        (user, run): (&UserId, Sealed),
+        (user, run): (&UserId, SealedRun),
         entries: &[Entry],
     ) {
         self.runs.forget(user, run);

@@ -9,8 +9,8 @@ use super::{Hosted, children, profiles, runs};
 use crate::clock::Clock;
 use crate::ids::{NodeId, SessionId, ShardId, Timestamp, UserId};
 use crate::level::KnownLevels;
-use crate::mailbox::image::Stored;
-use crate::mailbox::log::Sealed;
+use crate::mailbox::checkpoint::CheckpointIndex;
+use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::{Mailbox, Policy};
 use crate::mailbox::send_queue;
 use crate::packet::backup::Pinned;
@@ -74,9 +74,9 @@ pub enum Msg {
     /// State of an idle user's actor, so that the actor can stop.
     UserIdle(ActorId, UserId, user::rules::User),
     /// A mailbox loaded from disk. The number tells which installed checkpoint it belongs to.
-    Warmed((ShardId, u64), Box<Result<(Mailbox, Stored), StoreError>>, UserId),
+    Warmed((ShardId, u64), Box<Result<(Mailbox, CheckpointIndex), StoreError>>, UserId),
     /// A run of log entries loaded from disk.
-    RunRead(ShardId, (UserId, Sealed), Result<runs::Entries, StoreError>, For),
+    RunRead(ShardId, (UserId, SealedRun), Result<runs::Entries, StoreError>, For),
     /// Profile summaries loaded from disk for a session. The number tells which installed
     /// checkpoint they belong to.
     ProfilesRead((ShardId, u64), SessionId, profiles::Read),

@@ -199,7 +199,7 @@ mod tests {
     use crate::ids::{BootId, Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq};
     use crate::ids::{Timestamp, UserId};
     use crate::mailbox::log::page;
-    use crate::message::{Content, Entry, Extra, Position, Resumed, What};
+    use crate::message::{Content, Entry, EntryKind, Extra, Position, Resumed};
     use crate::packet::Start;
     use crate::user::rules::{Input, Limits, Output, User};
 
@@ -213,7 +213,7 @@ mod tests {
             reply_to: Some(MessageId(u128::MAX)),
             extra: Extra::Client("x".repeat(client).into()),
         };
-        let what = What::Sent {
+        let what = EntryKind::Sent {
             mid: MessageId(u128::MAX),
             conv: Conversation::User(UserId::parse(&name).unwrap()),
             seq: Seq(u64::MAX),

@@ -8,7 +8,7 @@ use crate::ids::{Conversation, NodeId, SessionId, ShardId, UserId};
 use crate::message::Refusal;
 use crate::packet::{Answer, Packet, Presence, PresenceRequest, Tell, Typing};
 use crate::shard::leader::{presence_of, was_there_lately};
-use crate::user::presence::{Change, Sight, TooManyWatchers};
+use crate::user::presence::{Change, Observation, TooManyWatchers};
 use crate::user::rules as user;
 
 /// Time without a link after which the sessions of a node count as disconnected. They have either
@@ -151,8 +151,8 @@ impl Core {
         // to see this user.
         let knows = knows.filter(|_| mailbox.shows_itself_to(&by));
         let lately = knows.unwrap_or_else(|| was_there_lately(mailbox, wall));
-        let (sight, mut changes) = (Sight { attached, lately, now }, Vec::new());
-        let watched = hosted.watchers.watch(user, (session, by.clone()), sight, &mut changes);
+        let (sight, mut changes) = (Observation { attached, lately, now }, Vec::new());
+        let watched = hosted.watchers.watch(user, session, by.clone(), sight, &mut changes);
         let presence = match watched {
             Ok(online) => Ok(presence_of(mailbox, &by, online)),
             Err(TooManyWatchers) => Err(Refusal::Overloaded),
@@ -173,7 +173,7 @@ impl Core {
         let Some(hosted) = self.shards.get(&shard) else { return };
         let Some(mailbox) = hosted.replica.state().mailbox(user) else { return };
         let lately = was_there_lately(mailbox, wall);
-        let sight = Sight { attached: self.children.is_attached(user), lately, now };
+        let sight = Observation { attached: self.children.is_attached(user), lately, now };
         let online = hosted.watchers.is_online(user, sight);
         let presence = presence_of(mailbox, by, online);
         let answer = Ok(Answer::Presence(vec![(user.clone(), presence)]));

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use super::{Core, Msg};
 use crate::ids::{SessionId, ShardId, UserId};
-use crate::mailbox::image;
-use crate::message::people::Shown;
+use crate::mailbox::checkpoint;
+use crate::message::people::VisibleProfile;
 use crate::packet::{Packet, ProfileChanged, ProfilesWanted, Tell};
 use crate::store::StoreError;
 
@@ -20,7 +20,7 @@ const READING_MAX: usize = 1_000;
 const BYTES: usize = 64 * 1024;
 
 /// Profile summaries read from one shard's checkpoint, or the users for whom the read failed.
-pub(crate) type Read = Result<Vec<(UserId, Shown)>, Vec<UserId>>;
+pub(crate) type Read = Result<Vec<(UserId, VisibleProfile)>, Vec<UserId>>;
 
 impl Core {
     /// Answers a node's request for profile summaries. Users whose shard is not led here are left
@@ -59,7 +59,7 @@ impl Core {
         }
     }
 
-    fn tell_profiles(&mut self, session: SessionId, profiles: Vec<(UserId, Shown)>) {
+    fn tell_profiles(&mut self, session: SessionId, profiles: Vec<(UserId, VisibleProfile)>) {
         let mut part = Vec::new();
         let mut bytes = 0;
         for (user, shown) in profiles {
@@ -88,7 +88,7 @@ impl Core {
             return;
         }
         self.profiles_reading += 1;
-        let keys = users.iter().flat_map(|(user, chunks)| image::head_keys(user, *chunks));
+        let keys = users.iter().flat_map(|(user, chunks)| checkpoint::head_keys(user, *chunks));
         let (worker, keys) = (Arc::clone(&self.host), keys.collect());
         let reply = Box::new(move |heads: Result<Vec<Option<Vec<u8>>>, StoreError>| {
             let read = heads.ok().and_then(|heads| profiles_of(&users, heads, &by));
@@ -134,12 +134,12 @@ fn profiles_of(
     users: &[(UserId, u16)],
     heads: Vec<Option<Vec<u8>>>,
     by: &UserId,
-) -> Option<Vec<(UserId, Shown)>> {
+) -> Option<Vec<(UserId, VisibleProfile)>> {
     let mut heads = heads.into_iter();
     let mut profiles = Vec::with_capacity(users.len());
     for (user, chunks) in users {
         let head: Option<Vec<Vec<u8>>> = heads.by_ref().take(usize::from(*chunks)).collect();
-        profiles.push((user.clone(), image::profile(&head?, by).ok()?));
+        profiles.push((user.clone(), checkpoint::profile(&head?, by).ok()?));
     }
     Some(profiles)
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::ids::UserId;
-use crate::mailbox::log::Sealed;
+use crate::mailbox::log::SealedRun;
 use crate::message::Entry;
 
 /// Divisor of the memory budget for mailboxes: this cache gets one part in so many.
@@ -28,19 +28,19 @@ pub(crate) type Entries = Arc<Vec<Entry>>;
 
 #[derive(Default)]
 struct Turn {
-    runs: HashMap<(UserId, Sealed), Entries>,
+    runs: HashMap<(UserId, SealedRun), Entries>,
     bytes: usize,
 }
 
 impl Turn {
-    fn put(&mut self, key: (UserId, Sealed), entries: Entries) {
+    fn put(&mut self, key: (UserId, SealedRun), entries: Entries) {
         let bytes = weight(&entries);
         if self.runs.insert(key, entries).is_none() {
             self.bytes += bytes;
         }
     }
 
-    fn take(&mut self, key: &(UserId, Sealed)) {
+    fn take(&mut self, key: &(UserId, SealedRun)) {
         if let Some(entries) = self.runs.remove(key) {
             self.bytes -= weight(&entries);
         }
@@ -68,7 +68,7 @@ impl Runs {
         self.now.bytes + self.before.bytes
     }
 
-    pub(super) fn find(&mut self, user: &UserId, run: Sealed) -> Option<Entries> {
+    pub(super) fn find(&mut self, user: &UserId, run: SealedRun) -> Option<Entries> {
         let key = (user.clone(), run);
         if let Some(entries) = self.now.runs.get(&key) {
             return Some(Arc::clone(entries));
@@ -80,7 +80,7 @@ impl Runs {
 
     /// Caches a run, if `entries` is complete. The read may have returned only a part, or nothing,
     /// if the run was rewritten in the meantime.
-    pub(super) fn keep(&mut self, user: &UserId, run: Sealed, entries: &Entries) {
+    pub(super) fn keep(&mut self, user: &UserId, run: SealedRun, entries: &Entries) {
         let first = entries.first().map(|entry| entry.n);
         let last = entries.last().map(Entry::last);
         if (first, last) == (Some(run.first), Some(run.last)) && weight(entries) < self.bytes_max {
@@ -89,13 +89,13 @@ impl Runs {
     }
 
     /// Drops a run that changes on disk.
-    pub(super) fn forget(&mut self, user: &UserId, run: Sealed) {
+    pub(super) fn forget(&mut self, user: &UserId, run: SealedRun) {
         let key = (user.clone(), run);
         self.now.take(&key);
         self.before.take(&key);
     }
 
-    fn put(&mut self, key: (UserId, Sealed), entries: Entries) {
+    fn put(&mut self, key: (UserId, SealedRun), entries: Entries) {
         if self.now.bytes + weight(&entries) > self.bytes_max {
             self.before = std::mem::take(&mut self.now);
         }
@@ -119,23 +119,23 @@ fn weight(entries: &Entries) -> usize {
 mod tests {
     use super::*;
     use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp};
-    use crate::message::What;
+    use crate::message::EntryKind;
 
     fn user(name: &str) -> UserId {
         UserId::parse(name).unwrap()
     }
 
-    fn run(first: u64) -> (Sealed, Entries) {
+    fn run(first: u64) -> (SealedRun, Entries) {
         let entry = |n| Entry {
             n: Number(n),
             at: Timestamp(n),
-            what: What::Expired {
+            what: EntryKind::Expired {
                 conv: Conversation::User(user("ann")),
                 mid: MessageId(n.into()),
                 seq: Seq(n),
             },
         };
-        let run = Sealed { first: Number(first), last: Number(first + 9) };
+        let run = SealedRun { first: Number(first), last: Number(first + 9) };
         (run, Arc::new((first..first + 10).map(entry).collect()))
     }
 

@@ -14,8 +14,8 @@ use super::{Core, Host, Msg, Storage};
 use crate::codec::BadBytes;
 use crate::ids::{Number, ShardId, UserId};
 use crate::level::UnknownLevel;
-use crate::mailbox::image::{self, Opening, Stored};
-use crate::mailbox::log::Sealed;
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::Mailbox;
 use crate::mutant::{Mutant, is_planted};
 use crate::shard::leader::For;
@@ -170,7 +170,7 @@ impl Core {
         let (worker, storage) = (Arc::clone(&self.host), Arc::clone(&self.storage));
         let user = user.clone();
         let Some(image) = self.shards.get(&shard).map(|hosted| hosted.images) else { return };
-        let keys = image::head_keys(&user, chunks);
+        let keys = checkpoint::head_keys(&user, chunks);
         let from = (shard, image);
         let reply = Box::new(move |head| load_rest(worker, &*storage, from, user, head));
         self.storage.load(shard, keys, reply);
@@ -180,7 +180,7 @@ impl Core {
     pub(super) fn warmed(
         &mut self,
         (shard, image): (ShardId, u64),
-        read: Result<(Mailbox, Stored), StoreError>,
+        read: Result<(Mailbox, CheckpointIndex), StoreError>,
         user: UserId,
     ) {
         self.children.end_loading(&user);
@@ -224,16 +224,16 @@ impl Core {
     }
 
     /// Returns a run of log entries from the cache, or starts reading it from disk.
-    pub(super) fn load_run(&mut self, shard: ShardId, user: UserId, run: Sealed, read: For) {
+    pub(super) fn load_run(&mut self, shard: ShardId, user: UserId, run: SealedRun, read: For) {
         let worker = Arc::clone(&self.host);
         if let Some(entries) = self.runs.find(&user, run) {
             worker.send(Msg::RunRead(shard, (user, run), Ok(entries), read));
             return;
         }
-        let keys = vec![image::log_key(&user, run)];
+        let keys = vec![checkpoint::log_key(&user, run)];
         let reply = Box::new(move |values: Result<Vec<Option<Vec<u8>>>, StoreError>| {
             let entries = values.and_then(|values| match values.into_iter().next().flatten() {
-                Some(bytes) => image::entries(&bytes).map_err(|why| bad(shard, &user, why)),
+                Some(bytes) => checkpoint::entries(&bytes).map_err(|why| bad(shard, &user, why)),
                 // The run was deleted with old history after the page was requested.
                 None => Ok(Vec::new()),
             });
@@ -246,7 +246,7 @@ impl Core {
     pub(super) fn run_read(
         &mut self,
         shard: ShardId,
-        (user, run): &(UserId, Sealed),
+        (user, run): &(UserId, SealedRun),
         entries: Result<Entries, StoreError>,
         read: For,
     ) {
@@ -318,7 +318,7 @@ fn checkpoint(hosted: &mut Hosted) -> Option<Checkpoint> {
 
 /// Splits a shard's head into the part for the checkpoint's record and the chunks. The first part
 /// begins with the number of chunks.
-pub(crate) fn split(head: Vec<u8>) -> (Vec<u8>, Vec<image::Pair>) {
+pub(crate) fn split(head: Vec<u8>) -> (Vec<u8>, Vec<checkpoint::Pair>) {
     let (first, rest) = head.split_at(head.len().min(HEAD_BYTES));
     let chunks: Vec<&[u8]> = rest.chunks(HEAD_CHUNK_BYTES).collect();
     let count = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
@@ -359,7 +359,7 @@ pub(crate) fn restore(
     let Some(found) = storage.image(shard) else { return Ok(Agreed::new(shard, shards)) };
     let mut mailboxes: BTreeMap<UserId, u16> = BTreeMap::new();
     for key in storage.listed_keys(shard)? {
-        if let Some(user) = image::head_of(&key) {
+        if let Some(user) = checkpoint::head_of(&key) {
             *mailboxes.entry(user).or_default() += 1;
         }
     }
@@ -380,7 +380,7 @@ fn load_rest(
     let opening = head.and_then(|chunks| {
         let chunks: Option<Vec<Vec<u8>>> = chunks.into_iter().collect();
         let chunks = chunks.ok_or_else(|| bad(shard, &user, BadBytes::Malformed))?;
-        Opening::new(user.clone(), &chunks).map_err(|why| bad(shard, &user, why))
+        Loader::new(user.clone(), &chunks).map_err(|why| bad(shard, &user, why))
     });
     let opening = match opening {
         Ok(opening) => opening,

@@ -94,7 +94,8 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
             wire::decode(&message).map(|message| crate::shard::replica::hearing::fuzz(&message));
         let _state = crate::shard::state::fuzz(head.get(2..).unwrap_or_default());
         for (key, value) in pairs {
-            let _any = crate::mailbox::image::fuzz(&key) || crate::mailbox::image::fuzz(&value);
+            let _any =
+                crate::mailbox::checkpoint::fuzz(&key) || crate::mailbox::checkpoint::fuzz(&value);
         }
     }
     true
@@ -109,7 +110,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     (metadata.index, metadata.term) = (12, 4);
     metadata.mut_conf_state().voters = vec![1, 2, 3];
     let which = Which { leadership: 4, index: 12, term: 4 };
-    let pairs = crate::mailbox::image::seeds();
+    let pairs = crate::mailbox::checkpoint::seeds();
     let end = Some((vec![0, 0], wire::encode(&message).to_vec()));
     let notes = [
         Note::Piece { which, number: 0, pairs, end },

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::ids::{BootId, Conversation, Epoch, NodeId, Seq, UserId};
-use crate::message::{Resume, What};
+use crate::message::{EntryKind, Resume};
 
 const LIMITS: Limits = Limits { window: 8, page_bytes: 2000 };
 
@@ -21,7 +21,7 @@ fn session(count: u64) -> SessionId {
 fn entry(n: u64) -> Entry {
     let by: UserId = UserId::parse("alice").unwrap();
     let conv = Conversation::User(by.clone());
-    let what = What::Receipt { conv, by: Some(by), delivered: Seq(n), read: Seq(0) };
+    let what = EntryKind::Receipt { conv, by: Some(by), delivered: Seq(n), read: Seq(0) };
     Entry { n: Number(n), at: Timestamp(n), what }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use actors::ids::{Cid, Conversation, DeviceId, Epoch, Kind, Number, UserId};
 use actors::message::group::Call;
-use actors::message::{Accepted, Content, Entry, Extra, Refusal, Resume, Send, What};
+use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Refusal, Resume, Send};
 use actors::packet::Answer;
 use actors::session::{Output, RequestRef};
 
@@ -172,7 +172,7 @@ impl Client {
     fn misuse(&mut self, to: &[UserId], env: &mut Environment) {
         let stored = usize::try_from(self.stored).unwrap();
         let Some(log) = env.oracle.logs.get(&self.user).filter(|_| stored > 0) else { return };
-        let What::Sent { conv, cid, .. } = &log[env.rng.below(stored)].what else { return };
+        let EntryKind::Sent { conv, cid, .. } = &log[env.rng.below(stored)].what else { return };
         let cid = cid.clone();
         let other = to.iter().find(|to| Conversation::User((*to).clone()) != *conv);
         if let Some(other) = other.filter(|other| !self.held.contains(other)) {
@@ -406,12 +406,12 @@ impl Client {
             self.acknowledge(env);
         }
         match entries.last().map(|entry| &entry.what) {
-            Some(What::Message { from, seq, .. }) if env.rng.one_in(4) => {
+            Some(EntryKind::Message { from, seq, .. }) if env.rng.one_in(4) => {
                 let had = env.oracle.had.entry((self.user.clone(), from.clone())).or_default();
                 *had = (*had).max(*seq);
                 self.say(Up::Read(Conversation::User(from.clone()), *seq), env);
             }
-            Some(What::GroupMessage { seq, .. }) if env.rng.one_in(4) => {
+            Some(EntryKind::GroupMessage { seq, .. }) if env.rng.one_in(4) => {
                 let Some(model) = &mut env.oracle.group_model else { return };
                 model.acknowledged(&self.user, *seq);
                 let conv = model.conv();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use actors::ids::{ShardId, UserId};
-use actors::mailbox::image::{self, Opening};
+use actors::mailbox::checkpoint::{self, Loader};
 use actors::mailbox::rules::Mailbox;
 use actors::shard::state::State;
 use actors::shard::worker::Storage;
@@ -224,13 +224,14 @@ impl Drive {
         shard: ShardId,
         user: &UserId,
         chunks: u16,
-    ) -> Option<(Mailbox, image::Stored)> {
+    ) -> Option<(Mailbox, checkpoint::CheckpointIndex)> {
         let disk = self.disk();
         let pairs = &disk.images.get(&shard)?.pairs;
         let read = |keys: Vec<Vec<u8>>| -> Option<Vec<Vec<u8>>> {
             keys.iter().map(|key| pairs.get(key).cloned()).collect()
         };
-        let opening = Opening::new(user.clone(), &read(image::head_keys(user, chunks))?).ok()?;
+        let opening =
+            Loader::new(user.clone(), &read(checkpoint::head_keys(user, chunks))?).ok()?;
         let values = read(opening.keys())?;
         opening.finish(&values).ok()
     }
@@ -379,7 +380,7 @@ impl Disk {
         keys: &[Vec<u8>],
     ) -> Result<Vec<Option<Vec<u8>>>, StoreError> {
         let image = self.images.get(&shard).ok_or(StoreError::Replaced { shard })?;
-        let heads = keys.iter().any(|key| image::head_of(key).is_some());
+        let heads = keys.iter().any(|key| checkpoint::head_of(key).is_some());
         self.counts.loads += u64::from(heads);
         self.counts.runs += u64::from(!heads);
         Ok(keys.iter().map(|key| image.pairs.get(key).cloned()).collect())
@@ -412,7 +413,7 @@ impl Disk {
         let import = self.imports.get_mut(&shard).ok_or(StoreError::NotImporting { shard })?;
         if self.plant == Plant::SkipsMailbox
             && import.is_empty()
-            && let Some(at) = pairs.iter().position(|(key, _)| image::head_of(key).is_some())
+            && let Some(at) = pairs.iter().position(|(key, _)| checkpoint::head_of(key).is_some())
         {
             pairs.remove(at);
         }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors::ids::{Cid, Conversation, GroupId, MessageId, Seq, UserId};
-use actors::message::What;
+use actors::message::EntryKind;
 use actors::message::group::{Call, News};
 
 /// Entry of the group.
@@ -73,14 +73,18 @@ impl GroupModel {
     }
 
     /// Checks a new entry in the log of a user.
-    pub(crate) fn saw(&mut self, user: &UserId, what: &What) {
+    pub(crate) fn saw(&mut self, user: &UserId, what: &EntryKind) {
         let (seq, fact) = match what {
-            What::GroupMessage { mid, from, seq, .. } => (seq.0, Fact::Post(*mid, from.clone())),
-            What::Sent { mid, seq, .. } => (seq.0, Fact::Post(*mid, user.clone())),
-            What::Group { seq, by, news, .. } => {
+            EntryKind::GroupMessage { mid, from, seq, .. } => {
+                (seq.0, Fact::Post(*mid, from.clone()))
+            }
+            EntryKind::Sent { mid, seq, .. } => (seq.0, Fact::Post(*mid, user.clone())),
+            EntryKind::Group { seq, by, news, .. } => {
                 (seq.0, Fact::Change(by.clone(), News::clone(news)))
             }
-            What::Receipt { delivered, read, .. } => return self.told(user, *delivered, *read),
+            EntryKind::Receipt { delivered, read, .. } => {
+                return self.told(user, *delivered, *read);
+            }
             other => panic!("not a group entry: {other:?}"),
         };
         let known = self.order.entry(seq).or_insert_with(|| fact.clone());

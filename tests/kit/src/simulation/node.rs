@@ -19,7 +19,7 @@ use actors::mailbox::change::{Change, Outcome};
 use actors::mailbox::rules::Policy;
 use actors::mailbox::{self, send_queue};
 use actors::message::access::Grant;
-use actors::message::{Accepted, Entry, Send, What};
+use actors::message::{Accepted, Entry, EntryKind, Send};
 use actors::packet::Packet;
 use actors::router::{Introduction, Router};
 use actors::session::{Identity, Limits};
@@ -499,7 +499,7 @@ impl Node {
         {
             let seq = mailbox.peer(&send.from).received.next();
             let (from, device) = (send.from.clone(), send.device.clone());
-            let what = What::Message { mid, from, device, seq, content: send.content.clone() };
+            let what = EntryKind::Message { mid, from, device, seq, content: send.content.clone() };
             let at = at.max(mailbox.log().newest_at());
             let entries = vec![Entry { n: mailbox.log().head().next(), at, what }];
             let input = Box::new(user_rules::Input::Logged { entries });

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actors::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, ShardId, UserId};
 use actors::mailbox::change::Change;
-use actors::message::{Accepted, Entry, What};
+use actors::message::{Accepted, Entry, EntryKind};
 use actors::shard::leader::Notice;
 use actors::shard::replica::Replica;
 use actors::shard::state::{Batch, Command};
@@ -168,16 +168,17 @@ impl Oracle {
         }
         assert_eq!(at, log.len(), "the log of {user} has a gap");
         log.push(entry.clone());
-        if let What::Message { mid, .. } | What::GroupMessage { mid, .. } | What::Sent { mid, .. } =
-            &entry.what
+        if let EntryKind::Message { mid, .. }
+        | EntryKind::GroupMessage { mid, .. }
+        | EntryKind::Sent { mid, .. } = &entry.what
         {
             assert!(self.committed.contains(mid), "{mid} is delivered but not committed");
         }
         match &entry.what {
-            What::Message { from, seq, content, .. } => {
+            EntryKind::Message { from, seq, content, .. } => {
                 self.message(user, from, *seq, &content.body)
             }
-            What::Sent { mid, seq, cid, .. } => {
+            EntryKind::Sent { mid, seq, cid, .. } => {
                 let sending = sent_as(&self.sendings, cid);
                 assert_eq!(sending.from, *user);
                 let accepted = sending.accepted.map(|accepted| (accepted.mid, accepted.seq));
@@ -189,17 +190,19 @@ impl Oracle {
                     self.group_model().saw(user, &entry.what);
                 }
             }
-            What::Receipt { by: Some(by), delivered, read, .. } => {
+            EntryKind::Receipt { by: Some(by), delivered, read, .. } => {
                 self.receipt((user.clone(), by.clone()), *delivered, *read);
             }
-            What::Expired { .. } => panic!("a message expired too early"),
-            What::Referred { .. } => panic!("{user} received a reference instead of a message"),
-            What::GroupMessage { from, content, .. } => {
+            EntryKind::Expired { .. } => panic!("a message expired too early"),
+            EntryKind::Referred { .. } => {
+                panic!("{user} received a reference instead of a message")
+            }
+            EntryKind::GroupMessage { from, content, .. } => {
                 self.post(user, from, &content.body);
                 self.group_model().saw(user, &entry.what);
             }
-            What::Read { .. } | What::Erased { .. } => {}
-            What::Receipt { by: None, .. } | What::Group { .. } => {
+            EntryKind::Read { .. } | EntryKind::Erased { .. } => {}
+            EntryKind::Receipt { by: None, .. } | EntryKind::Group { .. } => {
                 self.group_model().saw(user, &entry.what);
             }
         }
@@ -228,8 +231,8 @@ impl Oracle {
         let mut log = self.logs.get(user).into_iter().flatten();
         let entry = log.nth(usize::try_from(notice.n.0 - 1).unwrap());
         let conv = entry.and_then(|entry| match &entry.what {
-            What::Message { from, .. } => Some(Conversation::User(from.clone())),
-            What::GroupMessage { group, .. } => Some(Conversation::Group(group.clone())),
+            EntryKind::Message { from, .. } => Some(Conversation::User(from.clone())),
+            EntryKind::GroupMessage { group, .. } => Some(Conversation::Group(group.clone())),
             _ => None,
         });
         assert!(
@@ -274,14 +277,14 @@ impl Oracle {
     /// Records that a device of the user has this entry.
     pub(crate) fn acknowledged(&mut self, user: &UserId, entry: &Entry) {
         match &entry.what {
-            What::Message { from, seq, .. } => {
+            EntryKind::Message { from, seq, .. } => {
                 let had = self.had.entry((user.clone(), from.clone())).or_default();
                 *had = (*had).max(*seq);
             }
             // Own messages and changes prove that the user has all earlier entries of the group.
-            What::GroupMessage { seq, .. }
-            | What::Group { seq, .. }
-            | What::Sent { conv: Conversation::Group(_), seq, .. } => {
+            EntryKind::GroupMessage { seq, .. }
+            | EntryKind::Group { seq, .. }
+            | EntryKind::Sent { conv: Conversation::Group(_), seq, .. } => {
                 self.group_model().acknowledged(user, *seq);
             }
             _ => {}
@@ -304,11 +307,11 @@ impl Oracle {
                 continue;
             }
             let arrived = |entry: &&Entry| {
-                matches!(&entry.what, What::Message { mid, from, seq, .. }
+                matches!(&entry.what, EntryKind::Message { mid, from, seq, .. }
                     if (mid, from, seq) == (&accepted.mid, &sending.from, &accepted.seq))
             };
             let copied = |entry: &&Entry| {
-                matches!(&entry.what, What::Sent { mid, cid: known, seq, .. }
+                matches!(&entry.what, EntryKind::Sent { mid, cid: known, seq, .. }
                     if (mid, known, seq) == (&accepted.mid, cid, &accepted.seq))
             };
             let count = self.logs[&sending.to].iter().filter(arrived).count();

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::*;
 use crate::ids::{Cid, DeviceId, Epoch, GroupId, Kind};
 use crate::level::NEWEST;
-use crate::mailbox::image::{self, Opening, Stored};
-use crate::mailbox::log::{Found, Sealed};
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use crate::mailbox::log::{ReadResult, SealedRun};
 use crate::mailbox::rules::{LARGE_GROUP, Policy};
 use crate::message::group::Call;
 use crate::message::{Content, Extra, Send};
@@ -119,8 +119,8 @@ impl World {
 
     fn entries(&self, name: &str) -> Vec<Entry> {
         match self.of(name).log().read(Number(0), usize::MAX, usize::MAX) {
-            Found::Entries(entries) => entries,
-            Found::OnDisk(_) => panic!("the log is in memory"),
+            ReadResult::Entries(entries) => entries,
+            ReadResult::OnDisk(_) => panic!("the log is in memory"),
         }
     }
 
@@ -133,7 +133,8 @@ impl World {
             clean.what.erase();
             clean == **entry
         });
-        let told = |entry: &&Entry| matches!(entry.what, What::Erased { mid: of, .. } if of == mid);
+        let told =
+            |entry: &&Entry| matches!(entry.what, EntryKind::Erased { mid: of, .. } if of == mid);
         (whole.len(), erased.len(), entries.iter().filter(told).count())
     }
 }
@@ -253,15 +254,15 @@ fn a_message_disappears_when_its_time_is_over() {
 #[derive(Default)]
 struct Disk {
     values: BTreeMap<Vec<u8>, Vec<u8>>,
-    stored: Stored,
+    stored: CheckpointIndex,
 }
 
 impl Disk {
     fn checkpoint(&mut self, mailbox: &mut Mailbox) {
-        let changes = image::save(mailbox, &mut self.stored, NEWEST);
+        let changes = checkpoint::save(mailbox, &mut self.stored, NEWEST);
         changes.deletes.iter().for_each(|key| drop(self.values.remove(key)));
         self.values.extend(changes.puts);
-        image::evict(mailbox, image::sealed_to(mailbox));
+        checkpoint::evict(mailbox, checkpoint::sealed_to(mailbox));
     }
 
     /// Reads a mailbox again, as after a restart.
@@ -269,16 +270,16 @@ impl Disk {
         let read = |keys: Vec<Vec<u8>>| -> Vec<Vec<u8>> {
             keys.iter().map(|key| self.values[key].clone()).collect()
         };
-        let keys = image::head_keys(&mailbox.owner, self.stored.chunks());
-        let opening = Opening::new(mailbox.owner.clone(), &read(keys)).unwrap();
+        let keys = checkpoint::head_keys(&mailbox.owner, self.stored.chunks());
+        let opening = Loader::new(mailbox.owner.clone(), &read(keys)).unwrap();
         let runs = read(opening.keys());
         let (restored, stored) = opening.finish(&runs).unwrap();
         assert_eq!(restored, *mailbox);
         (*mailbox, self.stored) = (restored, stored);
     }
 
-    fn entries(&self, mailbox: &Mailbox, run: Sealed) -> Vec<Entry> {
-        image::entries(&self.values[&image::log_key(&mailbox.owner, run)]).unwrap()
+    fn entries(&self, mailbox: &Mailbox, run: SealedRun) -> Vec<Entry> {
+        checkpoint::entries(&self.values[&checkpoint::log_key(&mailbox.owner, run)]).unwrap()
     }
 
     fn contains_the_secret(&self) -> bool {

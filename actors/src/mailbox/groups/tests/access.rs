@@ -10,7 +10,7 @@ fn posters(posters: Posters) -> Call {
     Call::Configure { title: None, icon: None, status: None, posters }
 }
 
-impl Club {
+impl Bench {
     fn react(&mut self, from: &str, cid: &str) -> Result<Accepted, Refusal> {
         let mut send = post(from, cid);
         let kind = Kind::parse(".reaction").unwrap();
@@ -27,11 +27,11 @@ impl Club {
 
     /// Replaces the group by its stored form.
     fn reopen(&mut self) {
-        use crate::mailbox::image::{Opening, Stored, head_of, save};
-        let changes = save(&mut self.group, &mut Stored::default(), NEWEST);
+        use crate::mailbox::checkpoint::{CheckpointIndex, Loader, head_of, save};
+        let changes = save(&mut self.group, &mut CheckpointIndex::default(), NEWEST);
         let puts: BTreeMap<_, _> = changes.puts.into_iter().collect();
         let (_, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
-        let opening = Opening::new(self.group.owner.clone(), std::slice::from_ref(head)).unwrap();
+        let opening = Loader::new(self.group.owner.clone(), std::slice::from_ref(head)).unwrap();
         let values: Vec<_> = opening.keys().iter().map(|key| puts[key].clone()).collect();
         let (read, _) = opening.finish(&values).unwrap();
         assert_eq!(read, self.group);
@@ -41,7 +41,7 @@ impl Club {
 
 #[test]
 fn only_admins_post_if_they_say_so_but_all_members_react() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &["bob"]).unwrap();
     assert_eq!(club.call("bob", &posters(Posters::Admins)), Err(Refusal::NotAnAdmin));
     club.call("ann", &posters(Posters::Admins)).unwrap();
@@ -59,7 +59,7 @@ fn only_admins_post_if_they_say_so_but_all_members_react() {
 
 #[test]
 fn one_request_changes_the_title_and_the_posters() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &["bob"]).unwrap();
     let title = Some("News".into());
     let call = Call::Configure { title, icon: None, status: None, posters: Posters::Admins };
@@ -72,7 +72,7 @@ fn one_request_changes_the_title_and_the_posters() {
 
 #[test]
 fn a_link_lets_users_join_until_it_is_replaced_or_ended() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     assert_eq!(club.call("bob", &Call::Join(LINK)), Err(Refusal::NotFound));
     club.create("ann", &["dan"]).unwrap();
     assert_eq!(club.call("bob", &Call::Join(LINK)), Err(Refusal::NotFound));
@@ -98,7 +98,7 @@ fn a_link_lets_users_join_until_it_is_replaced_or_ended() {
 
 #[test]
 fn removed_users_need_a_new_link_but_those_who_left_do_not() {
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &["bob", "cat"]).unwrap();
     club.call("ann", &Call::Link(Some(LINK))).unwrap();
     club.call("ann", &Call::Remove(users(&["bob"]))).unwrap();
@@ -125,7 +125,7 @@ fn nobody_joins_a_full_or_an_empty_group() {
     call("ann", Call::Link(Some(LINK))).unwrap();
     assert_eq!(call("bob", Call::Join(LINK)), Err(Refusal::GroupFull));
     assert_eq!(call("u1", Call::Join(LINK)), Ok(()));
-    let mut club = Club::new();
+    let mut club = Bench::new();
     club.create("ann", &[]).unwrap();
     club.call("ann", &Call::Link(Some(LINK))).unwrap();
     club.call("ann", &Call::Leave).unwrap();

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use super::*;
 use crate::ids::{DeviceId, Epoch, Kind, Timestamp};
-use crate::mailbox::image::{self, Opening, Stored};
-use crate::mailbox::log::{Found, page};
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use crate::mailbox::groups::*;
+use crate::mailbox::log::{ReadResult, page};
 use crate::mailbox::rules::Policy;
 use crate::message::{Content, Extra};
 
@@ -16,8 +16,8 @@ fn club() -> GroupId {
     GroupId::parse("club").unwrap()
 }
 
-fn place(seq: u64, count: u32) -> What {
-    What::Referred { group: club(), seq: Seq(seq), count }
+fn place(seq: u64, count: u32) -> EntryKind {
+    EntryKind::Referred { group: club(), seq: Seq(seq), count }
 }
 
 fn at(ms: u64) -> Now {
@@ -36,7 +36,7 @@ fn post(from: UserId) -> Send {
 /// A group member, with a list of all single entries of their log.
 struct Member {
     mailbox: Mailbox,
-    stored: Stored,
+    stored: CheckpointIndex,
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
     entries: Vec<Entry>,
     seq: u64,
@@ -49,13 +49,18 @@ impl Member {
         let mut mailbox = Mailbox::new(bob.clone(), Epoch(1));
         let by = UserId::parse("ann").unwrap();
         let news = News::Created { title: "Club".into(), users: vec![by.clone(), bob] };
-        let what =
-            What::Group { group: club(), seq: Seq(1), at: Timestamp(1), by, news: Arc::new(news) };
+        let what = EntryKind::Group {
+            group: club(),
+            seq: Seq(1),
+            at: Timestamp(1),
+            by,
+            news: Arc::new(news),
+        };
         let mut effects = Vec::new();
         mailbox.hear(&what, None, at(1), &mut effects);
         let mut member = Self {
             mailbox,
-            stored: Stored::default(),
+            stored: CheckpointIndex::default(),
             disk: BTreeMap::new(),
             entries: Vec::new(),
             seq: 1,
@@ -92,24 +97,24 @@ impl Member {
     }
 
     fn checkpoint(&mut self, cools: bool) {
-        let changes = image::save(&mut self.mailbox, &mut self.stored, crate::level::NEWEST);
+        let changes = checkpoint::save(&mut self.mailbox, &mut self.stored, crate::level::NEWEST);
         self.disk.extend(changes.puts);
         changes.deletes.iter().for_each(|key| drop(self.disk.remove(key)));
         if cools {
-            let to = image::sealed_to(&self.mailbox);
-            image::evict(&mut self.mailbox, to);
+            let to = checkpoint::sealed_to(&self.mailbox);
+            checkpoint::evict(&mut self.mailbox, to);
         }
         let owner = self.mailbox.owner.clone();
-        let chunks = self.disk.iter().filter(|(key, _)| image::head_of(key).is_some());
+        let chunks = self.disk.iter().filter(|(key, _)| checkpoint::head_of(key).is_some());
         let chunks: Vec<Vec<u8>> = chunks.map(|(_, value)| value.clone()).collect();
-        let opening = Opening::new(owner, &chunks).unwrap();
+        let opening = Loader::new(owner, &chunks).unwrap();
         let values: Vec<Vec<u8>> =
             opening.keys().iter().map(|key| self.disk[key].clone()).collect();
         let (restored, stored) = opening.finish(&values).unwrap();
         restored.check();
         assert_eq!(
-            image::digest(&restored),
-            image::digest(&self.mailbox),
+            checkpoint::digest(&restored),
+            checkpoint::digest(&self.mailbox),
             "the checkpoint contains the whole mailbox"
         );
         (self.mailbox, self.stored) = (restored, stored);
@@ -118,10 +123,10 @@ impl Member {
     /// Reads a page of the log, from memory or disk.
     fn read(&self, after: u64, count: usize) -> Vec<Entry> {
         match self.mailbox.log().read(Number(after), count, usize::MAX) {
-            Found::Entries(entries) => entries,
-            Found::OnDisk(run) => {
-                let key = image::log_key(&self.mailbox.owner, run);
-                let run = image::entries(&self.disk[&key]).unwrap();
+            ReadResult::Entries(entries) => entries,
+            ReadResult::OnDisk(run) => {
+                let key = checkpoint::log_key(&self.mailbox.owner, run);
+                let run = checkpoint::entries(&self.disk[&key]).unwrap();
                 let after = Number(after).max(self.mailbox.log().low());
                 page(run.iter(), after, count, usize::MAX)
             }
@@ -366,7 +371,7 @@ impl Pair {
         let low = self.member.log.low();
         let kept = self.member.log.warm.iter().filter_map(|entry| entry.clone().after(low));
         for entry in kept {
-            if let What::Referred { seq, .. } = entry.what {
+            if let EntryKind::Referred { seq, .. } = entry.what {
                 let (gone, hours) = (self.group.log.low().0, self.hours);
                 assert!(
                     seq.0 > gone,
@@ -472,7 +477,7 @@ fn impossible_numbers_are_refused_or_limited() {
     // A reference with more messages than allowed, close to the largest sequence number.
     let mut member = Member::new();
     let last = Seq(u64::MAX - 1);
-    let what = What::Referred { group: club(), seq: last, count: u32::MAX };
+    let what = EntryKind::Referred { group: club(), seq: last, count: u32::MAX };
     member.mailbox.hear(&what, None, at(2), &mut Vec::new());
     member.mailbox.check();
     assert_eq!(member.mailbox.log.head(), Number(1 + u64::from(REFERENCES_MAX)));

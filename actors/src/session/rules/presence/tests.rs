@@ -303,7 +303,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 /// Simulated leader that loses every `lossy`-th request, with the client's side of a session.
-struct Play {
+struct LossyLeader {
     bench: Bench,
     now: u64,
     truth: [bool; 3],
@@ -314,7 +314,7 @@ struct Play {
     lossy: usize,
 }
 
-impl Play {
+impl LossyLeader {
     fn index(user: &UserId) -> usize {
         NAMES.iter().position(|name| *name == user.as_str()).unwrap()
     }
@@ -410,7 +410,7 @@ proptest! {
         steps in steps(),
         lossy in 2..6_usize,
     ) {
-        let mut play = Play {
+        let mut play = LossyLeader {
             bench: Bench::new(3),
             now: 0,
             truth: [false; 3],
@@ -431,7 +431,7 @@ proptest! {
             prop_assert!(play.leased.contains(&user));
             let truth = match play.bench.session.hides {
                 true => Presence::default(),
-                false => there(play.truth[Play::index(&user)], 1),
+                false => there(play.truth[LossyLeader::index(&user)], 1),
             };
             prop_assert_eq!(play.client.get(&user), Some(&truth));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::super::{For, Output, ShardLeader};
 use crate::ids::{NodeId, Number, Seq, UserId};
-use crate::mailbox::log::{Found, page};
+use crate::mailbox::log::{ReadResult, page};
 use crate::message::Entry;
 use crate::packet::{Fetch, Fetched};
 use crate::shard::replica::Replica;
@@ -44,7 +44,7 @@ impl ShardLeader {
         }
         let after = Number(fetch.first.0.saturating_sub(1));
         match replica.state().mailbox(&owner).map(|group| group.log().read(after, COUNT, BYTES)) {
-            Some(Found::OnDisk(run)) if serving.reading.len() < SERVING_MAX => {
+            Some(ReadResult::OnDisk(run)) if serving.reading.len() < SERVING_MAX => {
                 let request = (node, fetch);
                 if !serving.reading.values().any(|waiting| *waiting == request) {
                     serving.tickets += 1;
@@ -53,8 +53,8 @@ impl ShardLeader {
                     out.push(Output::LoadRun(owner, run, For::GroupMessages(ticket)));
                 }
             }
-            Some(Found::OnDisk(_)) => {}
-            Some(Found::Entries(entries)) => reply(replica, node, fetch, &entries, out),
+            Some(ReadResult::OnDisk(_)) => {}
+            Some(ReadResult::Entries(entries)) => reply(replica, node, fetch, &entries, out),
             None => reply(replica, node, fetch, &[], out),
         }
     }
