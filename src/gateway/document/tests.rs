@@ -51,14 +51,14 @@ fn every_op_is_described_and_there_is_no_other() {
 
 #[test]
 fn the_protocol_page_has_the_same_ops_and_events() {
-    let page = include_str!("../../../docs/protocol.md");
-    let missing: Vec<&str> = (OPS.iter().map(|op| op.name))
-        .chain(EVENTS.iter().map(|event| event.name))
-        .filter(|name| {
-            !page.contains(&format!("`{name}`")) && !page.contains(&format!("\"{name}\""))
-        })
+    let requests = include_str!("../../../docs/protocol/requests.md");
+    let events = include_str!("../../../docs/protocol/events.md");
+    let missing: Vec<&str> = (OPS.iter().map(|op| (op.name, requests)))
+        .chain(EVENTS.iter().map(|event| (event.name, events)))
+        .filter(|(name, page)| !page.contains(&format!("[`{name}`](")))
+        .map(|(name, _)| name)
         .collect();
-    assert!(missing.is_empty(), "docs/protocol.md lacks {missing:?}");
+    assert!(missing.is_empty(), "the lists in docs/protocol/ lack {missing:?}");
 }
 
 #[test]

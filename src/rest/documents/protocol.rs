@@ -1,4 +1,6 @@
-//! Protocol page: `docs/protocol.md` as HTML for browsers and as Markdown for text clients.
+//! Protocol page: the protocol's manual as HTML for browsers and as Markdown for text clients.
+
+mod source;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -9,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use pulldown_cmark::{CowStr, Event, Options, Parser, Tag, TagEnd, html};
 
 /// Text of the page, in Markdown.
-const SOURCE: &str = include_str!("../../../docs/protocol.md");
+static SOURCE: LazyLock<String> = LazyLock::new(source::markdown);
 /// HTML around the text.
 const TEMPLATE: &str = include_str!("protocol.html");
 /// Style sheet of the page, served as `/v1/docs/protocol.css`.
@@ -19,7 +21,7 @@ const POLICY: HeaderValue =
     HeaderValue::from_static("default-src 'none'; style-src 'self'; img-src data:");
 
 /// The page as HTML, rendered at first use.
-static PAGE: LazyLock<String> = LazyLock::new(|| TEMPLATE.replace("{content}", &render(SOURCE)));
+static PAGE: LazyLock<String> = LazyLock::new(|| TEMPLATE.replace("{content}", &render(&SOURCE)));
 
 /// Explains the WebSocket protocol: an HTML page, or Markdown for text clients.
 ///
@@ -42,8 +44,8 @@ static PAGE: LazyLock<String> = LazyLock::new(|| TEMPLATE.replace("{content}", &
 )]
 pub(super) async fn page(headers: HeaderMap) -> Response {
     let (kind, text) = match preferred(&headers) {
-        "text/markdown" => ("text/markdown; charset=utf-8", SOURCE),
-        "text/plain" => ("text/plain; charset=utf-8", SOURCE),
+        "text/markdown" => ("text/markdown; charset=utf-8", SOURCE.as_str()),
+        "text/plain" => ("text/plain; charset=utf-8", SOURCE.as_str()),
         _ => ("text/html; charset=utf-8", PAGE.as_str()),
     };
     let headers = [

@@ -187,7 +187,9 @@ async fn the_protocol_page_is_html_for_browsers_and_markdown_for_text_clients() 
         let request = Request::get("/v1/docs/protocol").header(header::ACCEPT, accept);
         stage.ask(request.body(Body::empty()).unwrap()).await
     };
-    let source = include_str!("../../../docs/protocol.md");
+    let source = String::from_utf8(get("text/markdown").await.bytes).unwrap();
+    assert!(source.starts_with("# WebSocket protocol\n"), "{source}");
+    assert!(source.contains("\n### `send`\n"), "{source}");
     let headings = source.lines().filter(|line| line.starts_with("## ")).count();
     for accept in ["text/html,application/xhtml+xml,*/*;q=0.8", "*/*", "image/png"] {
         let page = get(accept).await;
