@@ -14,7 +14,8 @@ use crate::cluster::rules::Class;
 use crate::facts::{self, Facts};
 use crate::ids::{BootId, Conversation, NodeId, Number, SessionId, ShardId, Timestamp, UserId};
 use crate::packet::{
-    Ask, Beat, Enclosed, Envelope, LeaderRequest, Packet, PresenceRequest, ShardHealth, Typing,
+    Beat, Envelope, EnvelopeKind, LeaderRequest, Packet, PresenceRequest, ShardHealth,
+    ShardRequest, Typing,
 };
 use crate::shard::worker::transfer;
 use crate::shard::{state, wire};
@@ -105,15 +106,17 @@ fn plain() -> Vec<Packet> {
     let mut packets = vec![Packet::Beat(beat), Packet::Facts(example_facts())];
     if let Ok(user) = UserId::parse("bob") {
         let session = SessionId { node: NodeId(2), boot: BootId(2), count: 1 };
-        let ask = Ask::Acknowledge { generation: 1, n: Number(5) };
+        let ask = ShardRequest::Acknowledge { generation: 1, n: Number(5) };
         packets.push(Packet::LeaderRequest(LeaderRequest {
             shard,
             user: user.clone(),
             session,
             ask,
         }));
-        let ask =
-            Ask::PresenceRequest(PresenceRequest::Watch { by: user.clone(), knows: Some(true) });
+        let ask = ShardRequest::PresenceRequest(PresenceRequest::Watch {
+            by: user.clone(),
+            knows: Some(true),
+        });
         packets.push(Packet::LeaderRequest(LeaderRequest {
             shard,
             user: user.clone(),
@@ -124,8 +127,8 @@ fn plain() -> Vec<Packet> {
         let typing = Typing { conv, from: user.clone(), on: true, to: vec![user.clone()] };
         packets.push(Packet::Typing(Box::new(typing)));
         let (delivered, read) = Default::default();
-        let what = Enclosed::Receipt { by: user.clone(), delivered, read };
-        let left = Envelope { to: user.clone(), what: Enclosed::Left { by: user.clone() } };
+        let what = EnvelopeKind::Receipt { by: user.clone(), delivered, read };
+        let left = Envelope { to: user.clone(), what: EnvelopeKind::Left { by: user.clone() } };
         let envelopes = vec![Envelope { to: user, what }, left];
         packets.push(Packet::Envelopes { from: shard, to: ShardId(4), first: 1, envelopes });
     }

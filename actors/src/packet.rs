@@ -14,11 +14,11 @@ mod push;
 mod questions;
 mod signal;
 
-pub use envelope::{Enclosed, Envelope};
-pub use group_messages::{Fetch, Fetched};
+pub use envelope::{Envelope, EnvelopeKind};
+pub use group_messages::{Fetch, FetchReply};
 pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{Presence, PresenceRequest, Typing};
-pub use profiles::{ProfileChanged, ProfilesWanted};
+pub use profiles::{ProfileChanged, ProfilesRequest};
 pub use push::Push;
 pub use questions::{Answer, Question};
 pub use signal::Signal;
@@ -78,9 +78,9 @@ pub enum Packet {
     /// messages.
     Fetch(Box<Fetch>),
     /// Answer to `Fetch`.
-    Fetched(Box<Fetched>),
+    Fetched(Box<FetchReply>),
     /// Request for the profile summaries of users whose shards this node leads.
-    ProfilesWanted(Box<ProfilesWanted>),
+    ProfilesWanted(Box<ProfilesRequest>),
     /// A cached profile summary is out of date, because a user has blocked or unblocked another.
     ProfileChanged(Box<ProfileChanged>),
     /// Settings and progress of a node: all of them on a new link, and later the changed ones.
@@ -95,7 +95,7 @@ impl Packet {
             Self::EnvelopesTaken { .. } => true,
             Self::Envelopes { envelopes, .. } => !envelopes.iter().any(Envelope::is_urgent),
             Self::LeaderRequest(request) => {
-                matches!(request.ask, Ask::Acknowledge { .. } | Ask::Alive)
+                matches!(request.ask, ShardRequest::Acknowledge { .. } | ShardRequest::Alive)
             }
             _ => false,
         }
@@ -112,12 +112,12 @@ pub struct LeaderRequest {
     /// Session that asks and receives the answer.
     pub session: SessionId,
     /// The request.
-    pub ask: Ask,
+    pub ask: ShardRequest,
 }
 
 /// Request of a session to a shard leader. "Own mailbox" is the mailbox of the session's user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ask {
+pub enum ShardRequest {
     /// Own mailbox: push all log entries from now on. Answered by `Attached`. Replaces any other
     /// session of the same device.
     Attach {
@@ -183,7 +183,7 @@ pub enum Ask {
     },
     /// Presence or typing request. See `PresenceRequest`.
     PresenceRequest(PresenceRequest),
-    /// Own mailbox: answer to `Tell::Settle`.
+    /// Own mailbox: answer to `ShardEvent::Settle`.
     Settled {
         /// Ticket of the question.
         ticket: u64,
@@ -224,12 +224,12 @@ pub struct ToSession {
     /// The session.
     pub session: SessionId,
     /// The answer or push.
-    pub tell: Tell,
+    pub tell: ShardEvent,
 }
 
 /// Answer or push of a shard leader to a session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Tell {
+pub enum ShardEvent {
     /// The session was attached, or permanently refused.
     Attached {
         /// Generation of the attachment.
@@ -287,9 +287,9 @@ pub enum Tell {
         /// Generation of the attachment.
         generation: u32,
         /// Reason.
-        why: Closed,
+        why: DetachReason,
     },
-    /// Answer to `Ask::Question`.
+    /// Answer to `ShardRequest::Question`.
     Answer {
         /// Id of the request.
         request: u32,
@@ -329,7 +329,7 @@ pub enum Tell {
     Changed(AccountPart),
     /// Tokens of the user were revoked. A session whose token is among them ends.
     Revoked(Box<Access>),
-    /// The user has asked for a list or page. The session answers with `Ask::Settled`, behind all its
+    /// The user has asked for a list or page. The session answers with `ShardRequest::Settled`, behind all its
     /// earlier requests.
     Settle {
         /// Ticket that the answer repeats.
@@ -341,7 +341,7 @@ pub enum Tell {
 
 /// Reason for which an attachment ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Closed {
+pub enum DetachReason {
     /// A newer socket of the same device has replaced this one.
     Replaced,
     /// The device was removed.

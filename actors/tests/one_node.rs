@@ -20,7 +20,7 @@ use actors::mailbox::rules::{LARGE_GROUP, Policy};
 use actors::map::Contact;
 use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Refusal, Send};
 use actors::node::{Health, Node, Options};
-use actors::packet::{Answer, Ask, LeaderRequest, Packet, Question, Start, Tell};
+use actors::packet::{Answer, LeaderRequest, Packet, Question, ShardEvent, ShardRequest, Start};
 use actors::router::Inbound;
 use actors::shard::leader::Quota;
 use actors::shard::replica::Pace;
@@ -110,7 +110,7 @@ impl<'a> Socket<'a> {
         let (sender, inbox) = inbox();
         let id = node.router().open_session(sender);
         let socket = Self { node, user: user(name), id, inbox };
-        socket.ask(Ask::Attach {
+        socket.ask(ShardRequest::Attach {
             generation: 1,
             device: DeviceId::parse("phone").unwrap(),
             start: Start::Device,
@@ -121,7 +121,7 @@ impl<'a> Socket<'a> {
         socket
     }
 
-    fn ask(&self, ask: Ask) {
+    fn ask(&self, ask: ShardRequest) {
         let to =
             LeaderRequest { shard: ShardId(0), user: self.user.clone(), session: self.id, ask };
         self.node.router().ask_leader(to).unwrap();
@@ -132,9 +132,9 @@ impl<'a> Socket<'a> {
         let mut all = Vec::new();
         loop {
             match self.told().await {
-                Tell::Attached { position, .. } => assert!(position.is_ok(), "{position:?}"),
-                Tell::Entries { entries, .. } => all.extend(entries),
-                Tell::CaughtUp { .. } => return all,
+                ShardEvent::Attached { position, .. } => assert!(position.is_ok(), "{position:?}"),
+                ShardEvent::Entries { entries, .. } => all.extend(entries),
+                ShardEvent::CaughtUp { .. } => return all,
                 other => panic!("unexpected event: {other:?}"),
             }
         }
@@ -142,17 +142,17 @@ impl<'a> Socket<'a> {
 
     async fn entry(&mut self) -> Entry {
         match self.told().await {
-            Tell::Entries { entries, .. } if entries.len() == 1 => entries[0].clone(),
+            ShardEvent::Entries { entries, .. } if entries.len() == 1 => entries[0].clone(),
             other => panic!("expected one entry, got {other:?}"),
         }
     }
 
-    async fn told(&mut self) -> Tell {
+    async fn told(&mut self) -> ShardEvent {
         loop {
             let inbound = tokio::time::timeout(PATIENCE, self.inbox.recv()).await;
             match *inbound.expect("an event arrives within the timeout").unwrap() {
                 // These events matter only to sessions that send messages.
-                Inbound::Tell(Tell::Used { .. } | Tell::OtherSessions { .. }) => {}
+                Inbound::Tell(ShardEvent::Used { .. } | ShardEvent::OtherSessions { .. }) => {}
                 Inbound::Tell(tell) => return tell,
                 Inbound::LeaderChanged(_)
                 | Inbound::Looked { .. }
@@ -209,7 +209,7 @@ async fn a_message_not_fetched_for_thirty_days_expires_and_its_sender_is_notifie
     // each jump of the clock she needs a new session, because the node ends a silent one.
     let mut alice = Socket::attach(&node, "alice");
     assert_eq!(alice.backlog().await, std::slice::from_ref(&sent));
-    alice.ask(Ask::Acknowledge { generation: 1, n: sent.n });
+    alice.ask(ShardRequest::Acknowledge { generation: 1, n: sent.n });
     loop {
         let devices = node.router().ask(&user("alice"), Question::Devices, PATIENCE).await;
         let Ok(Answer::Devices(devices)) = devices else { panic!("{devices:?}") };
@@ -232,8 +232,11 @@ async fn a_message_not_fetched_for_thirty_days_expires_and_its_sender_is_notifie
     let mut bob = Socket::attach(&node, "bob");
     assert_eq!(bob.backlog().await, [], "an expired message must not be delivered");
     let mut carol = Socket::attach(&node, "carol");
-    assert!(matches!(carol.told().await, Tell::Attached { .. }));
-    assert!(matches!(carol.told().await, Tell::Entries { .. }), "the message to carol expired");
+    assert!(matches!(carol.told().await, ShardEvent::Attached { .. }));
+    assert!(
+        matches!(carol.told().await, ShardEvent::Entries { .. }),
+        "the message to carol expired"
+    );
     node.stop().await;
 }
 

@@ -18,7 +18,8 @@ use actors::mailbox::rules::{Mailbox, Now, Policy};
 use actors::message::access::Grant;
 use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Position, Resumed, Send};
 use actors::packet::{
-    Answer, Ask, Enclosed, Envelope, LeaderRequest, Packet, Question, Start, StreamPosition, Tell,
+    Answer, Envelope, EnvelopeKind, LeaderRequest, Packet, Question, ShardEvent, ShardRequest,
+    Start, StreamPosition,
 };
 use actors::session::{Identity, Output, RequestRef, Session};
 use actors::shard::state::{Batch, Command, State};
@@ -180,19 +181,19 @@ fn session() -> Session {
         &mut out,
     );
     let position = Ok(position(0));
-    session.tell(Tell::Attached { generation: 1, position }, Duration::ZERO, &mut out);
+    session.tell(ShardEvent::Attached { generation: 1, position }, Duration::ZERO, &mut out);
     session
 }
 
 /// Answers the question about ids in use. A session asks it only with its first send.
-fn no_cids(out: &[Output]) -> Option<Tell> {
+fn no_cids(out: &[Output]) -> Option<ShardEvent> {
     out.iter().find_map(|output| match output {
         Output::LeaderRequest(LeaderRequest {
-            ask: Ask::Question { request, question: Question::Cids { uses, .. } },
+            ask: ShardRequest::Question { request, question: Question::Cids { uses, .. } },
             ..
         }) => {
             let answer = Answer::Cids { taken: vec![false; uses.len()], all: Some(Vec::new()) };
-            Some(Tell::Answer { request: *request, answer: Ok(answer) })
+            Some(ShardEvent::Answer { request: *request, answer: Ok(answer) })
         }
         _ => None,
     })
@@ -209,13 +210,14 @@ fn session_sends() -> Piece {
             session.tell(told, now, &mut out);
         }
         let position = out.drain(..).find_map(|output| match output {
-            Output::LeaderRequest(LeaderRequest { ask: Ask::Send { position, .. }, .. }) => {
-                Some(position)
-            }
+            Output::LeaderRequest(LeaderRequest {
+                ask: ShardRequest::Send { position, .. },
+                ..
+            }) => Some(position),
             _ => None,
         });
         let position = position.expect("a send goes to the shard leader");
-        let tell = Tell::Sent { to: to.clone(), position, result: Ok(accepted(number)) };
+        let tell = ShardEvent::Sent { to: to.clone(), position, result: Ok(accepted(number)) };
         session.tell(tell, now, &mut out);
         assert!(matches!(out.pop(), Some(Output::Sent { .. })));
         out.clear();
@@ -227,7 +229,7 @@ fn asks() -> Vec<Packet> {
         let user = bob(number);
         let shard = shard_of(&user, SHARDS);
         let position = StreamPosition { generation: 1, count: 17 };
-        let ask = Ask::Send { position, send: Box::new(letter(&user, number)) };
+        let ask = ShardRequest::Send { position, send: Box::new(letter(&user, number)) };
         Packet::LeaderRequest(LeaderRequest { shard, user, session: session_id(), ask })
     };
     (0..TOGETHER).map(ask).collect()
@@ -332,7 +334,7 @@ fn copies(templates: &[Send], first: u64) -> Vec<Envelope> {
     let copy = |(number, template): (u64, &Send)| {
         let Send { from, device, to, cid, content } = like(template, number);
         let (mid, seq) = (MessageId::new(at(number), 7), Seq(number / TOGETHER + 1));
-        let what = Enclosed::Sent { mid, conv: to, seq, at: at(number), cid, device, content };
+        let what = EnvelopeKind::Sent { mid, conv: to, seq, at: at(number), cid, device, content };
         Envelope { to: from, what }
     };
     (first..).zip(templates).map(copy).collect()
@@ -455,8 +457,11 @@ fn session_entries() -> Piece {
     piece("session: an entry and its ack", 1, move || {
         n += 1;
         let now = Duration::from_micros(n);
-        let tell =
-            Tell::Entries { generation: 1, entries: vec![numbered(&template, n)], head: Number(n) };
+        let tell = ShardEvent::Entries {
+            generation: 1,
+            entries: vec![numbered(&template, n)],
+            head: Number(n),
+        };
         session.tell(tell, now, &mut out);
         assert!(out.iter().any(|output| matches!(output, Output::Entries { .. })));
         out.clear();

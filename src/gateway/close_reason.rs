@@ -1,6 +1,6 @@
 //! Close reasons: close codes of the WebSocket, with texts for developers.
 
-use actors::packet::Closed;
+use actors::packet::DetachReason;
 
 use super::TokenRefused;
 use super::wire::{Format, Unparsable};
@@ -37,13 +37,13 @@ pub(super) enum CloseReason {
     TooManyConnections,
 }
 
-impl From<Closed> for CloseReason {
-    fn from(closed: Closed) -> Self {
+impl From<DetachReason> for CloseReason {
+    fn from(closed: DetachReason) -> Self {
         match closed {
-            Closed::DeviceRemoved => Self::DeviceRemoved,
-            Closed::Revoked => Self::Revoked,
-            Closed::Replaced => Self::Replaced,
-            Closed::Lost => Self::Unavailable,
+            DetachReason::DeviceRemoved => Self::DeviceRemoved,
+            DetachReason::Revoked => Self::Revoked,
+            DetachReason::Replaced => Self::Replaced,
+            DetachReason::Lost => Self::Unavailable,
         }
     }
 }

@@ -13,7 +13,7 @@ use actors::clock;
 use actors::ids::{BootId, DeviceId, NodeId, SessionId, Timestamp, UserId};
 use actors::message::Refusal;
 use actors::message::access::Grant;
-use actors::packet::{Ask, Closed, PresenceRequest, Tell};
+use actors::packet::{DetachReason, PresenceRequest, ShardEvent, ShardRequest};
 use actors::router::Inbound;
 use actors::session::{self, Session};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
@@ -62,7 +62,7 @@ async fn a_client_is_greeted_authenticated_and_caught_up() {
         client.0.close(None).await.unwrap();
         node.until(|node| node.env.registry.sockets() == 0).await;
     }
-    assert!(node.model.heard(|ask| matches!(ask, Ask::Detach { generation: 1 })));
+    assert!(node.model.heard(|ask| matches!(ask, ShardRequest::Detach { generation: 1 })));
 }
 
 #[tokio::test]
@@ -263,10 +263,10 @@ async fn typing_events_are_rate_limited() {
     assert_eq!(refused["code"], "rate_limited");
     assert!(refused["retry_after_ms"].as_u64().is_some_and(|ms| ms <= 1_000), "{refused}");
     let requests = node.model.heard.lock().unwrap();
-    let typing = |ask: &&Ask| matches!(ask, Ask::PresenceRequest(_));
+    let typing = |ask: &&ShardRequest| matches!(ask, ShardRequest::PresenceRequest(_));
     let to = UserId::parse("bob").unwrap();
     let expected = [true, false]
-        .map(|on| Ask::PresenceRequest(PresenceRequest::TypingTo { to: to.clone(), on }));
+        .map(|on| ShardRequest::PresenceRequest(PresenceRequest::TypingTo { to: to.clone(), on }));
     assert_eq!(requests.iter().filter(typing).cloned().collect::<Vec<_>>(), expected);
 }
 
@@ -391,9 +391,9 @@ async fn a_silent_client_is_closed() {
 #[tokio::test]
 async fn a_replaced_or_removed_device_is_closed() {
     let node = node(|_| ());
-    for (why, code) in [(Closed::Replaced, 4305), (Closed::DeviceRemoved, 4304)] {
+    for (why, code) in [(DetachReason::Replaced, 4305), (DetachReason::DeviceRemoved, 4304)] {
         let mut client = node.open().await;
-        node.model.tell_all(&Inbound::Tell(Tell::Closed { generation: 1, why }));
+        node.model.tell_all(&Inbound::Tell(ShardEvent::Closed { generation: 1, why }));
         assert_eq!(client.closed().await, code);
     }
 }
@@ -679,7 +679,7 @@ fn a_busy_session_still_checks_its_timeouts() {
     let due = connection.due(at(0));
     assert_eq!(due, TICK, "the shard leader has not answered yet");
     for ms in (10..200).step_by(10) {
-        let busy = Tell::Used { cid: 1 };
+        let busy = ShardEvent::Used { cid: 1 };
         connection.inbound(Inbound::Tell(busy), at(ms), &mut acts);
         assert_eq!(connection.due(at(ms)), due, "at {ms}");
     }

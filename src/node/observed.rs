@@ -20,7 +20,7 @@ use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::node as chat;
 use actors::packet::{Answer, Question, ShardHealth};
-use actors::router::{ProfilesFor, Router, UserPage};
+use actors::router::{ProfilePurpose, Router, UserPage};
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
 
@@ -419,7 +419,7 @@ impl rest::Backend for Router {
         &'a self,
         users: Vec<actors::ids::UserId>,
         by: &'a actors::ids::UserId,
-        what: ProfilesFor,
+        what: ProfilePurpose,
     ) -> Pending<'a, BTreeMap<actors::ids::UserId, ProfileSummary>> {
         Box::pin(self.profiles(users, by, what))
     }

@@ -13,7 +13,7 @@ use actors::message::Refusal;
 use actors::message::group::{Call, Info, MEMBERS_MAX, Posters, TEXT_BYTES_MAX, TITLE_BYTES_MAX};
 use actors::message::people::is_visible;
 use actors::packet::{Answer, Question};
-use actors::router::ProfilesFor;
+use actors::router::ProfilePurpose;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -135,7 +135,7 @@ pub(super) async fn info(
     let Info { title, icon, status, members, created_at } = *info;
     let count = members.len();
     let users = members.iter().map(|(user, _)| user.clone()).collect();
-    let mut profiles = rest.backend.profiles(users, &by, ProfilesFor::Members).await;
+    let mut profiles = rest.backend.profiles(users, &by, ProfilePurpose::Members).await;
     let member = |(user, admin): (UserId, bool)| {
         let name = profiles.remove(&user).and_then(|profile| profile.name);
         GroupMember { user: user.to_string(), role: role(admin), name }

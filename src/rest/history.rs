@@ -9,7 +9,7 @@ use actors::message::history::{ConversationSummary, HistoryFilter, LIMIT_MAX};
 use actors::message::people::ProfileSummary;
 use actors::message::{Entry, EntryKind, Refusal};
 use actors::packet::{Answer, Question};
-use actors::router::ProfilesFor;
+use actors::router::ProfilePurpose;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
@@ -236,7 +236,7 @@ pub(super) async fn conversations(
     };
     let others =
         conversations.iter().filter_map(|conversation| other(conversation).cloned()).collect();
-    let profiles = rest.backend.profiles(others, &user, ProfilesFor::Chats).await;
+    let profiles = rest.backend.profiles(others, &user, ProfilePurpose::Chats).await;
     let conversations =
         conversations.iter().map(|conversation| chat(conversation, &user, &profiles)).collect();
     let cursor = more.map(|Number(n)| n.to_string());

@@ -50,7 +50,7 @@ use actors::ids::{Conversation, MessageId, Timestamp, UserId};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Question};
-use actors::router::{ProfilesFor, UserPage};
+use actors::router::{ProfilePurpose, UserPage};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{MatchedPath, State};
@@ -129,7 +129,7 @@ pub trait Backend: Send + Sync {
         &'a self,
         users: Vec<UserId>,
         by: &'a UserId,
-        what: ProfilesFor,
+        what: ProfilePurpose,
     ) -> Pending<'a, BTreeMap<UserId, ProfileSummary>>;
 
     /// Erases a message for everyone, at the request of a user. Repeats and fails like `ask`.

@@ -13,7 +13,7 @@ use raft::eraftpb::Entry;
 use super::pair_file::{PairWriter, log_file, shard_file};
 use super::{ArchiveError, Saved};
 use crate::ids::ShardId;
-use crate::packet::backup::{LogEntry, Pinned};
+use crate::packet::backup::{LogEntry, PinnedCheckpoint};
 use crate::store::LogStart;
 
 /// Files of one shard in an unfinished backup.
@@ -32,7 +32,7 @@ impl ShardCopy {
     pub fn begin(
         dir: &Path,
         shard: ShardId,
-        pinned: Pinned,
+        pinned: PinnedCheckpoint,
         head: &[u8],
         mailboxes: usize,
     ) -> Result<Self, ArchiveError> {

@@ -6,7 +6,7 @@ use super::rules::{DEVICES_MAX, Device, Effect, Mailbox, Now, Peer};
 use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
 use crate::message::{EntryKind, Refusal};
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 impl Mailbox {
     /// Registers a device, starting at the oldest entry still kept. For a known device, updates
@@ -137,6 +137,6 @@ impl Mailbox {
 }
 
 fn receipt_to(to: &UserId, by: &UserId, peer: Peer) -> Effect {
-    let what = Enclosed::Receipt { by: by.clone(), delivered: peer.delivered, read: peer.read };
+    let what = EnvelopeKind::Receipt { by: by.clone(), delivered: peer.delivered, read: peer.read };
     Effect::Enclose(Envelope { to: to.clone(), what })
 }

@@ -6,7 +6,7 @@ use super::rules::{Device, Effect, Mailbox, Now, Policy};
 use super::time_index::{TimeMark, to_the_end_of};
 use crate::group::Group;
 use crate::ids::{Number, Timestamp};
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 impl Policy {
     fn history_of_references(self) -> Duration {
@@ -118,7 +118,8 @@ impl Mailbox {
         for row in self.ledger.between(self.delivered.max(self.log.low()), n) {
             let delivered = self.peers.get(&row.from).is_some_and(|p| row.seq <= p.delivered);
             if !delivered {
-                let what = Enclosed::Expired { by: self.owner.clone(), mid: row.mid, seq: row.seq };
+                let what =
+                    EnvelopeKind::Expired { by: self.owner.clone(), mid: row.mid, seq: row.seq };
                 effects.push(Effect::Enclose(Envelope { to: row.from.clone(), what }));
             }
         }

@@ -14,7 +14,7 @@ use crate::message::group::{Call, News};
 use crate::message::{
     Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal, Send,
 };
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 /// Membership of the owner in a group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -297,13 +297,13 @@ fn takes_in(news: &News, user: &UserId) -> bool {
 
 /// Creates the envelope that removes an erased user from a group.
 pub(super) fn left(group: &GroupId, by: &UserId) -> Effect {
-    let what = Enclosed::Left { by: by.clone() };
+    let what = EnvelopeKind::Left { by: by.clone() };
     Effect::Enclose(Envelope { to: UserId::of_group(group), what })
 }
 
 fn receipt(to: &GroupId, by: &UserId, had: Watermarks) -> Effect {
     let Watermarks { delivered, read } = had;
-    let what = Enclosed::Receipt { by: by.clone(), delivered, read };
+    let what = EnvelopeKind::Receipt { by: by.clone(), delivered, read };
     Effect::Enclose(Envelope { to: UserId::of_group(to), what })
 }
 
@@ -443,7 +443,7 @@ impl Mailbox {
             rows.map(|row| (row.from.clone(), row.seq)).collect()
         };
         for (to, Watermarks { delivered, read }) in held.to_tell(&posts) {
-            let what = Enclosed::Ticks { group: group.clone(), delivered, read };
+            let what = EnvelopeKind::Ticks { group: group.clone(), delivered, read };
             effects.push(Effect::Enclose(Envelope { to, what }));
         }
     }

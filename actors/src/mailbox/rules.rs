@@ -30,7 +30,7 @@ use crate::message::group::Call;
 use crate::message::people::AccountPart;
 use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send};
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 /// Maximum number of devices per user.
 pub const DEVICES_MAX: usize = 8;
@@ -302,7 +302,7 @@ impl Mailbox {
             content: Arc::clone(&send.content),
         };
         self.record(what, now, effects);
-        let copy = Enclosed::Sent {
+        let copy = EnvelopeKind::Sent {
             mid,
             conv: Conversation::User(self.owner.clone()),
             seq,
@@ -317,12 +317,12 @@ impl Mailbox {
 
     /// Applies an envelope from another mailbox. The shard delivers each envelope exactly once and
     /// in order.
-    pub fn receive(&mut self, enclosed: Enclosed, now: Now, effects: &mut Vec<Effect>) {
+    pub fn receive(&mut self, enclosed: EnvelopeKind, now: Now, effects: &mut Vec<Effect>) {
         if self.erased {
             return;
         }
         match enclosed {
-            Enclosed::Sent { mid, conv, seq, at, cid, device, content } => {
+            EnvelopeKind::Sent { mid, conv, seq, at, cid, device, content } => {
                 if let Conversation::User(user) = &conv {
                     let peer = self.peers.entry(user.clone()).or_default();
                     let before = peer.sent;
@@ -339,24 +339,24 @@ impl Mailbox {
                 );
                 self.cids.push(cid_use, self.log.newest_at(), now.policy.expiry);
             }
-            Enclosed::Receipt { by, delivered, read } if self.group.is_some() => {
+            EnvelopeKind::Receipt { by, delivered, read } if self.group.is_some() => {
                 self.got(&by, delivered, read, effects);
             }
-            Enclosed::Receipt { by, delivered, read } => {
+            EnvelopeKind::Receipt { by, delivered, read } => {
                 self.receipt(by, delivered, read, now, effects);
             }
-            Enclosed::Ticks { group, delivered, read } => {
+            EnvelopeKind::Ticks { group, delivered, read } => {
                 self.ticks(group, Watermarks { delivered, read }, now, effects);
             }
-            Enclosed::Spread { what, cid, .. } => self.hear(&what, cid.as_ref(), now, effects),
-            Enclosed::Left { by } => {
+            EnvelopeKind::Spread { what, cid, .. } => self.hear(&what, cid.as_ref(), now, effects),
+            EnvelopeKind::Left { by } => {
                 let _already_left = self.call(&by, &Call::Leave, 0, now, effects);
             }
-            Enclosed::Expired { by, mid, seq } => {
+            EnvelopeKind::Expired { by, mid, seq } => {
                 let conv = Conversation::User(by);
                 self.record(EntryKind::Expired { conv, mid, seq }, now, effects);
             }
-            Enclosed::Erased(message) => self.erase_copy(message, now, effects),
+            EnvelopeKind::Erased(message) => self.erase_copy(message, now, effects),
         }
     }
 

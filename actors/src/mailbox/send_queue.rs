@@ -19,7 +19,7 @@ use std::time::Duration;
 use super::change::{Change, Outcome};
 use crate::ids::{Conversation, DeviceId, MessageId, Number, Seq, SessionId, UserId};
 use crate::message::{Refusal, Send};
-use crate::packet::{StreamPosition, Tell};
+use crate::packet::{ShardEvent, StreamPosition};
 
 /// Maximum number of remembered streams. Above it, the least recently used quarter is forgotten.
 pub const STREAMS_MAX: usize = 1024;
@@ -104,7 +104,7 @@ pub enum Output {
         change: Change,
     },
     /// Send a message to a session.
-    Tell(SessionId, Tell),
+    Tell(SessionId, ShardEvent),
     /// Pass in `FlushDue` after this time.
     FlushIn(Duration),
     /// The queue is idle: the actor may be stopped, unless more inputs than `handled` were sent to
@@ -320,13 +320,13 @@ impl SendQueue {
         position: StreamPosition,
         result: Result<crate::message::Accepted, Refusal>,
     ) -> Output {
-        Output::Tell(session, Tell::Sent { to: self.owner.clone(), position, result })
+        Output::Tell(session, ShardEvent::Sent { to: self.owner.clone(), position, result })
     }
 
     fn broken(&self, session: SessionId, position: StreamPosition) -> Output {
         Output::Tell(
             session,
-            Tell::Broken { to: self.owner.clone(), generation: position.generation },
+            ShardEvent::Broken { to: self.owner.clone(), generation: position.generation },
         )
     }
 

@@ -14,7 +14,7 @@ use crate::ids::{ShardId, Timestamp, UserId};
 use crate::level::{NEWEST, OLDEST};
 use crate::message::{Accepted, Content, Entry, Extra, Position};
 use crate::message::{EntryKind, Refusal, Resume, Resumed, Send};
-use crate::packet::{Enclosed, Envelope, Start};
+use crate::packet::{Envelope, EnvelopeKind, Start};
 use crate::shard::state::{Batch, Command, State};
 
 mod account;
@@ -113,12 +113,12 @@ impl Bench {
 
 fn receipt(to: &str, delivered: u64, read: u64) -> Effect {
     let (delivered, read) = (Seq(delivered), Seq(read));
-    let what = Enclosed::Receipt { by: user("bob"), delivered, read };
+    let what = EnvelopeKind::Receipt { by: user("bob"), delivered, read };
     Effect::Enclose(Envelope { to: user(to), what })
 }
 
 fn expired(to: &str, mid: u128, seq: u64) -> Effect {
-    let what = Enclosed::Expired { by: user("bob"), mid: MessageId(mid), seq: Seq(seq) };
+    let what = EnvelopeKind::Expired { by: user("bob"), mid: MessageId(mid), seq: Seq(seq) };
     Effect::Enclose(Envelope { to: user(to), what })
 }
 
@@ -139,7 +139,7 @@ fn a_message_is_logged_and_copied_to_its_sender() {
     };
     let entry = Entry { n: Number(1), at, what };
     let conv = Conversation::User(user("bob"));
-    let what = Enclosed::Sent { mid, conv, seq, at, cid: send.cid, device, content };
+    let what = EnvelopeKind::Sent { mid, conv, seq, at, cid: send.cid, device, content };
     let copy = Envelope { to: from, what };
     assert_eq!(effects, [Effect::Logged(entry), Effect::Enclose(copy)]);
 }
@@ -198,7 +198,7 @@ fn a_receipt_without_a_change_is_not_logged() {
     let mut logged = Vec::new();
     for (delivered, read) in [(3, 1), (2, 1), (3, 1), (3, 3)] {
         let (delivered, read) = (Seq(delivered), Seq(read));
-        let receipt = Enclosed::Receipt { by: user("alice"), delivered, read };
+        let receipt = EnvelopeKind::Receipt { by: user("alice"), delivered, read };
         bench.mailbox.receive(receipt, bench.now(), &mut logged);
         bench.mailbox.check();
     }
@@ -536,17 +536,19 @@ impl World {
                 self.entries.push(entry);
             }
             Effect::Enclose(Envelope { to, what }) => match what {
-                Enclosed::Receipt { delivered, read, .. } => {
+                EnvelopeKind::Receipt { delivered, read, .. } => {
                     let before = self.receipts.insert(to, (delivered, read)).unwrap_or_default();
                     assert!(read <= delivered, "read messages are delivered");
                     assert!(before.0 <= delivered && before.1 <= read, "receipts never decrease");
                     assert!(before != (delivered, read), "each receipt has a change");
                 }
-                Enclosed::Expired { mid, .. } => {
+                EnvelopeKind::Expired { mid, .. } => {
                     assert!(self.expired.insert(mid), "a message expires once");
                     assert!(self.undelivered.contains(&mid), "only undelivered messages expire");
                 }
-                Enclosed::Sent { mid, .. } => assert!(self.undelivered.insert(mid), "copied once"),
+                EnvelopeKind::Sent { mid, .. } => {
+                    assert!(self.undelivered.insert(mid), "copied once")
+                }
                 other => panic!("this test has no groups and erases nothing: {other:?}"),
             },
             Effect::DeviceGone(device) => drop(self.cursors.remove(&device)),
@@ -660,7 +662,7 @@ impl World {
             Step::Append { from, cid, size } => self.append(from, cid, size),
             Step::Receive { delivered } => {
                 let (delivered, read) = (Seq(delivered), Seq(delivered / 2));
-                let what = Enclosed::Receipt { by: user("erin"), delivered, read };
+                let what = EnvelopeKind::Receipt { by: user("erin"), delivered, read };
                 self.both(|m, now, out| m.receive(what.clone(), now, out));
             }
             Step::Copy { cid, to } => {

@@ -30,7 +30,7 @@ pub enum Step {
     /// Reads the next keys and values of that checkpoint.
     Part {
         /// Checkpoint of the reply to `Begin`.
-        of: Pinned,
+        of: PinnedCheckpoint,
         /// Last key of the part before.
         after: Option<Bytes>,
     },
@@ -49,7 +49,7 @@ pub enum Step {
 
 /// Checkpoint that a leader keeps unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pinned {
+pub struct PinnedCheckpoint {
     /// Term of the leader. Replicas divide the same state into different keys.
     pub leadership: u64,
     /// Index of the last entry in the checkpoint. 0 if the shard has no checkpoint yet.
@@ -64,7 +64,7 @@ pub enum Reply {
     /// The checkpoint stays unchanged.
     Begun {
         /// The checkpoint.
-        pinned: Pinned,
+        pinned: PinnedCheckpoint,
         /// Head of the shard's state.
         head: Bytes,
         /// Number of mailboxes, also of groups.

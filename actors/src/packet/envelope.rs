@@ -15,12 +15,12 @@ pub struct Envelope {
     /// Owner of the receiving mailbox.
     pub to: UserId,
     /// Content of the envelope.
-    pub what: Enclosed,
+    pub what: EnvelopeKind,
 }
 
 /// Content of an envelope.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Enclosed {
+pub enum EnvelopeKind {
     /// The sender's own copy of an accepted message.
     Sent {
         /// Server id of the message.
@@ -89,14 +89,14 @@ pub enum Enclosed {
 impl Envelope {
     /// Whether clients wait for the envelope. This holds for group messages on their way to members.
     pub(crate) const fn is_urgent(&self) -> bool {
-        matches!(self.what, Enclosed::Spread { .. })
+        matches!(self.what, EnvelopeKind::Spread { .. })
     }
 
     /// Returns the number of envelopes that this one represents, at least 1.
     #[must_use]
     pub fn count(&self) -> u64 {
         match &self.what {
-            Enclosed::Spread { what: EntryKind::Referred { count, .. }, .. }
+            EnvelopeKind::Spread { what: EntryKind::Referred { count, .. }, .. }
                 if !is_planted(Mutant::CountsPostsOnce) =>
             {
                 u64::from(*count).max(1)
@@ -112,7 +112,7 @@ impl Envelope {
         if known >= self.count() {
             return None;
         }
-        if let Enclosed::Spread { what: EntryKind::Referred { seq, count, .. }, .. } =
+        if let EnvelopeKind::Spread { what: EntryKind::Referred { seq, count, .. }, .. } =
             &mut self.what
         {
             seq.0 = seq.0.saturating_add(known);
@@ -125,12 +125,12 @@ impl Envelope {
     /// messages of one group for the same members. Otherwise returns `next`.
     fn join(&mut self, next: Self) -> Option<Self> {
         if let (
-            Enclosed::Spread {
+            EnvelopeKind::Spread {
                 members,
                 what: EntryKind::Referred { group, seq, count },
                 cid: None,
             },
-            Enclosed::Spread {
+            EnvelopeKind::Spread {
                 members: others,
                 what: EntryKind::Referred { group: other, seq: follows, count: more },
                 cid: None,
@@ -165,7 +165,7 @@ impl Envelope {
     /// Returns the owners of the mailboxes that this envelope changes.
     pub fn owners(&self) -> impl Iterator<Item = &UserId> {
         let (one, many): (_, &[UserId]) = match &self.what {
-            Enclosed::Spread { members, .. } => (None, members),
+            EnvelopeKind::Spread { members, .. } => (None, members),
             _ => (Some(&self.to), &[]),
         };
         one.into_iter().chain(many)

@@ -22,7 +22,7 @@ pub struct Fetch {
 
 /// Answer of a replica to `Fetch`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fetched {
+pub struct FetchReply {
     /// Shard whose leader asked.
     pub to: ShardId,
     /// Id of the request.

@@ -6,10 +6,10 @@ use crate::ids::{SessionId, UserId};
 
 /// Request for the profile summaries of users whose shards the receiving node leads.
 ///
-/// Answered by `Tell::Profiles`, in several parts. The answer leaves out users whose shards have
+/// Answered by `ShardEvent::Profiles`, in several parts. The answer leaves out users whose shards have
 /// another leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProfilesWanted {
+pub struct ProfilesRequest {
     /// Session that receives the answer.
     pub session: SessionId,
     /// User who will see the profile summaries.

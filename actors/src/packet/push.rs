@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Packet, Tell, ToSession};
+use super::{Packet, ShardEvent, ToSession};
 use crate::ids::{Number, SessionId};
 use crate::message::Entry;
 
@@ -31,7 +31,8 @@ impl Push {
     /// Adds a session to the last packet for its node, if that packet carries the same entries.
     /// Otherwise returns `new`.
     pub fn join(last: &mut Packet, new: ToSession) -> Option<ToSession> {
-        let ToSession { session, tell: Tell::Entries { generation, entries, head } } = &new else {
+        let ToSession { session, tell: ShardEvent::Entries { generation, entries, head } } = &new
+        else {
             return Some(new);
         };
         let Some(first) = entries.first() else { return Some(new) };
@@ -42,7 +43,7 @@ impl Push {
             }
             Packet::Session(ToSession {
                 session,
-                tell: Tell::Entries { generation, entries: one, head },
+                tell: ShardEvent::Entries { generation, entries: one, head },
             }) if same(one, entries) => {
                 let first = one.first().map_or(first.n, |entry| entry.n);
                 let before = To { session: *session, generation: *generation, first, head: *head };
@@ -60,7 +61,7 @@ impl Push {
         to.into_iter().map(move |To { session, generation, first, head }| {
             let numbered = (first.0..).map(Number).zip(&entries);
             let entries = numbered.map(|(n, entry)| Entry { n, ..entry.clone() }).collect();
-            ToSession { session, tell: Tell::Entries { generation, entries, head } }
+            ToSession { session, tell: ShardEvent::Entries { generation, entries, head } }
         })
     }
 }
@@ -99,7 +100,7 @@ mod tests {
         let entry =
             |(n, what): (Number, &EntryKind)| Entry { n, at: Timestamp(7), what: what.clone() };
         let entries = numbered.map(entry).collect();
-        let tell = Tell::Entries { generation: 3, entries, head: Number(first + 10) };
+        let tell = ShardEvent::Entries { generation: 3, entries, head: Number(first + 10) };
         ToSession { session, tell }
     }
 

@@ -10,7 +10,7 @@ use crate::clock;
 use crate::ids::{SessionId, ShardId, UserId};
 use crate::inbox::inbox;
 use crate::message::{Accepted, CidUse, Refusal, Send};
-use crate::packet::{Answer, Ask, LeaderRequest, Question, StreamPosition, Tell};
+use crate::packet::{Answer, LeaderRequest, Question, ShardEvent, ShardRequest, StreamPosition};
 
 /// Time before an unanswered request is repeated. Every request is safe to repeat.
 const REPEAT_AFTER: Duration = Duration::from_millis(400);
@@ -56,9 +56,9 @@ impl Router {
         question: Question,
         within: Duration,
     ) -> Result<Answer, Refusal> {
-        let ask = Ask::Question { request: 1, question };
+        let ask = ShardRequest::Question { request: 1, question };
         let answered = |tell| match tell {
-            Tell::Answer { answer, .. } => Some(answer),
+            ShardEvent::Answer { answer, .. } => Some(answer),
             _ => None,
         };
         self.repeat(to, ask, within, answered).await
@@ -80,9 +80,9 @@ impl Router {
             return Err(Refusal::Conflict);
         }
         let (to, position) = (send.to.owner(), StreamPosition { generation: 0, count: 0 });
-        let ask = Ask::Send { position, send: Box::new(send) };
+        let ask = ShardRequest::Send { position, send: Box::new(send) };
         let answered = |tell| match tell {
-            Tell::Sent { result, .. } => Some(result),
+            ShardEvent::Sent { result, .. } => Some(result),
             _ => None,
         };
         let left = deadline.saturating_duration_since(clock::monotonic());
@@ -149,9 +149,9 @@ impl Router {
     async fn repeat<T>(
         &self,
         (shard, user): (ShardId, &UserId),
-        ask: Ask,
+        ask: ShardRequest,
         within: Duration,
-        answered: impl Fn(Tell) -> Option<Result<T, Refusal>>,
+        answered: impl Fn(ShardEvent) -> Option<Result<T, Refusal>>,
     ) -> Result<T, Refusal> {
         let (inbox, mut arrivals) = inbox();
         let session = Registered(self, self.open_session(inbox));
@@ -166,7 +166,7 @@ impl Router {
                 // The channel is closed, so no answer can arrive.
                 let Some(inbound) = inbound else { return Err(Refusal::Unavailable) };
                 let answer = match *inbound {
-                    Inbound::Tell(Tell::NotLeader { .. }) => {
+                    Inbound::Tell(ShardEvent::NotLeader { .. }) => {
                         next = next.min(clock::monotonic() + NO_LEADER_WAIT);
                         None
                     }

@@ -10,7 +10,7 @@ use crate::clock;
 use crate::ids::{Conversation, MessageId, NodeId, SessionId, UserId};
 use crate::message::history::HistoryFilter;
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, Ask, LeaderRequest, Question, Tell, ToSession};
+use crate::packet::{Answer, LeaderRequest, Question, ShardEvent, ShardRequest, ToSession};
 
 /// Maximum wait for the erasure of the user's own copy.
 const COPY_ERASED_WITHIN: Duration = Duration::from_secs(3);
@@ -84,20 +84,22 @@ impl Router {
 
     /// Removes the content of messages whose time is over from a packet for a session. So no client
     /// gets them, even if their text is still stored.
-    pub(super) fn without_ended(&self, mut tell: Tell) -> Tell {
+    pub(super) fn without_ended(&self, mut tell: ShardEvent) -> ShardEvent {
         let hide = |entry: &mut Entry| {
             if entry.ends().is_some() {
                 entry.end_by(self.agreed());
             }
         };
         match &mut tell {
-            Tell::Entries { entries, .. }
-            | Tell::Pulled { entries, .. }
-            | Tell::Answer {
+            ShardEvent::Entries { entries, .. }
+            | ShardEvent::Pulled { entries, .. }
+            | ShardEvent::Answer {
                 answer: Ok(Answer::History { entries, .. } | Answer::Searched { entries, .. }),
                 ..
             } => entries.iter_mut().for_each(hide),
-            Tell::Answer { answer: Ok(Answer::Conversations { conversations, .. }), .. } => {
+            ShardEvent::Answer {
+                answer: Ok(Answer::Conversations { conversations, .. }), ..
+            } => {
                 conversations.iter_mut().filter_map(|one| one.last.as_mut()).for_each(hide);
             }
             _ => {}
@@ -108,11 +110,11 @@ impl Router {
     /// Refuses a request that the leader's program does not know. Returns whether it did.
     pub(super) fn refuse_too_new(&self, leader: NodeId, asked: &LeaderRequest) -> bool {
         let (level, tell) = match &asked.ask {
-            Ask::Send { position, send } if send.content.needs_level_2() => {
+            ShardRequest::Send { position, send } if send.content.needs_level_2() => {
                 let (to, position) = (asked.user.clone(), *position);
-                (2, Tell::Sent { to, position, result: Err(Refusal::Upgrading) })
+                (2, ShardEvent::Sent { to, position, result: Err(Refusal::Upgrading) })
             }
-            Ask::Question { request, question } => {
+            ShardRequest::Question { request, question } => {
                 let level = match question {
                     Question::EraseMessage { .. }
                     | Question::Subscribe { .. }
@@ -122,7 +124,7 @@ impl Router {
                     Question::Keys(call) => call.level(),
                     _ => return false,
                 };
-                (level, Tell::Answer { request: *request, answer: Err(Refusal::Upgrading) })
+                (level, ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) })
             }
             _ => return false,
         };

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use crate::ids::{ShardId, UserId};
 use crate::message::Refusal;
-use crate::packet::Tell;
+use crate::packet::ShardEvent;
 
 /// Event for a client session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Inbound {
     /// Answer or push of a shard leader.
-    Tell(Tell),
+    Tell(ShardEvent),
     /// A watched shard has another leader, or its leader is reachable again.
     LeaderChanged(ShardId),
     /// Result of a check whether users exist.

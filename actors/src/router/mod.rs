@@ -27,7 +27,7 @@ pub use admission::Introduction;
 pub use heartbeats::Peer;
 pub use inbound::Inbound;
 pub use listing::UserPage;
-pub use profile_cache::ProfilesFor;
+pub use profile_cache::ProfilePurpose;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};

@@ -22,7 +22,7 @@ use crate::cluster::Class;
 use crate::ids::{NodeId, SessionId, UserId};
 use crate::inbox::inbox;
 use crate::message::people::{Audience, ProfileSummary, VisibleProfile};
-use crate::packet::{Packet, ProfileChanged, ProfilesWanted, Tell};
+use crate::packet::{Packet, ProfileChanged, ProfilesRequest, ShardEvent};
 
 /// Maximum time that a list waits for its summaries.
 const PATIENCE: Duration = Duration::from_millis(250);
@@ -39,7 +39,7 @@ const CHANGES_MAX: usize = 4_096;
 
 /// Purpose of profile summaries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProfilesFor {
+pub enum ProfilePurpose {
     /// List of conversations: names and pictures, as the reader may see them.
     Chats,
     /// Members of a group: names only.
@@ -193,7 +193,7 @@ impl Router {
         &self,
         users: Vec<UserId>,
         by: &UserId,
-        what: ProfilesFor,
+        what: ProfilePurpose,
     ) -> BTreeMap<UserId, ProfileSummary> {
         let asked = clock::monotonic();
         let (mut profiles, mut missing) = self.0.profile_cache.find(users, by, asked);
@@ -203,7 +203,7 @@ impl Router {
             profiles.extend(answers.into_iter().map(|(user, shown)| (user, shown.profile)));
             self.0.profile_cache.remove_changed(&mut profiles, by, asked);
         }
-        if what == ProfilesFor::Members {
+        if what == ProfilePurpose::Members {
             profiles.values_mut().for_each(|profile| profile.avatar = None);
         }
         profiles
@@ -225,7 +225,7 @@ impl Router {
             while let Ok(inbound) = timeout_at(again.into(), arrivals.recv()).await {
                 // The channel is closed, so no answer can arrive.
                 let Some(inbound) = inbound else { return answers };
-                let Inbound::Tell(Tell::Profiles(profiles)) = *inbound else { continue };
+                let Inbound::Tell(ShardEvent::Profiles(profiles)) = *inbound else { continue };
                 answers.extend(profiles.into_iter().filter(|(user, _)| missing.remove(user)));
                 if missing.is_empty() {
                     return answers;
@@ -245,7 +245,7 @@ impl Router {
             }
         }
         for (node, users) in there {
-            let wanted = ProfilesWanted { session, by: by.clone(), users };
+            let wanted = ProfilesRequest { session, by: by.clone(), users };
             if node != self.me() {
                 let _repeated_later =
                     self.send(node, Class::Normal, &[Packet::ProfilesWanted(wanted.into())]);
@@ -258,8 +258,8 @@ impl Router {
     }
 
     /// Splits a request by shard worker. `None` stands for a worker without users of the request.
-    pub(super) fn by_worker(&self, wanted: ProfilesWanted) -> Vec<Option<Packet>> {
-        let ProfilesWanted { session, by, users } = wanted;
+    pub(super) fn by_worker(&self, wanted: ProfilesRequest) -> Vec<Option<Packet>> {
+        let ProfilesRequest { session, by, users } = wanted;
         let mut workers: Vec<Vec<UserId>> = self.workers().iter().map(|_| Vec::new()).collect();
         let count = workers.len().max(1);
         for user in users {
@@ -268,7 +268,7 @@ impl Router {
             }
         }
         let wanted = |users: Vec<UserId>| {
-            let wanted = ProfilesWanted { session, by: by.clone(), users };
+            let wanted = ProfilesRequest { session, by: by.clone(), users };
             (!wanted.users.is_empty()).then(|| Packet::ProfilesWanted(wanted.into()))
         };
         workers.into_iter().map(wanted).collect()
@@ -283,7 +283,7 @@ impl Router {
     pub fn name(&self, session: SessionId, request: u32, users: Vec<UserId>, by: UserId) {
         let router = self.clone();
         tokio::spawn(async move {
-            let profiles = router.profiles(users, &by, ProfilesFor::Members).await;
+            let profiles = router.profiles(users, &by, ProfilePurpose::Members).await;
             let names =
                 profiles.into_iter().filter_map(|(user, profile)| Some((user, profile.name?)));
             router.put(session.count, Inbound::Named { request, names: names.collect() });

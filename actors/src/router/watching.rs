@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Inbound, Router, read, write};
 use crate::ids::{NodeId, SessionId, ShardId, millis};
-use crate::packet::Tell;
+use crate::packet::ShardEvent;
 
 /// Age up to which a leader change is reported to a session that begins to watch after it. The
 /// change may have lost requests that the session sent before.
@@ -73,8 +73,8 @@ impl Router {
     ///
     /// Sessions repeat their subscriptions after each leader change. A late report of the previous
     /// leader would replace the answer of the new one, and nothing would correct it.
-    pub(super) fn is_outdated(&self, from: NodeId, tell: &Tell) -> bool {
-        let Tell::Presence(user, _) = tell else { return false };
+    pub(super) fn is_outdated(&self, from: NodeId, tell: &ShardEvent) -> bool {
+        let ShardEvent::Presence(user, _) = tell else { return false };
         self.leader(self.shard_of(user)).is_some_and(|(_, leader)| leader != from)
     }
 }
@@ -130,7 +130,7 @@ mod tests {
         let shard = router.shard_of(&user);
         let mut arrives = |from, online| {
             let presence = Presence { online, last_seen: None };
-            let tell = Tell::Presence(user.clone(), Ok(presence));
+            let tell = ShardEvent::Presence(user.clone(), Ok(presence));
             router.tell(from, ToSession { session, tell });
             inbox.next().is_some()
         };

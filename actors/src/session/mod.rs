@@ -25,7 +25,7 @@ pub use rules::{Identity, Session};
 use crate::ids::{Conversation, Number, ShardId, UserId};
 use crate::message::people::AccountPart;
 use crate::message::{Accepted, Entry, Position, Refusal};
-use crate::packet::{Answer, Closed, LeaderRequest, Presence, Signal};
+use crate::packet::{Answer, DetachReason, LeaderRequest, Presence, Signal};
 
 /// Client request, identified by a number from the gateway: unique within the session and below 2³¹
 /// (see `cids`).
@@ -151,7 +151,7 @@ pub enum Output {
     /// A user sends a signal.
     Signal(Box<Signal>),
     /// The attachment has ended permanently: close the socket.
-    Close(Closed),
+    Close(DetachReason),
 }
 
 /// The client requested more presence subscriptions than one session may have.

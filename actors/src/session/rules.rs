@@ -16,7 +16,7 @@ use super::{AckedTooFar, Limits, Output, RequestRef};
 use crate::ids::{DeviceId, Epoch, Number, SessionId, ShardId, Timestamp, UserId, shard_of};
 use crate::message::access::{Grant, LoginId};
 use crate::message::{Entry, EntryKind, Position, Resume, Resumed, Send};
-use crate::packet::{Ask, LeaderRequest, Start, Tell};
+use crate::packet::{LeaderRequest, ShardEvent, ShardRequest, Start};
 
 /// State of one client connection, kept by its gateway.
 #[derive(Debug)]
@@ -224,7 +224,7 @@ impl Session {
         let due = self.alive.is_none_or(|told| now.saturating_sub(told) >= self.limits.alive);
         if due && self.stage == Stage::Attached {
             self.alive = Some(now);
-            self.ask(Ask::Alive, out);
+            self.ask(ShardRequest::Alive, out);
             // Repeats the last acknowledgement, in case it was lost.
             self.acknowledge(out);
         }
@@ -238,56 +238,60 @@ impl Session {
     }
 
     /// Handles a reply or event from a shard's leader.
-    pub fn tell(&mut self, tell: Tell, now: Duration, out: &mut Vec<Output>) {
+    pub fn tell(&mut self, tell: ShardEvent, now: Duration, out: &mut Vec<Output>) {
         match tell {
-            Tell::Attached { generation, position } => {
+            ShardEvent::Attached { generation, position } => {
                 self.attached(generation, position, now, out)
             }
-            Tell::Entries { generation, entries, head } => {
+            ShardEvent::Entries { generation, entries, head } => {
                 self.entries(generation, entries, head, now, out)
             }
-            Tell::CaughtUp { generation, head } => self.all_pushed(generation, head, out),
-            Tell::Pulled { generation, entries } => self.pulled(generation, entries, now, out),
-            Tell::Sent { to, position, result } => {
+            ShardEvent::CaughtUp { generation, head } => self.all_pushed(generation, head, out),
+            ShardEvent::Pulled { generation, entries } => {
+                self.pulled(generation, entries, now, out)
+            }
+            ShardEvent::Sent { to, position, result } => {
                 self.with_streams(now, |streams, context| {
                     streams.answered(context, &to, position, result, out);
                 });
             }
-            Tell::Broken { to, generation } => {
+            ShardEvent::Broken { to, generation } => {
                 self.with_streams(now, |streams, context| {
                     streams.broken(context, &to, generation, out)
                 });
             }
-            Tell::NotLeader { shard } => self.not_leader(shard, now, out),
-            Tell::Closed { generation, why } => self.closed(generation, why, now, out),
-            Tell::Answer { request, answer } if cids::is_own(request) => {
+            ShardEvent::NotLeader { shard } => self.not_leader(shard, now, out),
+            ShardEvent::Closed { generation, why } => self.closed(generation, why, now, out),
+            ShardEvent::Answer { request, answer } if cids::is_own(request) => {
                 self.cids_told(request, answer, now, out);
             }
-            Tell::Answer { request, answer } => self.answered(RequestRef(request), answer, out),
-            Tell::OtherSessions { generation, others } => {
+            ShardEvent::Answer { request, answer } => {
+                self.answered(RequestRef(request), answer, out)
+            }
+            ShardEvent::OtherSessions { generation, others } => {
                 self.others = others && generation == self.generation
             }
-            Tell::Used { cid } => {
+            ShardEvent::Used { cid } => {
                 if let Some(streams) = &mut self.streams {
                     streams.cids().learn(cid);
                 }
             }
-            Tell::Presence(user, told) => self.presence_reported(user, told, now, out),
-            Tell::Typing { conv, from, on } => out.push(Output::Typing { conv, from, on }),
+            ShardEvent::Presence(user, told) => self.presence_reported(user, told, now, out),
+            ShardEvent::Typing { conv, from, on } => out.push(Output::Typing { conv, from, on }),
             // A client that is logging in gets the reply first.
-            Tell::Signal(_) if self.epoch.is_none() => {}
-            Tell::Signal(signal) => out.push(Output::Signal(signal)),
-            Tell::Revoked(access) => self.revoked(&access, out),
+            ShardEvent::Signal(_) if self.epoch.is_none() => {}
+            ShardEvent::Signal(signal) => out.push(Output::Signal(signal)),
+            ShardEvent::Revoked(access) => self.revoked(&access, out),
             // A client that is logging in gets the reply first, and has no copy of its account yet.
-            Tell::Changed(_) if self.epoch.is_none() => {}
-            Tell::Changed(part) => out.push(Output::Changed(part)),
-            Tell::Hides(hides) => self.hide(hides, now, out),
-            Tell::Settle { ticket } => {
+            ShardEvent::Changed(_) if self.epoch.is_none() => {}
+            ShardEvent::Changed(part) => out.push(Output::Changed(part)),
+            ShardEvent::Hides(hides) => self.hide(hides, now, out),
+            ShardEvent::Settle { ticket } => {
                 let streams = self.streams.as_deref();
                 let copies = streams.map(Streams::accepted).unwrap_or_default();
-                self.ask(Ask::Settled { ticket, copies }, out);
+                self.ask(ShardRequest::Settled { ticket, copies }, out);
             }
-            Tell::Profiles(_) => {} // sessions never request profiles
+            ShardEvent::Profiles(_) => {} // sessions never request profiles
         }
         self.ask_cids(now, out);
     }
@@ -344,7 +348,7 @@ impl Session {
     pub fn close(&mut self, out: &mut Vec<Output>) {
         self.unwatch_all(out);
         if self.generation > 0 {
-            self.ask(Ask::Detach { generation: self.generation }, out);
+            self.ask(ShardRequest::Detach { generation: self.generation }, out);
             out.push(Output::Unwatch(self.own_shard));
         }
         if let Some(streams) = &self.streams {
@@ -424,11 +428,11 @@ impl Session {
 
     fn acknowledge(&self, out: &mut Vec<Output>) {
         if self.stage == Stage::Attached && self.acked > Number(0) {
-            self.ask(Ask::Acknowledge { generation: self.generation, n: self.acked }, out);
+            self.ask(ShardRequest::Acknowledge { generation: self.generation, n: self.acked }, out);
         }
     }
 
-    fn ask(&self, ask: Ask, out: &mut Vec<Output>) {
+    fn ask(&self, ask: ShardRequest, out: &mut Vec<Output>) {
         if let Some(Identity { user, .. }) = &self.identity {
             let (shard, user, session) = (self.own_shard, user.clone(), self.id);
             out.push(Output::LeaderRequest(LeaderRequest { shard, user, session, ask }));

@@ -9,7 +9,7 @@ use super::{Limits, Output, RequestRef};
 use crate::ids::{Cid, SessionId, ShardId, UserId, shard_of};
 use crate::message::{Accepted, CidUse, Refusal, Send};
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::{Ask, LeaderRequest, StreamPosition};
+use crate::packet::{LeaderRequest, ShardRequest, StreamPosition};
 
 /// Context of one call: the session, its settings and the time.
 #[derive(Debug, Clone, Copy)]
@@ -467,6 +467,6 @@ fn reopen(
 }
 
 fn forward(session: SessionId, to: &UserId, shard: ShardId, pending: &PendingSend) -> Output {
-    let ask = Ask::Send { position: pending.position, send: pending.send.clone() };
+    let ask = ShardRequest::Send { position: pending.position, send: pending.send.clone() };
     Output::LeaderRequest(LeaderRequest { shard, user: to.clone(), session, ask })
 }

@@ -15,7 +15,9 @@ use crate::message::people::AccountPart;
 use crate::message::{
     Accepted, CidUse, Content, Entry, EntryKind, Extra, Position, Refusal, Resume, Resumed, Send,
 };
-use crate::packet::{Answer, Ask, Closed, LeaderRequest, Question, Start, StreamPosition, Tell};
+use crate::packet::{
+    Answer, DetachReason, LeaderRequest, Question, ShardEvent, ShardRequest, Start, StreamPosition,
+};
 
 const SHARDS: u16 = 4;
 const EPOCH: Epoch = Epoch(7);
@@ -83,7 +85,7 @@ fn attached() -> Session {
     let mut out = Vec::new();
     session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
     let position = Ok(position(10, 20));
-    session.tell(Tell::Attached { generation: 1, position }, at(1), &mut out);
+    session.tell(ShardEvent::Attached { generation: 1, position }, at(1), &mut out);
     assert!(matches!(out.last(), Some(Output::Attached(_))));
     session
 }
@@ -94,7 +96,11 @@ fn ready() -> Session {
     let mut session = fresh();
     let mut out = Vec::new();
     session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
-    session.tell(Tell::Attached { generation: 1, position: Ok(position(10, 10)) }, at(0), &mut out);
+    session.tell(
+        ShardEvent::Attached { generation: 1, position: Ok(position(10, 10)) },
+        at(0),
+        &mut out,
+    );
     out.clear();
     session.send(RequestRef(0), message("bob", "c0", "hi"), at(0), &mut out);
     let (request, uses, true) = asked(&out).remove(0) else {
@@ -109,7 +115,7 @@ fn ready() -> Session {
 fn asked(out: &[Output]) -> Vec<(u32, Vec<CidUse>, bool)> {
     let question = |output: &Output| match output {
         Output::LeaderRequest(LeaderRequest {
-            ask: Ask::Question { request, question: Question::Cids { uses, all } },
+            ask: ShardRequest::Question { request, question: Question::Cids { uses, all } },
             ..
         }) => Some((*request, uses.clone(), *all)),
         _ => None,
@@ -117,9 +123,9 @@ fn asked(out: &[Output]) -> Vec<(u32, Vec<CidUse>, bool)> {
     out.iter().filter_map(question).collect()
 }
 
-fn cids_told(request: u32, taken: &[bool], all: Option<&[u32]>) -> Tell {
+fn cids_told(request: u32, taken: &[bool], all: Option<&[u32]>) -> ShardEvent {
     let answer = Answer::Cids { taken: taken.to_vec(), all: all.map(<[u32]>::to_vec) };
-    Tell::Answer { request, answer: Ok(answer) }
+    ShardEvent::Answer { request, answer: Ok(answer) }
 }
 
 fn refused(out: &[Output]) -> Vec<(u32, Refusal)> {
@@ -139,9 +145,10 @@ fn did(act: impl FnOnce(&mut Vec<Output>)) -> Vec<Output> {
 fn positions(out: &[Output]) -> Vec<(u32, u32, &str)> {
     out.iter()
         .filter_map(|output| match output {
-            Output::LeaderRequest(LeaderRequest { ask: Ask::Send { position, send }, .. }) => {
-                Some((position.generation, position.count, send.cid.as_str()))
-            }
+            Output::LeaderRequest(LeaderRequest {
+                ask: ShardRequest::Send { position, send },
+                ..
+            }) => Some((position.generation, position.count, send.cid.as_str())),
             _ => None,
         })
         .collect()
@@ -151,7 +158,7 @@ fn starts(out: &[Output]) -> Vec<(u32, Start)> {
     out.iter()
         .filter_map(|output| match output {
             Output::LeaderRequest(LeaderRequest {
-                ask: Ask::Attach { generation, start, .. },
+                ask: ShardRequest::Attach { generation, start, .. },
                 ..
             }) => Some((*generation, *start)),
             _ => None,
@@ -168,8 +175,8 @@ fn numbers(out: &[Output]) -> Vec<u64> {
         .collect()
 }
 
-fn sent(to: &str, generation: u32, count: u32, seq: u64) -> Tell {
-    Tell::Sent {
+fn sent(to: &str, generation: u32, count: u32, seq: u64) -> ShardEvent {
+    ShardEvent::Sent {
         to: user(to),
         position: StreamPosition { generation, count },
         result: Ok(accepted(seq)),
@@ -182,12 +189,12 @@ fn a_shard_that_stays_without_a_leader_ends_the_session() {
     let (mut out, own_shard) = (Vec::new(), shard_of(&user("alice"), SHARDS));
     let limits = Limits::default();
     let since = limits.answer + at(1);
-    session.tell(Tell::NotLeader { shard: own_shard }, since, &mut out);
+    session.tell(ShardEvent::NotLeader { shard: own_shard }, since, &mut out);
     for ms in (0..=limits.leader_wait.as_millis()).step_by(100) {
         assert!(!out.contains(&Output::Unavailable), "after {ms} ms");
         let now = since + at(u64::try_from(ms).unwrap());
         session.tick(now, &mut out);
-        session.tell(Tell::NotLeader { shard: own_shard }, now, &mut out);
+        session.tell(ShardEvent::NotLeader { shard: own_shard }, now, &mut out);
     }
     assert!(out.contains(&Output::Unavailable));
 }
@@ -197,15 +204,15 @@ fn a_late_reply_of_the_old_leader_does_not_detach_the_session() {
     let mut session = attached();
     let (mut out, own_shard) = (Vec::new(), shard_of(&user("alice"), SHARDS));
     session.leader_changed(own_shard, at(100), &mut out);
-    let late = Tell::NotLeader { shard: own_shard };
+    let late = ShardEvent::NotLeader { shard: own_shard };
     session.tell(
-        Tell::Attached { generation: 2, position: Ok(position(10, 20)) },
+        ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) },
         at(101),
         &mut out,
     );
     session.tell(late.clone(), at(102), &mut out);
     out.clear();
-    let entries = Tell::Entries { generation: 2, entries: vec![entry(11)], head: Number(20) };
+    let entries = ShardEvent::Entries { generation: 2, entries: vec![entry(11)], head: Number(20) };
     session.tell(entries, at(103), &mut out);
     assert!(matches!(&out[..], [Output::Entries { .. }]), "{out:?}");
     // A detached session tries again soon.
@@ -216,7 +223,10 @@ fn a_late_reply_of_the_old_leader_does_not_detach_the_session() {
     let again = |output: &Output| {
         matches!(
             output,
-            Output::LeaderRequest(LeaderRequest { ask: Ask::Attach { generation: 4, .. }, .. })
+            Output::LeaderRequest(LeaderRequest {
+                ask: ShardRequest::Attach { generation: 4, .. },
+                ..
+            })
         )
     };
     assert!(out.iter().any(again), "{out:?}");
@@ -234,7 +244,7 @@ fn entries_reach_the_client_once_and_without_gaps() {
     let mut push = |ns: &[u64], generation| {
         let entries = ns.iter().copied().map(entry).collect();
         let head = Number(20);
-        did(|out| session.tell(Tell::Entries { generation, entries, head }, at(900), out))
+        did(|out| session.tell(ShardEvent::Entries { generation, entries, head }, at(900), out))
     };
     assert_eq!(numbers(&push(&[11, 12], 1)), [11, 12]);
     assert_eq!(numbers(&push(&[12, 13], 1)), [13]);
@@ -249,7 +259,7 @@ fn entries_reach_the_client_once_and_without_gaps() {
 #[test]
 fn caught_up_is_told_once() {
     let mut session = attached();
-    let caught_up = |generation| Tell::CaughtUp { generation, head: Number(20) };
+    let caught_up = |generation| ShardEvent::CaughtUp { generation, head: Number(20) };
     assert_eq!(
         did(|out| session.tell(caught_up(1), at(2), out)),
         [Output::CaughtUp { head: Number(20) }]
@@ -257,7 +267,11 @@ fn caught_up_is_told_once() {
     let own_shard = shard_of(&user("alice"), SHARDS);
     did(|out| session.leader_changed(own_shard, at(3), out));
     did(|out| {
-        session.tell(Tell::Attached { generation: 2, position: Ok(position(10, 20)) }, at(4), out)
+        session.tell(
+            ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) },
+            at(4),
+            out,
+        )
     });
     assert_eq!(did(|out| session.tell(caught_up(2), at(5), out)), []);
 }
@@ -269,13 +283,13 @@ fn only_what_was_sent_can_be_acknowledged() {
         assert_eq!(session.ack(Number(11), out), Err(AckedTooFar { newest: Number(10) }));
     });
     assert_eq!(beyond, []);
-    let tell = Tell::Entries { generation: 1, entries: vec![entry(11)], head: Number(20) };
+    let tell = ShardEvent::Entries { generation: 1, entries: vec![entry(11)], head: Number(20) };
     did(|out| session.tell(tell, at(2), out));
     let once = did(|out| session.ack(Number(11), out).unwrap());
     assert!(matches!(
         &once[..],
         [Output::LeaderRequest(LeaderRequest {
-            ask: Ask::Acknowledge { generation: 1, n: Number(11) },
+            ask: ShardRequest::Acknowledge { generation: 1, n: Number(11) },
             ..
         })]
     ));
@@ -284,7 +298,7 @@ fn only_what_was_sent_can_be_acknowledged() {
 
 #[test]
 fn a_client_hears_of_changes_after_the_reply_to_its_login() {
-    let change = || Tell::Changed(AccountPart::Devices);
+    let change = || ShardEvent::Changed(AccountPart::Devices);
     let mut session = fresh();
     session.authenticate(alice(), None, Timestamp(9), at(0), &mut Vec::new());
     assert_eq!(did(|out| session.tell(change(), at(1), out)), []);
@@ -297,16 +311,16 @@ fn a_client_hears_of_changes_after_the_reply_to_its_login() {
 fn a_session_ends_when_its_token_is_revoked() {
     let mut access = Access::new();
     let mut session = attached();
-    let tell = |access: &Access| Tell::Revoked(Box::new(access.clone()));
+    let tell = |access: &Access| ShardEvent::Revoked(Box::new(access.clone()));
     assert_eq!(did(|out| session.tell(tell(&access), at(2), out)), []);
     access.revoke(Revocation::All { except: None }, Timestamp(3));
     let told = did(|out| session.tell(tell(&access), at(3), out));
-    assert_eq!(told, [Output::Close(Closed::Revoked)]);
+    assert_eq!(told, [Output::Close(DetachReason::Revoked)]);
     assert_eq!(did(|out| session.tell(tell(&access), at(3), out)), []);
     let mut session = attached();
     access.remove(device("phone"), None, Timestamp(4));
     let told = did(|out| session.tell(tell(&access), at(4), out));
-    assert_eq!(told, [Output::Close(Closed::DeviceRemoved)]);
+    assert_eq!(told, [Output::Close(DetachReason::DeviceRemoved)]);
 }
 
 #[test]
@@ -330,13 +344,13 @@ fn a_session_without_a_leader_gives_up() {
 #[test]
 fn a_replaced_socket_closes_and_a_lost_attachment_is_renewed() {
     let mut session = attached();
-    let closed = |generation, why| Tell::Closed { generation, why };
-    let lost = did(|out| session.tell(closed(1, Closed::Lost), at(500), out));
+    let closed = |generation, why| ShardEvent::Closed { generation, why };
+    let lost = did(|out| session.tell(closed(1, DetachReason::Lost), at(500), out));
     assert_eq!(starts(&lost).len(), 1);
-    assert_eq!(did(|out| session.tell(closed(1, Closed::Replaced), at(501), out)), []);
+    assert_eq!(did(|out| session.tell(closed(1, DetachReason::Replaced), at(501), out)), []);
     assert_eq!(
-        did(|out| session.tell(closed(2, Closed::Replaced), at(502), out)),
-        [Output::Close(Closed::Replaced)]
+        did(|out| session.tell(closed(2, DetachReason::Replaced), at(502), out)),
+        [Output::Close(DetachReason::Replaced)]
     );
 }
 
@@ -345,7 +359,7 @@ fn a_session_does_not_continue_with_another_log() {
     let mut session = attached();
     did(|out| session.leader_changed(shard_of(&user("alice"), SHARDS), at(3), out));
     let other = Position { epoch: Epoch(8), ..position(0, 0) };
-    let tell = Tell::Attached { generation: 2, position: Ok(other) };
+    let tell = ShardEvent::Attached { generation: 2, position: Ok(other) };
     assert_eq!(did(|out| session.tell(tell, at(4), out)), [Output::Unavailable]);
 }
 
@@ -359,21 +373,21 @@ fn a_broken_stream_repeats_its_messages_in_order() {
     assert_eq!(positions(&out), [(1, 1, "c1"), (1, 2, "c2"), (1, 3, "c3")]);
     out.clear();
     session.tell(sent("bob", 1, 1, 1), at(11), &mut out);
-    session.tell(Tell::Broken { to: user("bob"), generation: 1 }, at(12), &mut out);
+    session.tell(ShardEvent::Broken { to: user("bob"), generation: 1 }, at(12), &mut out);
     assert_eq!(positions(&out), [(2, 1, "c2"), (2, 2, "c3")]);
     // An acceptance from the first generation is valid, a refusal is not. After a second break, the
     // session waits.
     out.clear();
     let (position, result) =
         (StreamPosition { generation: 1, count: 3 }, Err(Refusal::MailboxFull));
-    session.tell(Tell::Sent { to: user("bob"), position, result }, at(13), &mut out);
+    session.tell(ShardEvent::Sent { to: user("bob"), position, result }, at(13), &mut out);
     session.tell(sent("bob", 1, 2, 2), at(13), &mut out);
-    session.tell(Tell::Broken { to: user("bob"), generation: 1 }, at(13), &mut out);
+    session.tell(ShardEvent::Broken { to: user("bob"), generation: 1 }, at(13), &mut out);
     let done = Output::Sent { request: RequestRef(2), result: Ok(accepted(2)) };
     assert_eq!(out, [done]);
     out.clear();
-    session.tell(Tell::Broken { to: user("bob"), generation: 2 }, at(14), &mut out);
-    session.tell(Tell::Broken { to: user("bob"), generation: 2 }, at(14), &mut out);
+    session.tell(ShardEvent::Broken { to: user("bob"), generation: 2 }, at(14), &mut out);
+    session.tell(ShardEvent::Broken { to: user("bob"), generation: 2 }, at(14), &mut out);
     session.send(RequestRef(4), message("bob", "c4", "hi"), at(15), &mut out);
     assert_eq!(positions(&out), []);
     out.clear();
@@ -409,7 +423,7 @@ fn messages_behind_a_refused_one_are_refused_too() {
         session.send(RequestRef(n), message("bob", &format!("c{n}"), "hi"), at(10), &mut out);
     }
     out.clear();
-    let tell = |count, result| Tell::Sent {
+    let tell = |count, result| ShardEvent::Sent {
         to: user("bob"),
         position: StreamPosition { generation: 1, count },
         result,
@@ -514,7 +528,9 @@ fn the_session_asks_only_about_doubtful_cids() {
     let own = did(|out| session.send(RequestRef(1), message("bob", "c1", "hi"), at(1), out));
     assert_eq!((positions(&own).len(), asked(&own).len()), (1, 0));
     let entries = vec![copy(11, message("bob", "c9", "hi"))];
-    did(|out| session.tell(Tell::Entries { generation: 1, entries, head: Number(11) }, at(3), out));
+    did(|out| {
+        session.tell(ShardEvent::Entries { generation: 1, entries, head: Number(11) }, at(3), out)
+    });
     let out = did(|out| session.send(RequestRef(2), message("bob", "c9", "no"), at(4), out));
     let [(request, _, false)] = asked(&out)[..] else { panic!("{out:?}") };
     assert_eq!(positions(&out), []);
@@ -524,7 +540,7 @@ fn the_session_asks_only_about_doubtful_cids() {
     let out = did(|out| session.send(RequestRef(3), message("bob", "c3", "hi"), at(6), out));
     assert_eq!((positions(&out).len(), asked(&out).len()), (1, 0));
     // The log has entries that were not sent, and they may contain further ids.
-    let more = Tell::Entries { generation: 1, entries: vec![entry(12)], head: Number(13) };
+    let more = ShardEvent::Entries { generation: 1, entries: vec![entry(12)], head: Number(13) };
     did(|out| session.tell(more, at(7), out));
     let out = did(|out| session.send(RequestRef(4), message("bob", "c4", "hi"), at(8), out));
     assert_eq!((positions(&out).len(), asked(&out).len()), (0, 1));
@@ -533,7 +549,7 @@ fn the_session_asks_only_about_doubtful_cids() {
 #[test]
 fn a_user_with_two_sessions_asks_about_each_cid() {
     let mut session = ready();
-    let others = |generation, others| Tell::OtherSessions { generation, others };
+    let others = |generation, others| ShardEvent::OtherSessions { generation, others };
     let asks = |session: &mut Session, cid, ms| {
         let out = did(|out| session.send(RequestRef(1), message("bob", cid, "hi"), at(ms), out));
         let asked = asked(&out);
@@ -550,7 +566,7 @@ fn a_user_with_two_sessions_asks_about_each_cid() {
     session.tell(others(0, true), at(4), &mut Vec::new());
     assert!(!asks(&mut session, "c4", 4), "the event belongs to an earlier attachment");
     session.tell(
-        Tell::Used { cid: message("bob", "c5", "").cid_use().short() },
+        ShardEvent::Used { cid: message("bob", "c5", "").cid_use().short() },
         at(5),
         &mut vec![],
     );
@@ -560,7 +576,7 @@ fn a_user_with_two_sessions_asks_about_each_cid() {
 #[test]
 fn a_session_behind_the_log_asks_about_each_cid() {
     let mut session = ready();
-    let more = Tell::Entries { generation: 1, entries: Vec::new(), head: Number(11) };
+    let more = ShardEvent::Entries { generation: 1, entries: Vec::new(), head: Number(11) };
     did(|out| session.tell(more, at(1), out));
     let out = did(|out| session.send(RequestRef(1), message("bob", "c1", "hi"), at(2), out));
     assert_eq!((positions(&out).len(), asked(&out).len()), (0, 1));
@@ -573,7 +589,11 @@ fn the_cid_of_an_unanswered_message_stays_in_use() {
     let mut session = Session::new(id(), SHARDS, Arc::new(limits));
     let mut out = Vec::new();
     session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
-    session.tell(Tell::Attached { generation: 1, position: Ok(position(10, 10)) }, at(0), &mut out);
+    session.tell(
+        ShardEvent::Attached { generation: 1, position: Ok(position(10, 10)) },
+        at(0),
+        &mut out,
+    );
     out.clear();
     session.send(RequestRef(1), message("bob", "c1", "hi"), at(0), &mut out);
     session.tell(cids_told(asked(&out)[0].0, &[false], Some(&[])), at(1), &mut out);
@@ -606,7 +626,7 @@ fn a_question_of_cids_survives_a_failover_or_its_messages_are_refused() {
     assert_eq!(asked(&did(|out| session.tick(at(1_500), out))).len(), 1);
     did(|out| session.leader_changed(own_shard, at(1_600), out));
     did(|out| session.send(RequestRef(2), message("bob", "c2", "hi"), at(1_600), out));
-    let tell = Tell::Attached { generation: 2, position: Ok(position(10, 20)) };
+    let tell = ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) };
     let out = did(|out| session.tell(tell, at(1_700), out));
     assert_eq!(asked(&out)[0].1.len(), 2);
     assert_eq!(did(|out| session.tell(cids_told(lost, &[false], None), at(1_800), out)), []);
@@ -621,14 +641,14 @@ fn a_message_that_waits_for_its_cid_is_refused_with_the_one_before_it() {
     let mut out = Vec::new();
     session.send(RequestRef(1), message("bob", "c1", "hi"), at(1), &mut out);
     let entries = vec![copy(11, message("dave", "c2", "hi"))];
-    session.tell(Tell::Entries { generation: 1, entries, head: Number(11) }, at(2), &mut out);
+    session.tell(ShardEvent::Entries { generation: 1, entries, head: Number(11) }, at(2), &mut out);
     session.send(RequestRef(2), message("bob", "c2", "hi"), at(3), &mut out);
     session.send(RequestRef(3), message("carol", "c3", "hi"), at(3), &mut out);
     let question = asked(&out)[0].0;
     out.clear();
     let (position, result) =
         (StreamPosition { generation: 1, count: 1 }, Err(Refusal::MailboxFull));
-    session.tell(Tell::Sent { to: user("bob"), position, result }, at(4), &mut out);
+    session.tell(ShardEvent::Sent { to: user("bob"), position, result }, at(4), &mut out);
     assert_eq!(refused(&out), [(1, Refusal::MailboxFull), (2, Refusal::MailboxFull)]);
     session.check();
     // The message that only waited behind the refused one is sent, and the late answer is ignored.
@@ -665,13 +685,13 @@ fn questions_and_pulls_survive_a_failover_or_are_refused() {
     assert_eq!(out.len(), 2);
     out.clear();
     session.leader_changed(shard_of(&user("alice"), SHARDS), at(10), &mut out);
-    let tell = Tell::Attached { generation: 2, position: Ok(position(10, 20)) };
+    let tell = ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) };
     session.tell(tell, at(20), &mut out);
     let repeated = |out: &[Output]| {
         out.iter()
             .filter(|output| match output {
                 Output::LeaderRequest(request) => {
-                    matches!(request.ask, Ask::Question { .. } | Ask::Pull { .. })
+                    matches!(request.ask, ShardRequest::Question { .. } | ShardRequest::Pull { .. })
                 }
                 _ => false,
             })
@@ -680,7 +700,7 @@ fn questions_and_pulls_survive_a_failover_or_are_refused() {
     assert_eq!(repeated(&out), 2);
     out.clear();
     let entries = vec![entry(6), entry(7), entry(8)];
-    session.tell(Tell::Pulled { generation: 2, entries: entries.clone() }, at(30), &mut out);
+    session.tell(ShardEvent::Pulled { generation: 2, entries: entries.clone() }, at(30), &mut out);
     assert_eq!(out, [Output::Pulled { request: RequestRef(2), result: Ok(entries) }]);
     out.clear();
     session.tick(at(3_000), &mut out);
@@ -703,18 +723,19 @@ fn a_session_names_the_accepted_messages_whose_copies_have_not_come_back() {
     let copied = |session: &mut Session, n: u64, cid: &str| {
         let entries = vec![copy(n, message("bob", cid, "hi"))];
         session.tell(
-            Tell::Entries { generation: 1, entries, head: Number(n) },
+            ShardEvent::Entries { generation: 1, entries, head: Number(n) },
             at(2),
             &mut Vec::new(),
         );
     };
     let named = |session: &mut Session| match &did(|out| {
-        session.tell(Tell::Settle { ticket: 7 }, at(3), out);
+        session.tell(ShardEvent::Settle { ticket: 7 }, at(3), out);
     })[..]
     {
         [
             Output::LeaderRequest(LeaderRequest {
-                ask: Ask::Settled { ticket: 7, copies }, ..
+                ask: ShardRequest::Settled { ticket: 7, copies },
+                ..
             }),
         ] => copies.clone(),
         other => panic!("{other:?}"),
@@ -742,17 +763,17 @@ fn a_refused_device_can_ask_questions_and_authenticate_again() {
     session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
     let refused = |generation| {
         let position = Err(Refusal::TooManyDevices);
-        Tell::Attached { generation, position }
+        ShardEvent::Attached { generation, position }
     };
     let refusal = did(|out| session.tell(refused(1), at(1), out));
     assert_eq!(refusal, [Output::Refused(Refusal::TooManyDevices)]);
     let asked = did(|out| session.question(RequestRef(4), Question::Devices, at(2), out));
     assert!(matches!(&asked[..], [Output::LeaderRequest(_)]), "{asked:?}");
-    let answer = Tell::Answer { request: 4, answer: Ok(Answer::Done) };
+    let answer = ShardEvent::Answer { request: 4, answer: Ok(Answer::Done) };
     assert_eq!(did(|out| session.tell(answer, at(3), out)).len(), 1);
     session.authenticate(alice(), None, Timestamp(9), at(4), &mut out);
     assert_eq!(did(|out| session.tell(refused(1), at(5), out)), [], "a late refusal");
-    let attached = Tell::Attached { generation: 2, position: Ok(position(10, 20)) };
+    let attached = ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) };
     let attached = did(|out| session.tell(attached, at(6), out));
     assert_eq!(attached[0], Output::Attached(position(10, 20)));
     session.check();

@@ -143,14 +143,14 @@ impl Command {
 /// An effect of a command outside the replicated state, for the leader to carry out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::large_enum_variant, reason = "nearly all values are of the largest variant")]
-pub enum Happened {
+pub enum ShardEffect {
     /// An effect of a change of one mailbox.
     Mailbox(UserId, Effect),
     /// All envelopes from this shard up to this number are applied. The leader acknowledges them to
     /// that shard's leader.
     Received(ShardId, u64),
     /// The outbox has new envelopes for this shard.
-    Enclosed(ShardId),
+    Enqueued(ShardId),
     /// A message was sent to a large group. The members' mailboxes store only references, so the
     /// leader sends the message itself to the nodes that lead the members' shards.
     GroupMessage(Roster, Box<Entry>),

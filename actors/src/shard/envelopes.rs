@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::command::Happened;
+use super::command::ShardEffect;
 use super::state::State;
 use crate::ids::{Epoch, Number, ShardId, UserId, shard_of};
 use crate::mailbox::rules::{Effect, Fanout};
 use crate::message::{Entry, EntryKind};
 use crate::packet::backup::Mark;
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 impl State {
     /// Returns the progress of the envelopes to and from each shard, in the order of their numbers.
@@ -21,17 +21,17 @@ impl State {
         (0..self.shards).map(ShardId).map(mark).collect()
     }
 
-    pub(super) fn receive(&mut self, envelope: Envelope, happened: &mut Vec<Happened>) {
+    pub(super) fn receive(&mut self, envelope: Envelope, happened: &mut Vec<ShardEffect>) {
         let now = self.now();
         let user = envelope.to;
         // A sender can receive messages, and the mailbox stores the sender's `cid`s. So it is
         // created even for a user who has never connected.
-        if let Enclosed::Sent { mid, .. } = &envelope.what
+        if let EnvelopeKind::Sent { mid, .. } = &envelope.what
             && !self.knows(&user)
         {
             self.create(&user, Epoch(mid.0));
         }
-        if let Enclosed::Spread { members, what, cid } = &envelope.what {
+        if let EnvelopeKind::Spread { members, what, cid } = &envelope.what {
             for user in &**members {
                 let Some(mailbox) = self.touch(user) else { continue };
                 let mut effects = Vec::new();
@@ -55,7 +55,7 @@ impl State {
         &mut self,
         group: &UserId,
         Fanout { roster, what, cid, refers }: Fanout,
-        happened: &mut Vec<Happened>,
+        happened: &mut Vec<ShardEffect>,
     ) {
         let place = match &what {
             EntryKind::GroupMessage { group, seq, from, .. } if refers => {
@@ -69,15 +69,15 @@ impl State {
                 Some((referred, senders)) if to != senders => (referred.clone(), None),
                 _ => (what.clone(), cid.clone()),
             };
-            let what = Enclosed::Spread { members: Arc::clone(members), what, cid };
+            let what = EnvelopeKind::Spread { members: Arc::clone(members), what, cid };
             self.head.outbox.put(*to, Envelope { to: group.clone(), what });
-            happened.push(Happened::Enclosed(*to));
+            happened.push(ShardEffect::Enqueued(*to));
         }
         if let EntryKind::GroupMessage { seq, at, .. } = &what
             && refers
         {
             let post = Entry { n: Number(seq.0), at: *at, what: what.clone() };
-            happened.push(Happened::GroupMessage(roster, Box::new(post)));
+            happened.push(ShardEffect::GroupMessage(roster, Box::new(post)));
         }
     }
 
@@ -85,7 +85,7 @@ impl State {
         &mut self,
         user: &UserId,
         effects: Vec<Effect>,
-        happened: &mut Vec<Happened>,
+        happened: &mut Vec<ShardEffect>,
     ) {
         for effect in effects {
             self.note_end(user, &effect);
@@ -93,10 +93,10 @@ impl State {
                 Effect::Enclose(envelope) => {
                     let to = shard_of(&envelope.to, self.shards);
                     self.head.outbox.put(to, envelope);
-                    happened.push(Happened::Enclosed(to));
+                    happened.push(ShardEffect::Enqueued(to));
                 }
                 Effect::Spread(spreading) => self.spread_message(user, *spreading, happened),
-                effect => happened.push(Happened::Mailbox(user.clone(), effect)),
+                effect => happened.push(ShardEffect::Mailbox(user.clone(), effect)),
             }
         }
     }
@@ -146,7 +146,7 @@ mod tests {
         let posts = to
             .flat_map(|to| state.outbox().read(to, 2, 9, 9_999).into_iter().map(move |e| (to, e)));
         let is_distributed =
-            happened.iter().any(|event| matches!(event, Happened::GroupMessage(..)));
+            happened.iter().any(|event| matches!(event, ShardEffect::GroupMessage(..)));
         (posts.collect(), is_distributed)
     }
 
@@ -161,7 +161,7 @@ mod tests {
             );
             assert!(spread.iter().any(|(to, _)| *to != senders));
             for (to, envelope) in spread {
-                let Enclosed::Spread { what, cid, .. } = envelope.what else {
+                let EnvelopeKind::Spread { what, cid, .. } = envelope.what else {
                     panic!("not a group message")
                 };
                 let is_reference = matches!(what, EntryKind::Referred { count: 1, .. });

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::ShardId;
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 /// The queue of envelopes from one shard to another.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,16 +163,16 @@ impl AppliedEnvelopes {
 pub(super) fn weight(envelope: &Envelope) -> usize {
     const FIXED: usize = 160;
     match &envelope.what {
-        Enclosed::Sent { content, .. } => FIXED + content.weight(),
-        Enclosed::Spread { members, what, .. } => {
+        EnvelopeKind::Sent { content, .. } => FIXED + content.weight(),
+        EnvelopeKind::Spread { members, what, .. } => {
             const MEMBER: usize = 24;
             what.weight() + members.len() * MEMBER
         }
-        Enclosed::Receipt { .. }
-        | Enclosed::Expired { .. }
-        | Enclosed::Ticks { .. }
-        | Enclosed::Left { .. }
-        | Enclosed::Erased(_) => FIXED,
+        EnvelopeKind::Receipt { .. }
+        | EnvelopeKind::Expired { .. }
+        | EnvelopeKind::Ticks { .. }
+        | EnvelopeKind::Left { .. }
+        | EnvelopeKind::Erased(_) => FIXED,
     }
 }
 
@@ -189,11 +189,11 @@ mod tests {
     fn envelope(seq: u64) -> Envelope {
         let user = UserId::parse("bob").unwrap();
         let what = if seq.is_multiple_of(4) {
-            Enclosed::Receipt { by: user.clone(), delivered: Seq(seq), read: Seq(0) }
+            EnvelopeKind::Receipt { by: user.clone(), delivered: Seq(seq), read: Seq(0) }
         } else {
             let group = GroupId::parse("club").unwrap();
             let what = EntryKind::Referred { group, seq: Seq(seq), count: 1 };
-            Enclosed::Spread { members: [user.clone()].into(), what, cid: None }
+            EnvelopeKind::Spread { members: [user.clone()].into(), what, cid: None }
         };
         Envelope { to: user, what }
     }
@@ -201,8 +201,8 @@ mod tests {
     /// Returns the numbers of all envelopes that a merged envelope stands for.
     fn said(envelope: &Envelope) -> Vec<u64> {
         let first = match &envelope.what {
-            Enclosed::Receipt { delivered, .. } => delivered.0,
-            Enclosed::Spread { what: EntryKind::Referred { seq, .. }, .. } => seq.0,
+            EnvelopeKind::Receipt { delivered, .. } => delivered.0,
+            EnvelopeKind::Spread { what: EntryKind::Referred { seq, .. }, .. } => seq.0,
             _ => 0,
         };
         (first..first + envelope.count()).collect()
@@ -213,7 +213,7 @@ mod tests {
         let places = |seq, count| {
             let group = GroupId::parse("club").unwrap();
             let what = EntryKind::Referred { group, seq: Seq(seq), count };
-            let what = Enclosed::Spread { members: Vec::new().into(), what, cid: None };
+            let what = EnvelopeKind::Spread { members: Vec::new().into(), what, cid: None };
             Envelope { to: UserId::parse("bob").unwrap(), what }
         };
         let most = u64::from(REFERENCES_MAX);

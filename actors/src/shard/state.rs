@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-pub use super::command::{Batch, Command, Happened};
+pub use super::command::{Batch, Command, ShardEffect};
 use super::head::Head;
 use super::outbox::Outbox;
 use crate::codec::{self, BadBytes};
@@ -208,7 +208,7 @@ impl State {
         index: u64,
         term: u64,
         batch: Batch,
-        happened: &mut Vec<Happened>,
+        happened: &mut Vec<ShardEffect>,
     ) -> Vec<Outcome> {
         // Invariant: entries are applied once each, in the order of the log.
         debug_assert_eq!(index, self.applied + 1);
@@ -240,7 +240,7 @@ impl State {
         Now { level: self.rules(), wall, cautious, policy: *policy, large: self.large }
     }
 
-    fn execute(&mut self, command: Command, happened: &mut Vec<Happened>) -> Outcome {
+    fn execute(&mut self, command: Command, happened: &mut Vec<ShardEffect>) -> Outcome {
         match command {
             Command::Mailbox(user, change) => match self.change(user, change, happened) {
                 Ok(outcome) => outcome,
@@ -250,7 +250,7 @@ impl State {
                 for envelope in self.head.applied.admit(from, first, envelopes) {
                     self.receive(envelope, happened);
                 }
-                happened.push(Happened::Received(from, self.head.applied.applied(from)));
+                happened.push(ShardEffect::Received(from, self.head.applied.applied(from)));
                 Outcome::Done
             }
             Command::Taken { by, upto } => {
@@ -298,7 +298,7 @@ impl State {
         &mut self,
         user: UserId,
         change: Change,
-        happened: &mut Vec<Happened>,
+        happened: &mut Vec<ShardEffect>,
     ) -> Result<Outcome, Refusal> {
         let now = self.now();
         if let Change::Group { call, .. } = &change

@@ -78,7 +78,7 @@ fn local(kind: MessageType) -> bool {
         kind,
         MessageType::MsgHup
             | MessageType::MsgBeat
-            // `MsgPropose`: nodes send commands as `Ask` requests instead. The library would decode
+            // `MsgPropose`: nodes send commands as `ShardRequest` requests instead. The library would decode
             // the membership changes in such a message with protobuf.
             | MessageType::MsgPropose
             | MessageType::MsgUnreachable

@@ -16,7 +16,7 @@ pub use events::{Input, Limits, Output};
 use crate::ids::{DeviceId, Number, SessionId, Timestamp};
 use crate::message::{Entry, Position, Resumed};
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::{Closed, Start, Tell};
+use crate::packet::{DetachReason, ShardEvent, Start};
 
 #[derive(Debug, Clone)]
 struct Attachment {
@@ -123,7 +123,7 @@ impl User {
         {
             let stays = stays(&self.sessions[at], &new, start);
             let gone = if stays { &new } else { &self.sessions[at] };
-            out.push(closed(gone, Closed::Replaced));
+            out.push(closed(gone, DetachReason::Replaced));
             if stays {
                 return;
             }
@@ -131,7 +131,7 @@ impl User {
         }
         self.sessions.retain(|a| a.session != new.session);
         self.head = self.head.max(position.head);
-        let attached = Tell::Attached { generation: new.generation, position: Ok(position) };
+        let attached = ShardEvent::Attached { generation: new.generation, position: Ok(position) };
         out.push(Output::Tell(new.session, attached));
         if new.acked > Number(0) && position.resumed == Resumed::Yes {
             out.push(Output::Cursor { device: new.device.clone(), n: new.acked });
@@ -204,7 +204,7 @@ impl User {
             && known.pulling == Some(after)
         {
             known.pulling = None;
-            out.push(Output::Tell(session, Tell::Pulled { generation, entries }));
+            out.push(Output::Tell(session, ShardEvent::Pulled { generation, entries }));
         }
     }
 
@@ -255,7 +255,7 @@ impl User {
         if !follows && known.sent < head && after == known.sent {
             // The next entry was deleted from the log in the meantime. The session attaches again,
             // which informs the client.
-            out.push(closed(known, Closed::Lost));
+            out.push(closed(known, DetachReason::Lost));
             self.sessions.retain(|a| a.session != session);
             return;
         }
@@ -270,7 +270,7 @@ impl User {
 
     fn device_gone(&mut self, device: &DeviceId, out: &mut Vec<Output>) {
         let gone = self.sessions.iter().filter(|a| a.device == *device);
-        out.extend(gone.map(|a| closed(a, Closed::DeviceRemoved)));
+        out.extend(gone.map(|a| closed(a, DetachReason::DeviceRemoved)));
         self.sessions.retain(|a| a.device != *device);
     }
 
@@ -356,7 +356,7 @@ impl Attachment {
     fn tell(&self, entries: Vec<Entry>, head: Number, out: &mut Vec<Output>) {
         out.push(Output::Tell(
             self.session,
-            Tell::Entries { generation: self.generation, entries, head },
+            ShardEvent::Entries { generation: self.generation, entries, head },
         ));
     }
 
@@ -365,7 +365,7 @@ impl Attachment {
     fn go_on(&mut self, limits: Limits, head: Number, least: usize, out: &mut Vec<Output>) {
         if self.catch_up.is_some_and(|target| target <= self.sent) {
             self.catch_up = None;
-            let caught_up = Tell::CaughtUp { generation: self.generation, head: self.sent };
+            let caught_up = ShardEvent::CaughtUp { generation: self.generation, head: self.sent };
             out.push(Output::Tell(self.session, caught_up));
         }
         let room = self.room(limits);
@@ -383,8 +383,8 @@ impl Attachment {
     }
 }
 
-fn closed(gone: &Attachment, why: Closed) -> Output {
-    Output::Tell(gone.session, Tell::Closed { generation: gone.generation, why })
+fn closed(gone: &Attachment, why: DetachReason) -> Output {
+    Output::Tell(gone.session, ShardEvent::Closed { generation: gone.generation, why })
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use actors::mailbox::change::Change;
 use actors::mailbox::rules::Policy;
 use actors::message::group::{Call, LinkHash, Posters};
 use actors::message::{Content, Extra, Send, keys, people};
-use actors::packet::{Enclosed, Envelope, Packet};
+use actors::packet::{Envelope, EnvelopeKind, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
 
@@ -349,7 +349,7 @@ fn kind_of(envelope: &Envelope) -> String {
     let name = |text: String| text.split(' ').next().unwrap_or_default().to_owned();
     let kind = name(format!("{:?}", envelope.what));
     match &envelope.what {
-        Enclosed::Spread { what, .. } => kind + &name(format!("{what:?}")),
+        EnvelopeKind::Spread { what, .. } => kind + &name(format!("{what:?}")),
         _ => kind,
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use actors::clock;
 use actors::ids::{BootId, NodeId, SessionId};
 use actors::message::Refusal;
-use actors::packet::{Ask, Tell};
+use actors::packet::{ShardEvent, ShardRequest};
 use actors::router::Inbound;
 use actors::session::Session;
 use proptest::prelude::ProptestConfig;
@@ -35,7 +35,7 @@ struct World {
     pressure: Arc<Pressure>,
     sockets: Vec<Connection>,
     /// Unsent replies of the leader, each with the index of its connection.
-    request: VecDeque<(usize, Tell)>,
+    request: VecDeque<(usize, ShardEvent)>,
     refusal: Option<Refusal>,
     /// Answers that the connections have reported for the metrics.
     reported: Vec<(Option<Code>, Duration)>,
@@ -88,7 +88,7 @@ impl World {
     /// gets.
     fn answer(&mut self, ms: u64) -> Option<(usize, Vec<(u64, Heard)>)> {
         let (socket, mut tell) = self.request.pop_front()?;
-        if let (Some(refusal), Tell::Sent { result, .. }) = (self.refusal, &mut tell) {
+        if let (Some(refusal), ShardEvent::Sent { result, .. }) = (self.refusal, &mut tell) {
             *result = Err(refusal);
         }
         let mut acts = Vec::new();
@@ -107,7 +107,7 @@ impl World {
                     replies.push((re.unwrap().parse().unwrap(), Err(error)));
                 }
                 Act::LeaderRequest(request) => {
-                    let is_send = matches!(request.ask, Ask::Send { .. });
+                    let is_send = matches!(request.ask, ShardRequest::Send { .. });
                     let tells = answers(request, None).into_iter();
                     if is_send {
                         self.request.extend(tells.map(|tell| (socket, tell)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use actors::ids::{BootId, DeviceId, Epoch, NodeId, Number, SessionId, Timestamp, UserId};
 use actors::message::access::{Access, Grant, LoginId, Revocation};
 use actors::message::{Position, Refusal, Resumed};
-use actors::packet::{Answer, Ask, LeaderRequest, Tell};
+use actors::packet::{Answer, LeaderRequest, ShardEvent, ShardRequest};
 use actors::router::Inbound;
 use actors::session::Session;
 use serde_json::{Value, json};
@@ -49,7 +49,7 @@ impl Bench {
         bench.auth(0, "alice", expires_ms, json!({}));
         let (from, head) = (Number(3), Number(3));
         let position = Position { epoch: Epoch(1), from, head, resumed: Resumed::NotAsked };
-        let attached = Tell::Attached { generation: 1, position: Ok(position) };
+        let attached = ShardEvent::Attached { generation: 1, position: Ok(position) };
         bench.connection.inbound(Inbound::Tell(attached), at(0), &mut Vec::new());
         bench
     }
@@ -95,14 +95,15 @@ impl Bench {
         let mut acts = Vec::new();
         self.connection.frame(frame, &self.limits, at(ms), admit, &mut acts);
         let asked = acts.iter().find_map(|act| match act {
-            Act::LeaderRequest(LeaderRequest { ask: Ask::Question { request, .. }, .. }) => {
-                Some(*request)
-            }
+            Act::LeaderRequest(LeaderRequest {
+                ask: ShardRequest::Question { request, .. },
+                ..
+            }) => Some(*request),
             _ => None,
         });
         if let Some(request) = asked {
             let answer = Ok(Answer::Access(Box::new(self.access.clone())));
-            let answer = Inbound::Tell(Tell::Answer { request, answer });
+            let answer = Inbound::Tell(ShardEvent::Answer { request, answer });
             self.connection.inbound(answer, at(ms), &mut acts);
         }
         acts
@@ -132,7 +133,9 @@ fn a_late_login_counts_from_the_opening_of_its_connection() {
     let mut bench = Bench::open();
     let acts = bench.say(&Grant::default(), 3_000, "alice", 1 << 40, json!({}));
     let since = acts.iter().find_map(|act| match act {
-        Act::LeaderRequest(LeaderRequest { ask: Ask::Attach { since, .. }, .. }) => Some(*since),
+        Act::LeaderRequest(LeaderRequest { ask: ShardRequest::Attach { since, .. }, .. }) => {
+            Some(*since)
+        }
         _ => None,
     });
     assert_eq!(since, Some(Timestamp(0)));
@@ -145,8 +148,9 @@ fn the_leader_hears_of_a_client_with_a_long_interval() {
     for ms in (30_000..300_000).step_by(30_000) {
         assert!(bench.connection.due(at(ms)) <= at(ms + 30_000).running);
         let acts = bench.sweep(ms + 30_000);
-        let is_sign =
-            |act: &Act| matches!(act, Act::LeaderRequest(LeaderRequest { ask: Ask::Alive, .. }));
+        let is_sign = |act: &Act| {
+            matches!(act, Act::LeaderRequest(LeaderRequest { ask: ShardRequest::Alive, .. }))
+        };
         assert!(acts.iter().any(is_sign), "after {ms} ms: {acts:?}");
     }
 }
@@ -202,7 +206,7 @@ fn a_revoked_token_does_not_replace_a_valid_one() {
     let mut bench = Bench::new(1_000);
     assert_eq!(refusal(&bench.auth_with(&other, 100, "alice", 9_000, json!({}))), None);
     bench.access.revoke(Revocation::Login(LoginId(2)), Timestamp(2));
-    let told = Inbound::Tell(Tell::Revoked(Box::new(bench.access.clone())));
+    let told = Inbound::Tell(ShardEvent::Revoked(Box::new(bench.access.clone())));
     let mut acts = Vec::new();
     bench.connection.inbound(told, at(200), &mut acts);
     assert_eq!(acts, [Act::Close(CloseReason::Revoked)], "the newer token counts");

@@ -16,7 +16,7 @@ use actors::message::{
     Accepted, Content, DeviceInfo, Entry, EntryKind, Extra, Position, Refusal, Resumed,
 };
 use actors::packet::{
-    Answer, Ask, LeaderRequest, Presence, PresenceRequest, Question, Signal, Tell,
+    Answer, LeaderRequest, Presence, PresenceRequest, Question, ShardEvent, ShardRequest, Signal,
 };
 use actors::router::{Inbound, NoLeader};
 use futures_util::future::BoxFuture;
@@ -43,7 +43,7 @@ pub(super) struct Model {
     pub(super) down: AtomicBool,
     pub(super) silent: AtomicBool,
     pub(super) refusal: Mutex<Option<Refusal>>,
-    pub(super) heard: Mutex<Vec<Ask>>,
+    pub(super) heard: Mutex<Vec<ShardRequest>>,
 }
 
 impl Model {
@@ -56,10 +56,10 @@ impl Model {
     pub(super) fn push(&self, numbers: std::ops::RangeInclusive<u64>, body: &str) {
         let entries: Vec<_> = numbers.map(|n| entry(n, body)).collect();
         let head = entries.last().map_or(Number(0), |entry| entry.n);
-        self.tell_all(&Inbound::Tell(Tell::Entries { generation: 1, entries, head }));
+        self.tell_all(&Inbound::Tell(ShardEvent::Entries { generation: 1, entries, head }));
     }
 
-    pub(super) fn heard(&self, wanted: impl Fn(&Ask) -> bool) -> bool {
+    pub(super) fn heard(&self, wanted: impl Fn(&ShardRequest) -> bool) -> bool {
         self.heard.lock().unwrap().iter().any(wanted)
     }
 }
@@ -143,32 +143,32 @@ impl Backend for Model {
     fn unwatch(&self, _: SessionId, _: ShardId) {}
 }
 
-pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<Tell> {
+pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<ShardEvent> {
     match packet.ask {
-        Ask::Attach { generation, .. } => {
+        ShardRequest::Attach { generation, .. } => {
             let head = Number(3);
             let (epoch, from, resumed) = (Epoch(1), Number(1), Resumed::NotAsked);
             let position = Position { epoch, from, head, resumed };
             let position = refusal.map_or(Ok(position), Err);
             let entries = vec![entry(2, "two"), entry(3, "three")];
             vec![
-                Tell::Attached { generation, position },
-                Tell::Entries { generation, entries, head },
-                Tell::CaughtUp { generation, head },
+                ShardEvent::Attached { generation, position },
+                ShardEvent::Entries { generation, entries, head },
+                ShardEvent::CaughtUp { generation, head },
             ]
         }
-        Ask::Send { position, .. } => {
+        ShardRequest::Send { position, .. } => {
             let accepted =
                 Accepted { mid: MessageId(2), seq: Seq(1), at: Timestamp(5), dup: false };
             let known = packet.user.as_str() != "g:x";
             let result = if known { Ok(accepted) } else { Err(Refusal::NotFound) };
             let result = refusal.map_or(result, Err);
-            vec![Tell::Sent { to: packet.user, position, result }]
+            vec![ShardEvent::Sent { to: packet.user, position, result }]
         }
-        Ask::Pull { generation, after, .. } => {
-            vec![Tell::Pulled { generation, entries: vec![entry(after.0 + 1, "again")] }]
+        ShardRequest::Pull { generation, after, .. } => {
+            vec![ShardEvent::Pulled { generation, entries: vec![entry(after.0 + 1, "again")] }]
         }
-        Ask::Question { request, question: Question::Devices } => {
+        ShardRequest::Question { request, question: Question::Devices } => {
             let device = DeviceId::parse("phone").unwrap();
             let info = DeviceInfo {
                 device,
@@ -177,28 +177,28 @@ pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<Te
                 label: None,
                 connected: true,
             };
-            vec![Tell::Answer { request, answer: Ok(Answer::Devices(vec![info])) }]
+            vec![ShardEvent::Answer { request, answer: Ok(Answer::Devices(vec![info])) }]
         }
-        Ask::Question { request, question: Question::Cids { uses, .. } } => {
+        ShardRequest::Question { request, question: Question::Cids { uses, .. } } => {
             let (taken, all) = (vec![false; uses.len()], Some(Vec::new()));
-            vec![Tell::Answer { request, answer: Ok(Answer::Cids { taken, all }) }]
+            vec![ShardEvent::Answer { request, answer: Ok(Answer::Cids { taken, all }) }]
         }
-        Ask::Question { request, question: Question::RemoveDevice { device, .. } }
+        ShardRequest::Question { request, question: Question::RemoveDevice { device, .. } }
             if device.as_str() == "old" =>
         {
-            vec![Tell::Answer { request, answer: Ok(Answer::Done) }]
+            vec![ShardEvent::Answer { request, answer: Ok(Answer::Done) }]
         }
-        Ask::Question { request, question: Question::Access } => {
-            vec![Tell::Answer { request, answer: Ok(Answer::Access(Box::default())) }]
+        ShardRequest::Question { request, question: Question::Access } => {
+            vec![ShardEvent::Answer { request, answer: Ok(Answer::Access(Box::default())) }]
         }
-        Ask::Question { request, .. } => {
-            vec![Tell::Answer { request, answer: Err(Refusal::NotFound) }]
+        ShardRequest::Question { request, .. } => {
+            vec![ShardEvent::Answer { request, answer: Err(Refusal::NotFound) }]
         }
-        Ask::PresenceRequest(PresenceRequest::Watch { .. }) => {
+        ShardRequest::PresenceRequest(PresenceRequest::Watch { .. }) => {
             let known = packet.user.as_str() != "nobody";
             let there = Presence { online: true, last_seen: Some(Timestamp(8)) };
             let presence = if known { Ok(there) } else { Err(Refusal::NotFound) };
-            vec![Tell::Presence(packet.user, refusal.map_or(presence, Err))]
+            vec![ShardEvent::Presence(packet.user, refusal.map_or(presence, Err))]
         }
         _ => Vec::new(),
     }

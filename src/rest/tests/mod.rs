@@ -23,7 +23,7 @@ use actors::message::access::{Access, Revocation};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Presence, Question};
-use actors::router::{ProfilesFor, UserPage};
+use actors::router::{ProfilePurpose, UserPage};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, StatusCode, header};
@@ -167,7 +167,7 @@ impl Backend for Played {
         &'a self,
         users: Vec<UserId>,
         _by: &'a UserId,
-        _what: ProfilesFor,
+        _what: ProfilePurpose,
     ) -> Pending<'a, BTreeMap<UserId, ProfileSummary>> {
         Box::pin(async move {
             users.into_iter().map(|user| (user, ProfileSummary::default())).collect()

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
 use crate::mailbox::rules::{Effect, Fanout, Mailbox, Now};
 use crate::message::{Entry, EntryKind, ErasureTarget, Refusal};
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 /// Maximum difference between the time in a message id and the arrival of a copy. See `history`.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(3_600);
@@ -54,7 +54,7 @@ impl Mailbox {
         }
         if from != self.owner {
             let conv = Conversation::User(self.owner.clone());
-            let what = Enclosed::Erased(ErasureTarget { conv, mid, seq });
+            let what = EnvelopeKind::Erased(ErasureTarget { conv, mid, seq });
             effects.push(Effect::Enclose(Envelope { to: from.clone(), what }));
         }
         self.erase_copy(ErasureTarget { conv: Conversation::User(from), mid, seq }, now, effects);
@@ -82,7 +82,7 @@ impl Mailbox {
         let ErasureTarget { conv, mid, seq } = message;
         let (roster, former) = (group.roster_at(seq), group.former_at(seq));
         for user in former {
-            let what = Enclosed::Erased(ErasureTarget { conv: conv.clone(), mid, seq });
+            let what = EnvelopeKind::Erased(ErasureTarget { conv: conv.clone(), mid, seq });
             effects.push(Effect::Enclose(Envelope { to: user.clone(), what }));
         }
         self.erase_content(mid, Some(Number(seq.0)));

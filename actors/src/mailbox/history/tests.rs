@@ -12,7 +12,7 @@ use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::{Effect, Now, Policy};
 use crate::message::group::News;
 use crate::message::{Content, Entry, EntryKind, Extra, Send};
-use crate::packet::Enclosed;
+use crate::packet::EnvelopeKind;
 
 const DAY: u64 = 86_400_000;
 
@@ -107,7 +107,7 @@ impl Bench {
             3 => {
                 let (mid, conv) = (MessageId::new(now.wall, 7), Conversation::User(user(who)));
                 let (seq, at, content) = (Seq(u64::from(pick)), now.wall, content(body));
-                let sent = Enclosed::Sent { mid, conv, seq, at, cid, device, content };
+                let sent = EnvelopeKind::Sent { mid, conv, seq, at, cid, device, content };
                 self.mailbox.receive(sent, now, &mut effects);
             }
             4 => self.post(if pick.is_multiple_of(3) { "bob" } else { who }, body),
@@ -335,7 +335,7 @@ fn a_message_to_oneself_appears_once_and_is_read() {
     };
     let taken = bench.mailbox.append(send, mid, now, &mut effects).unwrap();
     let (conv, at) = (own.clone(), now.wall);
-    let sent = Enclosed::Sent { mid, conv, seq: taken.seq, at, cid, device, content };
+    let sent = EnvelopeKind::Sent { mid, conv, seq: taken.seq, at, cid, device, content };
     bench.mailbox.receive(sent, now, &mut effects);
     bench.note(effects);
     bench.mailbox.check();

@@ -86,12 +86,12 @@ fn append(ticket: u64, cid: u64) -> Output {
 }
 
 fn broken(generation: u32) -> Output {
-    Output::Tell(session(1), Tell::Broken { to: user("bob"), generation })
+    Output::Tell(session(1), ShardEvent::Broken { to: user("bob"), generation })
 }
 
 fn refused(generation: u32, count: u32, why: Refusal) -> Output {
     let position = StreamPosition { generation, count };
-    Output::Tell(session(1), Tell::Sent { to: user("bob"), position, result: Err(why) })
+    Output::Tell(session(1), ShardEvent::Sent { to: user("bob"), position, result: Err(why) })
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn every_proposal_is_answered_once() {
     bench.give(send(1, 1, 1));
     let position = StreamPosition { generation: 1, count: 1 };
     let Outcome::Accepted(result) = accepted(1) else { panic!() };
-    let reply = Tell::Sent { to: user("bob"), position, result: Ok(result) };
+    let reply = ShardEvent::Sent { to: user("bob"), position, result: Ok(result) };
     let outcome = Input::Outcome { ticket: 1, outcome: accepted(1) };
     assert_eq!(bench.give(outcome.clone()), [Output::Tell(session(1), reply)]);
     assert_eq!(bench.give(outcome), []);
@@ -336,13 +336,13 @@ impl World {
                     let (position, cid) = asked.unwrap();
                     self.proposed.push_back((ticket, position, cid));
                 }
-                Output::Tell(_, Tell::Broken { generation, .. }) => {
+                Output::Tell(_, ShardEvent::Broken { generation, .. }) => {
                     if generation == self.sender.generation {
                         let frames = self.sender.reopen();
                         self.wire.extend(frames);
                     }
                 }
-                Output::Tell(_, Tell::Sent { position, result, .. }) => {
+                Output::Tell(_, ShardEvent::Sent { position, result, .. }) => {
                     self.told(position, result.err())
                 }
                 other => panic!("unexpected {other:?}"),

@@ -9,7 +9,7 @@ use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::{Effect, LARGE_GROUP, Mailbox, Now, Policy};
 use crate::message::group::{Call, News};
 use crate::message::{EntryKind, Refusal};
-use crate::packet::Enclosed;
+use crate::packet::EnvelopeKind;
 use crate::shard::state::{Batch, Command, State};
 
 /// A single shard, and the index of its last command.
@@ -141,7 +141,7 @@ fn an_erased_user_leaves_all_groups() {
                 _ => None,
             })
             .collect();
-        let left = Enclosed::Left { by: user("bob") };
+        let left = EnvelopeKind::Left { by: user("bob") };
         assert_eq!(envelopes, [(UserId::of_group(&club), left.clone())], "{hears_first}");
         for _ in 0..2 {
             group.receive(left.clone(), now, &mut Vec::new());

@@ -8,13 +8,21 @@ use crate::ids::{Conversation, MessageId, Seq};
 use crate::level::NEWEST;
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::message::{CidUse, Send};
-use crate::packet::Enclosed;
+use crate::packet::EnvelopeKind;
 
 /// Returns the copy of a message that the owner has sent.
-pub(super) fn copied(to: &str, cid: &str) -> Enclosed {
+pub(super) fn copied(to: &str, cid: &str) -> EnvelopeKind {
     let Send { device, cid, content, .. } = message("bob", cid, "hi");
     let conv = Conversation::User(user(to));
-    Enclosed::Sent { mid: MessageId(1), conv, seq: Seq(1), at: CREATED_AT, cid, device, content }
+    EnvelopeKind::Sent {
+        mid: MessageId(1),
+        conv,
+        seq: Seq(1),
+        at: CREATED_AT,
+        cid,
+        device,
+        content,
+    }
 }
 
 pub(super) fn used(to: &str, cid: &str) -> CidUse {

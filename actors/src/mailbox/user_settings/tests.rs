@@ -7,8 +7,8 @@ use crate::ids::{Cid, Conversation, DeviceId, Epoch, Kind, MessageId, ShardId, T
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::message::{Content, Extra, Send};
-use crate::packet::Enclosed;
-use crate::shard::state::{Batch, Command, Happened, State};
+use crate::packet::EnvelopeKind;
+use crate::shard::state::{Batch, Command, ShardEffect, State};
 
 fn user(name: &str) -> UserId {
     UserId::parse(name).unwrap()
@@ -38,7 +38,7 @@ impl Bench {
         self.effects = happened
             .into_iter()
             .filter_map(|event| match event {
-                Happened::Mailbox(_, effect) => Some(effect),
+                ShardEffect::Mailbox(_, effect) => Some(effect),
                 _ => None,
             })
             .collect();
@@ -187,7 +187,7 @@ fn the_settings_decide_who_sees_the_presence() {
 #[test]
 fn the_first_message_makes_its_recipient_a_contact() {
     let mut mailbox = Mailbox::new(user("bob"), Epoch(1));
-    let sent = |seq: u64| Enclosed::Sent {
+    let sent = |seq: u64| EnvelopeKind::Sent {
         mid: MessageId(1),
         conv: Conversation::User(user("ann")),
         seq: Seq(seq),

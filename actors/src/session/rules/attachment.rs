@@ -6,7 +6,7 @@ use super::{Identity, Session, Stage};
 use crate::ids::ShardId;
 use crate::message::access::Access;
 use crate::message::{Position, Refusal, Resume};
-use crate::packet::{Ask, Closed, Start};
+use crate::packet::{DetachReason, ShardRequest, Start};
 use crate::session::Output;
 
 impl Session {
@@ -25,7 +25,7 @@ impl Session {
             None => self.start,
             Some(epoch) => Start::Continue(Resume { n: self.sent, epoch }),
         };
-        let ask = Ask::Attach {
+        let ask = ShardRequest::Attach {
             generation: self.generation,
             device: device.clone(),
             start,
@@ -86,7 +86,7 @@ impl Session {
     pub(super) fn closed(
         &mut self,
         generation: u32,
-        why: Closed,
+        why: DetachReason,
         now: Duration,
         out: &mut Vec<Output>,
     ) {
@@ -96,8 +96,8 @@ impl Session {
             return;
         }
         match why {
-            Closed::Lost => self.reattach(now, out),
-            Closed::Replaced | Closed::DeviceRemoved | Closed::Revoked => {
+            DetachReason::Lost => self.reattach(now, out),
+            DetachReason::Replaced | DetachReason::DeviceRemoved | DetachReason::Revoked => {
                 self.stage = Stage::Over;
                 out.push(Output::Close(why));
             }
@@ -111,8 +111,8 @@ impl Session {
             let is_removed = access.lacks(device);
             self.stage = Stage::Over;
             out.push(Output::Close(match is_removed {
-                true => Closed::DeviceRemoved,
-                false => Closed::Revoked,
+                true => DetachReason::DeviceRemoved,
+                false => DetachReason::Revoked,
             }));
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Session, Stage};
 use crate::ids::{Conversation, GroupId, Number, Seq, ShardId, UserId, shard_of};
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, Ask, LeaderRequest, Question};
+use crate::packet::{Answer, LeaderRequest, Question, ShardRequest};
 use crate::session::{Output, RequestRef};
 
 /// Unanswered requests that may have to be repeated.
@@ -68,7 +68,7 @@ impl Session {
         let read = reads.entry(conv.clone()).or_insert((seq, now));
         *read = (read.0.max(seq), now);
         if self.stage == Stage::Attached {
-            self.ask(Ask::Read { conv, seq }, out);
+            self.ask(ShardRequest::Read { conv, seq }, out);
         }
         Ok(())
     }
@@ -108,7 +108,7 @@ impl Session {
         }
         questions.insert(request, (question.clone(), now));
         if matches!(self.stage, Stage::Attached | Stage::DeviceRefused) {
-            self.ask(Ask::Question { request: request.0, question }, out);
+            self.ask(ShardRequest::Question { request: request.0, question }, out);
         }
     }
 
@@ -135,7 +135,7 @@ impl Session {
     }
 
     fn elsewhere(&self, request: RequestRef, owner: &UserId, question: &Question) -> Output {
-        let ask = Ask::Question { request: request.0, question: question.clone() };
+        let ask = ShardRequest::Question { request: request.0, question: question.clone() };
         let (shard, user) = (shard_of(owner, self.shards), owner.clone());
         Output::LeaderRequest(LeaderRequest { shard, user, session: self.id, ask })
     }
@@ -181,10 +181,13 @@ impl Session {
             return;
         };
         for (conv, (seq, _)) in &waiting.reads {
-            self.ask(Ask::Read { conv: conv.clone(), seq: *seq }, out);
+            self.ask(ShardRequest::Read { conv: conv.clone(), seq: *seq }, out);
         }
         for (request, (question, _)) in &waiting.questions {
-            self.ask(Ask::Question { request: request.0, question: question.clone() }, out);
+            self.ask(
+                ShardRequest::Question { request: request.0, question: question.clone() },
+                out,
+            );
         }
         if let Some(pull) = waiting.pulls.front_mut() {
             pull.asked = None;
@@ -250,7 +253,7 @@ impl Session {
         };
         if pull.asked.is_none() {
             pull.asked = Some(now);
-            let ask = Ask::Pull { generation, after: pull.after, limit: pull.limit };
+            let ask = ShardRequest::Pull { generation, after: pull.after, limit: pull.limit };
             self.ask(ask, out);
         }
     }
@@ -293,7 +296,7 @@ impl Session {
             return;
         };
         if let Some((request, question)) = streams.cids().question(now, self.limits.answer) {
-            self.ask(Ask::Question { request, question }, out);
+            self.ask(ShardRequest::Question { request, question }, out);
         }
     }
 

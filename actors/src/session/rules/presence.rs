@@ -13,7 +13,7 @@ use std::time::Duration;
 use super::{Identity, Session};
 use crate::ids::{Conversation, ShardId, UserId, shard_of};
 use crate::message::Refusal;
-use crate::packet::{Answer, Ask, LeaderRequest, Presence, PresenceRequest};
+use crate::packet::{Answer, LeaderRequest, Presence, PresenceRequest, ShardRequest};
 use crate::session::{Output, RequestRef, TooManyWatches};
 
 /// Presence subscriptions and unanswered `watch` requests of one session.
@@ -351,7 +351,7 @@ impl Session {
         request: PresenceRequest,
         out: &mut Vec<Output>,
     ) {
-        let (user, session, ask) = (user.clone(), self.id, Ask::PresenceRequest(request));
+        let (user, session, ask) = (user.clone(), self.id, ShardRequest::PresenceRequest(request));
         out.push(Output::LeaderRequest(LeaderRequest { shard, user, session, ask }));
     }
 

@@ -9,7 +9,9 @@ use proptest::proptest;
 use super::{SHARDS, accepted, alice, at, entry, id, message, position, user};
 use crate::ids::{Cid, Number, ShardId, Timestamp, UserId, shard_of};
 use crate::message::{Accepted, CidUse, Refusal, Send};
-use crate::packet::{Answer, Ask, LeaderRequest, Question, Start, StreamPosition, Tell};
+use crate::packet::{
+    Answer, LeaderRequest, Question, ShardEvent, ShardRequest, Start, StreamPosition,
+};
 use crate::session::{Limits, Output, RequestRef, Session};
 
 /// Random number generator with a seed (xorshift).
@@ -39,7 +41,7 @@ struct World {
     unreliable: bool,
     leaders: BTreeMap<ShardId, Leader>,
     request: VecDeque<(u64, LeaderRequest)>,
-    to_session: VecDeque<(u64, Tell)>,
+    to_session: VecDeque<(u64, ShardEvent)>,
     log: u64,
     got: Vec<u64>,
     caught_up: u32,
@@ -160,7 +162,7 @@ impl World {
         }
     }
 
-    fn tell(&mut self, tell: Tell) {
+    fn tell(&mut self, tell: ShardEvent) {
         for due in self.arrivals() {
             self.to_session.push_back((due, tell.clone()));
         }
@@ -171,7 +173,7 @@ impl World {
             return;
         };
         match packet.ask {
-            Ask::Attach { generation, start, acked, .. } => {
+            ShardRequest::Attach { generation, start, acked, .. } => {
                 let from = match start {
                     Start::Continue(resume) => resume.n.0,
                     _ => 0,
@@ -181,11 +183,11 @@ impl World {
                 }
                 leader.attached = Some((generation, from, acked.0.max(from)));
                 let head = self.log;
-                self.tell(Tell::Attached { generation, position: Ok(position(from, head)) });
+                self.tell(ShardEvent::Attached { generation, position: Ok(position(from, head)) });
                 self.push(packet.shard);
-                self.tell(Tell::CaughtUp { generation, head: Number(head) });
+                self.tell(ShardEvent::CaughtUp { generation, head: Number(head) });
             }
-            Ask::Acknowledge { generation, n } => {
+            ShardRequest::Acknowledge { generation, n } => {
                 if let Some((_, _, acked)) =
                     leader.attached.as_mut().filter(|(l, ..)| *l == generation)
                 {
@@ -193,18 +195,18 @@ impl World {
                     self.push(packet.shard);
                 }
             }
-            Ask::Question { request, question: Question::Cids { uses, all } } => {
+            ShardRequest::Question { request, question: Question::Cids { uses, all } } => {
                 let clash = |cid: &CidUse| self.used.iter().any(|used| used.clashes(*cid));
                 let taken = uses.iter().map(clash).collect();
                 let few = all && self.dice.below(4) > 0;
                 let all = few.then(|| self.used.iter().map(|used| used.short()).collect());
                 let answer = Ok(Answer::Cids { taken, all });
-                self.tell(Tell::Answer { request, answer });
+                self.tell(ShardEvent::Answer { request, answer });
             }
-            Ask::Send { position, send } => {
+            ShardRequest::Send { position, send } => {
                 let to = packet.user.clone();
                 if let Some(tell) = leader.admit(&to, position, &send, self.dice.below(30)) {
-                    if let Tell::Sent { result: Ok(_), .. } = tell {
+                    if let ShardEvent::Sent { result: Ok(_), .. } = tell {
                         self.used.push(send.cid_use());
                     }
                     self.tell(tell);
@@ -224,7 +226,7 @@ impl World {
         }
         self.leaders.get_mut(&shard).unwrap().attached = Some((generation, upto, acked));
         let entries = (pushed + 1..=upto).map(entry).collect();
-        self.tell(Tell::Entries { generation, entries, head: Number(self.log) });
+        self.tell(ShardEvent::Entries { generation, entries, head: Number(self.log) });
     }
 
     fn move_leader(&mut self, shard: ShardId) {
@@ -235,7 +237,7 @@ impl World {
             let now = at(self.now);
             self.act(|session, out| session.leader_changed(shard, now, out));
         } else {
-            self.tell(Tell::NotLeader { shard });
+            self.tell(ShardEvent::NotLeader { shard });
         }
     }
 
@@ -281,7 +283,7 @@ impl Leader {
         position: StreamPosition,
         send: &Send,
         chance: u64,
-    ) -> Option<Tell> {
+    ) -> Option<ShardEvent> {
         let newest =
             self.streams.get(to).copied().unwrap_or(StreamPosition { generation: 0, count: 0 });
         let in_turn = (position.generation > newest.generation && position.count == 1)
@@ -292,7 +294,7 @@ impl Leader {
             return None;
         }
         if !in_turn {
-            return Some(Tell::Broken { to: to.clone(), generation: position.generation });
+            return Some(ShardEvent::Broken { to: to.clone(), generation: position.generation });
         }
         // A refusal ends the generation, so the following messages are refused, too.
         if chance < 2 {
@@ -302,7 +304,7 @@ impl Leader {
             );
             let refusals = [Refusal::Overloaded, Refusal::MailboxFull];
             let result = Err(refusals[usize::from(chance == 1)]);
-            return Some(Tell::Sent { to: to.clone(), position, result });
+            return Some(ShardEvent::Sent { to: to.clone(), position, result });
         }
         self.streams.insert(to.clone(), position);
         let stored = self.stored.entry(to.clone()).or_default();
@@ -313,7 +315,7 @@ impl Leader {
         });
         let mut accepted = accepted(seq as u64 + 1);
         accepted.dup = known.is_some();
-        Some(Tell::Sent { to: to.clone(), position, result: Ok(accepted) })
+        Some(ShardEvent::Sent { to: to.clone(), position, result: Ok(accepted) })
     }
 }
 

@@ -8,7 +8,7 @@ use super::{Output, ShardLeader};
 use crate::ids::{Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::message::ErasureTarget;
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::Command;
 
@@ -20,9 +20,9 @@ const AT_ONCE: usize = 256;
 /// Returns whether only shards of level 2 can apply an envelope correctly.
 pub(super) fn needs_level_2(envelope: &Envelope) -> bool {
     match &envelope.what {
-        Enclosed::Erased(_) => true,
-        Enclosed::Sent { content, .. } => content.needs_level_2(),
-        Enclosed::Spread { what, .. } => what.needs_level_2(),
+        EnvelopeKind::Erased(_) => true,
+        EnvelopeKind::Sent { content, .. } => content.needs_level_2(),
+        EnvelopeKind::Spread { what, .. } => what.needs_level_2(),
         _ => false,
     }
 }

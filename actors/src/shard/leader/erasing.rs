@@ -96,7 +96,7 @@ mod tests {
     use super::*;
     use crate::ids::{BootId, Cid, DeviceId, GroupId, Kind, NodeId, Number, Seq};
     use crate::message::{Content, Extra};
-    use crate::packet::Tell;
+    use crate::packet::ShardEvent;
 
     const SINCE: Timestamp = Timestamp(5);
 
@@ -124,7 +124,7 @@ mod tests {
                 Change::EraseMessage { since, place: Some(Seq(7)), .. } => Ok(since),
                 other => panic!("{other:?}"),
             },
-            Some(Output::Tell(_, Tell::Answer { answer: Err(refusal), .. })) => Err(refusal),
+            Some(Output::Tell(_, ShardEvent::Answer { answer: Err(refusal), .. })) => Err(refusal),
             _ => panic!("expected one output"),
         }
     }

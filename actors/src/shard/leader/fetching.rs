@@ -20,11 +20,11 @@ use waiting::{Waiters, Waiting, Whom};
 
 use super::history::{Search, WAITING_MAX, refuse};
 use super::reading::paged;
-use super::{Output, Read, ShardLeader};
+use super::{Output, PageRequest, ShardLeader};
 use crate::ids::{Conversation, GroupId, MessageId, Number, Seq, SessionId, UserId};
 use crate::mailbox::log::page;
 use crate::message::{Entry, EntryKind, Refusal};
-use crate::packet::{Closed, Fetched, Tell};
+use crate::packet::{DetachReason, FetchReply, ShardEvent};
 use crate::router::group_messages::{is_reference, wanted};
 use crate::shard::replica::Replica;
 
@@ -47,7 +47,7 @@ pub enum Source {
 /// Reader that needs group messages.
 pub(super) enum Lacking {
     /// Page for a session, with the number of the log's newest entry.
-    Page(UserId, Read, Number),
+    Page(UserId, PageRequest, Number),
     /// Question about chats or their messages.
     Search(Box<Search>),
 }
@@ -167,9 +167,9 @@ impl ShardLeader {
     }
 
     /// Handles a reply from a replica of a group's shard.
-    pub fn fetched(&mut self, replica: &Replica, fetched: Fetched, out: &mut Vec<Output>) {
+    pub fn fetched(&mut self, replica: &Replica, fetched: FetchReply, out: &mut Vec<Output>) {
         self.group_messages.put(&fetched.messages);
-        let Fetched { ticket, group, messages, gone, .. } = fetched;
+        let FetchReply { ticket, group, messages, gone, .. } = fetched;
         if !replica.role().serves {
             return;
         }
@@ -258,8 +258,11 @@ fn give_up(entries: &mut [Entry], group: &GroupId, gone: Seq) {
 /// repeated.
 fn refused(lacking: Lacking, out: &mut Vec<Output>) {
     match lacking {
-        Lacking::Page(_, Read { session, generation, .. }, _) => {
-            out.push(Output::Tell(session, Tell::Closed { generation, why: Closed::Lost }));
+        Lacking::Page(_, PageRequest { session, generation, .. }, _) => {
+            out.push(Output::Tell(
+                session,
+                ShardEvent::Closed { generation, why: DetachReason::Lost },
+            ));
         }
         Lacking::Search(search) => refuse(search.asker(), Refusal::Overloaded, out),
     }

@@ -15,9 +15,9 @@ use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, News};
 use crate::message::history::HistoryFilter;
 use crate::message::{Content, Extra, Send};
-use crate::packet::{Answer, Ask, Enclosed, Envelope, Fetch, LeaderRequest, Question};
+use crate::packet::{Answer, Envelope, EnvelopeKind, Fetch, LeaderRequest, Question, ShardRequest};
 use crate::router::group_messages::GroupMessageCache;
-use crate::shard::leader::{For, Quota};
+use crate::shard::leader::{Quota, RunPurpose};
 use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::replica::{Origin, Outputs, Pace};
 use crate::shard::state::{Command, State};
@@ -109,7 +109,7 @@ impl Bench {
     fn hear(&mut self, what: EntryKind) {
         let members = [user("bob")].into();
         let to = UserId::of_group(&group("club"));
-        let envelope = Envelope { to, what: Enclosed::Spread { members, what, cid: None } };
+        let envelope = Envelope { to, what: EnvelopeKind::Spread { members, what, cid: None } };
         let (from, first) = (ShardId(9), self.envelopes + 1);
         self.envelopes += envelope.count();
         self.change(Command::Receive { from, first, envelopes: vec![envelope] });
@@ -132,7 +132,7 @@ impl Bench {
 
     fn read(&mut self, at: u64, generation: u32, after: u64, bytes: u32) -> Vec<Output> {
         let (session, after) = (session(at), Number(after));
-        let read = Read { session, generation, after, count: 256, bytes, pull: false };
+        let read = PageRequest { session, generation, after, count: 256, bytes, pull: false };
         let mut out = Vec::new();
         self.leader.read(&self.replica, &user("bob"), read, &mut out);
         self.leader.fetches.waiters.check();
@@ -140,11 +140,11 @@ impl Bench {
     }
 
     fn ask(&mut self, request: u32, question: Question) -> Vec<Output> {
-        let ask = Ask::Question { request, question };
+        let ask = ShardRequest::Question { request, question };
         self.say(7, ask)
     }
 
-    fn say(&mut self, at: u64, ask: Ask) -> Vec<Output> {
+    fn say(&mut self, at: u64, ask: ShardRequest) -> Vec<Output> {
         let mut out = Vec::new();
         let ask = LeaderRequest { shard: ShardId(0), user: user("bob"), session: session(at), ask };
         self.leader.ask(&mut self.replica, ask, (self.now, Timestamp(1)), 1, &mut out);
@@ -161,7 +161,7 @@ impl Bench {
     fn answer(&mut self, ticket: u64, name: &str, posts: Vec<Entry>, gone: u64) -> Vec<Output> {
         let (to, group, gone) = (ShardId(0), group(name), Seq(gone));
         let mut out = Vec::new();
-        let fetched = Fetched { to, ticket, group, messages: posts, gone };
+        let fetched = FetchReply { to, ticket, group, messages: posts, gone };
         self.leader.fetched(&self.replica, fetched, &mut out);
         self.leader.fetches.waiters.check();
         out
@@ -214,7 +214,7 @@ fn whats(entries: &[Entry]) -> Vec<EntryKind> {
 
 fn answers(out: &[Output]) -> Vec<(u32, Result<Answer, Refusal>)> {
     let answers = out.iter().filter_map(|output| match output {
-        Output::Tell(_, Tell::Answer { request, answer }) => Some((*request, answer.clone())),
+        Output::Tell(_, ShardEvent::Answer { request, answer }) => Some((*request, answer.clone())),
         _ => None,
     });
     answers.collect()
@@ -312,11 +312,11 @@ fn a_session_waits_for_one_page_and_only_while_it_is_there() {
     }
     assert_eq!(bench.waiting("club").len(), 1);
     assert!(
-        bench.say(1, Ask::Detach { generation: 3 }).len() <= 1,
+        bench.say(1, ShardRequest::Detach { generation: 3 }).len() <= 1,
         "an earlier attachment has already ended"
     );
     assert_eq!(bench.waiting("club").len(), 1);
-    bench.say(1, Ask::Detach { generation: 999 });
+    bench.say(1, ShardRequest::Detach { generation: 999 });
     assert_eq!(bench.waiting("club").len(), 0);
     assert_eq!(asked(&bench.pass(AGES)), []);
 }
@@ -357,7 +357,7 @@ fn further_readers_are_refused_at_the_limit() {
     let lost = |out: &[Output]| {
         let closed = |output: &Output| match output {
             Output::Tell(_, tell) => {
-                matches!(tell, Tell::Closed { generation: 1, why: Closed::Lost })
+                matches!(tell, ShardEvent::Closed { generation: 1, why: DetachReason::Lost })
             }
             _ => false,
         };
@@ -367,7 +367,7 @@ fn further_readers_are_refused_at_the_limit() {
     assert_eq!(waits, 1_024);
     let out = bench.ask(5, Question::Conversations { before: None, limit: 9 });
     assert_eq!(answers(&out), [(5, Err(Refusal::Overloaded))]);
-    bench.say(1, Ask::Detach { generation: 1 });
+    bench.say(1, ShardRequest::Detach { generation: 1 });
     assert!(!lost(&bench.read(5_000, 1, 1, 100_000)), "further readers are accepted again");
 }
 
@@ -444,7 +444,7 @@ fn a_group_that_leaves_memory_during_a_read_has_no_deleted_messages() {
     let (mut bench, fetch) = group_on_disk();
     let mut out = Vec::new();
     bench.leader.fetch(&bench.replica, NodeId(1), fetch, &mut out);
-    let Some(Output::LoadRun(owner, _, For::GroupMessages(ticket))) = out.pop() else {
+    let Some(Output::LoadRun(owner, _, RunPurpose::GroupMessages(ticket))) = out.pop() else {
         panic!("the run is not read");
     };
     bench.replica.state_mut().evict(usize::MAX, |_| false);
@@ -460,7 +460,7 @@ fn an_unreadable_run_does_not_block_other_requests() {
     for at in 0..=SERVING_MAX {
         let mut out = Vec::new();
         bench.leader.fetch(&bench.replica, NodeId(1), fetch.clone(), &mut out);
-        let Some(Output::LoadRun(.., wanted @ For::GroupMessages(_))) = out.pop() else {
+        let Some(Output::LoadRun(.., wanted @ RunPurpose::GroupMessages(_))) = out.pop() else {
             panic!("the run is not read for request {at}");
         };
         for _ in 0..3 {
@@ -474,7 +474,7 @@ fn an_unreadable_run_does_not_block_other_requests() {
 /// Returns a reader that waits for these ranges of a group's messages.
 fn waiting_for(ranges: &[(u64, u64)]) -> Waiting {
     let (session, after) = (session(1), Number(0));
-    let read = Read { session, generation: 1, after, count: 9, bytes: 9, pull: false };
+    let read = PageRequest { session, generation: 1, after, count: 9, bytes: 9, pull: false };
     let wanted = |(first, last): &(u64, u64)| (group("club"), Seq(*first), Seq(*last));
     Waiting {
         lacking: Lacking::Page(user("bob"), read, after),

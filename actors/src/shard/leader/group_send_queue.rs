@@ -16,7 +16,7 @@ use std::time::Duration;
 use super::{Output, ShardLeader};
 use crate::ids::{MessageId, SessionId, UserId};
 use crate::message::Refusal;
-use crate::packet::{Ask, LeaderRequest, Tell};
+use crate::packet::{LeaderRequest, ShardEvent, ShardRequest};
 use crate::shard::replica::Replica;
 
 /// Bytes in transit to one shard above which group messages wait.
@@ -86,7 +86,7 @@ impl GroupSendQueue {
 
     /// Adds a message. Returns it if the queue is full.
     fn push(&mut self, message: PendingRequest) -> Option<PendingRequest> {
-        let Ask::Send { position, .. } = &message.0.ask else { return None };
+        let ShardRequest::Send { position, .. } = &message.0.ask else { return None };
         let (generation, session) = (position.generation, message.0.session);
         let queue = self.queues.entry(message.0.user.clone()).or_default();
         let line = queue.lines.entry(session).or_default();
@@ -150,10 +150,10 @@ impl ShardLeader {
         if self.group_send_queue.is_empty() && self.has_room(replica, now) {
             self.release(replica, (ask, mid), out);
         } else if let Some((ask, _)) = self.group_send_queue.push((ask, mid))
-            && let Ask::Send { position, .. } = ask.ask
+            && let ShardRequest::Send { position, .. } = ask.ask
         {
             let (to, result) = (ask.user, Err(Refusal::Overloaded));
-            out.push(Output::Tell(ask.session, Tell::Sent { to, position, result }));
+            out.push(Output::Tell(ask.session, ShardEvent::Sent { to, position, result }));
         }
     }
 
@@ -184,7 +184,7 @@ impl ShardLeader {
         if let Some(chunks) = replica.state().cold(&ask.user) {
             return self.wait_for_disk(ask, chunks, out);
         }
-        if let Ask::Send { position, send } = ask.ask {
+        if let ShardRequest::Send { position, send } = ask.ask {
             self.send(replica, ask.user, (ask.session, position), send, mid, out);
         }
     }
@@ -222,7 +222,7 @@ mod tests {
             }),
         });
         let session = SessionId { node: NodeId(1), boot: BootId(1), count: session };
-        let ask = Ask::Send { position, send };
+        let ask = ShardRequest::Send { position, send };
         (LeaderRequest { shard: ShardId(1), user, session, ask }, MessageId(position.count.into()))
     }
 
@@ -244,7 +244,7 @@ mod tests {
     /// Empties the queue and returns session, generation and count of each message.
     fn turns(group_send_queue: &mut GroupSendQueue) -> Vec<(u64, u32, u32)> {
         let all = std::iter::from_fn(|| group_send_queue.pop()).map(|(asked, _)| match asked.ask {
-            Ask::Send { position, .. } => {
+            ShardRequest::Send { position, .. } => {
                 (asked.session.count, position.generation, position.count)
             }
             _ => panic!("not a send"),

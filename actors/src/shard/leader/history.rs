@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use super::erasing::ToErase;
 use super::fetching::Lacking;
-use super::{For, Output, ShardLeader};
+use super::{Output, RunPurpose, ShardLeader};
 use crate::ids::{Epoch, Number, SessionId, Timestamp, UserId};
 use crate::mailbox::log::{ReadResult, SealedRun};
 use crate::mailbox::rules::Mailbox;
 use crate::message::history::{ConversationSummary, HistoryFilter, LIMIT_MAX};
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, Question, Tell};
+use crate::packet::{Answer, Question, ShardEvent};
 use crate::shard::replica::Replica;
 
 /// Maximum number of questions waiting for the disk, and of questions waiting for messages of large
@@ -201,7 +201,7 @@ impl ShardLeader {
         let ticket = self.searches.tickets;
         search.reading = runs.len();
         for run in runs {
-            out.push(Output::LoadRun(search.user.clone(), run, For::Search(ticket)));
+            out.push(Output::LoadRun(search.user.clone(), run, RunPurpose::Search(ticket)));
         }
         self.searches.waiting.insert(ticket, search);
     }
@@ -332,7 +332,7 @@ impl Search {
             }
         };
         let (session, request) = self.asker;
-        out.push(Output::Tell(session, Tell::Answer { request, answer: Ok(answer) }));
+        out.push(Output::Tell(session, ShardEvent::Answer { request, answer: Ok(answer) }));
     }
 }
 
@@ -354,7 +354,7 @@ pub(super) fn refuse(
     refusal: Refusal,
     out: &mut Vec<Output>,
 ) {
-    out.push(Output::Tell(session, Tell::Answer { request, answer: Err(refusal) }));
+    out.push(Output::Tell(session, ShardEvent::Answer { request, answer: Err(refusal) }));
 }
 
 #[cfg(test)]
@@ -393,7 +393,7 @@ mod tests {
         let mut out = Vec::new();
         search.answer(&mut out);
         match out.pop() {
-            Some(Output::Tell(_, Tell::Answer { answer: Ok(answer), .. })) => answer,
+            Some(Output::Tell(_, ShardEvent::Answer { answer: Ok(answer), .. })) => answer,
             _ => panic!("expected one answer"),
         }
     }

@@ -31,7 +31,7 @@ use fetching::Fetches;
 pub use fetching::Source;
 use group_send_queue::GroupSendQueue;
 use history::Searches;
-pub use outputs::{For, Output, Read};
+pub use outputs::{Output, PageRequest, RunPurpose};
 use own_writes::{OwnQuestions, ReadReports};
 use pending_cids::PendingCids;
 pub use presence::{presence_of, was_there_lately};
@@ -41,7 +41,7 @@ pub use quota::Quota;
 
 use super::outbox_sender::OutboxSender;
 use super::replica::{Origin, Replica};
-use super::state::{Command, Happened};
+use super::state::{Command, ShardEffect};
 use crate::ids::{
     Conversation, DeviceId, Epoch, MessageId, Number, SessionId, ShardId, Timestamp, UserId,
     shard_of,
@@ -51,7 +51,9 @@ use crate::mailbox::rules::{Effect, Policy};
 use crate::mailbox::send_queue;
 use crate::message::people::AccountPart;
 use crate::message::{Entry, Refusal, Resumed, Send};
-use crate::packet::{Ask, Envelope, LeaderRequest, Question, Start, StreamPosition, Tell};
+use crate::packet::{
+    Envelope, LeaderRequest, Question, ShardEvent, ShardRequest, Start, StreamPosition,
+};
 use crate::router::group_messages::GroupMessageCache;
 use crate::user::rules as user;
 
@@ -161,7 +163,7 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         if !replica.role().serves {
-            out.push(Output::Tell(ask.session, Tell::NotLeader { shard: ask.shard }));
+            out.push(Output::Tell(ask.session, ShardEvent::NotLeader { shard: ask.shard }));
             return;
         }
         if let Some(chunks) = replica.state().cold(&ask.user) {
@@ -174,49 +176,49 @@ impl ShardLeader {
         }
         let LeaderRequest { user, session, .. } = &ask;
         match ask.ask {
-            Ask::Send { ref send, .. } if matches!(send.to, Conversation::Group(_)) => {
+            ShardRequest::Send { ref send, .. } if matches!(send.to, Conversation::Group(_)) => {
                 self.send_to_group(replica, ask, MessageId::new(wall, chance), now, out);
             }
-            Ask::Send { position, send } => {
+            ShardRequest::Send { position, send } => {
                 let mid = MessageId::new(wall, chance);
                 self.send(replica, ask.user, (ask.session, position), send, mid, out);
             }
-            Ask::Attach { .. } => self.attach(replica, ask, wall, chance, out),
-            Ask::Detach { generation } => {
+            ShardRequest::Attach { .. } => self.attach(replica, ask, wall, chance, out),
+            ShardRequest::Detach { generation } => {
                 self.fetches.detached(*session, generation);
                 let input = user::Input::Detach { session: *session, generation };
                 out.push(Output::Connected(user.clone(), input));
             }
-            Ask::Acknowledge { generation, n } => {
+            ShardRequest::Acknowledge { generation, n } => {
                 let input = user::Input::Acknowledge { session: *session, generation, n };
                 out.push(Output::Attached(user.clone(), *session, input));
             }
-            Ask::Pull { generation, after, limit } => {
+            ShardRequest::Pull { generation, after, limit } => {
                 let input = user::Input::Pull { session: *session, generation, after, limit };
                 out.push(Output::Attached(user.clone(), *session, input));
             }
-            Ask::Alive => out.push(Output::Alive(user.clone(), *session)),
-            Ask::Read { conv, seq } => {
+            ShardRequest::Alive => out.push(Output::Alive(user.clone(), *session)),
+            ShardRequest::Read { conv, seq } => {
                 out.push(Output::HasRead(ask.user, ask.session, conv, seq));
             }
-            Ask::Question { request, question: Question::EraseMessage { by, mid } } => {
+            ShardRequest::Question { request, question: Question::EraseMessage { by, mid } } => {
                 let asker = (ask.session, request);
                 self.erase_message(replica, ask.user, asker, (by, mid), wall, out);
             }
-            Ask::Question { request, question } => {
+            ShardRequest::Question { request, question } => {
                 let asker = (ask.session, request);
                 self.question(replica, ask.user, asker, question, (wall, chance), out);
             }
-            Ask::PresenceRequest(request) => {
+            ShardRequest::PresenceRequest(request) => {
                 Self::request(replica, ask.user, ask.session, request, out)
             }
-            Ask::Settled { ticket, copies } => self.settled(replica, ticket, copies, out),
+            ShardRequest::Settled { ticket, copies } => self.settled(replica, ticket, copies, out),
         }
     }
 
     fn wait_for_disk(&mut self, ask: LeaderRequest, chunks: u16, out: &mut Vec<Output>) {
         if self.waiting_count >= WAITING_MAX {
-            out.push(Output::Tell(ask.session, Tell::NotLeader { shard: ask.shard }));
+            out.push(Output::Tell(ask.session, ShardEvent::NotLeader { shard: ask.shard }));
             return;
         }
         self.waiting_count += 1;
@@ -274,7 +276,7 @@ impl ShardLeader {
         let Some(mailbox) = state.mailbox(&to).filter(|_| !is_too_new) else {
             if is_too_new {
                 let result = Err(Refusal::Upgrading);
-                return out.push(Output::Tell(session, Tell::Sent { to, position, result }));
+                return out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
             }
             // The leader itself cannot refuse for good: another node may lead by now and know the
             // user. Only an applied command can.
@@ -310,7 +312,7 @@ impl ShardLeader {
         chance: u128,
         out: &mut Vec<Output>,
     ) {
-        let Ask::Attach { device, grant, .. } = &ask.ask else { return };
+        let ShardRequest::Attach { device, grant, .. } = &ask.ask else { return };
         let mailbox = replica.state().mailbox(&ask.user);
         let known = mailbox.and_then(|mailbox| mailbox.device(device));
         let is_recorded = mailbox.is_some_and(|mailbox| mailbox.access().knows(device, grant))
@@ -328,10 +330,12 @@ impl ShardLeader {
 
     fn finish_attach(&self, replica: &Replica, ask: LeaderRequest, out: &mut Vec<Output>) {
         let LeaderRequest { user, session, ask, .. } = ask;
-        let Ask::Attach { generation, device, start, acked, since, grant } = ask else { return };
+        let ShardRequest::Attach { generation, device, start, acked, since, grant } = ask else {
+            return;
+        };
         let Some(mailbox) = replica.state().mailbox(&user) else { return };
         if let Err(refusal) = mailbox.access().check(&grant, Some(&device)) {
-            let refused = Tell::Attached { generation, position: Err(refusal) };
+            let refused = ShardEvent::Attached { generation, position: Err(refusal) };
             out.push(Output::Tell(session, refused));
             return;
         }
@@ -348,7 +352,7 @@ impl ShardLeader {
         };
         self.cursor(replica, &user, device.clone(), has, out);
         if mailbox.hides() || matches!(start, Start::Continue(_)) {
-            out.push(Output::Tell(session, Tell::Hides(mailbox.hides())));
+            out.push(Output::Tell(session, ShardEvent::Hides(mailbox.hides())));
         }
         let input =
             user::Input::Attach { session, generation, device, since, start, position, acked };
@@ -387,7 +391,7 @@ impl ShardLeader {
     pub fn happened(
         &mut self,
         replica: &Replica,
-        happened: Vec<Happened>,
+        happened: Vec<ShardEffect>,
         now: Duration,
         out: &mut Vec<Output>,
     ) {
@@ -396,39 +400,39 @@ impl ShardLeader {
         let mut received: BTreeMap<ShardId, u64> = BTreeMap::new();
         for event in happened {
             match event {
-                Happened::Mailbox(user, Effect::Logged(entry)) => {
+                ShardEffect::Mailbox(user, Effect::Logged(entry)) => {
                     if self.push.logged(&user, &entry, now) && entry.what.is_urgent() {
                         out.push(Output::Urgent(user.clone(), entry.n));
                     }
                     self.group_messages.erase(&entry.what);
                     logged.entry(user).or_default().push(entry);
                 }
-                Happened::Mailbox(user, Effect::DeviceGone(device)) => {
+                ShardEffect::Mailbox(user, Effect::DeviceGone(device)) => {
                     let gone = user::Input::DeviceGone(device);
                     out.push(Output::Connected(user.clone(), gone));
                     out.push(Output::Changed(user, AccountPart::Devices, None));
                 }
-                Happened::Mailbox(user, Effect::Revoked(access)) => {
+                ShardEffect::Mailbox(user, Effect::Revoked(access)) => {
                     out.push(Output::Revoked(user, access));
                 }
-                Happened::Mailbox(user, Effect::Changed(part)) => {
+                ShardEffect::Mailbox(user, Effect::Changed(part)) => {
                     out.push(Output::Changed(user, part, None));
                 }
-                Happened::Mailbox(user, Effect::DeviceNew(device)) => {
+                ShardEffect::Mailbox(user, Effect::DeviceNew(device)) => {
                     out.push(Output::Changed(user, AccountPart::Devices, Some(device)));
                 }
-                Happened::Mailbox(user, Effect::Visibility(whom)) => {
+                ShardEffect::Mailbox(user, Effect::Visibility(whom)) => {
                     out.push(Output::Visibility(user, whom));
                 }
-                Happened::Mailbox(_, Effect::Enclose(_) | Effect::Spread(_)) => {}
-                Happened::GroupMessage(roster, post) => {
+                ShardEffect::Mailbox(_, Effect::Enclose(_) | Effect::Spread(_)) => {}
+                ShardEffect::GroupMessage(roster, post) => {
                     self.group_messages.put([&*post]);
                     out.push(Output::Show(roster, post));
                 }
-                Happened::Enclosed(to) => {
+                ShardEffect::Enqueued(to) => {
                     enclosed.insert(to, ());
                 }
-                Happened::Received(from, upto) => {
+                ShardEffect::Received(from, upto) => {
                     received.insert(from, upto);
                 }
             }

@@ -4,7 +4,7 @@ use super::{Asked, Output, ShardLeader};
 use crate::ids::ShardId;
 use crate::mailbox::change::Outcome;
 use crate::mailbox::send_queue;
-use crate::packet::{Answer, Ask, Tell};
+use crate::packet::{Answer, ShardEvent, ShardRequest};
 use crate::shard::replica::{Origin, Replica};
 
 impl ShardLeader {
@@ -22,8 +22,8 @@ impl ShardLeader {
             }
             Origin::Leader(ticket) => match (self.asked.remove(&ticket), outcome) {
                 (Some(Asked::Attach(ask)), Outcome::Refused(refusal)) => {
-                    let Ask::Attach { generation, .. } = ask.ask else { return };
-                    let tell = Tell::Attached { generation, position: Err(refusal) };
+                    let ShardRequest::Attach { generation, .. } = ask.ask else { return };
+                    let tell = ShardEvent::Attached { generation, position: Err(refusal) };
                     out.push(Output::Tell(ask.session, tell));
                 }
                 (Some(Asked::Attach(ask)), _) => self.finish_attach(replica, ask, out),
@@ -36,21 +36,21 @@ impl ShardLeader {
                         Outcome::Refused(refusal) => Err(refusal),
                         Outcome::Done => return,
                     };
-                    out.push(Output::Tell(session, Tell::Sent { to, position, result }));
+                    out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
                 }
                 (Some(Asked::Question(session, request)), outcome) => {
                     let answer = match outcome {
                         Outcome::Refused(refusal) => Err(refusal),
                         Outcome::Done | Outcome::Accepted(_) => Ok(Answer::Done),
                     };
-                    out.push(Output::Tell(session, Tell::Answer { request, answer }));
+                    out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
                 }
                 (Some(Asked::Shown(session, request, shown)), outcome) => {
                     let answer = match outcome {
                         Outcome::Refused(refusal) => Err(refusal),
                         Outcome::Done | Outcome::Accepted(_) => Self::of_people(replica, &shown),
                     };
-                    out.push(Output::Tell(session, Tell::Answer { request, answer }));
+                    out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
                 }
                 (Some(Asked::Own(asker, own)), _) => self.answer_own(replica, *own, asker, out),
                 (None, _) => {}
@@ -77,7 +77,7 @@ impl ShardLeader {
                     ) => session,
                     None => return,
                 };
-                out.push(Output::Tell(session, Tell::NotLeader { shard }));
+                out.push(Output::Tell(session, ShardEvent::NotLeader { shard }));
             }
             Origin::Shard => self.outbox_sender.forget_proposed(),
         }

@@ -9,7 +9,7 @@ use crate::mailbox::send_queue;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
 use crate::message::{DeviceInfo, Entry};
-use crate::packet::{Fetch, Fetched, PresenceRequest, Signal, Tell};
+use crate::packet::{Fetch, FetchReply, PresenceRequest, ShardEvent, Signal};
 use crate::shard::outbox_sender::EnvelopeBatch;
 use crate::user::rules as user;
 
@@ -46,7 +46,7 @@ pub enum Output {
     /// Signal for the connected devices of this user, and the session that asks for their number.
     Signal(UserId, (SessionId, u32), Box<Signal>),
     /// Reply or event for a session.
-    Tell(SessionId, Tell),
+    Tell(SessionId, ShardEvent),
     /// Batch of envelopes for the leader of another shard.
     Envelopes(EnvelopeBatch),
     /// Confirmation to the leader of this other shard: its envelopes up to this number are applied.
@@ -56,7 +56,7 @@ pub enum Output {
     Load(UserId, u16),
     /// Request to read this run of the user's log from disk. Afterwards the worker calls
     /// `run_loaded`.
-    LoadRun(UserId, SealedRun, For),
+    LoadRun(UserId, SealedRun, RunPurpose),
     /// New message of a large group, for the caches (`GroupMessageCache`) of the nodes that lead the members'
     /// shards.
     Show(Roster, Box<Entry>),
@@ -66,7 +66,7 @@ pub enum Output {
     /// calls `propose_erasure`.
     Erase(UserId, (SessionId, u32), Box<Change>),
     /// Group messages for the node and shard that requested them.
-    Fetched(NodeId, Fetched),
+    Fetched(NodeId, FetchReply),
     /// New entry of the user with an urgent message. Afterwards the worker calls `hurry`.
     Urgent(UserId, Number),
     /// Push notification for the operator's service: a device has not fetched its messages.
@@ -84,9 +84,9 @@ pub enum Output {
 
 /// Purpose for which a run of a log is read from disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum For {
+pub enum RunPurpose {
     /// Page of the log for a session.
-    Page(Read),
+    Page(PageRequest),
     /// Question about chats or their messages, by its ticket.
     Search(u64),
     /// Group messages requested by the leader of a member's shard, by the ticket of the request.
@@ -97,7 +97,7 @@ pub enum For {
 
 /// Page of a user's log, requested for a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Read {
+pub struct PageRequest {
     /// Session that receives the page.
     pub session: SessionId,
     /// Generation of the session's attachment.

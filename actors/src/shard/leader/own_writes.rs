@@ -5,7 +5,7 @@
 //! once and stored a moment later, together with others. So a list or page takes three steps:
 //!
 //! 1. The user's sessions name the accepted messages whose copies have not come back to them. Their
-//!    answers come behind all earlier requests (`Tell::Settle`, `Ask::Settled`).
+//!    answers come behind all earlier requests (`ShardEvent::Settle`, `ShardRequest::Settled`).
 //! 2. The leader waits until it has received these copies.
 //! 3. The leader applies what it has received for the user, and answers.
 
@@ -17,7 +17,7 @@ use crate::ids::{Conversation, DeviceId, Seq, SessionId, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{CidUse, Refusal};
-use crate::packet::{Answer, Question, Tell};
+use crate::packet::{Answer, Question, ShardEvent};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::{Command, State};
 
@@ -213,7 +213,8 @@ impl ShardLeader {
         let is_on_disk = replica.state().cold(&user).is_some();
         if is_on_disk || !self.pending_cids.is_complete() && !is_list_of_groups {
             // The asker repeats the question.
-            return out.push(Output::Tell(asker.0, Tell::NotLeader { shard: replica.shard() }));
+            return out
+                .push(Output::Tell(asker.0, ShardEvent::NotLeader { shard: replica.shard() }));
         }
         let reads = self.read_reports.unapplied(replica.state(), &user);
         if reads.is_empty() && !self.pending_cids.concerns(&user) {
@@ -243,7 +244,7 @@ impl ShardLeader {
         let mailbox = replica.state().mailbox(&user);
         let answer = mailbox.map(|mailbox| Answer::Groups(mailbox.groups()));
         let answer = answer.ok_or(Refusal::NotFound);
-        out.push(Output::Tell(session, Tell::Answer { request, answer }));
+        out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
     }
 }
 

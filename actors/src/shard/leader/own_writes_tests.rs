@@ -12,7 +12,7 @@ use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, LinkHash, News};
 use crate::message::history::HistoryFilter;
 use crate::message::{CidUse, Content, EntryKind, Extra, Send};
-use crate::packet::{Ask, Enclosed, Envelope, LeaderRequest};
+use crate::packet::{Envelope, EnvelopeKind, LeaderRequest, ShardRequest};
 use crate::shard::leader::Quota;
 use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::replica::{Outputs, Pace};
@@ -34,7 +34,7 @@ fn session() -> SessionId {
 
 /// Returns ann's own copy of a message to bob, with its body as `cid`.
 fn copy(body: &str) -> Envelope {
-    let what = Enclosed::Sent {
+    let what = EnvelopeKind::Sent {
         mid: MessageId(body.bytes().map(u128::from).sum()),
         conv: Conversation::User(user("bob")),
         seq: Seq(1),
@@ -118,7 +118,7 @@ impl Bench {
         self.leader.envelopes(&mut self.replica, from, first, vec![envelope], &mut Vec::new());
     }
 
-    fn say(&mut self, who: &str, ask: Ask) -> Vec<Output> {
+    fn say(&mut self, who: &str, ask: ShardRequest) -> Vec<Output> {
         let request = LeaderRequest { shard: ShardId(0), user: user(who), session: session(), ask };
         let mut out = Vec::new();
         self.leader.ask(&mut self.replica, request, AT, 1, &mut out);
@@ -132,13 +132,13 @@ impl Bench {
     }
 
     fn ask(&mut self, who: &str, question: Question) -> Vec<Result<Answer, Refusal>> {
-        answers(self.say(who, Ask::Question { request: 1, question }))
+        answers(self.say(who, ShardRequest::Question { request: 1, question }))
     }
 }
 
 fn answers(out: Vec<Output>) -> Vec<Result<Answer, Refusal>> {
     let answers = out.into_iter().filter_map(|output| match output {
-        Output::Tell(_, Tell::Answer { answer, .. }) => Some(answer),
+        Output::Tell(_, ShardEvent::Answer { answer, .. }) => Some(answer),
         _ => None,
     });
     answers.collect()
@@ -179,7 +179,7 @@ fn a_page_waits_for_the_messages_that_the_sessions_know() {
         let (cid, conv) = (Cid::parse(body).unwrap(), Conversation::User(user("bob")));
         CidUse::new(&cid, &conv, &content(body))
     };
-    let settled = |copies| Ask::Settled { ticket: 1, copies };
+    let settled = |copies| ShardRequest::Settled { ticket: 1, copies };
     assert_eq!(answers(bench.say("ann", settled(vec![cid("one")]))), []);
     assert_eq!(answers(bench.say("ann", settled(Vec::new()))), []);
     bench.receive(copy("zero"));
@@ -234,7 +234,7 @@ fn a_list_has_the_unread_count_after_all_reports() {
     assert_eq!(unread(&bench.ask("bob", conversations())), 1);
     let conv = Conversation::User(user("ann"));
     // The mailbox's queue proposes the report later. A number above the newest message is allowed.
-    let out = bench.say("bob", Ask::Read { conv, seq: Seq(7) });
+    let out = bench.say("bob", ShardRequest::Read { conv, seq: Seq(7) });
     let [Output::HasRead(reader, _, conv, seq)] = &out[..] else { panic!("{out:?}") };
     bench.leader.has_read(reader, conv, (*seq, None));
     assert_eq!(bench.ask("bob", conversations()), []);
@@ -253,7 +253,7 @@ fn a_list_of_groups_contains_a_group_that_was_just_created() {
     let (to, members) = (UserId::of_group(&group), [user("ann")].into());
     let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("ann")] });
     let what = EntryKind::Group { group, seq: Seq(1), at: Timestamp(1), by: user("ann"), news };
-    bench.receive(Envelope { to, what: Enclosed::Spread { members, what, cid: None } });
+    bench.receive(Envelope { to, what: EnvelopeKind::Spread { members, what, cid: None } });
     assert_eq!(bench.ask("ann", Question::Groups), []);
     let answers = bench.apply();
     let [Ok(Answer::Groups(groups))] = &answers[..] else { panic!("{answers:?}") };
@@ -263,8 +263,8 @@ fn a_list_of_groups_contains_a_group_that_was_just_created() {
 #[test]
 fn a_new_leader_answers_after_it_has_the_copies_in_transit() {
     let mut bench = Bench::new();
-    let out = bench.say("ann", Ask::Question { request: 1, question: history() });
-    assert!(matches!(out[..], [Output::Tell(_, Tell::NotLeader { .. })]), "{out:?}");
+    let out = bench.say("ann", ShardRequest::Question { request: 1, question: history() });
+    assert!(matches!(out[..], [Output::Tell(_, ShardEvent::NotLeader { .. })]), "{out:?}");
 }
 
 #[test]

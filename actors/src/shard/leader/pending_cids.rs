@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use crate::ids::{Conversation, SessionId, ShardId, UserId};
 use crate::message::{CidUse, EntryKind};
-use crate::packet::{Enclosed, Envelope};
+use crate::packet::{Envelope, EnvelopeKind};
 
 /// Client ids from one batch of envelopes.
 struct CidBatch {
@@ -58,10 +58,10 @@ impl PendingCids {
     /// Records the client ids in received envelopes, numbered from `first`.
     pub(super) fn arrived(&mut self, from: ShardId, first: u64, envelopes: &[Envelope]) {
         let copy = |Envelope { to, what }: &Envelope| match what {
-            Enclosed::Sent { conv, cid, content, .. } => {
+            EnvelopeKind::Sent { conv, cid, content, .. } => {
                 Some((to.clone(), CidUse::new(cid, conv, content)))
             }
-            Enclosed::Spread {
+            EnvelopeKind::Spread {
                 what: EntryKind::GroupMessage { group, from, content, .. },
                 cid: Some(cid),
                 ..
@@ -73,7 +73,7 @@ impl PendingCids {
         };
         let ids = envelopes.iter().filter_map(copy).collect();
         let members = envelopes.iter().filter_map(|envelope| match &envelope.what {
-            Enclosed::Spread { members, what: EntryKind::Group { .. }, .. } => {
+            EnvelopeKind::Spread { members, what: EntryKind::Group { .. }, .. } => {
                 Some(Arc::clone(members))
             }
             _ => None,
@@ -160,7 +160,7 @@ mod tests {
         let kind = Kind::parse("text").unwrap();
         let content = Content { kind, body: "".into(), reply_to: None, extra: Extra::None };
         let used = CidUse::new(&cid, &conv, &content);
-        let what = Enclosed::Sent {
+        let what = EnvelopeKind::Sent {
             mid: MessageId(1),
             conv,
             seq: Seq(1),

@@ -7,7 +7,7 @@ use crate::mailbox::cids::Cids;
 use crate::mailbox::rules::Mailbox;
 use crate::map::{self, ClusterMap};
 use crate::message::{CidUse, Refusal};
-use crate::packet::{Answer, Ask, LeaderRequest, PresenceRequest, Question, Tell};
+use crate::packet::{Answer, LeaderRequest, PresenceRequest, Question, ShardEvent, ShardRequest};
 use crate::shard::replica::Replica;
 use crate::shard::state::Command;
 
@@ -101,10 +101,10 @@ fn done_if(is_there: bool) -> Result<Answer, Refusal> {
 
 /// Returns whether a request is refused if its mailbox does not exist. A login is answered at once,
 /// because the time of the answer must not tell whether the user exists.
-pub(super) const fn is_refused_to_unknown(ask: &Ask) -> bool {
+pub(super) const fn is_refused_to_unknown(ask: &ShardRequest) -> bool {
     match ask {
-        Ask::PresenceRequest(request) => matches!(request, PresenceRequest::Watch { .. }),
-        Ask::Question { question, .. } => matches!(
+        ShardRequest::PresenceRequest(request) => matches!(request, PresenceRequest::Watch { .. }),
+        ShardRequest::Question { question, .. } => matches!(
             question,
             Question::Devices
                 | Question::Groups
@@ -171,11 +171,13 @@ impl ShardLeader {
         let LeaderRequest { shard, user, session, ask } = ask;
         let refused = matches!(outcome, Outcome::Refused(_));
         let tell = match ask {
-            Ask::Question { request, .. } if refused => {
-                Tell::Answer { request, answer: Err(Refusal::NotFound) }
+            ShardRequest::Question { request, .. } if refused => {
+                ShardEvent::Answer { request, answer: Err(Refusal::NotFound) }
             }
-            Ask::PresenceRequest(_) if refused => Tell::Presence(user, Err(Refusal::NotFound)),
-            _ => Tell::NotLeader { shard },
+            ShardRequest::PresenceRequest(_) if refused => {
+                ShardEvent::Presence(user, Err(Refusal::NotFound))
+            }
+            _ => ShardEvent::NotLeader { shard },
         };
         Output::Tell(session, tell)
     }
@@ -191,7 +193,7 @@ impl ShardLeader {
     ) {
         let mailbox = replica.state().mailbox(&user);
         if let Some(answer) = answer_at_once(&question, mailbox) {
-            return out.push(Output::Tell(session, Tell::Answer { request, answer }));
+            return out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
         }
         let question = match change(question, mailbox.is_some(), || Epoch::new(wall, chance)) {
             Ok(change) => return self.propose_for(replica, user, asker, change, out),
@@ -256,7 +258,7 @@ impl ShardLeader {
             | Question::LogIn { .. }
             | Question::Password { .. } => Err(Refusal::Unavailable),
         };
-        out.push(Output::Tell(session, Tell::Answer { request, answer }));
+        out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
     }
 
     /// Proposes a change, unless another node may not know it.
@@ -270,7 +272,7 @@ impl ShardLeader {
     ) {
         if !change.is_known_at(replica.state().level()) {
             let answer = Err(Refusal::Upgrading);
-            return out.push(Output::Tell(session, Tell::Answer { request, answer }));
+            return out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
         }
         let asked = Self::asked_by(&user, (session, request), &change);
         self.propose(replica, user, change, asked, out);
@@ -285,7 +287,7 @@ impl ShardLeader {
     ) {
         if replica.state().level() < map::LEVEL {
             let answer = Err(Refusal::Upgrading);
-            return out.push(Output::Tell(session, Tell::Answer { request, answer }));
+            return out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
         }
         self.submit(replica, Command::Map(map), Asked::Question(session, request), out);
     }
@@ -315,7 +317,7 @@ impl ShardLeader {
             self.pending_cids.reserve(user.clone(), session, cid);
         }
         let answer = Ok(Answer::Cids { taken, all });
-        out.push(Output::Tell(session, Tell::Answer { request, answer }));
+        out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
     }
 
     /// Retries the questions about client ids that could not be decided before.

@@ -1,22 +1,28 @@
 //! Log pages: reads a user's log from memory or disk for the `User` actor.
 
 use super::fetching::Lacking;
-use super::{For, Output, Read, ShardLeader};
+use super::{Output, PageRequest, RunPurpose, ShardLeader};
 use crate::ids::{Number, UserId};
 use crate::mailbox::log::{ReadResult, page};
 use crate::message::Entry;
-use crate::packet::Tell;
+use crate::packet::ShardEvent;
 use crate::shard::replica::Replica;
 use crate::user::rules as user;
 
 impl ShardLeader {
     /// Reads a page of a user's log for the `User` actor.
-    pub fn read(&mut self, replica: &Replica, user: &UserId, read: Read, out: &mut Vec<Output>) {
+    pub fn read(
+        &mut self,
+        replica: &Replica,
+        user: &UserId,
+        read: PageRequest,
+        out: &mut Vec<Output>,
+    ) {
         let Some(mailbox) = replica.state().mailbox(user) else {
             // The mailbox left memory while the user was connected. The session attaches again,
             // which loads the mailbox.
-            let why = crate::packet::Closed::Lost;
-            let tell = Tell::Closed { generation: read.generation, why };
+            let why = crate::packet::DetachReason::Lost;
+            let tell = ShardEvent::Closed { generation: read.generation, why };
             out.push(Output::Tell(read.session, tell));
             return;
         };
@@ -26,7 +32,7 @@ impl ShardLeader {
                 self.complete(replica, Lacking::Page(user.clone(), read, head), entries, out);
             }
             ReadResult::OnDisk(run) => {
-                out.push(Output::LoadRun(user.clone(), run, For::Page(read)))
+                out.push(Output::LoadRun(user.clone(), run, RunPurpose::Page(read)))
             }
         }
     }
@@ -37,16 +43,16 @@ impl ShardLeader {
         replica: &Replica,
         user: &UserId,
         entries: &[Entry],
-        wanted: For,
+        wanted: RunPurpose,
         out: &mut Vec<Output>,
     ) {
         let read = match wanted {
-            For::Page(read) => read,
-            For::Search(ticket) => return self.searched(replica, ticket, entries, out),
-            For::GroupMessages(ticket) => {
+            RunPurpose::Page(read) => read,
+            RunPurpose::Search(ticket) => return self.searched(replica, ticket, entries, out),
+            RunPurpose::GroupMessages(ticket) => {
                 return self.read_group_messages(replica, ticket, entries, out);
             }
-            For::Cleaning => return,
+            RunPurpose::Cleaning => return,
         };
         let head = replica.state().mailbox(user).map_or(Number(0), |m| m.log().head());
         let low = replica.state().mailbox(user).map_or(Number(0), |m| m.log().low());
@@ -56,8 +62,8 @@ impl ShardLeader {
     }
 }
 
-pub(super) fn paged(user: &UserId, read: Read, entries: Vec<Entry>, head: Number) -> Output {
-    let Read { session, generation, after, pull, .. } = read;
+pub(super) fn paged(user: &UserId, read: PageRequest, entries: Vec<Entry>, head: Number) -> Output {
+    let PageRequest { session, generation, after, pull, .. } = read;
     let input = user::Input::Page { session, generation, after, entries, head, pull };
     Output::Connected(user.clone(), input)
 }

@@ -7,7 +7,7 @@ use crate::ids::UserId;
 use crate::level::UnknownLevel;
 use crate::mailbox::change::Outcome;
 use crate::shard::raft_log::LogPosition;
-use crate::shard::state::Happened;
+use crate::shard::state::ShardEffect;
 
 /// A write to the journal, confirmed by `persisted(ticket)`.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -34,7 +34,7 @@ pub struct Outputs {
     /// Outcomes of commands proposed here.
     pub outcomes: Vec<(Origin, Outcome)>,
     /// Effects of applied commands, in order. Every replica reports them.
-    pub happened: Vec<Happened>,
+    pub happened: Vec<ShardEffect>,
     /// Proposers of commands whose outcome this replica will never learn, because it has lost
     /// leadership.
     pub lost: Vec<Origin>,

@@ -5,7 +5,7 @@ use crate::ids::{DeviceId, SessionId, UserId};
 use crate::message::DeviceInfo;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
-use crate::packet::{Answer, Tell};
+use crate::packet::{Answer, ShardEvent};
 
 impl Core {
     /// Tells the sessions of a user, except on the device `by`, that a part of the account has
@@ -14,7 +14,7 @@ impl Core {
         for session in self.children.sessions_at(user) {
             let device = self.children.device_of(user, session);
             if device.as_ref() != by {
-                self.outlet.tell(session, Tell::Changed(part));
+                self.outlet.tell(session, ShardEvent::Changed(part));
             }
         }
     }
@@ -22,7 +22,7 @@ impl Core {
     /// Tells the sessions of a user which tokens were revoked.
     pub(super) fn tell_revoked(&mut self, user: &UserId, access: &Access) {
         for session in self.children.sessions_at(user) {
-            self.outlet.tell(session, Tell::Revoked(Box::new(access.clone())));
+            self.outlet.tell(session, ShardEvent::Revoked(Box::new(access.clone())));
         }
     }
 
@@ -38,6 +38,6 @@ impl Core {
             info.connected = connected.iter().any(|(_, device)| *device == info.device);
         }
         let answer = Ok(Answer::Devices(devices));
-        self.outlet.tell(session, Tell::Answer { request, answer });
+        self.outlet.tell(session, ShardEvent::Answer { request, answer });
     }
 }

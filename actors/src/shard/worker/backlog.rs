@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use crate::cluster::Refused;
 use crate::ids::SessionId;
-use crate::packet::{Closed, Packet, Tell, ToSession};
+use crate::packet::{DetachReason, Packet, ShardEvent, ToSession};
 
 /// Maximum number of packets queued for one node. Further packets are dropped, and their sessions
 /// are told to attach again.
@@ -31,7 +31,7 @@ impl Backlog {
                 self.packets.push_back(packet);
             } else if let Packet::Session(ToSession { session, tell }) = &packet {
                 match tell {
-                    Tell::Revoked(_) => lost.push(packet),
+                    ShardEvent::Revoked(_) => lost.push(packet),
                     _ => lost.extend(attach_again(*session, tell)),
                 }
             }
@@ -63,15 +63,15 @@ impl Backlog {
     }
 }
 
-fn attach_again(session: SessionId, tell: &Tell) -> Option<Packet> {
-    let (Tell::Attached { generation, .. }
-    | Tell::Entries { generation, .. }
-    | Tell::CaughtUp { generation, .. }
-    | Tell::Pulled { generation, .. }) = tell
+fn attach_again(session: SessionId, tell: &ShardEvent) -> Option<Packet> {
+    let (ShardEvent::Attached { generation, .. }
+    | ShardEvent::Entries { generation, .. }
+    | ShardEvent::CaughtUp { generation, .. }
+    | ShardEvent::Pulled { generation, .. }) = tell
     else {
         return None;
     };
-    let tell = Tell::Closed { generation: *generation, why: Closed::Lost };
+    let tell = ShardEvent::Closed { generation: *generation, why: DetachReason::Lost };
     Some(Packet::Session(ToSession { session, tell }))
 }
 
@@ -84,7 +84,7 @@ mod tests {
         let session = SessionId { node: NodeId(2), boot: BootId(1), count: n };
         Packet::Session(ToSession {
             session,
-            tell: Tell::CaughtUp { generation: 7, head: Number(n) },
+            tell: ShardEvent::CaughtUp { generation: 7, head: Number(n) },
         })
     }
 
@@ -116,9 +116,9 @@ mod tests {
         assert_eq!(backlog.put((0..PACKETS_MAX as u64).map(told)), []);
         let lost = backlog.put([told(9)]);
         let session = SessionId { node: NodeId(2), boot: BootId(1), count: 9 };
-        let tell = Tell::Closed { generation: 7, why: Closed::Lost };
+        let tell = ShardEvent::Closed { generation: 7, why: DetachReason::Lost };
         assert_eq!(lost, [Packet::Session(ToSession { session, tell })]);
-        let revoked = ToSession { session, tell: Tell::Revoked(Box::default()) };
+        let revoked = ToSession { session, tell: ShardEvent::Revoked(Box::default()) };
         let revoked = Packet::Session(revoked);
         assert_eq!(backlog.put([revoked.clone()]), [revoked], "a session must learn this");
     }

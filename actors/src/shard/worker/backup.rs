@@ -13,8 +13,8 @@ use raft::{GetEntriesContext, Storage as _};
 
 use super::{Core, Hosted, Msg};
 use crate::ids::{SessionId, ShardId};
-use crate::packet::backup::{LogEntry, Pinned, Reply, Request, Step, Trace};
-use crate::packet::{Answer, Tell};
+use crate::packet::backup::{LogEntry, PinnedCheckpoint, Reply, Request, Step, Trace};
+use crate::packet::{Answer, ShardEvent};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::{Command, State};
 use crate::store::{Chunk, Last, REPLICAS_TO_SPARE_ONE, ShardImage, StoreError};
@@ -40,7 +40,7 @@ pub(super) struct Backups(BTreeMap<u64, Lease>);
 struct Lease {
     /// Time of the last step.
     used: Duration,
-    pinned: Option<Pinned>,
+    pinned: Option<PinnedCheckpoint>,
     /// Index of the last entry that the backup has.
     has: Option<u64>,
     /// Index of an entry that this leader has proposed after the first `Marks`. Once it is applied,
@@ -91,7 +91,7 @@ impl Backups {
 impl Lease {
     fn begin(&mut self, replica: &Replica, image: ShardImage) -> Reply {
         let (index, term) = (image.at.index, image.at.term);
-        let pinned = Pinned { leadership: replica.role().term, index, term };
+        let pinned = PinnedCheckpoint { leadership: replica.role().term, index, term };
         (self.pinned, self.has) = (Some(pinned), Some(index));
         Reply::Begun { pinned, head: image.head.into(), mailboxes: replica.state().users().len() }
     }
@@ -130,7 +130,7 @@ impl Core {
     pub(super) fn backup_step(&mut self, shard: ShardId, asker: Asker, request: Request) {
         let (Request { backup, step }, now) = (request, self.now());
         let Some(hosted) = self.shards.get_mut(&shard).filter(|hosted| hosted.role.serves) else {
-            self.outlet.tell(asker.0, Tell::NotLeader { shard });
+            self.outlet.tell(asker.0, ShardEvent::NotLeader { shard });
             return self.schedule();
         };
         let Hosted { backups, replica, storing, .. } = hosted;
@@ -163,7 +163,7 @@ impl Core {
         &mut self,
         shard: ShardId,
         asker: Asker,
-        of: Pinned,
+        of: PinnedCheckpoint,
         chunk: Result<Chunk, StoreError>,
     ) {
         let reply = match chunk {
@@ -186,7 +186,7 @@ impl Core {
 
     fn answer_backup(&mut self, shard: ShardId, (session, request): Asker, reply: Reply) {
         let answer = Ok(Answer::Backup(Box::new(reply)));
-        self.outlet.tell(session, Tell::Answer { request, answer });
+        self.outlet.tell(session, ShardEvent::Answer { request, answer });
         self.touch_if_due(shard);
     }
 }

@@ -9,7 +9,7 @@ use super::connected::Connected;
 use super::{Child, Core, Host, Msg};
 use crate::ids::{SessionId, ShardId, UserId, shard_of};
 use crate::mailbox::{self, send_queue};
-use crate::packet::{Closed, Tell};
+use crate::packet::{DetachReason, ShardEvent};
 use crate::user::{self, rules as user_rules};
 
 /// The kind of a child actor.
@@ -216,7 +216,7 @@ impl Core {
     fn tell_lost(&mut self, lost: Vec<(SessionId, u32)>) {
         let attachments: BTreeSet<(SessionId, u32)> = lost.into_iter().collect();
         for (session, generation) in attachments {
-            self.outlet.tell(session, Tell::Closed { generation, why: Closed::Lost });
+            self.outlet.tell(session, ShardEvent::Closed { generation, why: DetachReason::Lost });
             self.schedule();
         }
     }

@@ -7,7 +7,7 @@ use crate::ids::{SessionId, ShardId, Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::log::SealedRun;
 use crate::message::Entry;
-use crate::shard::leader::{For, ShardLeader};
+use crate::shard::leader::{RunPurpose, ShardLeader};
 
 /// Returns the runs of a shard that are on disk and may contain content to remove. Only the leader
 /// looks for messages whose time is over.
@@ -55,7 +55,7 @@ impl Core {
             self.touch(shard);
         }
         if let Some(next) = next {
-            self.load_run(shard, user.clone(), next, For::Cleaning);
+            self.load_run(shard, user.clone(), next, RunPurpose::Cleaning);
         }
     }
 }

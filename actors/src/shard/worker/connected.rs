@@ -8,7 +8,7 @@ use ractor::ActorId;
 use super::Child;
 use super::children::{Carrier, Children};
 use crate::ids::{DeviceId, NodeId, SessionId, ShardId, UserId};
-use crate::packet::{Closed, Tell};
+use crate::packet::{DetachReason, ShardEvent};
 use crate::user::{self, rules};
 
 /// Idle time after which a user's actor may stop.
@@ -86,7 +86,7 @@ impl Children {
         term: u64,
         (user, session): (&UserId, SessionId),
         input: rules::Input,
-    ) -> Option<Tell> {
+    ) -> Option<ShardEvent> {
         let generation = match &input {
             rules::Input::Acknowledge { generation, .. }
             | rules::Input::Pull { generation, .. } => *generation,
@@ -96,7 +96,7 @@ impl Children {
             self.hand(shard, term, user, input);
             return None;
         }
-        Some(Tell::Closed { generation, why: Closed::Lost })
+        Some(ShardEvent::Closed { generation, why: DetachReason::Lost })
     }
 
     /// Sends an input to a user's actor if the user is connected. Returns the device if this input

@@ -3,7 +3,7 @@
 
 use super::Core;
 use crate::ids::{NodeId, UserId};
-use crate::packet::{Fetch, Fetched, Packet};
+use crate::packet::{Fetch, FetchReply, Packet};
 use crate::shard::leader::Source;
 
 impl Core {
@@ -26,7 +26,7 @@ impl Core {
     }
 
     /// Returns group messages to the node that requested them.
-    pub(super) fn give(&mut self, node: NodeId, fetched: Fetched) {
+    pub(super) fn give(&mut self, node: NodeId, fetched: FetchReply) {
         let to = fetched.to;
         self.outlet.replica(node, to, Packet::Fetched(Box::new(fetched)));
     }

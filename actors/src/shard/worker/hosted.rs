@@ -11,8 +11,8 @@ use crate::mailbox::change::Change;
 use crate::mailbox::send_queue;
 use crate::map;
 use crate::message::Entry;
-use crate::packet::{Answer, Ask, LeaderRequest, Packet, Question, Tell};
-use crate::shard::leader::{Output, Read, ShardLeader};
+use crate::packet::{Answer, LeaderRequest, Packet, Question, ShardEvent, ShardRequest};
+use crate::shard::leader::{Output, PageRequest, ShardLeader};
 use crate::shard::replica::{Origin, Outputs, Replica, Role, carries_image};
 use crate::shard::state::Command;
 use crate::shard::wire;
@@ -89,22 +89,22 @@ impl Core {
     pub(super) fn ask(&mut self, ask: LeaderRequest) {
         let (shard, now, wall) = (ask.shard, self.now(), self.wall());
         let Some(hosted) = self.shards.get_mut(&shard) else {
-            self.outlet.tell(ask.session, Tell::NotLeader { shard });
+            self.outlet.tell(ask.session, ShardEvent::NotLeader { shard });
             self.schedule();
             return;
         };
-        if let Ask::Question { request, question: Question::Backup(step) } = ask.ask {
+        if let ShardRequest::Question { request, question: Question::Backup(step) } = ask.ask {
             return self.backup_step(shard, (ask.session, request), *step);
         }
-        if let Ask::Question { request, question: Question::Sessions } = ask.ask
+        if let ShardRequest::Question { request, question: Question::Sessions } = ask.ask
             && hosted.role.serves
         {
             let answer = Ok(Answer::Sessions(self.children.sessions_of(&ask.user)));
-            self.outlet.tell(ask.session, Tell::Answer { request, answer });
+            self.outlet.tell(ask.session, ShardEvent::Answer { request, answer });
             self.schedule();
             return;
         }
-        if let Ask::Acknowledge { n, .. } = ask.ask
+        if let ShardRequest::Acknowledge { n, .. } = ask.ask
             && let Some(device) = self.children.device_of(&ask.user, ask.session)
         {
             hosted.leader.acknowledged(&ask.user, device, n);
@@ -315,7 +315,7 @@ impl Core {
                 Output::Fetched(node, fetched) => self.give(node, fetched),
                 Output::Used(user, by, cid) => {
                     for session in self.children.sessions_beside(&user, by) {
-                        self.outlet.tell(session, Tell::Used { cid });
+                        self.outlet.tell(session, ShardEvent::Used { cid });
                     }
                 }
                 Output::Settle(user, ticket) => self.settle(shard, &user, ticket),
@@ -379,7 +379,7 @@ impl Core {
     fn settle(&mut self, shard: ShardId, user: &UserId, ticket: u64) {
         let sessions: Vec<_> = self.children.sessions_at(user).collect();
         for session in &sessions {
-            self.outlet.tell(*session, Tell::Settle { ticket });
+            self.outlet.tell(*session, ShardEvent::Settle { ticket });
         }
         let now = self.now();
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
@@ -463,13 +463,13 @@ impl Core {
         for output in outputs {
             match output {
                 user::Output::Tell(session, tell) => {
-                    if let Tell::Closed { generation, .. } = tell {
+                    if let ShardEvent::Closed { generation, .. } = tell {
                         hosted.leader.ended(session, generation);
                     }
                     out.push(Output::Tell(session, tell));
                 }
                 user::Output::Read { session, generation, after, count, bytes, pull } => {
-                    let read = Read { session, generation, after, count, bytes, pull };
+                    let read = PageRequest { session, generation, after, count, bytes, pull };
                     hosted.leader.read(&hosted.replica, user, read, &mut out);
                 }
                 user::Output::Cursor { device, n } => {

@@ -16,7 +16,7 @@ use crate::mailbox::send_queue;
 use crate::packet::backup::Pinned;
 use crate::packet::{LeaderRequest, Packet};
 use crate::router;
-use crate::shard::leader::{For, Notice, Quota};
+use crate::shard::leader::{Notice, Quota, RunPurpose};
 use crate::shard::replica::{Pace, Role};
 use crate::store::{Chunk, StoreError};
 use crate::user;
@@ -76,14 +76,14 @@ pub enum Msg {
     /// A mailbox loaded from disk. The number tells which installed checkpoint it belongs to.
     Warmed((ShardId, u64), Box<Result<(Mailbox, CheckpointIndex), StoreError>>, UserId),
     /// A run of log entries loaded from disk.
-    RunRead(ShardId, (UserId, SealedRun), Result<runs::Entries, StoreError>, For),
+    RunRead(ShardId, (UserId, SealedRun), Result<runs::Entries, StoreError>, RunPurpose),
     /// Profile summaries loaded from disk for a session. The number tells which installed
     /// checkpoint they belong to.
     ProfilesRead((ShardId, u64), SessionId, profiles::Read),
     /// A piece of a checkpoint read for a node, with the number of the transfer.
     Exported(ShardId, NodeId, u64, Result<Chunk, StoreError>),
     /// A part of a checkpoint read for a backup, with session and number of the request.
-    BackupPart(ShardId, (SessionId, u32), Pinned, Result<Chunk, StoreError>),
+    BackupPart(ShardId, (SessionId, u32), PinnedCheckpoint, Result<Chunk, StoreError>),
     /// The result of one step of receiving a checkpoint, with the number of the transfer.
     Imported(ShardId, u64, Result<(), StoreError>),
     /// The checkpoint of a shard that has moved away is deleted.

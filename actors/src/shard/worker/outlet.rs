@@ -12,7 +12,7 @@ use crate::cluster::{Class, Refused};
 use crate::group::Roster;
 use crate::ids::{NodeId, ReplicaId, SessionId, ShardId};
 use crate::message::Entry;
-use crate::packet::{Packet, Push, Tell, ToSession};
+use crate::packet::{Packet, Push, ShardEvent, ToSession};
 use crate::router::Router;
 use crate::shard::wire;
 
@@ -53,7 +53,7 @@ impl Outlet {
     }
 
     /// Adds a message to a session. Sessions on this node receive it at once.
-    pub(super) fn tell(&mut self, session: SessionId, tell: Tell) {
+    pub(super) fn tell(&mut self, session: SessionId, tell: ShardEvent) {
         let to = ToSession { session, tell };
         if session.node == self.router.me() {
             self.router.tell(session.node, to);
@@ -227,7 +227,7 @@ mod tests {
 
     /// Returns the messages to a session that lacks these entries: once pushed as new entries, and
     /// once read as a page.
-    fn told(entries: Vec<Entry>) -> Vec<Tell> {
+    fn told(entries: Vec<Entry>) -> Vec<ShardEvent> {
         let (limits, generation) = (Limits { window: u16::MAX, ..Limits::default() }, u32::MAX);
         let bytes = usize::try_from(limits.page_bytes).unwrap();
         let read = page(entries.iter(), Number(0), entries.len(), bytes);
@@ -254,7 +254,7 @@ mod tests {
             _ => None,
         });
         pushed
-            .chain([Tell::Entries { generation, entries: read, head: Number(u64::MAX) }])
+            .chain([ShardEvent::Entries { generation, entries: read, head: Number(u64::MAX) }])
             .collect()
     }
 
@@ -266,7 +266,8 @@ mod tests {
             let entries: Vec<Entry> = (1..=2_000).map(|n| entry(n, body, client)).collect();
             let messages = told(entries);
             assert!(
-                messages.iter().filter(|tell| matches!(tell, Tell::Entries { .. })).count() == 2
+                messages.iter().filter(|tell| matches!(tell, ShardEvent::Entries { .. })).count()
+                    == 2
             );
             for tell in messages {
                 let packet = Packet::Session(ToSession { session: SESSION, tell });

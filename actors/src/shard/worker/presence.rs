@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Core;
 use crate::ids::{Conversation, NodeId, SessionId, ShardId, UserId};
 use crate::message::Refusal;
-use crate::packet::{Answer, Packet, Presence, PresenceRequest, Tell, Typing};
+use crate::packet::{Answer, Packet, Presence, PresenceRequest, ShardEvent, Typing};
 use crate::shard::leader::{presence_of, was_there_lately};
 use crate::user::presence::{Change, Observation, TooManyWatchers};
 use crate::user::rules as user;
@@ -94,8 +94,8 @@ impl Core {
             // ago.
             let _device = self.children.connected(shard, term, &user, gone);
             // `Lost` makes the session attach again, if it is still alive after all.
-            let why = crate::packet::Closed::Lost;
-            self.outlet.tell(session, Tell::Closed { generation, why });
+            let why = crate::packet::DetachReason::Lost;
+            self.outlet.tell(session, ShardEvent::Closed { generation, why });
             self.schedule();
         }
     }
@@ -157,7 +157,7 @@ impl Core {
             Ok(online) => Ok(presence_of(mailbox, &by, online)),
             Err(TooManyWatchers) => Err(Refusal::Overloaded),
         };
-        self.outlet.tell(session, Tell::Presence(user.clone(), presence));
+        self.outlet.tell(session, ShardEvent::Presence(user.clone(), presence));
         self.tell_changes(shard, changes);
     }
 
@@ -177,7 +177,7 @@ impl Core {
         let online = hosted.watchers.is_online(user, sight);
         let presence = presence_of(mailbox, by, online);
         let answer = Ok(Answer::Presence(vec![(user.clone(), presence)]));
-        self.outlet.tell(session, Tell::Answer { request, answer });
+        self.outlet.tell(session, ShardEvent::Answer { request, answer });
     }
 
     fn tell_changes(&mut self, shard: ShardId, changes: Vec<Change>) {
@@ -189,7 +189,7 @@ impl Core {
                 // `presence_of` hides changes from viewers without permission. If the mailbox is
                 // not in memory, the user is offline, and the last-seen time is left out.
                 let presence = mailbox.map_or(Presence::default(), |m| presence_of(m, &by, online));
-                events.push((session, Tell::Presence(user.clone(), Ok(presence))));
+                events.push((session, ShardEvent::Presence(user.clone(), Ok(presence))));
             }
         }
         for (session, tell) in events {
@@ -253,13 +253,13 @@ impl Core {
         let Some(mailbox) = hosted.replica.state().mailbox(user) else { return };
         let mut events = Vec::new();
         if whom.is_none() {
-            let hides = Tell::Hides(mailbox.hides());
+            let hides = ShardEvent::Hides(mailbox.hides());
             events.extend(self.children.sessions_at(user).map(|session| (session, hides.clone())));
         }
         if let Some(Change { online, to, .. }) = hosted.watchers.watching(user, now) {
             for (session, by) in to.into_iter().filter(|(_, by)| whom.is_none_or(|it| it == by)) {
                 let presence = presence_of(mailbox, &by, online);
-                events.push((session, Tell::Presence(user.clone(), Ok(presence))));
+                events.push((session, ShardEvent::Presence(user.clone(), Ok(presence))));
             }
         }
         for (session, tell) in events {
@@ -272,7 +272,7 @@ impl Core {
         let Typing { conv, from, on, mut to } = typing;
         to.retain(|user| self.accepts_typing(user, &conv, &from));
         for session in to.iter().flat_map(|user| self.children.sessions_at(user)) {
-            let tell = Tell::Typing { conv: conv.clone(), from: from.clone(), on };
+            let tell = ShardEvent::Typing { conv: conv.clone(), from: from.clone(), on };
             self.outlet.tell(session, tell);
         }
         self.schedule();

@@ -10,7 +10,7 @@ use super::{Core, Msg};
 use crate::ids::{SessionId, ShardId, UserId};
 use crate::mailbox::checkpoint;
 use crate::message::people::VisibleProfile;
-use crate::packet::{Packet, ProfileChanged, ProfilesWanted, Tell};
+use crate::packet::{Packet, ProfileChanged, ProfilesRequest, ShardEvent};
 use crate::store::StoreError;
 
 /// Maximum number of disk reads at the same time. Further requests are dropped, and the requesting
@@ -25,8 +25,8 @@ pub(crate) type Read = Result<Vec<(UserId, VisibleProfile)>, Vec<UserId>>;
 impl Core {
     /// Answers a node's request for profile summaries. Users whose shard is not led here are left
     /// out. The requesting node asks for them again, at their new leader.
-    pub(super) fn profiles(&mut self, wanted: ProfilesWanted) {
-        let ProfilesWanted { session, by, users } = wanted;
+    pub(super) fn profiles(&mut self, wanted: ProfilesRequest) {
+        let ProfilesRequest { session, by, users } = wanted;
         let mut profiles = Vec::new();
         let mut cold: BTreeMap<ShardId, Vec<(UserId, u16)>> = BTreeMap::new();
         for user in users {
@@ -67,11 +67,11 @@ impl Core {
             part.push((user, shown));
             if bytes > BYTES {
                 bytes = 0;
-                self.outlet.tell(session, Tell::Profiles(std::mem::take(&mut part)));
+                self.outlet.tell(session, ShardEvent::Profiles(std::mem::take(&mut part)));
             }
         }
         if !part.is_empty() {
-            self.outlet.tell(session, Tell::Profiles(part));
+            self.outlet.tell(session, ShardEvent::Profiles(part));
         }
         self.schedule();
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use super::Core;
 use crate::ids::{DeviceId, SessionId, ShardId, UserId};
-use crate::packet::{Answer, Signal, Tell};
+use crate::packet::{Answer, ShardEvent, Signal};
 
 /// Number of signals remembered. A request is repeated after less than a second without an answer.
 const REMEMBERED: usize = 4_096;
@@ -41,7 +41,7 @@ impl Core {
             told
         });
         let answer = Ok(Answer::Told(told));
-        self.outlet.tell(asker, Tell::Answer { request, answer });
+        self.outlet.tell(asker, ShardEvent::Answer { request, answer });
     }
 
     fn pass(&mut self, shard: ShardId, user: &UserId, signal: &Signal) -> u32 {
@@ -53,7 +53,7 @@ impl Core {
             connected.push(device);
             // A node of level 1 does not know signals.
             if !is_sender && self.router.levels().may_know(session.node, 2) {
-                self.outlet.tell(session, Tell::Signal(Box::new(signal.clone())));
+                self.outlet.tell(session, ShardEvent::Signal(Box::new(signal.clone())));
                 told += 1;
             }
         }

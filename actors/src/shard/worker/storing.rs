@@ -18,7 +18,7 @@ use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::Mailbox;
 use crate::mutant::{Mutant, is_planted};
-use crate::shard::leader::For;
+use crate::shard::leader::RunPurpose;
 use crate::shard::raft_log::LogPosition;
 use crate::shard::state::State as Agreed;
 use crate::store::StoreError;
@@ -108,7 +108,7 @@ impl Core {
         }
         self.store(checkpoints);
         for (shard, user, run) in to_clean {
-            self.load_run(shard, user, run, For::Cleaning);
+            self.load_run(shard, user, run, RunPurpose::Cleaning);
         }
     }
 
@@ -224,7 +224,13 @@ impl Core {
     }
 
     /// Returns a run of log entries from the cache, or starts reading it from disk.
-    pub(super) fn load_run(&mut self, shard: ShardId, user: UserId, run: SealedRun, read: For) {
+    pub(super) fn load_run(
+        &mut self,
+        shard: ShardId,
+        user: UserId,
+        run: SealedRun,
+        read: RunPurpose,
+    ) {
         let worker = Arc::clone(&self.host);
         if let Some(entries) = self.runs.find(&user, run) {
             worker.send(Msg::RunRead(shard, (user, run), Ok(entries), read));
@@ -248,7 +254,7 @@ impl Core {
         shard: ShardId,
         (user, run): &(UserId, SealedRun),
         entries: Result<Entries, StoreError>,
-        read: For,
+        read: RunPurpose,
     ) {
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let entries = match entries {
@@ -262,7 +268,7 @@ impl Core {
                 return;
             }
         };
-        if read == For::Cleaning {
+        if read == RunPurpose::Cleaning {
             return self.clean_run(shard, (user, *run), &entries);
         }
         self.runs.keep(user, *run, &entries);

@@ -2,14 +2,14 @@
 
 use crate::ids::{DeviceId, Number, SessionId, Timestamp};
 use crate::message::{Entry, Position};
-use crate::packet::{Start, Tell};
+use crate::packet::{ShardEvent, Start};
 
 /// Limits for the entries sent to a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// Maximum number of entries sent ahead of the session's acknowledgements.
     pub window: u16,
-    /// Approximate maximum size of the entries in one `Tell`, in bytes. They must fit into one
+    /// Approximate maximum size of the entries in one `ShardEvent`, in bytes. They must fit into one
     /// frame between nodes.
     pub page_bytes: u32,
 }
@@ -109,7 +109,7 @@ pub enum Input {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// Send this to a session.
-    Tell(SessionId, Tell),
+    Tell(SessionId, ShardEvent),
     /// Read entries of the log. Answered by `Page`, which repeats all fields except the limits.
     Read {
         /// Session that needs the page.

@@ -1,7 +1,7 @@
 //! Other sessions: tells each session of a user whether the user has more than one.
 
 use super::{Output, User};
-use crate::packet::Tell;
+use crate::packet::ShardEvent;
 
 impl User {
     /// Tells sessions whether others exist, given that there were `before` of them: all sessions if
@@ -15,7 +15,7 @@ impl User {
         } else {
             &[]
         };
-        let tell = |generation| Tell::OtherSessions { generation, others };
+        let tell = |generation| ShardEvent::OtherSessions { generation, others };
         out.extend(notified.iter().map(|a| Output::Tell(a.session, tell(a.generation))));
     }
 }

@@ -58,16 +58,16 @@ fn give(user: &mut User, input: Input) -> Vec<Output> {
 
 fn attached(at: u64, generation: u32, from: u64, head: u64) -> Output {
     let position = Ok(position(from, head, Resumed::NotAsked));
-    Output::Tell(session(at), Tell::Attached { generation, position })
+    Output::Tell(session(at), ShardEvent::Attached { generation, position })
 }
 
 fn caught_up(at: u64, head: u64) -> Output {
-    Output::Tell(session(at), Tell::CaughtUp { generation: 1, head: Number(head) })
+    Output::Tell(session(at), ShardEvent::CaughtUp { generation: 1, head: Number(head) })
 }
 
 fn pushed(at: u64, from: u64, to: u64, head: u64) -> Output {
     let entries = entries(from, to);
-    Output::Tell(session(at), Tell::Entries { generation: 1, entries, head: Number(head) })
+    Output::Tell(session(at), ShardEvent::Entries { generation: 1, entries, head: Number(head) })
 }
 
 fn read(at: u64, after: u64, count: u16) -> Output {
@@ -84,8 +84,8 @@ fn cursor(dev: usize, n: u64) -> Output {
     Output::Cursor { device: device(dev), n: Number(n) }
 }
 
-fn closed_as(at: u64, generation: u32, why: Closed) -> Output {
-    Output::Tell(session(at), Tell::Closed { generation, why })
+fn closed_as(at: u64, generation: u32, why: DetachReason) -> Output {
+    Output::Tell(session(at), ShardEvent::Closed { generation, why })
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn sessions_learn_whether_the_user_has_others() {
     let mut user = User::new(LIMITS);
     let other_sessions = |out: Vec<Output>| {
         let others = |output| match output {
-            Output::Tell(to, Tell::OtherSessions { generation: 1, others }) => {
+            Output::Tell(to, ShardEvent::OtherSessions { generation: 1, others }) => {
                 Some((to.count, others))
             }
             _ => None,
@@ -188,7 +188,7 @@ fn a_session_with_a_full_window_learns_that_the_log_grew() {
     let mut user = User::new(LIMITS);
     give(&mut user, attach(1, 1, 1, 0, 0));
     give(&mut user, Input::Logged { entries: entries(1, 8) });
-    let expected = Tell::Entries { generation: 1, entries: Vec::new(), head: Number(9) };
+    let expected = ShardEvent::Entries { generation: 1, entries: Vec::new(), head: Number(9) };
     let expected = [Output::Tell(session(1), expected)];
     assert_eq!(give(&mut user, Input::Logged { entries: entries(9, 9) }), expected);
     assert_eq!(
@@ -203,9 +203,9 @@ fn the_newest_socket_of_a_device_stays() {
     let mut user = User::new(LIMITS);
     give(&mut user, attach(5, 1, 1, 0, 0));
     let older = give(&mut user, attach(4, 1, 1, 0, 0));
-    assert_eq!(older, [closed_as(4, 1, Closed::Replaced)]);
+    assert_eq!(older, [closed_as(4, 1, DetachReason::Replaced)]);
     let newer = give(&mut user, attach(6, 1, 1, 0, 0));
-    let expected = [closed_as(5, 1, Closed::Replaced), attached(6, 1, 0, 0), caught_up(6, 0)];
+    let expected = [closed_as(5, 1, DetachReason::Replaced), attached(6, 1, 0, 0), caught_up(6, 0)];
     assert_eq!(newer, expected);
     give(&mut user, attach(7, 1, 2, 0, 0));
     assert_eq!(user.sessions.len(), 2);
@@ -258,7 +258,7 @@ fn a_removed_device_is_closed() {
     let mut user = User::new(LIMITS);
     give(&mut user, attach(1, 1, 1, 0, 0));
     let gone = give(&mut user, Input::DeviceGone(device(1)));
-    assert_eq!(gone, [closed_as(1, 1, Closed::DeviceRemoved), Output::Empty { handled: 2 }]);
+    assert_eq!(gone, [closed_as(1, 1, DetachReason::DeviceRemoved), Output::Empty { handled: 2 }]);
 }
 
 #[test]
@@ -266,7 +266,7 @@ fn deleted_entries_end_the_attachment() {
     let mut user = User::new(LIMITS);
     give(&mut user, attach(1, 1, 1, 3, 5));
     let outputs = give(&mut user, page(1, 3, entries(5, 5), 5));
-    assert_eq!(outputs, [closed_as(1, 1, Closed::Lost), Output::Empty { handled: 2 }]);
+    assert_eq!(outputs, [closed_as(1, 1, DetachReason::Lost), Output::Empty { handled: 2 }]);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn pulled_entries_are_repeated() {
     let head = Number(5);
     let answer =
         Input::Page { session, generation: 1, after, entries: entries(3, 4), head, pull: true };
-    let expected = Tell::Pulled { generation: 1, entries: entries(3, 4) };
+    let expected = ShardEvent::Pulled { generation: 1, entries: entries(3, 4) };
     assert_eq!(give(&mut user, answer.clone()), [Output::Tell(session, expected)]);
     assert_eq!(give(&mut user, answer), []);
 }
@@ -323,16 +323,16 @@ struct Client {
     acked: u64,
     attached: bool,
     caught_up: u32,
-    inbox: VecDeque<Tell>,
+    inbox: VecDeque<ShardEvent>,
 }
 
 impl Client {
-    fn take(&mut self, tell: Tell) {
+    fn take(&mut self, tell: ShardEvent) {
         match tell {
-            Tell::Attached { generation, .. } if generation == self.generation => {
+            ShardEvent::Attached { generation, .. } if generation == self.generation => {
                 self.attached = true
             }
-            Tell::Entries { generation, entries, .. } if generation == self.generation => {
+            ShardEvent::Entries { generation, entries, .. } if generation == self.generation => {
                 assert!(self.attached, "`Attached` must come before the entries");
                 for entry in entries {
                     assert_eq!(entry.n.0, self.last + 1, "entries must arrive once and in order");
@@ -343,10 +343,10 @@ impl Client {
                     "more entries are unacknowledged than the window allows"
                 );
             }
-            Tell::CaughtUp { generation, .. } if generation == self.generation => {
+            ShardEvent::CaughtUp { generation, .. } if generation == self.generation => {
                 self.caught_up += 1
             }
-            Tell::Closed { generation, .. } if generation == self.generation => {
+            ShardEvent::Closed { generation, .. } if generation == self.generation => {
                 self.attached = false
             }
             _ => {}

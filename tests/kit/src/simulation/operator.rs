@@ -8,7 +8,7 @@ use actors::map::rules::{Request, Situation, plan};
 use actors::map::{self, ClusterMap, Contact};
 #[cfg(debug_assertions)]
 use actors::mutant::Mutant;
-use actors::packet::{Ask, LeaderRequest, Question};
+use actors::packet::{LeaderRequest, Question, ShardRequest};
 
 use super::environment::{At, Event, Plant, begins_old};
 use super::node::{index_of, node_id};
@@ -55,7 +55,7 @@ pub(crate) fn contact(node: NodeId) -> Contact {
 
 /// Returns the request that commits a map. Nobody reads the answer.
 pub(crate) fn commit(map: ClusterMap, session: SessionId) -> LeaderRequest {
-    let ask = Ask::Question { request: 1, question: Question::ChangeMap(Box::new(map)) };
+    let ask = ShardRequest::Question { request: 1, question: Question::ChangeMap(Box::new(map)) };
     LeaderRequest { shard: map::SHARD, user: UserId::parse("-").unwrap(), session, ask }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use actors::ids::{SessionId, UserId};
 use actors::inbox::{Inbox, inbox};
 use actors::message::Refusal;
-use actors::packet::{Answer, Question, Tell};
+use actors::packet::{Answer, Question, ShardEvent};
 use actors::router::Inbound;
 use actors::session::{Output as Told, RequestRef, Session};
 
@@ -174,8 +174,8 @@ impl Socket {
 }
 
 /// Planted bug: reports every `cid` as unused.
-fn say_free(tell: &mut Tell) {
-    if let Tell::Answer { answer: Ok(Answer::Cids { taken, .. }), .. } = tell {
+fn say_free(tell: &mut ShardEvent) {
+    if let ShardEvent::Answer { answer: Ok(Answer::Cids { taken, .. }), .. } = tell {
         taken.fill(false);
     }
 }

@@ -90,7 +90,7 @@ impl Member {
     fn expired(&mut self) {
         let mut effects = Vec::new();
         let (by, mid) = (UserId::parse("cat").unwrap(), MessageId(9));
-        let enclosed = Enclosed::Expired { by, mid, seq: Seq(1) };
+        let enclosed = EnvelopeKind::Expired { by, mid, seq: Seq(1) };
         self.ms += 1;
         self.mailbox.receive(enclosed, at(self.ms), &mut effects);
         self.take(effects);

@@ -75,7 +75,7 @@ impl Bench {
 
 fn is_of_presence(output: &Output) -> bool {
     match output {
-        Output::LeaderRequest(request) => matches!(request.ask, Ask::PresenceRequest(_)),
+        Output::LeaderRequest(request) => matches!(request.ask, ShardRequest::PresenceRequest(_)),
         Output::Unavailable => false,
         _ => true,
     }
@@ -83,7 +83,7 @@ fn is_of_presence(output: &Output) -> bool {
 
 fn request(name: &str, request: PresenceRequest) -> Output {
     let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
-    let (user, ask) = (user(name), Ask::PresenceRequest(request));
+    let (user, ask) = (user(name), ShardRequest::PresenceRequest(request));
     Output::LeaderRequest(LeaderRequest { shard: shard_of(&user, SHARDS), user, session, ask })
 }
 
@@ -173,7 +173,7 @@ fn a_new_leader_is_told_the_presence_that_the_client_knows() {
     // A node that does not lead the shard causes an early repetition.
     bench.watch(2, &["bob"], 10_000);
     bench.session.tell(
-        crate::packet::Tell::NotLeader { shard: shard_of(&user("bob"), SHARDS) },
+        crate::packet::ShardEvent::NotLeader { shard: shard_of(&user("bob"), SHARDS) },
         at(10_010),
         &mut bench.out,
     );
@@ -334,7 +334,7 @@ impl LossyLeader {
         match output {
             Output::LeaderRequest(LeaderRequest {
                 user,
-                ask: Ask::PresenceRequest(request),
+                ask: ShardRequest::PresenceRequest(request),
                 ..
             }) => {
                 self.said += 1;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::super::{For, Output, ShardLeader};
+use super::super::{Output, RunPurpose, ShardLeader};
 use crate::ids::{NodeId, Number, Seq, UserId};
 use crate::mailbox::log::{ReadResult, page};
 use crate::message::Entry;
-use crate::packet::{Fetch, Fetched};
+use crate::packet::{Fetch, FetchReply};
 use crate::shard::replica::Replica;
 
 /// Maximum number of messages in one reply, and their approximate maximum size in bytes.
@@ -50,7 +50,7 @@ impl ShardLeader {
                     serving.tickets += 1;
                     let ticket = serving.tickets;
                     serving.reading.insert(ticket, request);
-                    out.push(Output::LoadRun(owner, run, For::GroupMessages(ticket)));
+                    out.push(Output::LoadRun(owner, run, RunPurpose::GroupMessages(ticket)));
                 }
             }
             Some(ReadResult::OnDisk(_)) => {}
@@ -83,13 +83,13 @@ impl ShardLeader {
 
     /// Handles a run that cannot be read from disk. Requests for it are dropped without a reply, so
     /// the requesters try another replica.
-    pub fn run_lost(&mut self, wanted: For) {
+    pub fn run_lost(&mut self, wanted: RunPurpose) {
         match wanted {
-            For::GroupMessages(ticket) => drop(self.fetches.serving.reading.remove(&ticket)),
-            For::Search(ticket) => self.search_lost(ticket),
+            RunPurpose::GroupMessages(ticket) => drop(self.fetches.serving.reading.remove(&ticket)),
+            RunPurpose::Search(ticket) => self.search_lost(ticket),
             // A replica whose state cannot be read gives up its leadership, and sessions attach
             // again.
-            For::Page(_) | For::Cleaning => {}
+            RunPurpose::Page(_) | RunPurpose::Cleaning => {}
         }
     }
 
@@ -115,5 +115,5 @@ fn reply(replica: &Replica, node: NodeId, fetch: Fetch, entries: &[Entry], out: 
         true => known.map_or(last, |known| Seq(known.log().low().0)),
         false => Seq(0),
     };
-    out.push(Output::Fetched(node, Fetched { to, ticket, group, messages, gone }));
+    out.push(Output::Fetched(node, FetchReply { to, ticket, group, messages, gone }));
 }
