@@ -17,10 +17,10 @@ import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 export const WEB = fileURLToPath(new URL("../", import.meta.url));
 
 /** Folders with sources of the pages. */
-export const SOURCES = ["chat", "client", "operator", "parts"];
+export const SOURCES = ["chat", "client", "e2ee", "operator"];
 
 const ASSETS = "chat/assets";
-const SEAL = "parts/seal/seal.js";
+const SEAL = "e2ee/seal.js";
 
 /** Files of `chat/` that keep their names. */
 const PICTURES = /\.(png|svg|webmanifest)$/;

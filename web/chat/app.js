@@ -1,16 +1,16 @@
 // Start of the chat: opens the library, shows the sign-in or the conversations, and handles addresses and keys.
 
 import { openChat } from "../client/chat.js";
-import { forgetFaces } from "./avatar.js";
-import { demoLogin } from "./demo.js";
-import { el } from "./element.js";
-import { SignIn } from "./sign-in.js";
-import { keepStories } from "./story-inbox.js";
-import { TalkList } from "./talk-list.js";
-import { isMissingModule, offerReload, toastError } from "./toast.js";
+import { forgetFaces } from "./ui/avatar.js";
+import { demoLogin } from "./demo/demo.js";
+import { el } from "./ui/element.js";
+import { SignIn } from "./account/sign-in.js";
+import { keepStories } from "./stories/inbox.js";
+import { TalkList } from "./list/talk-list.js";
+import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
 
 /** @typedef {import("../client/rookery.js").Conv} Conv */
-/** @typedef {import("./talk-view.js").TalkView} TalkView */
+/** @typedef {import("./conversation/talk-view.js").TalkView} TalkView */
 
 /** Time in which the sign-in form has the network for itself, in milliseconds. */
 const FORM_FIRST_MS = 1_000;
@@ -22,7 +22,7 @@ document.addEventListener("shown", () => setTimeout(loadRest, FORM_FIRST_MS));
 
 /** Class of the view of a conversation. The list does not wait for it. @type {(new () => TalkView) | undefined} */
 let View;
-const viewing = firstPage.then(() => import("./talk-view.js")).then((part) => { View = part.TalkView; }, notLoaded);
+const viewing = firstPage.then(() => import("./conversation/talk-view.js")).then((part) => { View = part.TalkView; }, notLoaded);
 
 // browser-check.js shows a notice instead, if this browser or address cannot encrypt.
 await /** @type {{ browserAccepted?: Promise<unknown> }} */ (window).browserAccepted;
@@ -34,7 +34,7 @@ const login = location.hash.startsWith("#demo/") ? await demoLogin() : undefined
  *
  * @returns {Promise<import("../client/rookery.js").Seal>}
  */
-const encryption = () => import("./encryption.js").then((part) => part.startEncryption(chat), () => new Promise(() => {}));
+const encryption = () => import("./encryption/encryption.js").then((part) => part.startEncryption(chat), () => new Promise(() => {}));
 const chat = openChat({ url: location.origin, login, seal: {
   close: async (conv, content) => (await encryption()).close(conv, content),
   open: async (message) => (await encryption()).open(message),
@@ -48,9 +48,9 @@ function layout() {
   const line = el("div", { class: "link-place" });
   // Most visits have a connection and an approved device, and never see these lines.
   const lines = Promise.all([
-    firstPage.then(() => import("./link-line.js")).then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat }))),
-    viewing.then(() => import("./device-line.js")).then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat }))),
-    viewing.then(() => import("./storage-line.js")).then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
+    firstPage.then(() => import("./list/connection-line.js")).then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat }))),
+    viewing.then(() => import("./encryption/device-line.js")).then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat }))),
+    viewing.then(() => import("./list/storage-line.js")).then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
   ]).then(() => true, notLoaded);
   return { list, place, lines, app: el("div", { class: "app" }, line, list, place) };
 }
@@ -93,7 +93,7 @@ async function markReady(signingIn) {
   const shown = app;
   const [hasModules, hasLines] = await Promise.all([modules, lines, viewing, signingIn]);
   if (!hasModules || !hasLines || !View) return;
-  const { keysSetUp } = await import("./encryption.js");
+  const { keysSetUp } = await import("./encryption/encryption.js");
   if (await keysSetUp() && shown.isConnected) document.documentElement.dataset.ready = "";
 }
 
@@ -165,12 +165,12 @@ window.addEventListener("unhandledrejection", ({ reason }) => { if (isMissingMod
 
 document.addEventListener("open-sheet", (event) => {
   const { detail } = /** @type {CustomEvent} */ (event);
-  import("./sheet.js").then(({ openSheet }) => openSheet(chat, detail)).catch(toastError);
+  import("./ui/sheet.js").then(({ openSheet }) => openSheet(chat, detail)).catch(toastError);
 });
 document.addEventListener("load-face", (event) => {
   const { avatar, large, show } = /** @type {CustomEvent} */ (event).detail;
   // Without the picture, the initials stay.
-  import("./faces.js").then(({ loadFace }) => loadFace(chat, avatar, large)).then(show, () => {});
+  import("./ui/avatar-cache.js").then(({ loadFace }) => loadFace(chat, avatar, large)).then(show, () => {});
 });
 document.addEventListener("open-talk", (event) => {
   const { conv, mid } = /** @type {CustomEvent} */ (event).detail;
@@ -178,7 +178,7 @@ document.addEventListener("open-talk", (event) => {
   if (mid) setTimeout(() => void view?.reveal(mid), 0);
 });
 document.addEventListener("new-story", () => {
-  import("./story-editor.js").then(({ openEditor }) => openEditor(chat)).catch(toastError);
+  import("./stories/editor.js").then(({ openEditor }) => openEditor(chat)).catch(toastError);
 });
 document.addEventListener("close-talk", () => {
   // The entry before this one is the list, unless the page was opened with this conversation.
@@ -212,10 +212,10 @@ document.addEventListener("keydown", (event) => {
 });
 
 async function loadModules() {
-  const stories = import("./story-strip.js").catch(notLoaded);
+  const stories = import("./stories/strip.js").catch(notLoaded);
   void encryption();
   const [{ notify }, { followInvites }, { install }, { receiveCalls }, { shareChoices }] = await Promise.all([
-    import("./notifications.js"), import("./invite.js"), import("./install.js"), import("./call-start.js"), import("./disappearing.js"),
+    import("./notifications/notifications.js"), import("./people/invite-links.js"), import("./updates.js"), import("./calls/loader.js"), import("./messages/disappearing.js"),
   ]);
   notify(chat);
   receiveCalls(chat);
@@ -227,6 +227,6 @@ async function loadModules() {
     // Deletes the opened files of erased messages, even if the user opens no other file.
     import("../client/media/files.js").then(({ filesOf }) => chat.me.subscribe((me) => { if (me) filesOf(chat); })),
     // With these in memory, the first menu opens at once.
-    import("./message-menu.js"), import("./compose-menu.js"), import("./emoji-picker.js"), import("./voice-recorder.js"),
+    import("./conversation/message-menu.js"), import("./conversation/compose-menu.js"), import("./ui/emoji-picker.js"), import("./media/voice-recorder.js"),
   ]);
 }

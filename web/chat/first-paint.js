@@ -1,7 +1,7 @@
 // First paint: the colours that the user has chosen, and the conversation list as it was when the page was left. The
 // real list replaces it when the stored data is read.
 
-import { applyTheme } from "./theme.js";
+import { applyTheme } from "./ui/theme.js";
 
 const LIST = "last-list";
 /** Number of conversations that are visible at once. */

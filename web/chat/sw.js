@@ -1,6 +1,6 @@
 // Service worker: serves the files of the page without a network. Requests below `/v1` are never stored.
 
-import { showPush } from "./push-notification.js";
+import { showPush } from "./notifications/push-notification.js";
 
 /* Paths and hashes of the files. The node writes them above this script when it serves it, so each version of the page
    has a worker of its own. */

@@ -22,7 +22,7 @@ pub(crate) const REQUIRE_VARIABLE: &str = "ROOKERY_REQUIRE_CHAT";
 const NODE_MIN: u32 = 20;
 
 /// Folders that the bundler reads.
-const SOURCES: [&str; 5] = ["bundler", "chat", "client", "operator", "parts"];
+const SOURCES: [&str; 5] = ["bundler", "chat", "client", "e2ee", "operator"];
 
 /// Folders of a bundle. Only the first one needs the bundler.
 const SERVED: [&str; 3] = ["chat", "client", "operator"];

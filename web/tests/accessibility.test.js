@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
-import { browserTest, messages, say, talkTo } from "./browser.js";
+import { browserTest, messages, say, talkTo } from "./support/browser.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 

@@ -5,9 +5,9 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { listZip, unzip } from "../chat/archive/unzip.js";
-import { browserTest, messages, say } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { listZip, unzip } from "../chat/archive/zip-reader.js";
+import { browserTest, messages, say } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 

@@ -1,7 +1,7 @@
 // Browser tests of photos, voice messages, files and profile pictures.
 
 import assert from "node:assert/strict";
-import { browserTest, keeps, messages, say, talkTo, TICK } from "./browser.js";
+import { browserTest, keeps, messages, say, talkTo, TICK } from "./support/browser.js";
 
 /** @import { Page } from "playwright-core" */
 

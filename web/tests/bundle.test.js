@@ -5,7 +5,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { WEB } from "../bundler/bundle.js";
-import { builtPages } from "./pages.js";
+import { builtPages } from "./support/pages.js";
 
 const pages = await builtPages();
 const assets = await readdir(join(pages, "chat/assets"));
@@ -63,5 +63,5 @@ test("rare screens and their libraries load with their first use", async () => {
   assert.doesNotMatch(first, /talk-view\.js|node_modules/);
   const session = await sourcesOf(assets.filter((name) => /^session-.*\.js$/.test(name)));
   assert.match(session, /talk-view\.js/);
-  assert.doesNotMatch(session, /node_modules|-sheet\.js|archive\/|call-view\.js|story-editor\.js/);
+  assert.doesNotMatch(session, /node_modules|-sheet\.js|payments\/sheet\.js|archive\/|calls\/view\.js|stories\/editor\.js/);
 });

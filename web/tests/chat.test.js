@@ -1,7 +1,7 @@
 // Tests of the chat as two people use it.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, talkTo } from "./browser.js";
+import { browserTest, messages, say, talkTo } from "./support/browser.js";
 
 browserTest("two people chat, with check marks, typing and last seen", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);

@@ -1,8 +1,8 @@
 // Browser tests of clear text: marks, the question before it is sent, and the notice of a browser that cannot encrypt.
 
 import assert from "node:assert/strict";
-import { browserTest, keeps, messages, ready, say, talkTo, TICK } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, keeps, messages, ready, say, talkTo, TICK } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Nodes } from "../client/http.js";
 import { skip, start } from "../client/tests/cluster.js";
-import { approval, browserTest, messages, ready, say } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { approval, browserTest, messages, ready, say } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
-/** @import { Visit } from "./browser.js" */
+/** @import { Visit } from "./support/browser.js" */
 
 const DAY = 86_400_000;
 const PASSWORD = "look around";

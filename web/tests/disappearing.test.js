@@ -1,8 +1,8 @@
 // Test of disappearing messages in encrypted conversations. `client/tests/timer.test.js` has the rules.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, ready, say, talkTo } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 

@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { until } from "../client/tests/cluster.js";
-import { approval, browserTest, enterPassword, messages, say, signIn, talkTo } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { approval, browserTest, enterPassword, messages, say, signIn, talkTo } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
-/** @import { Visit } from "./browser.js" */
+/** @import { Visit } from "./support/browser.js" */
 
 // The cluster creates its data directories here.
 const folder = await mkdtemp(join(tmpdir(), "rookery-encryption-"));
@@ -207,8 +207,8 @@ browserTest("a device whose connection breaks before it announces its keys does 
   const page = await visit.join("Ann");
   const isAnnounced = () => page.evaluate(() => "keys-announced" in localStorage);
   await page.evaluate(() => localStorage.removeItem("keys-announced"));
-  await page.route("**/assets/announce-*.js", (route) => route.abort("connectionreset"), { times: 1 });
-  await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().includes("/announce-")), page.reload()]);
+  await page.route("**/assets/announcement-*.js", (route) => route.abort("connectionreset"), { times: 1 });
+  await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().includes("/announcement-")), page.reload()]);
   await eventually(async () => !await isAnnounced());
   await page.reload();
   await eventually(isAnnounced);

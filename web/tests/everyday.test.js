@@ -1,7 +1,7 @@
 // Browser tests of details that people meet every day.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, signIn, talkTo, TICK } from "./browser.js";
+import { browserTest, messages, say, signIn, talkTo, TICK } from "./support/browser.js";
 
 browserTest("a link to a person leads to the conversation, also after creating an account", async (visit) => {
   await visit.join("Ann");

@@ -1,8 +1,8 @@
 // Test of the first start: `rookery dev` with its own configuration, and with the pages that are in the program.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, talkTo } from "./browser.js";
-import { filesWith } from "./disks.js";
+import { browserTest, messages, say, talkTo } from "./support/browser.js";
+import { filesWith } from "./support/disks.js";
 
 browserTest("two new accounts write encrypted, and no disk has a word of it", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);

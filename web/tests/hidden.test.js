@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import WebSocket from "ws";
 import { start } from "../client/tests/cluster.js";
-import { program, QUIET, skip } from "./browser.js";
+import { program, QUIET, skip } from "./support/browser.js";
 
 /** Time after which the browser slows down the timers of a hidden tab. Five minutes without this switch. In seconds. */
 const GRACE = 10;

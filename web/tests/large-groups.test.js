@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { Nodes } from "../client/http.js";
-import { enrol } from "../parts/tests/people.js";
-import { browserTest, messages, say } from "./browser.js";
+import { enrol } from "../e2ee/tests/people.js";
+import { browserTest, messages, say } from "./support/browser.js";
 
-/** @import { Visit } from "./browser.js" */
+/** @import { Visit } from "./support/browser.js" */
 
 /** Members besides ann and bob, and devices of each. */
 const MEMBERS = 9;

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { storedRange } from "../client/media/format.js";
-import { browserTest, installed, isStored, keeps } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, installed, isStored, keeps } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Chat, Message, PreparedFile } from "../client/rookery.js" */

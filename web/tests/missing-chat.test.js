@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { isLive, open, program, skip, start } from "../client/tests/cluster.js";
-import { eventually } from "./eventually.js";
+import { eventually } from "./support/eventually.js";
 
 const MISSING = /web chat is missing[^]*npm run bundle/;
 

@@ -1,8 +1,8 @@
 // Tests of the chat while nodes are stopped or killed.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, isStored, messages, say, talkTo, TICK, UNREACHABLE } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, installed, isStored, messages, say, talkTo, TICK, UNREACHABLE } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 

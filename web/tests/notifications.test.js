@@ -1,8 +1,8 @@
 // Browser tests of notifications. The browser's debugging protocol takes the place of the push service.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, messages, ready, talkTo } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, installed, messages, ready, talkTo } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 

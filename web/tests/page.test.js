@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { browserTest, enterPassword, messages, ready, say } from "./browser.js";
+import { browserTest, enterPassword, messages, ready, say } from "./support/browser.js";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
 
@@ -71,7 +71,7 @@ browserTest("a page whose files arrive late shows each step, sends no clear text
   const releaseApp = await hold(page, "**/assets/app-*.js");
   const releaseSession = await hold(page, "**/assets/session-*.js");
   const releaseEncryption = await hold(page, "**/assets/seal-*.js");
-  const releaseAnnouncing = await hold(page, "**/assets/announce-*.js");
+  const releaseAnnouncement = await hold(page, "**/assets/announcement-*.js");
   await page.goto(`${visit.url}/chat/#u:${visit.user("bob")}`, { waitUntil: "commit" });
   const loading = page.getByText("Loading Rookery");
   await loading.waitFor();
@@ -95,7 +95,7 @@ browserTest("a page whose files arrive late shows each step, sends no clear text
   assert.deepEqual(frames.filter((frame) => frame.includes("wolpertinger")), []);
   assert.equal(await isReady(), false);
 
-  releaseAnnouncing();
+  releaseAnnouncement();
   await ready(page);
   const profile = await page.locator("talk-list").evaluate((list) => /** @type {any} */ (list).chat.call("GET /v1/profile", {}));
   assert.equal(profile.name, "Ann");

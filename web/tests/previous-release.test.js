@@ -2,12 +2,12 @@
 // must have been built with the encryption.
 
 import assert from "node:assert/strict";
-import { browserTest, enterPassword, installed, keeps, messages, ready, say, talkTo, UNREACHABLE } from "./browser.js";
-import { filesWith } from "./disks.js";
-import { eventually } from "./eventually.js";
+import { browserTest, enterPassword, installed, keeps, messages, ready, say, talkTo, UNREACHABLE } from "./support/browser.js";
+import { filesWith } from "./support/disks.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
-/** @import { Visit } from "./browser.js" */
+/** @import { Visit } from "./support/browser.js" */
 
 const previous = process.env.ROOKERY_PREVIOUS;
 

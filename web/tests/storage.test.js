@@ -1,8 +1,8 @@
 // Tests of what a browser keeps: with a full storage, after an eviction, and when the page is updated.
 
 import assert from "node:assert/strict";
-import { browserTest, enterPassword, installed, isStored, messages, ready, say, talkTo, TICK } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, enterPassword, installed, isStored, messages, ready, say, talkTo, TICK } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 

@@ -1,8 +1,8 @@
 // Browser tests of stories: who gets them, who has seen them, answers, and their end.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, isStored, keeps, messages, say, talkTo, UNREACHABLE } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, installed, isStored, keeps, messages, say, talkTo, UNREACHABLE } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -26,7 +26,7 @@ async function tell(page, text, only) {
 /** Button of a person in the line of stories. @param {Page} page @param {string | RegExp} name */
 const storyOf = (page, name) => page.getByRole("list", { name: "Stories" }).getByRole("button", { name });
 
-/** Three people of whom Ann has written to both others. @param {import("./browser.js").Visit} visit */
+/** Three people of whom Ann has written to both others. @param {import("./support/browser.js").Visit} visit */
 async function friends(visit) {
   const [ann, bob, cem] = await Promise.all([visit.join("Ann"), visit.join("Bob"), visit.join("Cem")]);
   for (const [name, page] of /** @type {const} */ ([["bob", bob], ["cem", cem]])) {

@@ -1,8 +1,8 @@
 // Tests of several tabs and several devices of one user.
 
 import { isLive, open } from "../client/tests/cluster.js";
-import { browserTest, messages, say, signIn, talkTo, TICK } from "./browser.js";
-import { eventually } from "./eventually.js";
+import { browserTest, messages, say, signIn, talkTo, TICK } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 

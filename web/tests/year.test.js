@@ -5,12 +5,12 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
-import { browserTest, enterPassword, installed, messages, ready, say, talkTo, TICK, UNREACHABLE } from "./browser.js";
-import { filesWith } from "./disks.js";
-import { eventually } from "./eventually.js";
+import { browserTest, enterPassword, installed, messages, ready, say, talkTo, TICK, UNREACHABLE } from "./support/browser.js";
+import { filesWith } from "./support/disks.js";
+import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
-/** @import { Visit } from "./browser.js" */
+/** @import { Visit } from "./support/browser.js" */
 
 const DAY = 86_400_000;
 

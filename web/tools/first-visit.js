@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { start } from "../client/tests/cluster.js";
-import { program, QUIET } from "../tests/program.js";
+import { program, QUIET } from "../tests/support/chromium.js";
 
 /** 400 kbit/s in bytes per second, and the latency in milliseconds. */
 const NETWORK = { offline: false, downloadThroughput: 50_000, uploadThroughput: 50_000, latency: 400 };

@@ -2,12 +2,12 @@
 
 import { mkdir, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
-import { digitsOf, nextEntry, safetyNumber, sign } from "../parts/seal/chain.js";
-import { fromBase64, hashOf, toBase64 } from "../parts/seal/encoding.js";
-import { EARLIER, MISSING } from "../parts/seal/missing.js";
-import { Vault } from "../parts/seal/vault.js";
-import { Device, Node, enrol } from "../parts/tests/people.js";
-import { eventually } from "../tests/eventually.js";
+import { digitsOf, nextEntry, safetyNumber, sign } from "../e2ee/chain.js";
+import { fromBase64, hashOf, toBase64 } from "../e2ee/encoding.js";
+import { EARLIER, MISSING } from "../e2ee/missing.js";
+import { Vault } from "../e2ee/vault.js";
+import { Device, Node, enrol } from "../e2ee/tests/people.js";
+import { eventually } from "../tests/support/eventually.js";
 
 /** @import { Conv } from "../client/rookery.js" */
 

@@ -2,9 +2,9 @@
 
 import { Nodes } from "../client/http.js";
 import { live } from "../client/live.js";
-import { openSeal } from "../parts/seal/seal.js";
+import { openSeal } from "../e2ee/seal.js";
 
-/** @type {Map<string, import("../parts/seal/seal.js").Encryption>} */
+/** @type {Map<string, import("../e2ee/seal.js").Encryption>} */
 const users = new Map();
 /** Durations of the tasks that have blocked the page since the last measurement, in milliseconds. @type {number[]} */
 let tasks = [];

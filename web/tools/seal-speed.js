@@ -4,8 +4,8 @@
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { chromium } from "playwright-core";
-import { Node, enrol } from "../parts/tests/people.js";
-import { program, QUIET } from "../tests/program.js";
+import { Node, enrol } from "../e2ee/tests/people.js";
+import { program, QUIET } from "../tests/support/chromium.js";
 
 /** Measured messages in each direction. */
 const MESSAGES = 100;

@@ -26,7 +26,7 @@ const LEO: usize = 1;
 const ANA: usize = 2;
 const TOM: usize = 3;
 
-/// Password of all these people. `web/chat/demo.js` has it too, with the first two user names: their
+/// Password of all these people. `web/chat/demo/demo.js` has it too, with the first two user names: their
 /// devices need no approval.
 const PASSWORD: &str = "look around";
 

@@ -2,17 +2,17 @@
 
 import { allMessages } from "../../client/archive.js";
 import { fileOf } from "../../client/media/file.js";
-import { asWritten } from "../imported.js";
-import { callOf, changeText, isUnreadable, UNREADABLE } from "../message-text.js";
-import { requestLines } from "../payment-rules.js";
+import { asWritten } from "../messages/imported-messages.js";
+import { callOf, changeText, isUnreadable, UNREADABLE } from "../messages/message-text.js";
+import { requestLines } from "../payments/rules.js";
 import { SafeNames } from "./files.js";
 import { FORMAT } from "./own-format.js";
 import { pageOf } from "./page.js";
-import { ZipWriter } from "./zip.js";
+import { ZipWriter } from "./zip-writer.js";
 
 /** @import { Chat, Conv, MediaFile, Message } from "../../client/rookery.js" */
 /** @import { ExportedFile, ExportedMessage } from "./page.js" */
-/** @import { Sink } from "./zip.js" */
+/** @import { Sink } from "./zip-writer.js" */
 
 /** Version of `messages.json`. */
 const VERSION = 1;

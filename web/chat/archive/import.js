@@ -4,12 +4,12 @@
 // only the missing ones.
 
 import { allMessages, sendOnce } from "../../client/archive.js";
-import { busyWith } from "../busy.js";
-import { importOf } from "../imported.js";
+import { busyWith } from "../ui/busy-tabs.js";
+import { importOf } from "../messages/imported-messages.js";
 import { typeOf } from "./files.js";
-import { divided, letterFor } from "./letters.js";
+import { divided, letterFor } from "./outgoing-messages.js";
 import { nameFor } from "./text-file.js";
-import { ArchiveError } from "./unzip.js";
+import { ArchiveError } from "./zip-reader.js";
 
 /** @import { Chat, GroupTalk, MediaFile, Message } from "../../client/rookery.js" */
 /** @import { Archive, ArchivedMessage } from "./archive.js" */

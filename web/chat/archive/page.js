@@ -1,6 +1,6 @@
 // Page of an export: a whole chat that any browser shows, without a script and without a network.
 
-import { isFewEmoji, partsOf } from "../message-text.js";
+import { isFewEmoji, partsOf } from "../messages/message-text.js";
 import { STYLE } from "./page-style.js";
 
 /**

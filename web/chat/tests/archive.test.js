@@ -4,15 +4,15 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { SafeNames } from "../archive/files.js";
-import { divided, letterFor } from "../archive/letters.js";
-import { openArchive } from "../archive/open.js";
+import { divided, letterFor } from "../archive/outgoing-messages.js";
+import { openArchive } from "../archive/reader.js";
 import { readOwnFormat } from "../archive/own-format.js";
-import { ZipWriter } from "../archive/zip.js";
+import { ZipWriter } from "../archive/zip-writer.js";
 
 // The module also creates elements, whose base class only browsers have.
 Object.assign(globalThis, { HTMLElement: class {} });
 const { pageOf } = await import("../archive/page.js");
-const { asWritten } = await import("../imported.js");
+const { asWritten } = await import("../messages/imported-messages.js");
 
 /** @param {Record<string, string | Uint8Array<ArrayBuffer>>} files */
 async function zipFile(files, name = "chat.zip") {

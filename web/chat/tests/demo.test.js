@@ -7,7 +7,7 @@ const stored = new Map();
 const localStorage = { getItem: (/** @type {string} */ key) => stored.get(key) ?? null, setItem: stored.set.bind(stored), removeItem: stored.delete.bind(stored) };
 // The module also creates elements, whose base class only browsers have.
 Object.assign(globalThis, { localStorage, HTMLElement: class {} });
-const { isPublicAccount, recordLogin } = await import("../demo.js");
+const { isPublicAccount, recordLogin } = await import("../demo/demo.js");
 
 test("an account is public only after a sign-in with an invented name and the published password", () => {
   /** @type {[user: string, password: string, isPublic: boolean][]} */

@@ -5,9 +5,9 @@ import { test } from "node:test";
 
 // The modules also create elements and ask for the language, as only browsers can.
 Object.assign(globalThis, { HTMLElement: class {}, navigator: { languages: ["en-GB"] } });
-const { linesOf, rowsOf } = await import("../message-blocks.js");
-const { bodyWith, formOf, lengthOf, preview, writtenText } = await import("../message-text.js");
-const { inside, WHOLE, zoomAt } = await import("../zoom.js");
+const { linesOf, rowsOf } = await import("../messages/message-blocks.js");
+const { bodyWith, formOf, lengthOf, preview, writtenText } = await import("../messages/message-text.js");
+const { inside, WHOLE, zoomAt } = await import("../media/zoom.js");
 
 /** @import { Message } from "../../client/rookery.js" */
 

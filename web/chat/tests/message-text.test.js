@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changeText, isFewEmoji, partsOf, preview, withoutMarks } from "../message-text.js";
+import { changeText, isFewEmoji, partsOf, preview, withoutMarks } from "../messages/message-text.js";
 
 /** @param {string} body @param {string[]} mentions */
 const special = (body, ...mentions) => partsOf(body, mentions).filter(({ link, user }) => link || user).map(({ text }) => text);

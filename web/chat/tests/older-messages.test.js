@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 // The modules also create elements, whose base class only browsers have.
 Object.assign(globalThis, { HTMLElement: class {} });
-const { OlderMessages } = await import("../older-messages.js");
+const { OlderMessages } = await import("../list/older-messages.js");
 
 /** Pages of a log with seven messages, the newest last. */
 function log() {

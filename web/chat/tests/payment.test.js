@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { amountText, epcOf, ibanOf, ibanText, paymentOf, readAmount, requestLines, transferOf } from "../payment-rules.js";
-import { qrCode } from "../qr-code.js";
+import { amountText, epcOf, ibanOf, ibanText, paymentOf, readAmount, requestLines, transferOf } from "../payments/rules.js";
+import { qrCode } from "../ui/qr-code.js";
 
 const IBAN = "DE02120300000000202051";
 const transfer = { name: "Ann Lund", iban: IBAN, amount: "12.50", note: "Dinner" };

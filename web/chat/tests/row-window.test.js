@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RowWindow } from "../row-window.js";
+import { RowWindow } from "../conversation/row-window.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 

@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { endOf } from "../story-inbox.js";
-import { audienceOf, cidsOf, COLOURS, contentOf, isDark, ownOf, peopleOf, receivers } from "../story-rules.js";
+import { endOf } from "../stories/inbox.js";
+import { audienceOf, cidsOf, COLOURS, contentOf, isDark, ownOf, peopleOf, receivers } from "../stories/rules.js";
 
 const HOUR = 3_600_000;
 const NOW = 1_800_000_000_000;
 
-/** @param {string} from @param {number} age In hours. @param {object} [more] @returns {import("../story-inbox.js").Story} */
+/** @param {string} from @param {number} age In hours. @param {object} [more] @returns {import("../stories/inbox.js").Story} */
 const story = (from, age, more) => ({ mid: `${from}${age}`, conv: `u:${from}`, from, at: NOW - age * HOUR, body: "Hello", ttl_s: 86_400, ...more });
 
 test("a story reaches the chosen contacts only", () => {

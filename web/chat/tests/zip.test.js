@@ -6,8 +6,8 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ArchiveError, listZip, unzip } from "../archive/unzip.js";
-import { ZipWriter } from "../archive/zip.js";
+import { ArchiveError, listZip, unzip } from "../archive/zip-reader.js";
+import { ZipWriter } from "../archive/zip-writer.js";
 
 /** @param {Record<string, string | Blob>} files */
 async function zip(files, pack = true) {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import WebSocket from "ws";
-import { eventually } from "../../tests/eventually.js";
+import { eventually } from "../../tests/support/eventually.js";
 import { allMessages, sendOnce } from "../rookery.js";
 import { isLive, open, skip, start } from "./cluster.js";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { eventually } from "../../tests/eventually.js";
+import { eventually } from "../../tests/support/eventually.js";
 import WebSocket from "ws";
 import { memoryStore } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";

@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import WebSocket from "ws";
-import { DEADLINE } from "../../tests/eventually.js";
-import { builtPages } from "../../tests/pages.js";
+import { DEADLINE } from "../../tests/support/eventually.js";
+import { builtPages } from "../../tests/support/pages.js";
 import { openChat } from "../rookery.js";
 import { reservePorts } from "./ports.js";
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import WebSocket from "ws";
-import { eventually } from "../../tests/eventually.js";
+import { eventually } from "../../tests/support/eventually.js";
 import { allMessages, memoryStore } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { eventually } from "../../tests/eventually.js";
+import { eventually } from "../../tests/support/eventually.js";
 import { fileOf, fromBase64url, toBase64url } from "../media/file.js";
 import { SealedFile, importKey, paddedLength, storedLength, unseal } from "../media/format.js";
 import { hashHere, toHex } from "../media/hash.js";

@@ -8,7 +8,7 @@ import { isBefore, project } from "../kinds.js";
 import { live } from "../live.js";
 import { memoryStore, openChat } from "../rookery.js";
 import { close, open } from "../seal.js";
-import { eventually } from "../../tests/eventually.js";
+import { eventually } from "../../tests/support/eventually.js";
 import { until } from "./cluster.js";
 
 /** @import { Conv } from "../rookery.js" */

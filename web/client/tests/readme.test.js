@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import WebSocket from "ws";
-import { eventually } from "../../tests/eventually.js";
+import { eventually } from "../../tests/support/eventually.js";
 import { live } from "../live.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 

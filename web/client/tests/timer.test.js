@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { Data } from "../data.js";
 import { Inbox } from "../inbox.js";
 import { memoryStore, sendOnce } from "../rookery.js";
-import { eventually } from "../../tests/eventually.js";
+import { eventually } from "../../tests/support/eventually.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
 /** @import { Chat, Conv, Store } from "../rookery.js" */

@@ -25,7 +25,7 @@ function run(files, options = () => []) {
     for (const [name, code] of Object.entries(files)) {
       writeFileSync(path(name), `import { test } from "node:test";
         import { appendFileSync, readFileSync } from "node:fs";
-        import { eventually } from ${JSON.stringify(import.meta.resolve("../../tests/eventually.js"))};
+        import { eventually } from ${JSON.stringify(import.meta.resolve("../../tests/support/eventually.js"))};
         const log = () => readFileSync(${JSON.stringify(log)}, "utf8");
         appendFileSync(${JSON.stringify(log)}, "+${name} ");
         process.on("exit", () => appendFileSync(${JSON.stringify(log)}, "-${name} "));

@@ -1,0 +1,75 @@
+// Letters: what the cluster gets for each message of an archive.
+
+/** @import { Draft, MediaFile } from "../../client/rookery.js" */
+/** @import { Import } from "../messages/imported-messages.js" */
+/** @import { Archive, ArchivedMessage } from "./archive.js" */
+
+/** Largest text of a message, in bytes. Nodes accept 32 KiB. */
+const TEXT_MAX = 30_000;
+/** Largest additional data, in bytes. Nodes accept 1 KiB. */
+const DATA_MAX = 1_000;
+
+const sizeOf = (/** @type {string} */ text) => new TextEncoder().encode(text).length;
+
+/**
+ * Divides messages that are longer than the cluster accepts.
+ *
+ * @param {readonly ArchivedMessage[]} messages
+ * @returns {ArchivedMessage[]}
+ */
+export function divided(messages) {
+  return messages.flatMap((message) => {
+    if (message.text.length <= TEXT_MAX / 3 || sizeOf(message.text) <= TEXT_MAX) return [message];
+    const { id, from, at } = message;
+    const [first = "", ...others] = partsOf(message.text);
+    return [{ ...message, text: first }, ...others.map((text, index) => ({ id: `${id}-part${index + 2}`, from, at, text }))];
+  });
+}
+
+/** @param {string} text */
+function partsOf(text) {
+  const parts = [];
+  let rest = text;
+  while (sizeOf(rest) > TEXT_MAX) {
+    let end = Math.min(rest.length, TEXT_MAX);
+    while (sizeOf(rest.slice(0, end)) > TEXT_MAX) end = Math.floor(end * 0.9);
+    const gap = Math.max(rest.lastIndexOf("\n", end), rest.lastIndexOf(" ", end));
+    // Half of an emoji is no text.
+    const place = gap > end / 2 ? gap : /[\ud800-\udbff]/.test(rest.charAt(end - 1)) ? end - 1 : end;
+    parts.push(rest.slice(0, place));
+    rest = rest.slice(place).replace(/^[ \n]/, "");
+  }
+  return [...parts, rest];
+}
+
+/**
+ * Returns the message for the cluster.
+ *
+ * @param {ArchivedMessage} message
+ * @param {{ people: Archive["people"], me?: string, file?: MediaFile, replyTo?: string, now: number }} context `me`: `id`
+ *   of the importing user in `people`.
+ * @returns {Draft}
+ */
+export function letterFor(message, { people, me, file, replyTo, now }) {
+  const { id, from, at, text, edited, forwarded, expiresAt, reactions = [], poll } = message;
+  // A name without visible letters would be taken for the user's own.
+  const nameOf = (/** @type {string} */ person) => person === me ? ""
+    : (people.find((each) => each.id === person)?.name ?? person).slice(0, 100) || "?";
+  /** @type {Import} */
+  const data = {
+    id, at: Math.min(at, now), ...(from !== me && { from: nameOf(from) }), ...(edited && { edited }),
+    ...(reactions.length && { reactions: reactions.map(({ emoji, people: users }) => /** @type {[string, string[]]} */ ([emoji, users.map(nameOf)])) }),
+    ...(poll && { votes: poll.options.map((option) => option.people.map(nameOf)) }),
+  };
+  for (const name of /** @type {const} */ (["votes", "reactions"])) {
+    if (sizeOf(JSON.stringify(data)) > DATA_MAX) delete data[name];
+  }
+  const content = file ? { kind: "media", body: JSON.stringify({ ...file, ...(text && { text }) }) }
+    : poll ? { kind: "poll", body: JSON.stringify({ question: poll.question, options: poll.options.map((option) => option.text), many: poll.many }) }
+    : { body: text };
+  return {
+    ...content, client: { import: data, ...(forwarded && { forwarded }) }, ...(replyTo && { replyTo }),
+    // The timer of the conversation is not for earlier messages.
+    ttl: expiresAt ? Math.min(Math.max(Math.round((expiresAt - now) / 1_000), 5), 2_592_000) : 0,
+  };
+}

@@ -1,0 +1,105 @@
+// Opens the files that the user has chosen: a ZIP file, or the files in it. Finds the chat and the files of its messages.
+
+import { readOwnFormat } from "./own-format.js";
+import { decodeText } from "./text-file.js";
+import { ArchiveError, listZip, unzip } from "./zip-reader.js";
+import { readWhatsApp } from "./whatsapp.js";
+
+/** @import { Archive, DateOrder, Source } from "./archive.js" */
+
+/** Largest text of a chat, in bytes. 20,000 long messages have a few megabytes. */
+const TEXT_MAX = 128 * 1_048_576;
+/** Texts that are searched for a chat. */
+const TEXTS_MAX = 20;
+/** Files that systems add to folders and archives. */
+const SYSTEM_FILE = /(^|\/)(__MACOSX\/|\._|\.DS_Store$|Thumbs\.db$|desktop\.ini$)/i;
+
+/**
+ * @param {readonly File[]} chosen
+ * @param {{ order?: DateOrder, signal?: AbortSignal }} [options]
+ * @returns {Promise<Archive>}
+ */
+export async function openArchive(chosen, { order, signal } = {}) {
+  const [first] = chosen;
+  const isZip = chosen.length === 1 && first && !/\.(txt|json)$/i.test(first.name);
+  const sources = isZip ? await sourcesOf(first) : chosen.map((file) => ({
+    name: file.name.normalize("NFC"), size: file.size, open: async () => file,
+  }));
+  const all = sources.filter(({ name }) => !SYSTEM_FILE.test(name));
+  /** @type {Archive[]} */
+  const found = [];
+  const texts = textsIn(all);
+  const same = texts.filter((source) => rankOf(source) === rankOf(texts[0]) && rankOf(source) < 3);
+  if (same.length > 1) throw new ArchiveError(`Here are ${same.length} chats. Unpack the ZIP file, and choose the files of one chat.`);
+  for (const source of texts) {
+    signal?.throwIfAborted();
+    const isOnly = all.length === 1 || /messages\.json$|(^|\/)_chat\.txt$|whatsapp[^/]*\.txt$/i.test(source.name);
+    // A large file among others is probably an attachment.
+    if (source.size > TEXT_MAX && !isOnly) continue;
+    if (source.size > TEXT_MAX) {
+      throw new ArchiveError(`The text of this chat has ${Math.round(source.size / 1_048_576)} MB. At most ${TEXT_MAX / 1_048_576} MB are possible: divide it into several files.`);
+    }
+    const text = decodeText(new Uint8Array(await (await source.open(signal)).arrayBuffer()));
+    const files = filesFor(source, all);
+    const archive = /json$/i.test(source.name) ? readOwnFormat(text, { files })
+      : readWhatsApp(text, { name: nameFor(source, first), files, order });
+    if (archive) found.push(archive);
+    // The texts after it are attachments of this chat.
+    if (archive && isOnly) break;
+  }
+  const [archive] = found;
+  if (!archive) throw new ArchiveError(reasonFor(all));
+  return archive;
+}
+
+/** @param {File} file @returns {Promise<Source[]>} */
+async function sourcesOf(file) {
+  return (await listZip(file)).map((entry) => ({
+    name: entry.name, size: entry.size, open: (signal) => unzip(file, entry, { signal }),
+  }));
+}
+
+/** Names of chats, the most probable first. The last one can be any text. */
+const NAMES = [/(^|\/)messages\.json$/, /(^|\/)_chat\.txt$/, /whatsapp[^/]*\.txt$/i, /\.(txt|json)$/i];
+
+/** @param {Source | undefined} source */
+const rankOf = (source) => NAMES.findIndex((pattern) => pattern.test(source?.name ?? ""));
+
+/** Texts that can be a chat, the most probable first. @param {readonly Source[]} all */
+function textsIn(all) {
+  return all.filter((source) => rankOf(source) >= 0).sort((a, b) => rankOf(a) - rankOf(b)).slice(0, TEXTS_MAX);
+}
+
+/**
+ * Files by their path from the folder of the chat. Chosen files have lost their folder.
+ *
+ * @param {Source} chat
+ * @param {readonly Source[]} all
+ */
+function filesFor(chat, all) {
+  const folder = chat.name.slice(0, chat.name.lastIndexOf("/") + 1);
+  /** @type {Map<string, Source>} */
+  const files = new Map();
+  for (const source of all) {
+    if (source === chat || !source.name.startsWith(folder)) continue;
+    const path = source.name.slice(folder.length);
+    files.set(path, source);
+    if (!folder && !path.includes("/")) files.set(`files/${path}`, source);
+  }
+  return files;
+}
+
+/** Name that has the title of the chat. @param {Source} source @param {File | undefined} chosen */
+function nameFor({ name }, chosen) {
+  const own = name.slice(name.lastIndexOf("/") + 1);
+  return /whatsapp/i.test(own) ? own : chosen?.name ?? own;
+}
+
+/** Reason why no chat was found. @param {readonly Source[]} all */
+function reasonFor(all) {
+  if (all.length === 1 && !all[0]?.size) return "This file is empty. Export the chat again.";
+  if (all.length > 0 && all.every(({ name }) => /\.zip$/i.test(name))) {
+    return "This ZIP file contains other ZIP files. Unpack it, and choose one of them.";
+  }
+  return "No chat was found here. Choose an export of WhatsApp or of this app: the whole ZIP file, or the text file with its photos.";
+}

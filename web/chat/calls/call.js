@@ -1,0 +1,238 @@
+// Call: state, media and signals of this device, for calls with one person and in groups. `docs/protocol.md` describes
+// the signals.
+
+import { live } from "../../client/live.js";
+import { CallKeys } from "./keys.js";
+import { CallMedia } from "./local-media.js";
+import { CallPair } from "./pair.js";
+
+/** @import { Chat, Conv } from "../../client/rookery.js" */
+/** @import { PairState } from "./pair.js" */
+
+/**
+ * Signal of a call. `leg` names the sending device during this call, and `to` the one for which the signal is meant.
+ *
+ * @typedef {object} CallSignal
+ * @property {string} call
+ * @property {string} leg
+ * @property {number} n
+ * @property {"ring" | "running" | "join" | "accept" | "decline" | "busy" | "setup" | "media" | "end"} type
+ * @property {string} [to]
+ * @property {string} [key] Id of the message with the key of the sending device.
+ * @property {boolean} [video]
+ * @property {Record<string, string>} [people] Legs and users that take part in the call of a group.
+ * @property {unknown} [setup] A `Setup`, encrypted in an encrypted conversation.
+ * @property {boolean} [camera]
+ * @property {boolean} [screen]
+ * @property {boolean} [muted]
+ * @property {Outcome} [outcome]
+ */
+
+/**
+ * - `calling`: the others are rung. `incoming`: this device rings.
+ * - `connecting`: accepted. `talking`: connected. `reconnecting`: the network is lost.
+ *
+ * @typedef {"calling" | "incoming" | "connecting" | "talking" | "reconnecting" | "ended"} Phase
+ */
+
+/**
+ * Reason of the end. `elsewhere`: another device of the user has answered. `full`: the call of a group has no free place.
+ *
+ * @typedef {"answered" | "missed" | "declined" | "busy" | "lost" | "elsewhere" | "refused" | "insecure" | "full"} Outcome
+ */
+
+/**
+ * Another person in the call.
+ *
+ * @typedef {{ leg: string, user: string, state: PairState, stream?: MediaStream, camera: boolean, screen: boolean, muted: boolean }} Other
+ */
+
+/**
+ * @typedef {object} Shown
+ * @property {Phase} phase
+ * @property {boolean} isRinging Whether a device of another user rings.
+ * @property {number} since Time of the first connection, 0 before.
+ * @property {Outcome} [outcome]
+ * @property {boolean} camera Whether this device sends a picture.
+ * @property {boolean} muted
+ * @property {boolean} [isEncrypted] Whether the call is encrypted from device to device. Undefined before the connection.
+ * @property {readonly Other[]} others
+ */
+
+/** Devices that connect during the ringing hear it, too. All times are in milliseconds. */
+export const RING_EVERY = 3_000;
+/** Time for which the others ring. */
+export const RING_FOR = 45_000;
+/** Without a repetition, the caller is gone. */
+export const RING_LOST = 12_000;
+
+export class Call {
+  shown;
+  media = new CallMedia((kind, track) => {
+    for (const pair of this.pairs.values()) pair.replace(kind, track);
+    this.mediaChanged();
+  });
+  /** Connections, by the leg of the other device. @type {Map<string, CallPair>} */
+  pairs = new Map();
+  leg = crypto.randomUUID();
+  /** Addresses of the relay. @type {Promise<RTCIceServer[]>} */
+  servers;
+  #sent = 0;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #deadline;
+
+  /**
+   * @param {Chat} chat
+   * @param {Conv} conv
+   * @param {{ video: boolean, id?: string, from?: string }} options `id` and `from` are those of a received ring.
+   */
+  constructor(chat, conv, { video, id, from }) {
+    this.from = from;
+    this.chat = chat;
+    this.conv = conv;
+    this.video = video;
+    this.isCaller = id === undefined;
+    this.isGroup = conv.startsWith("g:");
+    this.id = id ?? crypto.randomUUID();
+    this.keys = new CallKeys(chat, conv, this.id, this.leg);
+    this.shown = live(/** @type {Shown} */ ({ phase: this.isCaller ? "calling" : "incoming", isRinging: false, since: 0,
+      camera: false, muted: false, others: [] }));
+    this.servers = this.#findServers();
+  }
+
+  get phase() {
+    return this.shown.peek().phase;
+  }
+
+  /** @param {Partial<Shown>} changes */
+  update(changes) {
+    this.shown.set({ ...this.shown.peek(), ...changes });
+  }
+
+  /** @returns {Promise<RTCIceServer[]>} */
+  async #findServers() {
+    try {
+      const { urls, username, credential } = await this.chat.call("GET /v1/turn", {});
+      return [{ urls, username, credential }];
+    } catch {
+      // Without a relay, the devices try a direct connection.
+      return [];
+    }
+  }
+
+  // Signals
+
+  nextNumber() {
+    return ++this.#sent;
+  }
+
+  /**
+   * Returns the number of reached devices.
+   *
+   * @param {CallSignal["type"]} type @param {Partial<CallSignal>} [more] @param {{ conv?: Conv, urgent?: boolean }} [options]
+   */
+  signal(type, more, { conv = this.conv, urgent = false } = {}) {
+    const signal = { call: this.id, leg: this.leg, n: this.nextNumber(), type, ...more };
+    return this.chat.signal(conv, JSON.stringify(signal), { urgent });
+  }
+
+  /** Sends a signal whose failure shows in the connection. @param {Parameters<Call["signal"]>} given */
+  tell(...given) {
+    this.signal(...given).catch((error) => console.warn("call: signal not sent:", error));
+  }
+
+  /** Tells the user's other devices, which then stop ringing. @param {"accept" | "decline"} type */
+  tellOwn(type) {
+    const { user } = this.chat.me.value ?? {};
+    if (user) this.tell(type, {}, { conv: `u:${user}` });
+  }
+
+  // Connections
+
+  /** @param {{ user: string, leg: string, isOffering: boolean }} other */
+  connect(other) {
+    const pair = new CallPair(this, other);
+    this.pairs.set(other.leg, pair);
+    this.pairChanged(pair);
+    return pair;
+  }
+
+  /** The state of a connection or of the other person has changed. @param {CallPair} pair */
+  pairChanged(pair) {
+    if (this.phase !== "ended" && this.pairs.get(pair.leg) === pair) this.showOthers();
+  }
+
+  showOthers() {
+    const others = [...this.pairs.values()].map(({ leg, user, state, stream, media }) => ({ leg, user, state, stream, ...media }));
+    const isConnected = others.some(({ state }) => state === "connected");
+    const isLost = !isConnected && others.some(({ state }) => state === "reconnecting");
+    const since = this.shown.peek().since || (isConnected ? Date.now() : 0);
+    const isEncrypted = since ? this.keys.isUsed : undefined;
+    this.update({ others, since, isEncrypted, ...isConnected && { phase: "talking" }, ...isLost && { phase: "reconnecting" } });
+  }
+
+  /** @param {number} ms @param {Outcome} outcome */
+  endAfter(ms, outcome) {
+    clearTimeout(this.#deadline);
+    this.#deadline = setTimeout(() => this.finish(outcome, true), ms);
+  }
+
+  cancelEnd() {
+    clearTimeout(this.#deadline);
+  }
+
+  // Microphone and camera
+
+  /** Creates the key of this device. Without it, the call ends, and this rejects with a text for the user. */
+  async secure() {
+    try {
+      await this.keys.create();
+    } catch (error) {
+      this.finish("refused", true);
+      throw new Error(`The call cannot be encrypted: ${/** @type {Error} */ (error).message}`, { cause: error });
+    }
+  }
+
+  /** Opens the microphone. Without one, the call ends, and this rejects with a text for the user. */
+  async openMedia() {
+    try {
+      await this.media.open(this.video);
+    } catch (error) {
+      this.finish("refused", true);
+      const { name } = /** @type {Error} */ (error);
+      throw new Error(name === "NotAllowedError" ? "To call, allow the microphone for this page in the browser."
+        : "No microphone was found.", { cause: error });
+    }
+  }
+
+  mediaChanged() {
+    this.update({ camera: Boolean(this.media.tracks.video), muted: this.media.isMuted });
+    for (const pair of this.pairs.values()) void pair.tellMedia();
+  }
+
+  /** @param {boolean} muted */
+  mute(muted) {
+    this.media.mute(muted);
+    this.mediaChanged();
+  }
+
+  /**
+   * Ends the call on this device.
+   *
+   * @param {Outcome} outcome
+   * @param {boolean} tells Whether the others do not know of the end.
+   * @param {Partial<CallSignal>} [more] Further fields of the signal that tells them.
+   */
+  finish(outcome, tells, more) {
+    if (tells && this.phase !== "incoming") this.tell("end", more);
+    clearTimeout(this.#deadline);
+    for (const pair of this.pairs.values()) pair.close();
+    this.media.close();
+    this.update({ phase: "ended", outcome, camera: false });
+  }
+
+  /** Writes the line about the call in the conversation. @param {{ outcome: string, ms: number, video?: boolean }} line */
+  write({ outcome, ms, video = this.video }) {
+    this.chat.talk(this.conv).send({ kind: "call", body: JSON.stringify({ outcome, video, ms }) }).catch(() => {});
+  }
+}

@@ -1,0 +1,124 @@
+// Control of calls: a tab has at most one. Starts and answers calls, and refuses others meanwhile.
+
+import { beginBusy } from "../ui/busy-tabs.js";
+import { GroupCall } from "./group-call.js";
+import { forget, running } from "./running-calls.js";
+import { CallSession } from "./direct-call.js";
+import { ring } from "./sounds.js";
+import { CallView } from "./view.js";
+import { soundIsOn } from "../notifications/notifications.js";
+import { toast, toastError } from "../ui/toast.js";
+
+/** @import { Chat, Conv } from "../../client/rookery.js" */
+/** @import { CallSignal } from "./call.js" */
+
+/** Ended calls whose late signals must not ring again. */
+const ENDED_MAX = 50;
+
+export class CallControl {
+  #chat;
+  /** @type {CallSession | GroupCall | undefined} */
+  #call;
+  /** @type {CallView | undefined} */
+  #view;
+  /** @type {Set<string>} */
+  #ended = new Set();
+
+  /** @param {Chat} chat */
+  constructor(chat) {
+    this.#chat = chat;
+    const leave = () => { if (this.#call?.phase !== "incoming") this.#call?.hangUp(); };
+    window.addEventListener("pagehide", leave);
+    chat.link.subscribe(({ state }) => { if (state === "signed-out") leave(); });
+  }
+
+  /** Calls a user or a group, or joins the call of the group. @param {Conv} conv @param {boolean} video */
+  async start(conv, video) {
+    const present = this.#call;
+    if (present?.conv === conv) return present.phase === "incoming" ? present.accept() : this.#view?.enlarge();
+    if (present) return toast("You are in a call.");
+    const known = running.value.get(conv);
+    if (known) {
+      return this.#open(new GroupCall(this.#chat, conv, { video: known.video, id: known.call, people: known.people })).accept();
+    }
+    await this.#open(conv.startsWith("g:") ? new GroupCall(this.#chat, conv, { video }) : new CallSession(this.#chat, conv, { video })).call();
+  }
+
+  /** @template {CallSession | GroupCall} T @param {T} call */
+  #open(call) {
+    this.#call = call;
+    this.#view?.remove();
+    this.#view = new CallView(call);
+    const quiet = call.isCaller ? () => {} : this.#announce(call);
+    const endBusy = beginBusy();
+    call.shown.subscribe(({ phase, others }) => {
+      if (phase === "ended") endBusy();
+      if (phase !== "incoming") quiet();
+      // Its last participant has left.
+      if (phase === "ended" && call.shown.peek().since && !others.length) forget(call.conv, call.id);
+      if (phase !== "ended" || this.#call !== call) return;
+      this.#call = undefined;
+      this.#forget(call.id);
+    });
+    return call;
+  }
+
+  /** @param {string} id */
+  #forget(id) {
+    this.#ended.add(id);
+    const [oldest] = this.#ended;
+    if (oldest && this.#ended.size > ENDED_MAX) this.#ended.delete(oldest);
+  }
+
+  /** @param {Conv} conv @param {string} from @param {CallSignal} signal */
+  hear(conv, from, signal) {
+    const { call: id, leg, type, video, people } = signal;
+    const isOwn = from === this.#chat.me.value?.user;
+    const isGroup = conv.startsWith("g:");
+    const current = this.#call;
+    if (current?.id === id) {
+      // Only the people of a conversation can change its call. Members of a group also write to each other.
+      if (isOwn || conv === current.conv || current.isGroup && !isGroup) current.hear(signal, from);
+      return;
+    }
+    if (type !== "ring" || isOwn || !isGroup && conv.slice(2) !== from || this.#ended.has(id)) return;
+    // Both call each other at the same moment: both keep the call with the smaller id.
+    const isMutual = current?.phase === "calling" && current.conv === conv;
+    if (isMutual && current.id < id) return;
+    // A user in another call can still join the one of a group later.
+    if (current && isGroup && !isMutual) return;
+    const call = isGroup ? new GroupCall(this.#chat, conv, { video: video === true, id, from, people })
+      : new CallSession(this.#chat, conv, { video: video === true, id, leg });
+    if (!current) return void this.#open(call);
+    if (!isMutual) {
+      this.#forget(id);
+      return /** @type {CallSession} */ (call).refuse();
+    }
+    current.drop();
+    this.#open(call).accept().catch(toastError);
+  }
+
+  /** Rings, and shows a notification if the user does not look. Returns a function that ends both. @param {CallSession | GroupCall} call */
+  #announce({ conv, video, isGroup }) {
+    const isMuted = (this.#chat.conversations.value.find((each) => each.conv === conv)?.mutedUntil ?? 0) > Date.now();
+    const quiet = soundIsOn() && !(isGroup && isMuted) ? ring() : () => {};
+    const registering = document.hasFocus() || !("Notification" in window) || Notification.permission !== "granted" ? undefined
+      : navigator.serviceWorker?.getRegistration();
+    const title = isGroup ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
+      : this.#chat.person(conv.slice(2)).value.name || conv.slice(2);
+    const showing = registering?.then(async (registration) => {
+      await registration?.showNotification(title, { body: video ? "Incoming video call" : "Incoming voice call", tag: conv,
+        silent: true, requireInteraction: true, data: { conv }, icon: "icon-192.png", badge: "badge.png" });
+      return registration;
+    }).catch(console.warn);
+    let isOver = false;
+    return () => {
+      if (isOver) return;
+      isOver = true;
+      quiet();
+      void showing?.then(async (registration) => {
+        for (const shown of await registration?.getNotifications({ tag: conv }) ?? []) shown.close();
+      });
+    };
+  }
+}

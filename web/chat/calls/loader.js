@@ -1,0 +1,46 @@
+// Start of calls: loads the rest with the first call or ring.
+
+import { follow } from "./running-calls.js";
+import { toastError } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/rookery.js").Conv} Conv */
+/** @typedef {import("./call.js").CallSignal} CallSignal */
+/** @typedef {import("./control.js").CallControl} CallControl */
+
+/** Handles calls of the user, and rings of others. @param {Chat} chat */
+export function receiveCalls(chat) {
+  // Browsers give no microphone to pages without encryption.
+  if (!navigator.mediaDevices || !("RTCPeerConnection" in window)) return;
+  /** @type {Promise<CallControl> | undefined} */
+  let loading;
+  const load = () => {
+    loading ??= import("./control.js").then(({ CallControl }) => new CallControl(chat));
+    loading.catch(() => { loading = undefined; });
+    return loading;
+  };
+  document.addEventListener("start-call", (event) => {
+    const { conv, video } = /** @type {CustomEvent} */ (event).detail;
+    load().then((control) => control.start(conv, video)).catch(toastError);
+  });
+  chat.on("signal", ({ conv: name, from, body }) => {
+    const conv = /** @type {Conv} */ (name);
+    const signal = read(body);
+    if (!signal) return;
+    if (conv.startsWith("g:")) follow(conv, signal);
+    // The first call or ring needs the rest.
+    if (loading || signal.type === "ring") load().then((control) => control.hear(conv, from, signal)).catch(console.warn);
+  });
+}
+
+/** Returns the signal of a call. Other programs can send signals of their own. @param {string} body @returns {CallSignal | undefined} */
+function read(body) {
+  try {
+    const signal = Object(JSON.parse(body));
+    const { call, leg, type, people = {} } = signal;
+    const isCall = [call, leg, type].every((text) => typeof text === "string") && Object.values(Object(people)).every((user) => typeof user === "string");
+    return isCall ? signal : undefined;
+  } catch {
+    return undefined;
+  }
+}

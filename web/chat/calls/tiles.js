@@ -1,0 +1,98 @@
+// Tiles of a group's call: one for each person, with the picture or the face, the name and the state.
+
+import { avatar } from "../ui/avatar.js";
+import { el } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+
+/** @import { Person } from "../../client/rookery.js" */
+/** @import { Call, Other, Shown } from "./call.js" */
+
+/** @type {Record<Other["state"], string>} */
+const STATES = { connecting: "Connecting…", connected: "", reconnecting: "Reconnecting…", failed: "No connection", insecure: "Not secure: not connected" };
+
+/** Sets the source of a video only if it is another one. A new source interrupts the sound. @param {HTMLVideoElement} video @param {MediaStream | null} [stream] */
+export function play(video, stream = null) {
+  if (video.srcObject !== stream) video.srcObject = stream;
+}
+
+class Tile {
+  video = el("video", { autoplay: true, playsInline: true });
+  #face = el("div", { class: "tile-face" });
+  #name = el("b", { dir: "auto" });
+  #state = el("small", { role: "status" });
+  #muted = icon("mic-off");
+  element = el("li", { class: "tile" }, this.video, this.#face, el("div", { class: "tile-name" }, this.#muted, this.#name), this.#state);
+
+  /** @param {Call} call @param {string} user @param {boolean} [isOwn] */
+  constructor(call, user, isOwn) {
+    this.video.muted = isOwn === true;
+    this.end = call.chat.person(user).subscribe((/** @type {Person} */ { name, avatar: picture }) => {
+      this.#name.textContent = isOwn ? "You" : name || user;
+      this.#face.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 96 }));
+    });
+  }
+
+  /** @param {Omit<Other, "leg" | "user"> & { isMirrored?: boolean }} shown */
+  update({ state, stream, camera, screen, muted, isMirrored = false }) {
+    const { element, video } = this;
+    play(video, stream);
+    element.classList.toggle("with-picture", camera && state === "connected");
+    element.classList.toggle("with-screen", screen);
+    element.classList.toggle("mirrored", isMirrored);
+    this.#muted.toggleAttribute("hidden", !muted);
+    element.ariaLabel = muted ? `${this.#name.textContent}, microphone off` : this.#name.textContent;
+    if (this.#state.textContent !== STATES[state]) this.#state.textContent = STATES[state];
+  }
+
+  remove() {
+    this.end();
+    this.video.srcObject = null;
+    this.element.remove();
+  }
+}
+
+export class CallTiles {
+  element = el("ul", { class: "tiles", "aria-label": "People in the call" });
+  #call;
+  /** @type {Map<string, Tile>} */
+  #tiles = new Map();
+  #own;
+  #ownStream = new MediaStream();
+
+  /** @param {Call} call */
+  constructor(call) {
+    this.#call = call;
+    this.#own = new Tile(call, call.chat.me.value?.user ?? "", true);
+    this.element.append(this.#own.element);
+  }
+
+  /** @param {Shown} shown */
+  update({ others, camera, muted }) {
+    const { media } = this.#call;
+    for (const [leg, tile] of this.#tiles) {
+      if (others.some((other) => other.leg === leg)) continue;
+      tile.remove();
+      this.#tiles.delete(leg);
+    }
+    for (const { leg, user, ...state } of others) {
+      let tile = this.#tiles.get(leg);
+      if (!tile) {
+        tile = new Tile(this.#call, user);
+        this.#tiles.set(leg, tile);
+        // The own tile is the last one.
+        this.#own.element.before(tile.element);
+      }
+      tile.update(state);
+    }
+    const { video } = media.tracks;
+    const [shown] = this.#ownStream.getTracks();
+    if (shown !== video) this.#ownStream = new MediaStream(video ? [video] : []);
+    this.#own.update({ state: "connected", stream: this.#ownStream, camera, muted, screen: media.isSharing, isMirrored: !media.isSharing });
+    this.element.dataset.count = `${others.length + 1}`;
+    this.element.classList.toggle("sharing", others.some(({ screen }) => screen));
+  }
+
+  remove() {
+    for (const tile of [this.#own, ...this.#tiles.values()]) tile.remove();
+  }
+}

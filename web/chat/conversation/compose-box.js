@@ -1,0 +1,331 @@
+// The input of a conversation: text, replies, corrections, mentions, emoji, files and voice messages.
+
+import { filesOf } from "../media/file-input.js";
+import { tintOf } from "../ui/avatar.js";
+import { disappearing } from "../messages/disappearing.js";
+import { el, emit, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { MentionList, mentionsIn } from "../messages/mention-list.js";
+import { previewNodes } from "../messages/message-nodes.js";
+import { bodyWith, duration, mediaOf, writtenText } from "../messages/message-text.js";
+import { toastError } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+
+/** Time after which a touch on the button holds it, in milliseconds. */
+const HOLD_MS = 180;
+/** Time in which the browser reports a click after a touch has ended, in milliseconds. */
+const CLICK_MS = 350;
+
+export class ComposeBox extends LiveElement {
+  /** Set before the element is connected. @type {Chat} */
+  chat = /** @type {any} */ (undefined);
+  /** Set before the element is connected. @type {Context} */
+  context = /** @type {any} */ (undefined);
+
+  #input = el("textarea", { rows: 1, "aria-label": "Message", enterKeyHint: "enter", dir: "auto" });
+  #send = el("button", { type: "submit", class: "send" });
+  #banner = el("div", { class: "banner", hidden: true });
+  /** @type {{ message: Message, edit: boolean } | undefined} */
+  #about;
+  /** Whether the user has changed the text in this element. */
+  #typed = false;
+  /** Text that was in the input before a correction began. */
+  #before = "";
+  /** @type {MentionList | undefined} */
+  #mentions;
+  /** @type {import("../media/voice-recorder.js").VoiceRecorder | undefined} */
+  #recorder;
+  #form = el("form");
+
+  connectedCallback() {
+    const { talk } = this.context;
+    const group = groupOf(talk);
+    const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {(at: Element) => void} */ run) =>
+      el("button", { type: "button", class: "icon-button", title: label, "aria-label": label,
+        onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
+    this.#mentions = group && new MentionList(this.#input, () =>
+      group.value.members.filter(({ user }) => user !== this.context.me));
+    const form = this.#form;
+    form.addEventListener("submit", (event) => {
+      event.preventDefault();
+      if (this.#recorder) void this.#recorder.send();
+      else if (this.#isVoice) void this.#record(false);
+      else this.#submit();
+    });
+    form.replaceChildren(tool("add", "Add", (at) => void import("./compose-menu.js").then(({ openComposeMenu }) =>
+      openComposeMenu(this, talk, at))),
+    el("div", { class: "input" }, this.#input, tool("smile", "Emoji", (at) =>
+      void import("../ui/emoji-picker.js").then(({ emojiPicker }) => emojiPicker(at, (emoji) => this.#insert(emoji))))),
+    this.#send);
+    // A touch on the button must not close the keyboard of a phone.
+    this.#send.addEventListener("pointerdown", (event) => {
+      event.preventDefault();
+      if (event.pointerType !== "mouse" && this.#isVoice && !this.#recorder) this.#hold(event);
+    });
+    this.#input.addEventListener("paste", (event) => {
+      const files = filesOf(event.clipboardData);
+      if (!files.length) return;
+      event.preventDefault();
+      void this.attach(files);
+    });
+    this.#input.addEventListener("input", () => this.#changed());
+    this.#input.addEventListener("keydown", (event) => this.#key(event));
+    const closed = el("p", { class: "closed", hidden: true });
+    this.replaceChildren(...[this.#mentions?.element, this.#banner, form, closed].filter((node) => node !== undefined));
+
+    const refuse = (/** @type {string} */ reason, /** @type {Node[]} */ ...more) => {
+      closed.replaceChildren(reason, ...more);
+      closed.hidden = !reason;
+      form.hidden = Boolean(reason);
+    };
+    if (group) {
+      this.watch(group, ({ myRole, post }) => {
+        refuse(myRole === "gone" ? "You are not a member of this group any more."
+          : post === "admins" && myRole !== "admin" ? "Only admins can write in this group." : "");
+        // The members can arrive after the user has begun a name.
+        this.#mentions?.update();
+      });
+    } else {
+      const user = talk.conv.slice(2);
+      this.watch(this.chat.blocked, (blocked) => blocked.has(user)
+        ? refuse("You have blocked this contact. ", el("button", { type: "button", class: "link", text: "Unblock",
+          onclick: () => void this.chat.block(user, false).catch(toastError) }))
+        : refuse(""));
+    }
+    this.watch(this.chat.conversations, (list) => {
+      const draft = list.find(({ conv }) => conv === talk.conv)?.draft ?? "";
+      // Another tab can change the draft. While the user types here, this input is right.
+      if (document.activeElement === this.#input && this.#typed || this.#about?.edit) return;
+      if (draft === this.#input.value) return;
+      this.#input.value = draft;
+      this.#resize();
+    });
+    this.watch(talk.messages, () => this.#label());
+    this.watch(talk.timer, () => this.#label());
+    this.#resize();
+  }
+
+  /** Puts the cursor into the input. @override */
+  focus() {
+    this.#input.focus({ preventScroll: true });
+  }
+
+  /** @param {Message} message */
+  reply(message) {
+    this.#end();
+    this.#begin(message, false);
+  }
+
+  /** @param {Message} message */
+  correct(message) {
+    this.#end();
+    this.#before = this.#input.value;
+    this.#begin(message, true);
+    this.#input.value = writtenText(message);
+    this.#resize();
+  }
+
+  /** Whether the user can send something here. */
+  get isOpen() {
+    return !this.#form.hidden && !this.#recorder;
+  }
+
+  /**
+   * Shows files with a field for captions, and sends them.
+   *
+   * @param {readonly File[]} files
+   * @param {boolean} [original] Whether to send pictures unchanged.
+   */
+  async attach(files, original) {
+    if (!files.length || !this.isOpen) return;
+    const { openSendFiles } = await import("../media/send-dialog.js");
+    const about = this.#about?.edit ? undefined : this.#about;
+    openSendFiles(this, { context: this.context, files, original, text: about || !this.#about ? this.#input.value : "",
+      replyTo: about?.message, done: () => this.#clear() });
+  }
+
+  /** Whether the button records, because there is no text to send. */
+  get #isVoice() {
+    return !this.#about?.edit && !this.#input.value.trim();
+  }
+
+  /** A finger holds the button: it records until it leaves. A short touch is a click. @param {PointerEvent} down */
+  #hold(down) {
+    const button = this.#send;
+    const end = new AbortController();
+    const click = new AbortController();
+    const begin = setTimeout(() => {
+      void this.#record(true);
+      // The click at the end would begin another recording.
+      button.addEventListener("click", (event) => event.preventDefault(), { signal: click.signal });
+    }, HOLD_MS);
+    button.setPointerCapture(down.pointerId);
+    button.addEventListener("pointermove", ({ clientX, clientY }) =>
+      this.#recorder?.move(clientX - down.clientX, clientY - down.clientY), { signal: end.signal });
+    for (const event of ["pointerup", "pointercancel"]) {
+      button.addEventListener(event, () => {
+        clearTimeout(begin);
+        end.abort();
+        setTimeout(() => click.abort(), CLICK_MS);
+        this.#recorder?.release();
+      }, { signal: end.signal });
+    }
+  }
+
+  /** @param {boolean} held Whether a finger holds the button. */
+  async #record(held) {
+    const { VoiceRecorder } = await import("../media/voice-recorder.js");
+    if (this.#recorder) return;
+    const recorder = Object.assign(new VoiceRecorder(), { context: this.context, held, replyTo: this.#about?.message });
+    this.#recorder = recorder;
+    recorder.addEventListener("recorded", () => {
+      this.#recorder = undefined;
+      this.classList.remove("recording");
+      this.#showButton();
+    });
+    this.classList.add("recording");
+    this.#send.before(recorder);
+    this.#showButton();
+    await recorder.begin();
+  }
+
+  #showButton() {
+    const [name, label] = this.#about?.edit ? ["check", "Save"]
+      : this.#recorder || !this.#isVoice ? ["send", "Send"] : ["mic", "Record a voice message"];
+    if (this.#send.ariaLabel === label) return;
+    this.#send.replaceChildren(icon(name));
+    this.#send.ariaLabel = this.#send.title = label;
+  }
+
+  /**
+   * Ends a reply or a correction without sending.
+   *
+   * @returns {boolean} Whether there was one.
+   */
+  cancel() {
+    const active = this.#about !== undefined;
+    this.#end();
+    return active;
+  }
+
+  /**
+   * @param {Message} message
+   * @param {boolean} edit
+   */
+  #begin(message, edit) {
+    const { me, nameOf } = this.context;
+    this.#about = { message, edit };
+    const name = edit ? "Edit message" : `Reply to ${message.from === me ? "yourself" : nameOf(message.from)}`;
+    this.#banner.className = `banner tint-${tintOf(message.from)}`;
+    this.#banner.replaceChildren(icon(edit ? "edit" : "reply"),
+      el("span", { class: "quote" },
+        el("b", { text: name }), el("span", { dir: "auto" }, ...previewNodes(message, nameOf, me))),
+      el("button", { type: "button", class: "icon-button", "aria-label": "Cancel", onclick: () => {
+        this.#end();
+        this.focus();
+      } }, icon("close")));
+    this.#banner.hidden = false;
+    this.#resize();
+    this.focus();
+  }
+
+  #end() {
+    if (!this.#about) return;
+    if (this.#about.edit) this.#input.value = this.#before;
+    this.#about = undefined;
+    this.#banner.hidden = true;
+    this.#resize();
+  }
+
+  #submit() {
+    const { talk } = this.context;
+    const body = this.#input.value.trim();
+    const about = this.#about;
+    // A picture can lose its caption, but a message cannot lose its text.
+    if (!body && !(about?.edit && mediaOf(about.message))) return;
+    if (about?.edit) {
+      const { message } = about;
+      if (body !== writtenText(message)) talk.edit(message, bodyWith(message, body)).catch(toastError);
+      this.#end();
+      return;
+    }
+    const mentions = mentionsIn(talk, body);
+    const ttl = disappearing(talk);
+    void talk.send({
+      body,
+      ...about && { replyTo: about.message },
+      ...mentions.length && { mentions },
+      ...ttl && { ttl },
+    });
+    this.#clear();
+    emit(this, "message-sent");
+  }
+
+  /** Empties the input after its text was sent. */
+  #clear() {
+    if (!this.#about?.edit) {
+      this.#input.value = "";
+      this.context.talk.write("");
+      this.#end();
+    }
+    this.#resize();
+  }
+
+  /** @param {string} text */
+  #insert(text) {
+    this.#input.setRangeText(text, this.#input.selectionStart, this.#input.selectionEnd, "end");
+    this.#changed();
+    this.focus();
+  }
+
+  #changed() {
+    this.#typed = true;
+    this.#mentions?.update();
+    if (!this.#about?.edit) this.context.talk.write(this.#input.value);
+    this.#resize();
+  }
+
+  /** @param {KeyboardEvent} event */
+  #key(event) {
+    // During the composition of a Chinese or Japanese word, all keys belong to it.
+    if (event.isComposing) return;
+    if (this.#mentions?.key(event)) {
+      event.preventDefault();
+      event.stopPropagation();
+      return;
+    }
+    // On a phone, Enter is the only way to begin a line. The button sends.
+    const phone = matchMedia("(pointer: coarse)").matches && !matchMedia("(any-pointer: fine)").matches;
+    if (event.key === "Enter" && !event.shiftKey && !phone) {
+      event.preventDefault();
+      this.#submit();
+    } else if (event.key === "ArrowUp" && !this.#input.value && !event.altKey) {
+      event.preventDefault();
+      emit(this, "reply-to-last");
+    }
+  }
+
+  #label() {
+    const seconds = disappearing(this.context.talk);
+    const text = seconds ? `Message, disappears after ${duration(seconds)}` : "Message";
+    if (this.#input.placeholder !== text) this.#input.placeholder = text;
+  }
+
+  #resize() {
+    this.classList.toggle("filled", this.#input.value.trim() !== "");
+    this.#showButton();
+    // Browsers with `field-sizing` do this themselves.
+    if (CSS.supports("field-sizing", "content")) return;
+    this.#input.style.height = "auto";
+    this.#input.style.height = `${this.#input.scrollHeight}px`;
+  }
+}
+customElements.define("compose-box", ComposeBox);
+
+/** @param {import("../../client/rookery.js").Talk} talk */
+function groupOf(talk) {
+  return "group" in talk ? /** @type {import("../../client/rookery.js").GroupTalk} */ (talk).group : undefined;
+}

@@ -1,0 +1,73 @@
+// Further things to send: photos, files, a poll, and messages that disappear.
+
+import { chooseFiles } from "../media/file-input.js";
+import { el, emit } from "../ui/element.js";
+import { openMenu } from "../ui/menu.js";
+import { ask } from "../ui/sheet.js";
+import { askDisappearing } from "../messages/talk-menu.js";
+
+/** @typedef {import("../../client/rookery.js").Talk} Talk */
+
+const MOST_OPTIONS = 12;
+
+/**
+ * @param {import("./compose-box.js").ComposeBox} input
+ * @param {Talk} talk
+ * @param {Element} at
+ */
+export function openComposeMenu(input, talk, at) {
+  const choose = (/** @type {"media" | "camera" | "file"} */ source) =>
+    chooseFiles(source, (files) => void input.attach(files, source === "file"));
+  openMenu(at, [
+    { label: "Photos and videos", icon: "photo", run: () => choose("media") },
+    // On computers, the browser would only show its file chooser again.
+    matchMedia("(pointer: coarse)").matches && { label: "Camera", icon: "camera", run: () => choose("camera") },
+    { label: "File", icon: "file", run: () => choose("file") },
+    "-",
+    { label: "Poll", icon: "poll", run: () => void sendPoll(input, talk) },
+    { label: "Payment request", icon: "money", run: () => emit(input, "open-sheet", { name: "payment", conv: talk.conv }) },
+    { label: "Disappearing messages", icon: "timer", run: () => void askDisappearing(talk) },
+  ]);
+}
+
+/**
+ * @param {Element} input
+ * @param {Talk} talk
+ */
+async function sendPoll(input, talk) {
+  const poll = await askPoll();
+  if (!poll) return;
+  void talk.poll(poll.question, poll.options, poll.many);
+  emit(input, "message-sent");
+}
+
+/**
+ * Asks for a question and its options.
+ *
+ * @returns {Promise<{ question: string, options: string[], many: boolean } | undefined>}
+ */
+async function askPoll() {
+  const question = el("input", { maxLength: 300, autocomplete: "off", autofocus: true });
+  const list = el("div", { class: "field poll-options" }, el("span", { text: "Options" }));
+  const many = el("input", { type: "checkbox", class: "switch" });
+  const inputs = () => [...list.querySelectorAll("input")];
+  const grow = () => {
+    const last = inputs().at(-1);
+    if ((!last || last.value) && inputs().length < MOST_OPTIONS) {
+      const number = inputs().length + 1;
+      list.append(el("input", { maxLength: 200, autocomplete: "off", "aria-label": `Option ${number}`,
+        placeholder: number < 3 ? `Option ${number}` : "Add an option", oninput: grow }));
+    }
+  };
+  grow();
+  list.append(el("input", { maxLength: 200, autocomplete: "off", "aria-label": "Option 2", placeholder: "Option 2",
+    oninput: grow }));
+  const form = el("form", { onsubmit: (/** @type {Event} */ event) => event.preventDefault() },
+    el("label", { class: "field" }, el("span", { text: "Question" }), question), list,
+    el("label", { class: "switch-line" }, "Several answers", many));
+  const answer = await ask({ title: "New poll", content: form, choices: [{ value: "send", label: "Send" }],
+    ready: () => question.value.trim() !== "" && inputs().filter(({ value }) => value.trim()).length > 1 });
+  if (!answer) return undefined;
+  const options = inputs().map(({ value }) => value.trim()).filter(Boolean);
+  return { question: question.value.trim(), options, many: many.checked };
+}

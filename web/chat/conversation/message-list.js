@@ -1,0 +1,467 @@
+// The messages of a conversation in a scrolling area. Nothing moves while the user reads.
+
+import { clockTime, dayName, sameDay } from "../ui/dates.js";
+import { el, emit, LiveElement } from "../ui/element.js";
+import { gestures } from "./gestures.js";
+import { icon } from "../ui/icon.js";
+import { asWritten } from "../messages/imported-messages.js";
+import "../media/media-box.js";
+import { findBack, isBlock, isReceived, isShown, rowsOf } from "../messages/message-blocks.js";
+import { MessageRow } from "../messages/message-row.js";
+import { isUnreadable } from "../messages/message-text.js";
+import { indexOf, RowWindow } from "./row-window.js";
+import { ScrollPlace } from "./scroll-place.js";
+import { toast } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+
+/** Distance from an end of the rows at which more are added, in pixels. */
+const NEAR = 1_200;
+/** Longest wait for the first unread message. */
+const PATIENCE_MS = 400;
+
+export class MessageList extends LiveElement {
+  /** Set before the element is connected. @type {Context} */
+  #context = /** @type {any} */ (undefined);
+  /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
+  #window = new RowWindow();
+  /** @type {Map<string, MessageRow>} */
+  #rows = new Map();
+  /** Index in the list of each `mid`, for quotes. Made when it is needed. @type {Map<string, number> | undefined} */
+  #byMid;
+
+  #log = el("div", { role: "log", "aria-label": "Messages", "aria-busy": true });
+  #list = el("div", { role: "list", class: "rows" });
+  #head = el("div", { class: "beginning", hidden: true });
+  #scroll = el("div", { class: "scroll", tabIndex: 0 });
+  #floatingDay = el("div", { class: "day floating", "aria-hidden": "true" }, el("span"));
+  #count = el("span", { class: "badge" });
+  #down = el("button", { type: "button", class: "jump-down", hidden: true }, icon("down"), this.#count);
+
+  /** Whether the view stays at the newest message. */
+  #following = true;
+  #place = new ScrollPlace(this.#scroll, this.#list);
+  /** Newest message that the user has seen. @type {string | undefined} */
+  #seen;
+  /** The line above the first unread message. @type {{ key: string, count: number } | undefined} */
+  #line;
+  /** Messages from which the user has jumped to their quotes. @type {string[]} */
+  #returns = [];
+  /** Height of the scrolling area, in pixels. */
+  #height = 0;
+  #opened = false;
+  /** Whether the list has waited long enough for the first unread message. */
+  #late = false;
+  #touched = false;
+  #complete = false;
+  #loading = false;
+
+  /** @param {Context} context */
+  set context(context) {
+    this.#context = context;
+    if (this.isConnected) this.#place.keep(() => this.#render());
+  }
+
+  /** Text above the first message of the conversation. @param {Node[]} nodes */
+  set beginning(nodes) {
+    this.#head.replaceChildren(...nodes);
+  }
+
+  /** Set until all missed messages have arrived. Screen readers would otherwise read them all. @param {boolean} busy */
+  set busy(busy) {
+    this.#log.ariaBusy = String(busy);
+  }
+
+  connectedCallback() {
+    const { talk } = this.#context;
+    this.#log.append(this.#list);
+    this.#scroll.append(this.#head, this.#log);
+    this.replaceChildren(this.#scroll, this.#floatingDay, this.#down);
+    this.#down.addEventListener("click", () => this.#goDown());
+    this.#scroll.addEventListener("scroll", () => this.#scrolled(), { passive: true });
+    for (const event of ["wheel", "touchstart", "keydown"]) {
+      this.#scroll.addEventListener(event, () => { this.#touched = true; }, { passive: true });
+    }
+    this.addEventListener("keydown", (event) => this.#key(event));
+    this.addEventListener("open-message", (event) => {
+      const { mid, from } = /** @type {CustomEvent} */ (event).detail;
+      event.stopPropagation();
+      void this.reveal(mid, from);
+    });
+    gestures(this.#list, {
+      menu: (row, at) => void this.#menu(row, at),
+      react: (row, at) => void import("./message-menu.js").then(({ openReactions }) =>
+        openReactions(row, this.#context, at)),
+      reply: (row) => emit(row, "reply-to", row.message),
+    });
+    this.watch(talk.messages, (list) => this.#changed(list));
+    this.watch(talk.firstUnread, (first) => this.#open(first));
+    this.hear(document, "visibilitychange", () => this.#look());
+    this.hear(window, "focus", () => this.#look());
+    // The input grows, the keyboard of a phone appears, the window gets another width.
+    const resize = new ResizeObserver(() => {
+      this.#height = this.#scroll.clientHeight;
+      if (this.#following) this.#toEnd();
+      else this.#place.restore();
+      this.#scrolled();
+    });
+    resize.observe(this.#scroll);
+  }
+
+  /**
+   * Shows a message, also an old one.
+   *
+   * @param {string} mid
+   * @param {string} [from] Key of the message to which the user can return.
+   */
+  async reveal(mid, from) {
+    const { talk } = this.#context;
+    const search = () => this.#window.list.findLastIndex((message) => message.mid === mid);
+    let index = search();
+    if (index < 0) {
+      try {
+        const message = await talk.find(mid);
+        if (message) await talk.around(message);
+      } catch {
+        // Without a connection, old messages cannot be loaded.
+      }
+      index = search();
+    }
+    if (index < 0) {
+      toast("This message is not available.");
+      return;
+    }
+    if (from) this.#returns.push(from);
+    this.#goTo(index);
+  }
+
+  /** Scrolls to the newest message, for example after the user has sent one. */
+  newest() {
+    this.#returns = [];
+    this.#line = undefined;
+    if (!this.#window.atEnd) this.#window.newest();
+    this.#following = true;
+    this.#render();
+    this.#toEnd();
+  }
+
+  /** The newest message that can be answered. */
+  get answerable() {
+    return this.#window.list.findLast((message) => !message.change && !message.erased && !isUnreadable(message) && message.mid);
+  }
+
+  /** @param {number} index */
+  #goTo(index) {
+    const { key } = /** @type {Message} */ (this.#window.list[index]);
+    const near = this.#rows.has(key);
+    this.#touched = true;
+    this.#following = false;
+    if (!near) {
+      this.#window.around(index);
+      this.#render();
+    }
+    let row = this.#rows.get(key);
+    // The first message of an album shows all of its pictures.
+    while (row?.matches(".inside")) row = /** @type {MessageRow} */ (row.previousElementSibling);
+    row?.scrollIntoView({ block: "center", behavior: near ? movement() : "instant" });
+    row?.enter();
+    row?.classList.add("found");
+    setTimeout(() => row?.classList.remove("found"), 1_800);
+    this.#scrolled();
+  }
+
+  #goDown() {
+    const back = this.#returns.pop();
+    const index = back ? indexOf(this.#window.list, back) : -1;
+    if (index >= 0) {
+      this.#goTo(index);
+      return;
+    }
+    if (!this.#window.atEnd) this.#window.newest();
+    this.#render();
+    const { scrollHeight, clientHeight } = this.#scroll;
+    // Over a long distance only the last part is a movement.
+    this.#scroll.scrollTop = Math.max(this.#scroll.scrollTop, scrollHeight - 3 * clientHeight);
+    this.#scroll.scrollTo({ top: scrollHeight, behavior: movement() });
+  }
+
+  /**
+   * Opens the conversation at the place where the user stopped reading.
+   *
+   * @param {Message | undefined} first
+   */
+  #open(first) {
+    if (first && !this.#opened) {
+      this.#changed(this.#context.talk.messages.value);
+      return;
+    }
+    if (!first || this.#touched || this.#line) return;
+    const index = indexOf(this.#window.list, first.key);
+    if (index < 0) {
+      void this.#context.talk.around(first).then(() => {
+        if (!this.#line && indexOf(this.#window.list, first.key) >= 0) this.#open(first);
+      }, () => {});
+      return;
+    }
+    const { list } = this.#window;
+    this.#line = { key: first.key, count: list.slice(index).filter(isReceived).length };
+    this.#seen = list[index - 1]?.key;
+    if (!this.#rows.has(first.key)) this.#window.around(index);
+    this.#render();
+    this.#toEnd();
+    this.#scrolled();
+  }
+
+  /** Whether the first unread message is still looked for. The newest ones would otherwise be shown for a moment. */
+  #awaitsUnread() {
+    const { talk } = this.#context;
+    const unread = this.chat.conversations.value.some((each) => each.conv === talk.conv && each.unread > 0);
+    if (!unread || talk.firstUnread.value || this.#late) return false;
+    setTimeout(() => {
+      this.#late = true;
+      if (!this.#opened && this.isConnected) this.#changed(talk.messages.value);
+    }, PATIENCE_MS);
+    return true;
+  }
+
+  /** @param {readonly Message[]} stored */
+  #changed(stored) {
+    const list = stored.map(asWritten);
+    const before = this.#window.list;
+    this.#byMid = undefined;
+    if (!this.#opened && list.length) {
+      if (this.#awaitsUnread()) return;
+      this.#opened = true;
+      this.#window.replace(list);
+      this.#seen = list.at(-1)?.key;
+      this.#render();
+      this.#toEnd();
+      this.#open(this.#context.talk.firstUnread.value);
+      this.#scrolled();
+      return;
+    }
+    const newest = list.at(-1);
+    const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
+    if (arrived && isReceived(newest) && !isWatched()) {
+      this.#line = this.#line && !this.#isSeen(this.#line.key)
+        ? { key: this.#line.key, count: this.#line.count + 1 }
+        : { key: newest.key, count: 1 };
+    }
+    const following = this.#following && this.#window.atEnd;
+    this.#place.keep(() => {
+      this.#window.replace(list);
+      this.#render();
+    });
+    if (following) this.#toEnd();
+    if (arrived && following) this.#rows.get(newest.key)?.classList.add("arrived");
+    this.#scrolled();
+  }
+
+  /** Makes the elements equal to the window. Rows that stay are not touched. */
+  #render() {
+    const { list, from, to } = this.#window;
+    const visible = list.slice(from, to).filter(isShown);
+    const keys = new Set(visible.map(({ key }) => key));
+    for (const [key, row] of this.#rows) {
+      if (keys.has(key)) continue;
+      row.remove();
+      this.#rows.delete(key);
+    }
+    let before = findBack(list, from - 1, isShown);
+    let place = this.#list.firstElementChild;
+    const rows = rowsOf(visible);
+    rows.forEach((album, index) => {
+      const [message] = /** @type {[Message]} */ (album);
+      const newest = album.at(-1) ?? message;
+      const after = rows[index + 1]?.[0] ?? list[to];
+      for (const each of album) {
+        const row = this.#rowOf(each.key);
+        row.show({
+          message: each,
+          context: this.#context,
+          album: each !== message ? [] : album.length > 1 ? album : undefined,
+          quoted: this.#quoted(each),
+          first: !isBlock(before, message) || this.#line?.key === message.key,
+          last: !isBlock(newest, after) || this.#line?.key === after?.key,
+          timed: !isBlock(newest, after) || clockTime(newest.at) !== clockTime(after?.at ?? 0),
+          day: !before || !sameDay(before.at, message.at),
+          unread: this.#line?.key === message.key ? this.#line.count : 0,
+        });
+        if (row === place) place = place.nextElementSibling;
+        else this.#list.insertBefore(row, place);
+      }
+      before = newest;
+    });
+    this.#head.hidden = !(this.#complete && from === 0);
+  }
+
+  /** @param {string} key */
+  #rowOf(key) {
+    const row = this.#rows.get(key) ?? new MessageRow();
+    this.#rows.set(key, row);
+    return row;
+  }
+
+  /** @param {Message} message */
+  #quoted({ replyTo }) {
+    if (!replyTo) return undefined;
+    const { list } = this.#window;
+    this.#byMid ??= new Map(list.map(({ mid }, index) => [mid ?? "", index]));
+    return list[this.#byMid.get(replyTo) ?? -1];
+  }
+
+  #scrolled() {
+    const { scrollTop, scrollHeight, clientHeight } = this.#scroll;
+    if (clientHeight !== this.#height) {
+      // The area has another height, and its place is corrected in a moment.
+      if (this.#height) return;
+      this.#height = clientHeight;
+    }
+    const below = scrollHeight - clientHeight - scrollTop;
+    this.#following = this.#window.atEnd && below < 40;
+    this.#place.remember();
+    this.#look();
+    this.#showDay();
+    if (scrollTop < NEAR) this.#more("up");
+    else if (below < NEAR && !this.#window.atEnd) this.#more("down");
+    const unseen = this.#unseen();
+    this.#down.hidden = this.#following || (below < 240 && this.#window.atEnd && !this.#returns.length);
+    this.#count.textContent = unseen ? String(unseen) : "";
+    this.#count.hidden = !unseen;
+    this.#down.ariaLabel = this.#returns.length ? "Back to the reply"
+      : unseen ? `Go to the newest message, ${unseen} unread` : "Go to the newest message";
+    if (this.#following) this.#returns = [];
+  }
+
+  /**
+   * Adds rows at one end, from the loaded messages or from the cluster.
+   *
+   * @param {"up" | "down"} direction
+   */
+  #more(direction) {
+    // Loaded messages do not wait for those of the cluster.
+    if (this.#window[direction]()) {
+      this.#quietly(() => this.#place.keep(() => this.#render()));
+      return;
+    }
+    if (this.#loading) return;
+    const { talk } = this.#context;
+    const edge = this.#window.list[direction === "up" ? this.#window.from : this.#window.to - 1];
+    if (direction === "up" && this.#complete) return;
+    this.#loading = true;
+    const load = direction === "up" ? talk.earlier(100) : edge ? talk.around(edge) : Promise.resolve();
+    load.then((found) => {
+      this.#loading = false;
+      if (found === false) {
+        this.#complete = true;
+        this.#place.keep(() => this.#render());
+      } else if (this.isConnected) this.#scrolled();
+    }, () => {
+      // Without a connection there are no older messages. The next scrolling tries again.
+      setTimeout(() => { this.#loading = false; }, 2_000);
+    });
+  }
+
+  /** Changes the rows without a report of screen readers. @param {() => void} change */
+  #quietly(change) {
+    const busy = this.#log.ariaBusy;
+    this.#log.ariaBusy = "true";
+    change();
+    setTimeout(() => { this.#log.ariaBusy = busy; }, 100);
+  }
+
+  /** Scrolls to the newest message, but never past a line that the user has not seen. */
+  #toEnd() {
+    const line = this.#line && !this.#isSeen(this.#line.key) && this.#rows.get(this.#line.key);
+    const { scrollHeight } = this.#scroll;
+    this.#scroll.scrollTop = line ? Math.min(scrollHeight, line.offsetTop - 72) : scrollHeight;
+  }
+
+  /** @param {string} key */
+  #isSeen(key) {
+    const { list } = this.#window;
+    return this.#seen !== undefined && indexOf(list, key) <= indexOf(list, this.#seen);
+  }
+
+  /** Number of received messages below the newest one that the user has seen. */
+  #unseen() {
+    let count = 0;
+    const { list } = this.#window;
+    for (let index = list.length - 1; index >= 0; index -= 1) {
+      const message = /** @type {Message} */ (list[index]);
+      if (message.key === this.#seen) return count;
+      if (isReceived(message)) count += 1;
+    }
+    // A message that was deleted meanwhile marks no place.
+    return this.#seen ? 0 : count;
+  }
+
+  /** Reports visible messages as read, if the user is looking. */
+  #look() {
+    if (!isWatched() || !this.#opened) return;
+    const row = this.#place.last;
+    if (!(row instanceof MessageRow)) return;
+    const { list } = this.#window;
+    if (this.#isSeen(row.message.key)) return;
+    this.#seen = row.message.key;
+    const newest = findBack(list, indexOf(list, row.message.key), isReceived);
+    if (newest) this.#context.talk.read(newest);
+  }
+
+  /** Shows the day of the first visible message while the user scrolls. */
+  #showDay() {
+    const row = this.#place.first;
+    if (!(row instanceof MessageRow) || this.#following || !this.#touched) return;
+    const text = dayName(row.message.at);
+    const label = /** @type {HTMLElement} */ (this.#floatingDay.firstElementChild);
+    if (label.textContent !== text) label.textContent = text;
+    this.#floatingDay.classList.add("shown");
+    clearTimeout(this.#dayTimer);
+    this.#dayTimer = setTimeout(() => this.#floatingDay.classList.remove("shown"), 1_200);
+  }
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #dayTimer;
+
+  /**
+   * @param {MessageRow} row
+   * @param {Element | { x: number, y: number }} at
+   */
+  async #menu(row, at) {
+    const { openMessageMenu } = await import("./message-menu.js");
+    openMessageMenu(row, this.#context, at);
+  }
+
+  /** @param {KeyboardEvent} event */
+  #key(event) {
+    const rows = /** @type {MessageRow[]} */ ([...this.#list.querySelectorAll(":scope > :not(.inside)")]);
+    const focused = rows.indexOf(/** @type {MessageRow} */ (document.activeElement));
+    const inRow = focused >= 0;
+    const target = event.key === "ArrowUp" ? (inRow ? focused - 1 : rows.length - 1)
+      : event.key === "ArrowDown" && inRow ? focused + 1
+      : event.key === "End" ? rows.length - 1 : undefined;
+    if (document.activeElement !== this.#scroll && !inRow) return;
+    if (event.altKey || event.ctrlKey || event.metaKey) return;
+    if (target !== undefined && rows[target]) {
+      event.preventDefault();
+      rows[target].enter();
+      rows[target].scrollIntoView({ block: "nearest" });
+    } else if (inRow && (event.key === "Enter" || event.key === " ")) {
+      const row = /** @type {MessageRow} */ (rows[focused]);
+      event.preventDefault();
+      void this.#menu(row, row.querySelector(".bubble") ?? row);
+    }
+  }
+}
+customElements.define("message-list", MessageList);
+
+/** Whether the user can see the page. */
+function isWatched() {
+  return document.visibilityState === "visible" && document.hasFocus();
+}
+
+/** @returns {"smooth" | "instant"} */
+function movement() {
+  return matchMedia("(prefers-reduced-motion: reduce)").matches ? "instant" : "smooth";
+}

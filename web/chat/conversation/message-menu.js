@@ -1,0 +1,118 @@
+// Actions on one message: reactions, reply, copy, forward, edit, star, delete for everyone.
+
+import { exactTime } from "../ui/dates.js";
+import { el, emit } from "../ui/element.js";
+import { emojiPicker } from "../ui/emoji-picker.js";
+import { openMenu } from "../ui/menu.js";
+import { TICKS } from "../messages/message-row.js";
+import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
+import { ask } from "../ui/sheet.js";
+import { copy, toast, toastError } from "../ui/toast.js";
+
+/** @typedef {import("../messages/message-row.js").MessageRow} MessageRow */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+/** @typedef {Element | { x: number, y: number }} Place */
+
+const QUICK = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
+/** Nodes refuse to delete older messages for everyone, by their default setting. */
+const ERASE_MS = 48 * 3_600_000;
+
+/**
+ * @param {MessageRow} row
+ * @param {Context} context
+ * @param {Place} at
+ */
+export function openMessageMenu(row, context, at) {
+  const { message } = row;
+  const { talk, me } = context;
+  if (message.change || message.erased || isUnreadable(message)) return;
+  const text = writtenText(message);
+  if (!message.mid) {
+    openMenu(at, [
+      text !== "" && { label: "Copy", icon: "copy", run: () => void copy(text) },
+      message.state === "refused" && { label: "Try again", icon: "refresh", run: () => talk.again(message) },
+      { label: "Delete", icon: "trash", danger: true, run: () => void discard(row, context) },
+    ]);
+    return;
+  }
+  const own = message.from === me;
+  const media = mediaOf(message);
+  const isKnown = message.kind === "text" || media !== undefined;
+  const erasable = own ? Date.now() - message.at < ERASE_MS : isAdmin(talk);
+  row.classList.add("held");
+  const progress = message.state === "received" ? "" : ` · ${TICKS[message.state][1]}`;
+  const menu = openMenu(at, [
+    quickReactions(row, context, at),
+    { label: "Reply", icon: "reply", run: () => emit(row, "reply-to", message) },
+    media && { label: "Save", icon: "save", run: () =>
+      void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)) },
+    text !== "" && { label: media ? "Copy caption" : "Copy", icon: "copy", run: () => void copy(text) },
+    isKnown && { label: "Forward", icon: "share", run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }) },
+    own && isKnown && !media?.wave && { label: !media ? "Edit" : text ? "Edit caption" : "Add a caption", icon: "edit",
+      run: () => emit(row, "edit-message", message) },
+    { label: message.starred ? "Remove star" : "Star", icon: "star",
+      run: () => void talk.star(message, !message.starred).catch(toastError) },
+    erasable && "-",
+    erasable && { label: "Delete for everyone", icon: "trash", danger: true, run: () => void erase(row, context) },
+    el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),
+  ]);
+  menu.addEventListener("close", () => row.classList.remove("held"));
+}
+
+/**
+ * @param {MessageRow} row
+ * @param {Context} context
+ * @param {Place} at
+ */
+export function openReactions(row, context, at) {
+  openMenu(at, [quickReactions(row, context, at)]);
+}
+
+/**
+ * A row of the most used reactions, and a button for all others.
+ *
+ * @param {MessageRow} row
+ * @param {Context} context
+ * @param {Place} at
+ */
+function quickReactions(row, { talk, me }, at) {
+  const { message } = row;
+  const mine = message.reactions.find(({ users }) => users.includes(me))?.emoji;
+  const react = (/** @type {string} */ emoji) =>
+    void talk.react(message, emoji === mine ? "" : emoji).catch(toastError);
+  const choices = mine && !QUICK.includes(mine) ? [mine, ...QUICK.slice(0, 5)] : QUICK;
+  return el("div", { class: "quick", role: "group", "aria-label": "React" },
+    ...choices.map((emoji) => el("button", {
+      type: "button", role: "menuitemradio", "aria-checked": emoji === mine, text: emoji, onclick: () => react(emoji),
+    })),
+    el("button", { type: "button", role: "menuitem", class: "more-emoji", "aria-label": "Other emoji", text: "+",
+      onclick: () => emojiPicker(at, react) }));
+}
+
+/**
+ * @param {MessageRow} row
+ * @param {Context} context
+ */
+async function erase({ message, album }, { talk }) {
+  const one = { value: "one", label: album.length > 1 ? "Delete this one" : "Delete", danger: true };
+  const answer = await ask({
+    title: album.length > 1 ? "Delete for everyone?" : "Delete this message for everyone?",
+    text: "It is deleted on all devices. The others see that a message was deleted.",
+    choices: album.length > 1 ? [{ value: "all", label: `Delete all ${album.length}`, danger: true }, one] : [one],
+  });
+  if (answer) await Promise.all((answer === "all" ? album : [message]).map((each) => talk.erase(each))).catch(toastError);
+}
+
+/**
+ * @param {MessageRow} row
+ * @param {Context} context
+ */
+async function discard({ message }, { talk }) {
+  if (!await talk.discard(message)) toast("The message has already been sent.");
+}
+
+/** @param {import("../../client/rookery.js").Talk} talk */
+function isAdmin(talk) {
+  const { group } = /** @type {Partial<import("../../client/rookery.js").GroupTalk>} */ (talk);
+  return group?.value.myRole === "admin";
+}

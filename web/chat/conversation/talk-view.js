@@ -1,0 +1,186 @@
+// One conversation: its bar, the messages and the input.
+
+import { onDrop } from "../media/file-input.js";
+import { avatar } from "../ui/avatar.js";
+import { CallButtons } from "../calls/buttons.js";
+import { ComposeBox } from "./compose-box.js";
+import { presence } from "../ui/dates.js";
+import { el, emit, LiveElement } from "../ui/element.js";
+import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
+import { icon } from "../ui/icon.js";
+import { MessageList } from "./message-list.js";
+import { TimerButton } from "./timer-button.js";
+import "../payments/card.js";
+import "../stories/quote.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/rookery.js").Conv} Conv */
+/** @typedef {import("../../client/rookery.js").GroupTalk} GroupTalk */
+
+export class TalkView extends LiveElement {
+  /** Set before the element is connected. @type {Chat} */
+  chat = /** @type {any} */ (undefined);
+  /** Set before the element is connected. @type {Conv} */
+  conv = /** @type {any} */ (undefined);
+
+  #list = new MessageList();
+  #compose = new ComposeBox();
+  #face = el("span", { class: "face" });
+  #title = el("b", { dir: "auto" });
+  #status = el("small");
+  /** Names that the rows show. The rows render again only if one of them changes. */
+  #names = "";
+  #endDrop = () => {};
+
+  connectedCallback() {
+    const { chat, conv } = this;
+    const user = conv.startsWith("u:") ? conv.slice(2) : undefined;
+    const talk = chat.talk(conv);
+    const group = user === undefined ? /** @type {GroupTalk} */ (talk).group : undefined;
+    const me = chat.me.value?.user ?? "";
+    const about = user === undefined ? { name: "group", conv } : { name: "person", user };
+    const open = () => emit(this, "open-sheet", about);
+    const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {(at: Element) => void} */ run) =>
+      el("button", { type: "button", class: `icon-button ${name}`, title: label, "aria-label": label,
+        onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
+
+    const bar = el("header", { class: "bar" },
+      tool("back", "Back to the list", () => emit(this, "close-talk")),
+      el("button", { type: "button", class: "identity", onclick: open }, this.#face,
+        el("span", { class: "item-text" }, this.#title, this.#status)),
+      Object.assign(new TimerButton(), { talk }),
+      ...user === me || !navigator.mediaDevices ? [] : [Object.assign(new CallButtons(), { conv })],
+      tool("search", "Search in this conversation", () => emit(this, "open-sheet", { name: "search", conv })),
+      tool("more", "Actions", (at) => void this.#menu(at, open)));
+
+    const members = new Map();
+    const nameOf = (/** @type {string} */ each) => each.startsWith("~") ? each.slice(1) : members.get(each) || chat.person(each).value?.name || each;
+    /** Shown pictures of authors. Their profiles can arrive later. @type {Map<string, string | undefined>} */
+    const faces = new Map();
+    const faceOf = (/** @type {string} */ each) => {
+      const face = each.startsWith("~") ? undefined : chat.person(each).value.avatar;
+      faces.set(each, face);
+      return face;
+    };
+    const update = () => {
+      const names = [...members].join();
+      const isNew = [...faces].some(([each, shown]) => faceOf(each) !== shown);
+      if (names !== this.#names || isNew || !this.#compose.context) {
+        const context = { chat, talk, me, group: group !== undefined, nameOf, faceOf };
+        this.#names = names;
+        this.#list.context = context;
+        this.#compose.context = context;
+      }
+    };
+    update();
+    this.#compose.chat = chat;
+    this.#list.chat = chat;
+    this.replaceChildren(bar, this.#list, Object.assign(new KeyNotice(), { chat, conv }), this.#compose);
+
+    if (group) {
+      this.watch(chat.conversations, update);
+      this.watch(group, ({ title, icon: picture, members: list }) => {
+        for (const member of list) members.set(member.user, member.name);
+        update();
+        this.#identity(title, conv.slice(2), picture);
+        this.#showStatus();
+      });
+    } else {
+      this.watch(chat.person(/** @type {string} */ (user)), (person) => {
+        members.set(person.user, person.name);
+        update();
+        this.#identity(user === me ? "Notes to yourself" : person.name || person.user, person.user, person.avatar);
+        this.#showStatus();
+      });
+    }
+    this.watch(talk.typing, () => this.#showStatus());
+    this.watch(chat.link, ({ state }) => { this.#list.busy = state === "opening" || state === "catching-up"; });
+    this.repeat(60_000, () => this.#showStatus());
+
+    this.addEventListener("reply-to", (event) => this.#compose.reply(/** @type {CustomEvent} */ (event).detail));
+    this.addEventListener("edit-message", (event) => this.#compose.correct(/** @type {CustomEvent} */ (event).detail));
+    this.addEventListener("reply-to-last", () => {
+      const last = this.#list.answerable;
+      if (last) this.#compose.reply(last);
+    });
+    this.addEventListener("message-sent", () => this.#list.newest());
+    this.#endDrop = onDrop(this, { canDrop: () => this.#compose.isOpen,
+      run: (files) => void this.#compose.attach(files) });
+  }
+
+  /** @override */
+  disconnectedCallback() {
+    super.disconnectedCallback();
+    this.#endDrop();
+  }
+
+  /** Puts the cursor into the input. With an answer or a correction, it first ends this one. */
+  escape() {
+    this.#compose.cancel();
+    this.#compose.focus();
+  }
+
+  /**
+   * Shows a message, for example one that was found by a search.
+   *
+   * @param {string} mid
+   */
+  reveal(mid) {
+    return this.#list.reveal(mid);
+  }
+
+  /**
+   * @param {string} title
+   * @param {string} id
+   * @param {string} [picture]
+   */
+  #identity(title, id, picture) {
+    const group = this.conv.startsWith("g:");
+    const own = this.conv === `u:${this.chat.me.value?.user}`;
+    this.#title.textContent = title;
+    this.#face.replaceChildren(avatar({ title, id, avatar: picture, size: 40, group }));
+    this.#list.beginning = [
+      avatar({ title, id, avatar: picture, size: 88, group }),
+      el("b", { text: title, dir: "auto" }),
+      el("span", { text: own ? "Only you see the messages that you write here."
+        : `This is the beginning of ${group ? "the group" : "your conversation"}.` }),
+      Object.assign(new EncryptionNote(), { conv: this.conv }),
+      // Shown while there is no message.
+      !own && el("button", { type: "button", class: "button hello", text: "👋 Say hello",
+        onclick: () => void this.chat.talk(this.conv).send("👋") }),
+    ].filter((node) => node !== false);
+  }
+
+  #showStatus() {
+    const { chat, conv } = this;
+    const talk = chat.talk(conv);
+    const typing = talk.typing.value;
+    const me = chat.me.value?.user;
+    let text = "";
+    if (conv.startsWith("g:")) {
+      const members = /** @type {GroupTalk} */ (talk).group.value.members;
+      const nameOf = (/** @type {string} */ user) =>
+        (members.find((member) => member.user === user)?.name || user).split(" ")[0] ?? user;
+      text = typing.length
+        ? `${new Intl.ListFormat("en").format(typing.map(nameOf))} ${typing.length > 1 ? "are" : "is"} typing`
+        : members.map(({ user }) => user === me ? "you" : nameOf(user)).join(", ");
+    } else text = typing.length ? "typing" : conv === `u:${me}` ? "" : presence(chat.person(conv.slice(2)).value);
+    this.#status.classList.toggle("typing", typing.length > 0);
+    if (this.#status.textContent !== text) this.#status.textContent = text;
+  }
+
+  /**
+   * @param {Element} at
+   * @param {() => void} open
+   */
+  async #menu(at, open) {
+    const { chat, conv } = this;
+    const { askDisappearing, openTalkMenu } = await import("../messages/talk-menu.js");
+    openTalkMenu(chat, conv, at, [
+      { label: "Search", icon: "search", run: () => emit(this, "open-sheet", { name: "search", conv }) },
+      { label: conv.startsWith("g:") ? "Group info" : "Contact info", icon: "info", run: open },
+      { label: "Disappearing messages", icon: "timer", run: () => void askDisappearing(chat.talk(conv)) },
+    ]);
+  }
+}
+customElements.define("talk-view", TalkView);

@@ -1,0 +1,29 @@
+// Timer in the bar of a conversation, while its messages disappear. It opens the setting.
+
+import { disappearing } from "../messages/disappearing.js";
+import { el, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { duration } from "../messages/message-text.js";
+
+export class TimerButton extends LiveElement {
+  /** Set before the element is connected. @type {import("../../client/rookery.js").Talk} */
+  talk = /** @type {any} */ (undefined);
+  #seconds = 0;
+
+  connectedCallback() {
+    this.watch(this.talk.timer, () => this.#show());
+    this.watch(this.talk.messages, () => this.#show());
+  }
+
+  #show() {
+    const seconds = disappearing(this.talk);
+    if (seconds === this.#seconds) return;
+    this.#seconds = seconds;
+    if (!seconds) return this.replaceChildren();
+    const label = `Messages disappear after ${duration(seconds)}`;
+    const open = () => import("../messages/talk-menu.js").then(({ askDisappearing }) => askDisappearing(this.talk));
+    this.replaceChildren(el("button", { type: "button", class: "icon-button", title: label, "aria-label": label, onclick: open },
+      icon("timer"), el("small", { text: duration(seconds).replace(/ (min|.).*/, " $1") })));
+  }
+}
+customElements.define("timer-button", TimerButton);

@@ -1,0 +1,155 @@
+// Encryption: loads and starts the code that encrypts messages.
+
+import { live } from "../../client/live.js";
+import { isPublicAccount } from "../demo/demo.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/rookery.js").Conv} Conv */
+/** @typedef {import("../../client/rookery.js").Events["message"]} Received */
+/** @typedef {import("../../client/rookery.js").Seal} Seal */
+/** @typedef {import("../../e2ee/seal.js").Encryption} Encryption */
+/** @typedef {import("../../e2ee/seal.js").ConversationState} State */
+
+/** A file without imports, so that another address is enough to load it again. */
+const PART = new URL("../../e2ee/seal.js", import.meta.url).href;
+/** Device whose keys the contacts have been told of. */
+const ANNOUNCED = "keys-announced";
+/** Time until another attempt to load the part. All times are in milliseconds. */
+const RETRY_MS = 3_000;
+/** Times between looks for new devices in the list of devices. */
+const PAUSES_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
+
+/** @param {number} ms @returns {Promise<undefined>} */
+const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms, undefined));
+
+/** The running encryption. Undefined until it is loaded. */
+export const encryption = live(/** @type {Encryption | undefined} */ (undefined));
+
+/** Own devices that wait for approval, with their names. */
+export const requests = live(/** @type {readonly { device: string, name: string }[]} */ ([]));
+
+/** @type {Seal | undefined} */
+let seal;
+
+/** Tells whether the contacts know the keys of this device, once that is decided. */
+let announcing = Promise.resolve(true);
+
+/**
+ * Starts the encryption. Returns functions for the library that wait for it.
+ *
+ * @param {Chat} chat
+ * @returns {Seal}
+ */
+export function startEncryption(chat) {
+  if (seal) return seal;
+  const starting = start(chat);
+  seal = {
+    // Settings such as pinned conversations are for all devices of the user, also for those without approval.
+    close: async (conv, content) => (content.kind === ".state" ? content : (await starting).close(conv, content)),
+    open: (message) => open(starting, message),
+    ready: starting,
+  };
+  return seal;
+}
+
+/** @param {Chat} chat */
+async function start(chat) {
+  const part = await load();
+  await /** @type {import("../../client/chat.js").Client} */ (chat).ready;
+  const running = part.openSeal(chat, undefined, { isPublic: isPublicAccount });
+  encryption.set(running);
+  running.requests.subscribe(() => void checkRequests(chat));
+  running.device.subscribe(({ state }) => {
+    const device = chat.me.value?.device ?? "";
+    if (state === "active" && localStorage.getItem(ANNOUNCED) !== device) {
+      localStorage.setItem(ANNOUNCED, device);
+      announcing = import("./announcement.js").then(({ announce }) => announce(chat, running).then(() => true), () => {
+        // Without the module, the next start of the page tries again.
+        localStorage.removeItem(ANNOUNCED);
+        return false;
+      });
+    }
+  });
+  return running;
+}
+
+/** Resolves when this device waits for approval, or has active keys and has announced them. False after a failure. */
+export async function keysSetUp() {
+  for await (const running of encryption) {
+    for await (const { state } of running?.device ?? []) if (state !== "starting") return state !== "failed" && announcing;
+  }
+  return false;
+}
+
+/** @returns {Promise<typeof import("../../e2ee/seal.js")>} */
+async function load() {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      // Some browsers remember that an address has failed.
+      return await import(attempt ? `${PART}?${attempt}` : PART);
+    } catch (error) {
+      console.warn("cannot load the encryption:", error);
+    }
+    // Nothing is sent unencrypted only because a file did not arrive.
+    await pause(RETRY_MS);
+  }
+}
+
+/**
+ * Decrypts a message. A message for other devices loses its content, so that no search finds it.
+ *
+ * @param {Promise<Encryption>} starting
+ * @param {Received} message
+ */
+async function open(starting, message) {
+  const { kind = "", body = "" } = message;
+  const isPlain = !/^(\.?mls|\.device)$/.test(kind);
+  // Clear text waits, too: only the encryption knows whether it needs a mark.
+  const running = await starting;
+  try {
+    return await running.open(message);
+  } catch (error) {
+    console.debug("cannot decrypt a message:", error);
+    return { kind, body: isPlain ? body : "" };
+  }
+}
+
+/**
+ * Finds out which of the waiting devices are still signed in.
+ *
+ * @param {Chat} chat
+ */
+export async function checkRequests(chat) {
+  for (const ms of PAUSES_MS) {
+    const asking = encryption.value?.requests.value ?? [];
+    const devices = asking.length ? await chat.devices().catch(() => []) : [];
+    const present = asking.flatMap(({ device }) => devices.filter((each) => each.device === device))
+      .map(({ device, label }) => ({ device, name: label || device }));
+    if (JSON.stringify(present) !== JSON.stringify(requests.value)) requests.set(present);
+    if (present.length === asking.length) return;
+    // A new device is in the list once it has connected.
+    await pause(ms);
+  }
+}
+
+/**
+ * State of a conversation, to be subscribed.
+ *
+ * @param {Conv} conv
+ * @returns {{ subscribe(hear: (state: State) => void): () => void }}
+ */
+export function encryptionOf(conv) {
+  return { subscribe(hear) {
+    let end = () => {};
+    const endAll = encryption.subscribe((running) => {
+      end();
+      end = () => {};
+      if (running) end = running.state(conv).subscribe(hear);
+      else hear({ state: "checking", newKeys: [] });
+    });
+    return () => {
+      endAll();
+      end();
+    };
+  } };
+}

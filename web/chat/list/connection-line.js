@@ -1,0 +1,60 @@
+// The state of the connection as a quiet line above the conversations. It is hidden while all is well.
+
+import { el, emit, LiveElement } from "../ui/element.js";
+
+/** Most interruptions are shorter, and nobody needs to know of them. */
+const PATIENCE_MS = 1_500;
+
+export class LinkLine extends LiveElement {
+  /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
+  connectedCallback() {
+    this.role = "status";
+    this.watch(this.chat.link, (link) => {
+      clearTimeout(this.#timer);
+      if (link.state === "live" || link.state === "catching-up") this.#show(undefined);
+      else this.#timer = setTimeout(() => this.#show(link), this.childElementCount ? 0 : PATIENCE_MS);
+    });
+  }
+
+  /** @param {import("../../client/rookery.js").Link | undefined} link */
+  #show(link) {
+    const { chat } = this;
+    if (!link || link.state === "signed-out" || link.state === "closed") {
+      if (this.childElementCount) this.replaceChildren(el("span", { text: "Connected" }));
+      this.#timer = setTimeout(() => this.#hide(), 800);
+      return;
+    }
+    const button = (/** @type {string} */ text, /** @type {() => void} */ run) =>
+      el("button", { type: "button", text, onclick: run });
+    const isLater = link.retryAt && link.retryAt - Date.now() > 3_000;
+    this.replaceChildren(...link.state === "elsewhere"
+      ? [el("span", { text: "Rookery is open in another window." }), button("Use it here", () => chat.takeOver())]
+      : link.refusal?.code === "forbidden" ? this.#refused(link.refusal, button)
+      : navigator.onLine && !isLater ? [el("span", { class: "dots", text: "Connecting" })]
+      : [el("span", { text: "No connection. Your messages are sent later." }), button("Try now", () => chat.reconnect())]);
+    this.classList.add("shown");
+  }
+
+  /**
+   * The cluster refuses this device: the user has too many of them, or the account is locked.
+   *
+   * @param {import("../../client/rookery.js").Refusal} refusal
+   * @param {(text: string, run: () => void) => HTMLElement} button
+   */
+  #refused({ message }, button) {
+    if (!/devices/.test(message)) return [el("span", { text: message })];
+    return [el("span", { text: "You are signed in on 8 other devices." }),
+      button("Log one out", () => emit(this, "open-sheet", { name: "settings", page: "devices" }))];
+  }
+
+  #hide() {
+    this.classList.remove("shown");
+    // The line moves out before its text goes away.
+    this.#timer = setTimeout(() => this.replaceChildren(), 200);
+  }
+}
+customElements.define("link-line", LinkLine);

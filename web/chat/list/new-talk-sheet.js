@@ -1,0 +1,50 @@
+// Sheet that begins a conversation: with a known person, by user name, in a group, or with oneself.
+
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { shareOwnLink } from "../people/invite-links.js";
+import { PeoplePicker } from "../people/people-picker.js";
+import { closeSheet, sheetBar } from "../ui/sheet.js";
+
+export class NewTalkSheet extends HTMLElement {
+  /** @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
+
+  connectedCallback() {
+    const { chat } = this;
+    const picker = Object.assign(new PeoplePicker(), { chat, lead: el("ul", { class: "list" },
+      entry("group", "New group", () => {
+        closeSheet(this);
+        emit(document.body, "open-sheet", { name: "new-group" });
+      }),
+      entry("story", "New story", () => {
+        closeSheet(this);
+        emit(document.body, "new-story");
+      }),
+      entry("link", "Invite by link", () => void shareOwnLink(chat)),
+      entry("star", "Notes to yourself", () => this.#open(chat.me.value?.user ?? "")),
+      entry("import", "Import a chat", () => {
+        closeSheet(this);
+        emit(document.body, "open-sheet", { name: "import" });
+      })) });
+    picker.addEventListener("choose", (event) => this.#open(/** @type {CustomEvent} */ (event).detail.user));
+    this.replaceChildren(sheetBar("New conversation"), el("div", { class: "sheet-body" }, picker));
+  }
+
+  /** @param {string} user */
+  #open(user) {
+    closeSheet(this);
+    emit(document.body, "open-talk", { conv: `u:${user}` });
+  }
+}
+customElements.define("new-talk-sheet", NewTalkSheet);
+
+/**
+ * @param {string} image
+ * @param {string} label
+ * @param {() => void} run
+ */
+function entry(image, label, run) {
+  return el("li", {}, el("button", { type: "button", class: "item", onclick: run },
+    el("span", { class: "round-icon" }, icon(image)), el("span", { class: "item-text" }, el("b", { text: label }))));
+}

@@ -1,0 +1,77 @@
+// Search in messages that only the cluster has: a device stores those that its user has seen there.
+
+import { fileOf } from "../../client/media/file.js";
+import { importOf } from "../messages/imported-messages.js";
+import { authorOf } from "../messages/message-text.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/rookery.js").Conv} Conv */
+/** @typedef {{ mid: string, conv: Conv, from: string, at: number, body: string }} Found */
+
+const PAGE = 200;
+/** Messages that are read at most, the newest first. */
+const READ_MAX = 5_000;
+
+export class OlderMessages {
+  #chat;
+  #conv;
+  /** Messages that were read for an earlier search. @type {Found[]} */
+  #read = [];
+  /** Number before which the next page ends. @type {number | undefined} */
+  #before;
+  #more = true;
+
+  /**
+   * @param {Chat} chat
+   * @param {Conv} [conv] Searches only there.
+   */
+  constructor(chat, conv) {
+    this.#chat = chat;
+    this.#conv = conv;
+  }
+
+  /**
+   * Finds texts that contain all words, newest first.
+   *
+   * @param {string} text
+   */
+  async *search(text) {
+    const words = plain(text).split(/\s+/);
+    for (let index = 0; ; index++) {
+      if (index === this.#read.length && !await this.#readPage()) return;
+      const message = this.#read[index];
+      if (message && words.every((word) => plain(message.body).includes(word))) yield message;
+    }
+  }
+
+  /** Reads on until there is another text. Returns false if there is none. */
+  async #readPage() {
+    const known = this.#read.length;
+    while (this.#more && this.#read.length === known && known < READ_MAX) {
+      const range = { limit: PAGE, ...this.#before !== undefined && { before: this.#before } };
+      const page = await (this.#conv
+        ? this.#chat.call("GET /v1/conversations/{conv}/messages", { conv: this.#conv, ...range })
+        : this.#chat.call("GET /v1/messages", range));
+      for (const { mid, conv: name, from, at, body = "", kind, client } of page.messages.reverse()) {
+        const place = { conv: /** @type {Conv} */ (name), from, at, client: client ?? undefined };
+        const file = fileOf({ kind: kind ?? "", body });
+        const text = kind === "text" ? body : file?.text ?? file?.name;
+        if (text) {
+          this.#read.push({ mid, conv: place.conv, from: authorOf(place), at: importOf(place)?.at ?? at, body: text });
+        }
+      }
+      this.#more = page.more && page.next !== undefined;
+      this.#before = page.next;
+    }
+    return this.#read.length > known;
+  }
+}
+
+/**
+ * Text without case and accents.
+ *
+ * @param {string} text
+ */
+export function plain(text) {
+  return text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
+}

@@ -1,0 +1,211 @@
+// Sheet that searches conversations, people and messages. Without a connection, it finds those stored on this device.
+
+import { avatar } from "../ui/avatar.js";
+import { shortTime } from "../ui/dates.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { asWritten } from "../messages/imported-messages.js";
+import { preview } from "../messages/message-text.js";
+import { OlderMessages } from "./older-messages.js";
+import { knownPeople } from "../people/people-picker.js";
+import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
+
+/** @typedef {import("../../client/rookery.js").Conv} Conv */
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {{ conv: Conv, from: string, at: number, mid?: string, text: string }} Hit */
+
+/** Found messages that are shown at once. */
+const PAGE = 50;
+/** Time without a key after which the messages are searched. */
+const PAUSE_MS = 150;
+/** Further time after which the cluster is asked. */
+const LONG_PAUSE_MS = 350;
+
+export class SearchSheet extends HTMLElement {
+  /** @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
+  /** `conv`: searches only there. `words`: entered at the beginning. @type {{ conv?: Conv, words?: string }} */
+  detail = {};
+  #input = el("input", { type: "search", placeholder: "Search", "aria-label": "Search", autocomplete: "off",
+    autofocus: true });
+  #places = el("div");
+  #messages = el("div");
+  #status = el("p", { class: "note padded", role: "status" });
+  #timer = 0;
+  /** @type {OlderMessages} */
+  #older = /** @type {any} */ (undefined);
+  /** Number of the search whose results are shown. */
+  #turn = 0;
+
+  connectedCallback() {
+    const { conv, words = "" } = this.detail;
+    this.#older = new OlderMessages(this.chat, conv);
+    const title = conv ? `Search in ${this.#title(conv)}` : "Search";
+    this.#input.value = words;
+    this.#input.placeholder = conv ? "Search messages" : "Search people and messages";
+    this.#input.addEventListener("input", () => this.#search());
+    this.addEventListener("keydown", (event) => {
+      /** @type {NodeListOf<HTMLElement>} */
+      const rows = this.querySelectorAll(".sheet-body button");
+      moveInList(event, this.#input, [...rows]);
+    });
+    this.replaceChildren(sheetBar(title), el("label", { class: "search-field search-top" }, icon("search"),
+      this.#input),
+      el("div", { class: "sheet-body" }, this.#places, this.#messages, this.#status));
+    this.#search();
+  }
+
+  disconnectedCallback() {
+    clearTimeout(this.#timer);
+    this.#turn++;
+  }
+
+  /** @param {Conv} conv */
+  #title(conv) {
+    return this.chat.conversations.value.find((each) => each.conv === conv)?.title ?? conv.slice(2);
+  }
+
+  #search() {
+    const text = this.#input.value.trim();
+    const turn = ++this.#turn;
+    clearTimeout(this.#timer);
+    this.#places.replaceChildren(...this.detail.conv ? [] : this.#findPlaces(text.toLowerCase()));
+    this.#status.textContent = "";
+    if (text.length < 2) {
+      this.#messages.replaceChildren();
+      return;
+    }
+    this.#timer = window.setTimeout(() => void this.#findMessages(text, turn), PAUSE_MS);
+  }
+
+  /** @param {string} text */
+  #findPlaces(text) {
+    const words = text.split(/\s+/).filter(Boolean);
+    const { chat } = this;
+    const fits = (/** @type {string} */ name) => words.every((word) => ` ${name}`.toLowerCase().includes(` ${word}`));
+    const conversations = chat.conversations.value.filter(({ title, conv }) => fits(`${title} ${conv.slice(2)}`));
+    const rows = conversations.slice(0, words.length ? 20 : 8).map(({ conv, title, avatar: image }) =>
+      this.#row(conv, title, image, conv.startsWith("g:") ? "Group" : `@${conv.slice(2)}`));
+    const known = new Set(conversations.map(({ conv }) => conv));
+    const people = words.length ? [...knownPeople(chat).values()].filter(({ user, title }) =>
+      !known.has(`u:${user}`) && fits(`${title} ${user}`)).slice(0, 10) : [];
+    return [
+      ...section(words.length ? "Conversations" : "Recent", rows),
+      ...section("People", people.map(({ user, title, avatar: image }) => this.#row(`u:${user}`, title, image,
+        `@${user}`))),
+    ];
+  }
+
+  /**
+   * @param {Conv} conv
+   * @param {string} title
+   * @param {string | undefined} image
+   * @param {string} text
+   */
+  #row(conv, title, image, text) {
+    return el("button", { type: "button", class: "item", onclick: () => this.#open({ conv }) },
+      avatar({ title, id: conv.slice(2), avatar: image, size: 44, group: conv.startsWith("g:") }),
+      el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }), el("small", { text })));
+  }
+
+  /**
+   * @param {string} text
+   * @param {number} turn
+   */
+  async #findMessages(text, turn) {
+    const { chat } = this;
+    const me = chat.me.value?.user ?? "";
+    const isOver = () => turn !== this.#turn;
+    /** @type {Map<string | undefined, Hit>} */
+    const hits = new Map();
+    for await (const message of chat.search(text, this.detail.conv)) {
+      if (isOver()) return;
+      const { conv, from, at, mid } = asWritten(message);
+      hits.set(mid, { conv, from, at, mid, text: preview(message, (user) => this.#nameOf(user), me) });
+      if (hits.size === PAGE) break;
+    }
+    if (isOver()) return;
+    this.#showHits(hits, text);
+    this.#status.textContent = "Searching older messages …";
+    await new Promise((resolve) => setTimeout(resolve, LONG_PAUSE_MS));
+    if (isOver()) return;
+    let missing = "";
+    try {
+      for await (const message of this.#older.search(text)) {
+        if (isOver()) return;
+        if (hits.size >= PAGE) break;
+        if (hits.has(message.mid)) continue;
+        hits.set(message.mid, { ...message, text: message.body.replace(/\s+/g, " ") });
+        this.#showHits(hits, text);
+      }
+    } catch {
+      missing = "Without a connection, only messages on this device are found.";
+    }
+    if (isOver()) return;
+    this.#status.textContent = missing || (hits.size >= PAGE ? `The newest ${PAGE} messages are shown.`
+      : hits.size || this.#places.firstChild ? "" : `Nothing found for “${text}”.`);
+  }
+
+  /** @param {string} user */
+  #nameOf(user) {
+    return user.startsWith("~") ? user.slice(1) : this.chat.person(user).value.name || user;
+  }
+
+  /**
+   * @param {Map<string | undefined, Hit>} hits
+   * @param {string} text
+   */
+  #showHits(hits, text) {
+    const words = text.toLowerCase().split(/\s+/);
+    const sorted = [...hits.values()].sort((a, b) => b.at - a.at);
+    this.#messages.replaceChildren(...section("Messages", sorted.map((hit) => this.#found(hit, words))));
+  }
+
+  /**
+   * @param {Hit} hit
+   * @param {readonly string[]} words
+   */
+  #found({ conv, from, at, mid, text }, words) {
+    const author = from === this.chat.me.value?.user ? "You" : this.#nameOf(from);
+    const title = this.detail.conv ? author : this.#title(conv);
+    return el("button", { type: "button", class: "item found", onclick: () => this.#open({ conv, mid }) },
+      avatar({ title, id: this.detail.conv ? from : conv.slice(2), size: 44,
+        group: !this.detail.conv && conv.startsWith("g:") }),
+      el("span", { class: "item-text" },
+        el("span", { class: "top" }, el("b", { text: title, dir: "auto" }), el("time", { text: shortTime(at) })),
+        el("small", { dir: "auto" }, this.detail.conv || author === title ? "" : `${author}: `,
+          ...marked(text, words))));
+  }
+
+  /** @param {{ conv: Conv, mid?: string }} place */
+  #open(place) {
+    closeSheet(this);
+    emit(document.body, "open-talk", place);
+  }
+}
+customElements.define("search-sheet", SearchSheet);
+
+/**
+ * @param {string} title
+ * @param {readonly Node[]} rows
+ */
+function section(title, rows) {
+  return rows.length ? [el("h3", { class: "heading", text: title }),
+    el("ul", { class: "list" }, ...rows.map((row) => el("li", {}, row)))] : [];
+}
+
+/**
+ * The part of a text around the first found word, with all found words marked.
+ *
+ * @param {string} text
+ * @param {readonly string[]} words
+ */
+function marked(text, words) {
+  const lower = text.toLowerCase();
+  const places = words.map((word) => lower.indexOf(word)).filter((index) => index >= 0);
+  const first = places.length ? Math.min(...places) : 0;
+  const start = first > 40 ? text.lastIndexOf(" ", first - 20) + 1 : 0;
+  const pattern = new RegExp(`(${words.map((word) => word.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|")})`, "giu");
+  const parts = text.slice(start).split(pattern);
+  return [start ? "… " : "", ...parts.map((part, index) => index % 2 ? el("mark", { text: part }) : part)];
+}

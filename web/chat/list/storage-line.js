@@ -1,0 +1,69 @@
+// A line above the conversations while the browser cannot store messages, or may delete them. Also asks the browser to keep them.
+
+import { isPublicAccount } from "../demo/demo.js";
+import { el, LiveElement } from "../ui/element.js";
+
+/** @import { Chat } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+
+/** Set when the user has read the advice to install the app. */
+const ADVISED = "install-advised";
+
+/** @type {Partial<Record<Chat["storage"]["value"], string>>} */
+const FAILURES = {
+  full: "The storage is full. Free some space on this device: your messages wait until then.",
+  failing: "The browser cannot store messages. They wait until it can. Restarting the browser may help.",
+};
+
+export class StorageLine extends LiveElement {
+  /** Set before the element is connected. @type {Chat} */
+  chat = /** @type {any} */ (undefined);
+  #advice = "";
+
+  connectedCallback() {
+    const { chat } = this;
+    this.role = "status";
+    this.watch(chat.storage, () => this.#show());
+    this.hear(window, "beforeunload", (event) => {
+      const { data } = /** @type {Client} */ (chat);
+      if (chat.storage.value !== "ok" && (data.hasUnsaved || data.isUploading)) event.preventDefault();
+    });
+    this.hear(window, "appinstalled", () => void this.#persist());
+    if (!isPublicAccount(chat.me.value?.user ?? "")) void this.#persist();
+  }
+
+  async #persist() {
+    // A browser that cannot answer promises nothing.
+    const isKept = await navigator.storage?.persist?.().catch(() => false);
+    this.#advice = localStorage.getItem(ADVISED) ? "" : adviceFor(!!isKept);
+    this.#show();
+  }
+
+  #show() {
+    const failure = FAILURES[this.chat.storage.value];
+    const text = failure ?? this.#advice;
+    this.classList.toggle("shown", !!text);
+    this.classList.toggle("advice", !failure);
+    this.replaceChildren(...text ? [el("span", { text })] : []);
+    if (failure || !text) return;
+    this.append(el("button", { type: "button", text: "Got it", onclick: () => {
+      this.#advice = "";
+      this.#show();
+      localStorage.setItem(ADVISED, "yes");
+    } }));
+  }
+}
+customElements.define("storage-line", StorageLine);
+
+/** Returns the way to keep the messages in this browser. Empty if there is nothing to do. @param {boolean} isKept */
+function adviceFor(isKept) {
+  if (matchMedia("(display-mode: standalone)").matches) return "";
+  const { userAgent, maxTouchPoints } = navigator;
+  // All browsers on iOS delete the data of unused pages. An iPad calls itself a Mac.
+  if (/iPhone|iPad/.test(userAgent) || (/Macintosh/.test(userAgent) && maxTouchPoints > 1)) {
+    return "This browser may delete your chats after a week without a visit. Install Rookery: tap Share, then Add to Home Screen.";
+  }
+  if (isKept) return "";
+  return /Firefox/.test(userAgent) ? "This browser may delete your chats. To keep them, allow persistent storage for this page."
+    : "This browser may delete your chats. To keep them, install Rookery from the browser’s menu.";
+}

@@ -1,0 +1,120 @@
+// Files of messages in this page: addresses of loaded pictures, saving, and texts about files.
+
+import { el } from "../ui/element.js";
+import { formOf, mediaOf } from "../messages/message-text.js";
+import { toastError } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
+/** @typedef {import("../../client/rookery.js").Message} Message */
+
+/** Pictures that stay in memory. */
+const KEPT = 120;
+/** Time in which the browser begins to save a file. */
+const SAVE_MS = 60_000;
+
+/** Addresses of loaded pictures by the key of the message, the one used last at the end. @type {Map<string, string>} */
+const addresses = new Map();
+
+/**
+ * Address of a picture that is already loaded.
+ *
+ * @param {Message} message
+ */
+export function knownAddress({ key }) {
+  const address = addresses.get(key);
+  if (address) {
+    addresses.delete(key);
+    addresses.set(key, address);
+  }
+  return address;
+}
+
+/**
+ * Loads a picture, and returns its address.
+ *
+ * @param {Chat} chat
+ * @param {Message} message
+ * @param {Parameters<Chat["openFile"]>[1]} [options]
+ */
+export async function loadAddress(chat, message, options) {
+  const known = knownAddress(message);
+  if (known) return known;
+  const blob = await chat.openFile(message, options);
+  // The viewer and the conversation can load the same picture at the same time.
+  const address = knownAddress(message) ?? URL.createObjectURL(blob);
+  addresses.set(message.key, address);
+  for (const [key, old] of addresses) {
+    if (addresses.size <= KEPT) break;
+    URL.revokeObjectURL(old);
+    addresses.delete(key);
+  }
+  return address;
+}
+
+/**
+ * Address of the small picture that is a part of the message.
+ *
+ * @param {MediaFile} file
+ */
+export function thumbAddress({ thumb }) {
+  if (!thumb) return undefined;
+  const type = thumb.startsWith("_9j_") ? "jpeg" : "webp";
+  return `data:image/${type};base64,${thumb.replaceAll("-", "+").replaceAll("_", "/")}`;
+}
+
+/**
+ * Saves a file of a message to the user's disk.
+ *
+ * @param {Chat} chat
+ * @param {Message} message
+ * @param {Parameters<Chat["openFile"]>[1]} [options]
+ */
+export async function saveFile(chat, message, options) {
+  const file = mediaOf(message);
+  if (!file) return;
+  try {
+    const address = URL.createObjectURL(await chat.openFile(message, options));
+    el("a", { href: address, download: fileName(file, message.at) }).click();
+    setTimeout(() => URL.revokeObjectURL(address), SAVE_MS);
+  } catch (error) {
+    if (!options?.signal?.aborted) toastError(error);
+  }
+}
+
+/**
+ * Name for a saved file. Pictures from a camera or the clipboard often have none.
+ *
+ * @param {MediaFile} file
+ * @param {number} at
+ */
+function fileName(file, at) {
+  if (file.name) return file.name;
+  const day = new Date(at).toISOString().slice(0, 19).replace("T", " ").replaceAll(":", ".");
+  const end = file.type.split("/")[1]?.replace(/[+;].*/, "").replace("jpeg", "jpg") ?? "bin";
+  return `Rookery ${formOf(file)} ${day}.${end}`;
+}
+
+/** Size of a file for people: `340 KB`, `2.4 MB`. @param {number} bytes */
+export function sizeOf(bytes) {
+  if (bytes < 1_000) return `${bytes} bytes`;
+  const units = ["KB", "MB", "GB", "TB"];
+  const power = Math.min(units.length, Math.floor(Math.log10(bytes) / 3));
+  const value = bytes / 1_000 ** power;
+  return `${value < 10 ? Math.round(value * 10) / 10 : Math.round(value)} ${units[power - 1]}`;
+}
+
+/**
+ * Size and type of a file. Only the sender knows the size of a compressed one.
+ *
+ * @param {MediaFile} file
+ */
+export function factsOf(file) {
+  return [file.pack ? "" : sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ");
+}
+
+/** Short type of a file for its picture: `PDF`, `ZIP`. @param {Pick<MediaFile, "name" | "type">} file */
+export function extensionOf({ name = "", type }) {
+  const end = /\.([a-z0-9]{1,5})$/i.exec(name)?.[1] ?? /^\w+\/([a-z0-9]{1,4})$/.exec(type)?.[1] ?? "";
+  return end.toUpperCase();
+}

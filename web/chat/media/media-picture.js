@@ -1,0 +1,170 @@
+// One picture or video in a conversation: its thumbnail, the picture itself, and the progress of its file.
+
+import { el } from "../ui/element.js";
+import { formOf, lengthOf, mediaOf, preview } from "../messages/message-text.js";
+import { icon } from "../ui/icon.js";
+import { knownAddress, loadAddress, sizeOf, thumbAddress } from "./media-files.js";
+import { ringButton, setPart } from "../ui/progress-ring.js";
+import { reasonOf } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+
+/** Pictures are loaded this far outside of the visible part. */
+const NEAR = "1000px";
+/** Larger pictures are loaded when the user asks for them, in bytes. */
+const LOAD_MAX = 12_000_000;
+/** Time without a picture after which the ring is shown. */
+const PATIENCE_MS = 300;
+
+const visible = new IntersectionObserver((entries) => {
+  for (const { isIntersecting, target } of entries) if (isIntersecting) /** @type {MediaPicture} */ (target).near();
+}, { rootMargin: NEAR });
+
+export class MediaPicture extends HTMLElement {
+  /** @type {Message} */
+  message = /** @type {any} */ (undefined);
+  /** Whether the thumbnail is enough, as in a gallery. */
+  isSmall = false;
+  /** @type {Context} */
+  #context = /** @type {any} */ (undefined);
+  #picture = el("img", { class: "full", alt: "", decoding: "async", draggable: false });
+  #open = el("button", { type: "button", class: "open", "data-for": "open" });
+  /** @type {HTMLElement | undefined} */
+  #ring;
+  /** Ends the loading. @type {AbortController | undefined} */
+  #loading;
+
+  connectedCallback() {
+    if (!this.isSmall && !this.matches(".loaded, .failed, .stopped")) visible.observe(this);
+  }
+
+  disconnectedCallback() {
+    visible.unobserve(this);
+  }
+
+  /**
+   * @param {Message} message
+   * @param {Context} context
+   */
+  show(message, context) {
+    const isNew = !this.message;
+    this.message = message;
+    this.#context = context;
+    const file = mediaOf(message);
+    if (!file) return;
+    const isVideo = formOf(file) === "video";
+    if (!file.thumb) this.isSmall = false;
+    if (isNew) {
+      this.#open.addEventListener("click", () => void this.#view());
+      this.dataset.message = message.key;
+      this.replaceChildren(this.#picture, this.#open);
+      this.classList.toggle("small", this.isSmall);
+    }
+    const thumb = thumbAddress(file);
+    if (thumb && !this.querySelector(".thumb")) this.prepend(el("img", { class: "thumb", alt: "", src: thumb }));
+    if (isVideo) {
+      this.querySelectorAll(".play-mark, .length").forEach((old) => old.remove());
+      this.append(el("span", { class: "play-mark", "aria-hidden": "true" }, icon("play")),
+        el("span", { class: "length", "aria-hidden": "true" }, icon("video"), file.ms ? lengthOf(file.ms) : ""));
+      this.classList.add("video");
+    }
+    const kind = isVideo ? "video" : "photo";
+    const text = preview(message, context.nameOf, context.me);
+    this.#open.ariaLabel = `Open ${kind}${file.text ? `: ${text}` : ""}${file.ms ? `, ${lengthOf(file.ms)}` : ""}`;
+    const known = !this.isSmall && knownAddress(message);
+    // A second address would interrupt the decoding, and the browser would report a damaged picture.
+    if (known && !this.#picture.src && !this.#loading) void this.load();
+    this.#showSending();
+  }
+
+  /** The picture is near the visible part. Videos are loaded when they are opened. */
+  near() {
+    const file = mediaOf(this.message);
+    if (!file || formOf(file) === "video") return visible.unobserve(this);
+    const isLarge = file.size > LOAD_MAX || "connection" in navigator
+      && /** @type {{ saveData?: boolean }} */ (navigator.connection).saveData && file.size > 50_000;
+    visible.unobserve(this);
+    if (this.#picture.src || this.#loading) return;
+    if (isLarge) this.#offer("save", `Load photo, ${sizeOf(file.size)}`, "stopped");
+    else void this.load();
+  }
+
+  async load() {
+    const loading = this.#loading = new AbortController();
+    this.classList.remove("failed", "stopped");
+    let part = 0;
+    const timer = setTimeout(() => {
+      this.#setRing("close", "Stop loading", () => loading.abort());
+      this.#setPart(part);
+    }, PATIENCE_MS);
+    try {
+      const address = await loadAddress(this.#context.chat, this.message, { signal: loading.signal,
+        onProgress: (now) => {
+          part = now;
+          this.#setPart(now);
+        } });
+      await this.#fill(address);
+    } catch (error) {
+      if (loading.signal.aborted) this.#offer("save", "Load photo", "stopped");
+      else this.#offer("refresh", `Try again. ${reasonOf(error)}`, "failed");
+    } finally {
+      clearTimeout(timer);
+      this.#loading = undefined;
+      if (!this.matches(".failed, .stopped")) this.#showSending();
+    }
+  }
+
+  /** @param {string} address */
+  async #fill(address) {
+    this.#picture.src = address;
+    await this.#picture.decode();
+    this.classList.add("loaded");
+  }
+
+  /** Shows the progress of an own file, with a button that cancels it. */
+  #showSending() {
+    const { message } = this;
+    if (this.#loading || this.matches(".failed, .stopped")) return;
+    if (message.state !== "waiting" || message.progress === undefined) {
+      this.#ring?.remove();
+      this.#ring = undefined;
+      return;
+    }
+    if (!this.#ring) this.#setRing("close", "Cancel sending", () => void this.#context.talk.discard(this.message));
+    this.#setPart(message.progress);
+  }
+
+  /**
+   * @param {string} name
+   * @param {string} label
+   * @param {"failed" | "stopped"} state
+   */
+  #offer(name, label, state) {
+    this.classList.add(state);
+    this.#setRing(name, label, () => void this.load());
+  }
+
+  /**
+   * @param {string} name
+   * @param {string} label
+   * @param {() => void} run
+   */
+  #setRing(name, label, run) {
+    this.#ring?.remove();
+    this.#ring = ringButton(name, label, run);
+    this.append(this.#ring);
+  }
+
+  /** @param {number} part */
+  #setPart(part) {
+    if (this.#ring) setPart(this.#ring, part);
+  }
+
+  async #view() {
+    const { chat, talk, nameOf, me } = this.#context;
+    const { openViewer } = await import("./viewer.js");
+    openViewer({ chat, talk, nameOf, me, message: this.message, from: this.closest("talk-view") ? this : undefined });
+  }
+}
+customElements.define("media-picture", MediaPicture);

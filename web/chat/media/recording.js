@@ -1,0 +1,142 @@
+// Recording of the microphone, with its loudness for a waveform.
+
+import { beginBusy } from "../ui/busy-tabs.js";
+
+/** Formats in the order of preference. All browsers play the first one, and not all can record it. */
+const TYPES = ["audio/mp4;codecs=mp4a.40.2", "audio/webm;codecs=opus", "audio/ogg;codecs=opus", "audio/mp4"];
+/** Enough for speech. */
+const BITS_PER_SECOND = 40_000;
+/** Interval at which the loudness is measured. */
+const LEVEL_MS = 50;
+/** Parts of the waveform that is sent. */
+const PARTS = 64;
+
+export class Recording {
+  #stream;
+  #recorder;
+  #audio = new AudioContext();
+  #meter;
+  /** @type {Blob[]} */
+  #pieces = [];
+  #timer;
+  #endBusy;
+  /** Recorded time before the last pause, and the time at which the present part began. */
+  #before = 0;
+  #since = performance.now();
+  /** Loudness since the beginning, 0 to 255 for each interval. @type {number[]} */
+  levels = [];
+
+  /** Asks for the microphone. Rejects if the user or the browser refuses it. */
+  static async begin() {
+    if (!navigator.mediaDevices?.getUserMedia || !("MediaRecorder" in window)) throw new DOMException("", "InsecureError");
+    return new Recording(await navigator.mediaDevices.getUserMedia({ audio: true }));
+  }
+
+  /** @param {MediaStream} stream */
+  constructor(stream) {
+    this.#stream = stream;
+    const mimeType = TYPES.find((type) => MediaRecorder.isTypeSupported(type));
+    this.#recorder = new MediaRecorder(stream, { mimeType, audioBitsPerSecond: BITS_PER_SECOND });
+    this.#recorder.addEventListener("dataavailable", ({ data }) => {
+      if (data.size) this.#pieces.push(data);
+    });
+    this.#meter = new AnalyserNode(this.#audio, { fftSize: 2048 });
+    this.#audio.createMediaStreamSource(stream).connect(this.#meter);
+    void this.#audio.resume();
+    this.#recorder.start();
+    this.#timer = setInterval(() => this.#measure(), LEVEL_MS);
+    this.#endBusy = beginBusy();
+  }
+
+  /** Recorded time in milliseconds. */
+  get ms() {
+    return Math.round(this.#before + (this.isPaused ? 0 : performance.now() - this.#since));
+  }
+
+  get isPaused() {
+    return this.#recorder.state !== "recording";
+  }
+
+  pause() {
+    if (this.isPaused) return;
+    this.#before = this.ms;
+    this.#recorder.pause();
+  }
+
+  resume() {
+    if (this.#recorder.state !== "paused") return;
+    this.#since = performance.now();
+    this.#recorder.resume();
+  }
+
+  /** Returns the part that is recorded so far. */
+  async listen() {
+    await this.#next(() => this.#recorder.requestData());
+    return this.#blob();
+  }
+
+  /** Ends the recording. */
+  async finish() {
+    this.pause();
+    if (this.#recorder.state !== "inactive") await this.#next(() => this.#recorder.stop());
+    this.stop();
+    return { file: this.#blob(), ms: this.ms, wave: shorten(this.levels, PARTS) };
+  }
+
+  /** Releases the microphone. */
+  stop() {
+    clearInterval(this.#timer);
+    this.#endBusy();
+    for (const track of this.#stream.getTracks()) track.stop();
+    void this.#audio.close().catch(() => {});
+  }
+
+  /** @param {() => void} ask Makes the recorder give its data. */
+  async #next(ask) {
+    const data = new Promise((resolve) => this.#recorder.addEventListener("dataavailable", resolve, { once: true }));
+    ask();
+    await data;
+  }
+
+  #blob() {
+    return new Blob(this.#pieces, { type: this.#recorder.mimeType.replace(/;.*/, "") });
+  }
+
+  #measure() {
+    if (this.isPaused) return;
+    const samples = new Float32Array(this.#meter.fftSize);
+    this.#meter.getFloatTimeDomainData(samples);
+    const power = samples.reduce((sum, sample) => sum + sample * sample, 0) / samples.length;
+    // The fourth root of the power is close to the loudness that people hear.
+    this.levels.push(Math.min(255, Math.round(power ** .25 * 420)));
+  }
+}
+
+/**
+ * Combines levels into fewer ones.
+ *
+ * @param {readonly number[]} levels
+ * @param {number} parts
+ */
+export function shorten(levels, parts) {
+  const count = Math.min(parts, levels.length);
+  return Array.from({ length: count }, (_, index) => {
+    const part = levels.slice(Math.floor(index / count * levels.length), Math.floor((index + 1) / count * levels.length));
+    return Math.round(part.reduce((sum, level) => sum + level, 0) / part.length);
+  });
+}
+
+/**
+ * Tells people how to make the microphone work.
+ *
+ * @param {unknown} error
+ */
+export function microphoneHelp(error) {
+  switch (/** @type {DOMException} */ (error).name) {
+    case "NotAllowedError": return "Rookery may not use the microphone. Allow it in the browser's settings for this page.";
+    case "NotFoundError": return "No microphone was found. Connect one and try again.";
+    case "NotReadableError": return "Another program uses the microphone. Close it and try again.";
+    case "InsecureError": return "This browser records only on pages with a secure address (https).";
+    default: return `The microphone does not work: ${/** @type {Error} */ (error).message}`;
+  }
+}

@@ -1,0 +1,189 @@
+// Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
+
+import { filesOf, chooseFiles } from "./file-input.js";
+import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
+import { disappearing } from "../messages/disappearing.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { extensionOf, sizeOf } from "./media-files.js";
+import { mentionsIn } from "../messages/mention-list.js";
+import { toast } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../../client/rookery.js").PreparedFile} PreparedFile */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+/** @typedef {{ file: File, address: string, caption: string, prepared?: Promise<PreparedFile | undefined> }} Item */
+
+/** Files that can be sent at once. */
+const MOST = 30;
+/** Pictures of one album. */
+const ALBUM = 10;
+/** Time in which files are made ready before they are sent, in milliseconds. Later, the library does this itself. */
+const PREPARE_MS = 1_000;
+
+/**
+ * @param {Element} from The input of the conversation.
+ * @param {{ context: Context, files: readonly File[], original?: boolean, text?: string, replyTo?: Message, done: () => void }}
+ *   options `original` sends pictures unchanged. `text` is the first caption. `done` is called when the files are sent.
+ */
+export function openSendFiles(from, { context, files, original = false, text = "", replyTo, done }) {
+  /** @type {Item[]} */
+  const items = [];
+  /** @type {Item | undefined} */
+  let chosen;
+  let best = false;
+
+  const title = el("h2");
+  const stage = el("div", { class: "send-stage" });
+  const strip = el("ul", { class: "send-strip", "aria-label": "Files" });
+  const caption = el("textarea", { rows: 1, placeholder: "Add a caption", "aria-label": "Caption", dir: "auto", value: text });
+  const quality = el("button", { type: "button", class: "quality", "aria-pressed": false, text: "HD",
+    title: "Best quality", "aria-label": "Best quality", onclick: () => {
+      best = !best;
+      quality.ariaPressed = String(best);
+      toast(best ? "Photos are sent in best quality." : "Photos are sent in standard quality.");
+      for (const item of items) prepare(item);
+    } });
+  const more = el("button", { type: "button", class: "add", "aria-label": "Add files", title: "Add files",
+    onclick: () => chooseFiles(original ? "file" : "media", add) }, icon("add"));
+  const form = el("form", { class: "send-foot", onsubmit: (/** @type {Event} */ event) => {
+    event.preventDefault();
+    void busyWith(send());
+  } }, el("div", { class: "input" }, caption), el("button", { class: "send", "aria-label": "Send" }, icon("send")));
+  const dialog = el("dialog", { class: "send-files", "aria-label": "Send files" },
+    el("header", { class: "bar" }, el("button", { type: "button", class: "icon-button", "aria-label": "Close",
+      onclick: () => dialog.close() }, icon("close")), title, quality), stage, strip, form);
+
+  caption.addEventListener("input", () => {
+    if (chosen) chosen.caption = caption.value;
+  });
+  caption.addEventListener("keydown", (event) => {
+    if (event.key !== "Enter" || event.shiftKey || event.isComposing || matchMedia("(pointer: coarse)").matches) return;
+    event.preventDefault();
+    form.requestSubmit();
+  });
+  dialog.addEventListener("paste", (event) => {
+    const pasted = filesOf(event.clipboardData);
+    if (!pasted.length) return;
+    event.preventDefault();
+    add(pasted);
+  });
+  dialog.addEventListener("dragover", (event) => event.preventDefault());
+  dialog.addEventListener("drop", (event) => {
+    event.preventDefault();
+    add([...event.dataTransfer?.files ?? []]);
+  });
+  dialog.addEventListener("close", () => {
+    for (const { address } of items) URL.revokeObjectURL(address);
+    dialog.remove();
+  });
+
+  /** @param {readonly File[]} added */
+  function add(added) {
+    if (items.length + added.length > MOST) toast(`You can send up to ${MOST} files at once.`);
+    for (const file of added.slice(0, MOST - items.length)) {
+      const item = { file, address: URL.createObjectURL(file), caption: "" };
+      if (!items.length) item.caption = text;
+      items.push(item);
+      prepare(item);
+      chosen ??= item;
+    }
+    show();
+  }
+
+  /** Makes a picture ready while the user writes the caption. @param {Item} item */
+  function prepare(item) {
+    if (!/^(image|video)\//.test(item.file.type)) return;
+    item.prepared = import("../../client/rookery.js").then(({ prepareFile }) => prepareFile(item.file, { best }))
+      // A picture that the browser cannot read is sent as it is.
+      .catch(() => undefined);
+  }
+
+  /** @param {Item} item */
+  function remove(item) {
+    const index = items.indexOf(item);
+    items.splice(index, 1);
+    URL.revokeObjectURL(item.address);
+    if (!items.length) return dialog.close();
+    if (chosen === item) chosen = items[Math.min(index, items.length - 1)];
+    show();
+  }
+
+  function show() {
+    const photos = items.filter(({ file }) => file.type.startsWith("image/")).length;
+    const videos = items.filter(({ file }) => file.type.startsWith("video/")).length;
+    const [name, names] = photos === items.length ? ["photo", "photos"] : videos === items.length ? ["video", "videos"]
+      : ["file", "files"];
+    title.textContent = items.length === 1 ? `Send ${name}` : `Send ${items.length} ${names}`;
+    quality.hidden = !photos || original;
+    stage.replaceChildren(chosen ? large(chosen) : "");
+    caption.value = chosen?.caption ?? "";
+    strip.replaceChildren(...items.map((item, index) => el("li", { class: item === chosen ? "chosen" : "" },
+      el("button", { type: "button", "aria-label": `${item.file.name || `File ${index + 1}`}`,
+        "aria-current": item === chosen ? "true" : undefined, onclick: () => {
+          chosen = item;
+          show();
+          caption.focus();
+        } }, small(item)),
+      el("button", { type: "button", class: "remove", "aria-label": `Remove ${item.file.name || `file ${index + 1}`}`,
+        onclick: () => remove(item) }, icon("close")))), el("li", {}, more));
+  }
+
+  async function send() {
+    const { talk } = context;
+    const ttl = disappearing(talk);
+    const album = items.length > 1 ? crypto.getRandomValues(new Uint32Array(2)).join("-") : undefined;
+    const sent = items.map((item) => ({ ...item }));
+    done();
+    dialog.close();
+    // A message that is sent is stored. Until then, a closed page would lose the file.
+    /** @type {Promise<undefined>} */
+    const late = new Promise((resolve) => setTimeout(resolve, PREPARE_MS, undefined));
+    for (const [index, { file, prepared, caption: written }] of sent.entries()) {
+      const words = written.trim();
+      const mentions = mentionsIn(talk, words);
+      const ready = await (original ? prepared : Promise.race([prepared, late]));
+      const wanted = original || !prepared ? "original" : best ? "best" : "standard";
+      const { file: smaller, ...about } = ready ?? /** @type {PreparedFile} */ ({ file });
+      talk.sendFile(original ? file : smaller, {
+        ...about,
+        name: original ? file.name : about.name ?? file.name,
+        ...words && { caption: words },
+        ...original || !ready ? { quality: wanted } : {},
+        ...album && { client: { album: `${album}-${Math.floor(index / ALBUM)}`, place: index } },
+        ...index === 0 && replyTo && { replyTo },
+        ...mentions.length && { mentions },
+        ...ttl && { ttl },
+      }).catch(() => {});
+      emit(from, "message-sent");
+    }
+  }
+
+  add(files);
+  if (!items.length) return;
+  document.body.append(dialog);
+  dialog.showModal();
+  busyWhileOpen(dialog);
+  if (matchMedia("(hover: hover)").matches) caption.focus();
+}
+
+/** @param {Item} item */
+function large({ file, address }) {
+  const card = () => el("div", { class: "file-card" }, icon("file"), el("b", { text: file.name || "File", dir: "auto" }),
+    el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }));
+  if (file.type.startsWith("video/")) return el("video", { src: address, controls: true, playsInline: true });
+  if (!file.type.startsWith("image/")) return card();
+  const picture = el("img", { src: address, alt: file.name || "Photo" });
+  picture.addEventListener("error", () => picture.replaceWith(card()));
+  return picture;
+}
+
+/** @param {Item} item */
+function small({ file, address }) {
+  const type = el("span", { text: extensionOf(file) });
+  if (file.type.startsWith("video/")) return el("video", { src: `${address}#t=0.1`, muted: true, preload: "metadata", tabIndex: -1 });
+  if (!file.type.startsWith("image/")) return type;
+  const picture = el("img", { src: address, alt: "" });
+  picture.addEventListener("error", () => picture.replaceWith(type));
+  return picture;
+}

@@ -1,0 +1,150 @@
+// Viewer: one picture or video of a conversation in the whole window, with the next and the previous one.
+
+import { exactTime } from "../ui/dates.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { asWritten } from "../messages/imported-messages.js";
+import { loadAddress, saveFile, thumbAddress } from "./media-files.js";
+import { inOrder, rowsOf } from "../messages/message-blocks.js";
+import { textNodes } from "../messages/message-nodes.js";
+import { formOf, mediaOf } from "../messages/message-text.js";
+import { reasonOf } from "../ui/toast.js";
+import { stage } from "./viewer-stage.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+/** @typedef {Pick<Context, "chat" | "talk" | "nameOf" | "me"> & { message: Message, from?: Element }} Opening */
+
+/** Pages of older messages that are searched for the previous picture. */
+const PAGES = 10;
+/** Time after which a picture that does not come is shown as loading. */
+const PATIENCE_MS = 250;
+
+/**
+ * @param {Opening} opening `from` is the element of the message in the conversation, where the user can reply.
+ */
+export function openViewer({ chat, talk, nameOf, me, message, from }) {
+  let now = message;
+  /** Number of the shown picture, so that a late one does not replace it. */
+  let turn = 0;
+  let freed = () => {};
+  const area = el("div", { class: "stage" });
+  const title = el("b", { dir: "auto" });
+  const time = el("small");
+  const caption = el("p", { class: "viewer-caption", dir: "auto" });
+  const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {() => void} */ run, more = "") =>
+    el("button", { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label, onclick: run }, icon(name));
+  const previous = tool("back", "Previous", () => void step(-1), "step previous");
+  const next = tool("forward", "Next", () => void step(1), "step next");
+  const dialog = el("dialog", { class: "viewer", "aria-label": "Photos and videos" },
+    el("header", {}, tool("close", "Close", () => dialog.close()),
+      el("span", { class: "item-text" }, title, time),
+      from ? tool("reply", "Reply", () => {
+        dialog.close();
+        emit(from, "reply-to", now);
+      }) : tool("message", "Show in conversation", () => {
+        document.querySelectorAll("dialog").forEach((each) => each.close());
+        emit(document.body, "open-talk", { conv: talk.conv, mid: now.mid });
+      }),
+      tool("share", "Forward", () => emit(document.body, "open-sheet", { name: "forward", messages: [now] })),
+      tool("save", "Save", () => void saveFile(chat, now))),
+    area, previous, next, caption);
+
+  const list = () => rowsOf(talk.messages.value.filter(isVisual).map(asWritten)).flatMap(inOrder);
+  const place = () => list().findIndex(({ key }) => key === now.key);
+  const { zoom, reset } = stage(area, {
+    picture: () => area.querySelector("img.full, video"),
+    step: (by) => void step(by),
+    close: () => dialog.close(),
+    tap: () => dialog.classList.toggle("bare"),
+  });
+
+  /** @param {1 | -1} by */
+  async function step(by) {
+    let target = list()[place() + by];
+    for (let page = 0; !target && by < 0 && page < PAGES; page += 1) {
+      if (!await talk.earlier(100).catch(() => false)) break;
+      target = list()[place() + by];
+    }
+    if (target && dialog.open) show(target);
+    else if (by < 0) previous.hidden = true;
+  }
+
+  /** @param {Message} shown */
+  function show(shown) {
+    now = shown;
+    turn += 1;
+    freed();
+    const file = mediaOf(shown);
+    if (!file) return;
+    reset();
+    title.textContent = shown.from === me ? "You" : nameOf(shown.from);
+    time.textContent = exactTime(shown.at);
+    caption.replaceChildren(...textNodes(file.text ?? "", shown.mentions, nameOf));
+    caption.hidden = !file.text;
+    next.hidden = place() >= list().length - 1;
+    previous.hidden = false;
+    void fill(shown, turn);
+    // The neighbours are there when the user wants them.
+    for (const by of [1, -1]) {
+      const other = list()[place() + by];
+      const form = other && mediaOf(other);
+      if (other && form && formOf(form) === "photo") void loadAddress(chat, other).catch(() => {});
+    }
+  }
+
+  /**
+   * @param {Message} shown
+   * @param {number} of
+   */
+  async function fill(shown, of) {
+    const file = mediaOf(shown);
+    if (!file) return;
+    const thumb = thumbAddress(file);
+    const placeholder = el("img", { class: "thumb", alt: "", src: thumb });
+    placeholder.style.aspectRatio = `${file.w ?? 4} / ${file.h ?? 3}`;
+    const waiting = setTimeout(() => {
+      area.replaceChildren(...thumb ? [placeholder] : [], el("span", { class: "spinner", role: "status", "aria-label": "Loading" }));
+    }, area.childElementCount ? PATIENCE_MS : 0);
+    try {
+      const isVideo = formOf(file) === "video";
+      const address = isVideo ? await chat.fileUrl(shown) : await loadAddress(chat, shown);
+      const content = isVideo
+        ? el("video", { controls: true, autoplay: true, playsInline: true, src: address, poster: thumb })
+        : el("img", { class: "full", alt: file.text ?? "Photo", src: address, draggable: false });
+      if (content instanceof HTMLImageElement) await content.decode();
+      if (of === turn) area.replaceChildren(content);
+      // A video in memory is freed when another one takes its place, or at once if it comes too late.
+      if (isVideo && of === turn) freed = () => URL.revokeObjectURL(address);
+      else if (isVideo) URL.revokeObjectURL(address);
+    } catch (error) {
+      if (of === turn) area.replaceChildren(el("p", { role: "alert", text: reasonOf(error) }));
+    } finally {
+      clearTimeout(waiting);
+    }
+  }
+
+  dialog.addEventListener("keydown", (event) => {
+    const run = { ArrowLeft: () => void step(-1), ArrowRight: () => void step(1), "+": () => zoom(1.4), "=": () => zoom(1.4),
+      "-": () => zoom(1 / 1.4), 0: reset }[event.key];
+    // These keys move the position of a video.
+    if (!run || event.ctrlKey || event.metaKey || event.target instanceof HTMLVideoElement) return;
+    event.preventDefault();
+    run();
+  });
+  dialog.addEventListener("close", () => {
+    turn += 1;
+    freed();
+    area.replaceChildren();
+    dialog.remove();
+  });
+  document.body.append(dialog);
+  dialog.showModal();
+  show(message);
+}
+
+/** Whether the viewer can show a message. @param {Message} message */
+export function isVisual(message) {
+  const file = mediaOf(message);
+  return file !== undefined && /^(photo|video)$/.test(formOf(file));
+}

@@ -1,0 +1,100 @@
+// A recording in a conversation: a button, a waveform that can be clicked, the time and the speed.
+
+import { el, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { formOf, lengthOf, mediaOf } from "../messages/message-text.js";
+import { ringButton, setPart } from "../ui/progress-ring.js";
+import { player } from "./voice-player.js";
+import { bytesOf, waveform } from "./waveform.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+
+const BARS = 42;
+
+export class VoiceMessage extends LiveElement {
+  /** @type {Message} */
+  #message = /** @type {any} */ (undefined);
+  /** @type {Context} */
+  #context = /** @type {any} */ (undefined);
+  #play = el("button", { type: "button", class: "play", "data-for": "play", onclick: () => this.#toggle() });
+  #place = el("input", { type: "range", min: "0", step: "100", "aria-label": "Position", "data-for": "position" });
+  #wave = el("span", { class: "wave" });
+  #clock = el("span", { class: "clock" });
+  #rate = el("button", { type: "button", class: "rate", "data-for": "rate", onclick: () => player.changeRate() });
+  /** Icon of the button. */
+  #icon = "";
+
+  connectedCallback() {
+    this.hear(player, "change", () => this.#update());
+    this.hear(player, "tick", () => player.isAt(this.#message) && this.#move());
+    this.#update();
+  }
+
+  /**
+   * @param {Message} message
+   * @param {Context} context
+   */
+  show(message, context) {
+    const isNew = !this.#message;
+    this.#message = message;
+    this.#context = context;
+    const file = mediaOf(message);
+    if (!file) return;
+    if (isNew) {
+      this.#place.addEventListener("input", () => void player.play(this.#message, this.#context, this.#place.valueAsNumber));
+      this.#wave.append(waveform(bytesOf(file.wave ?? ""), BARS), this.#place);
+      const name = formOf(file) === "audio" && file.name;
+      this.replaceChildren(this.#play, el("span", { class: "voice-text" },
+        name ? el("b", { dir: "auto", text: name }) : null, this.#wave, this.#clock), this.#rate);
+    }
+    this.#update();
+  }
+
+  #toggle() {
+    void player.play(this.#message, this.#context);
+  }
+
+  #update() {
+    const { state, progress } = this.#message;
+    this.querySelector(".ring-button")?.remove();
+    const isSending = state === "waiting" && progress !== undefined;
+    this.#play.hidden = isSending;
+    if (isSending) {
+      const ring = ringButton("close", "Cancel sending", () => void this.#context.talk.discard(this.#message));
+      setPart(ring, progress);
+      this.prepend(ring);
+    }
+    const isHere = player.isAt(this.#message);
+    const name = isHere && player.isPlaying ? "pause" : "play";
+    this.#play.classList.toggle("loading", isHere && player.isLoading);
+    if (name !== this.#icon) {
+      this.#icon = name;
+      this.#play.replaceChildren(icon(name));
+    }
+    const ms = this.#length;
+    this.#play.ariaLabel = name === "pause" ? "Pause" : `Play${ms ? `, ${lengthOf(ms)}` : ""}`;
+    this.#rate.hidden = !isHere;
+    this.#rate.textContent = `${player.rate}×`;
+    this.#rate.ariaLabel = `Speed ${player.rate}`;
+    this.#move();
+  }
+
+  /** Length in milliseconds. Music from other programs can be without one until it plays. */
+  get #length() {
+    return mediaOf(this.#message)?.ms ?? (player.isAt(this.#message) ? player.length : 0);
+  }
+
+  /** Shows the position. */
+  #move() {
+    const ms = this.#length;
+    const at = player.isAt(this.#message) && !player.isLoading ? Math.min(player.at, ms) : 0;
+    this.#wave.style.setProperty("--played", `${ms ? at / ms * 100 : 0}%`);
+    this.#place.max = String(ms);
+    this.#place.value = String(at);
+    const text = at || ms ? lengthOf(at || ms) : "";
+    if (this.#clock.textContent !== text) this.#clock.textContent = text;
+    this.#place.ariaValueText = `${lengthOf(at)} of ${lengthOf(ms)}`;
+  }
+}
+customElements.define("voice-message", VoiceMessage);

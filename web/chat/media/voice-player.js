@@ -1,0 +1,145 @@
+// Player for recordings: one of the page plays at a time, and the next one follows.
+
+import { formOf, mediaOf } from "../messages/message-text.js";
+import { toastError } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+
+const RATES = [1, 1.5, 2];
+const RATE = "voice-rate";
+
+class Player extends EventTarget {
+  #audio = new Audio();
+  /** The recording that plays or waits. @type {Message | undefined} */
+  #message;
+  /** @type {Context | undefined} */
+  #context;
+  #frame = 0;
+  isLoading = false;
+
+  constructor() {
+    super();
+    for (const event of ["play", "pause", "seeked", "ratechange", "emptied"]) {
+      this.#audio.addEventListener(event, () => this.#changed());
+    }
+    this.#audio.addEventListener("ended", () => this.#follow());
+  }
+
+  /** @param {Message} message */
+  isAt({ key }) {
+    return this.#message?.key === key;
+  }
+
+  get isPlaying() {
+    return !this.#audio.paused;
+  }
+
+  /** Position in milliseconds. */
+  get at() {
+    return this.#audio.currentTime * 1_000;
+  }
+
+  /** Length in milliseconds, or 0 while it is unknown. */
+  get length() {
+    const { duration } = this.#audio;
+    return Number.isFinite(duration) ? duration * 1_000 : 0;
+  }
+
+  get rate() {
+    const rate = Number(localStorage.getItem(RATE));
+    return RATES.includes(rate) ? rate : 1;
+  }
+
+  /** Selects the next speed. */
+  changeRate() {
+    const next = RATES[(RATES.indexOf(this.rate) + 1) % RATES.length] ?? 1;
+    localStorage.setItem(RATE, String(next));
+    this.#audio.playbackRate = next;
+    this.#changed();
+  }
+
+  /**
+   * Plays a recording, or pauses it.
+   *
+   * @param {Message} message
+   * @param {Context} context
+   * @param {number} [at] Position in milliseconds at which to begin.
+   */
+  async play(message, context, at) {
+    if (this.isAt(message) && !this.isLoading) {
+      if (at !== undefined) this.#audio.currentTime = at / 1_000;
+      else if (this.isPlaying) this.#audio.pause();
+      else await this.#audio.play().catch(toastError);
+      return;
+    }
+    this.#audio.pause();
+    this.#message = message;
+    this.#context = context;
+    this.isLoading = true;
+    this.#changed();
+    try {
+      const address = await context.chat.fileUrl(message);
+      if (!this.isAt(message)) return;
+      const old = this.#audio.src;
+      this.#audio.src = address;
+      if (old.startsWith("blob:")) URL.revokeObjectURL(old);
+      await this.#findLength();
+      // A recording that begins has stopped the player.
+      if (!this.isAt(message)) return;
+      this.#audio.currentTime = (at ?? 0) / 1_000;
+      this.#audio.playbackRate = this.rate;
+      this.isLoading = false;
+      await this.#audio.play();
+    } catch (error) {
+      if (!this.isAt(message)) return;
+      this.stop();
+      toastError(error);
+    }
+  }
+
+  stop() {
+    this.#audio.pause();
+    this.#message = undefined;
+    this.isLoading = false;
+    this.#changed();
+  }
+
+  /** Recordings of browsers do not tell their length. Without it, no position can be chosen. */
+  async #findLength() {
+    const audio = this.#audio;
+    await new Promise((resolve, reject) => {
+      audio.onloadedmetadata = resolve;
+      audio.onerror = () => reject(new Error("This browser cannot play this recording."));
+    });
+    if (audio.duration !== Infinity) return;
+    await new Promise((resolve) => {
+      audio.ondurationchange = resolve;
+      audio.currentTime = Number.MAX_SAFE_INTEGER;
+    });
+    audio.ondurationchange = null;
+  }
+
+  /** Plays the next message, if it is a recording, too. */
+  #follow() {
+    const [message, context] = [this.#message, this.#context];
+    this.stop();
+    if (!message || !context) return;
+    const list = context.talk.messages.value;
+    const next = list[list.findIndex(({ key }) => key === message.key) + 1];
+    const file = next && mediaOf(next);
+    if (next && file && formOf(file) === "voice") void this.play(next, context);
+  }
+
+  #changed() {
+    this.dispatchEvent(new Event("change"));
+    cancelAnimationFrame(this.#frame);
+    const tick = () => {
+      this.dispatchEvent(new Event("tick"));
+      this.#frame = requestAnimationFrame(tick);
+    };
+    if (this.isPlaying) tick();
+  }
+}
+
+export const player = new Player();

@@ -1,0 +1,230 @@
+// Bar that replaces the input while a voice message is recorded: time, waveform, pause, listening and cancelling.
+
+import { beginBusy } from "../ui/busy-tabs.js";
+import { disappearing } from "../messages/disappearing.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { lengthOf } from "../messages/message-text.js";
+import { microphoneHelp, Recording } from "./recording.js";
+import { toast, toastError } from "../ui/toast.js";
+import { player } from "./voice-player.js";
+import { barsOf, boxOf, waveform } from "./waveform.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../messages/message-row.js").Context} Context */
+
+/** Shorter recordings are mistakes. */
+const LEAST_MS = 700;
+/** Distances in pixels at which a finger cancels or locks the recording. */
+const CANCEL = 110;
+const LOCK = 70;
+/** Width of a bar of the waveform with its gap, in pixels. */
+const BAR = 5;
+
+export class VoiceRecorder extends HTMLElement {
+  /** Set before the element is connected. @type {Context} */
+  context = /** @type {any} */ (undefined);
+  /** @type {Message | undefined} */
+  replyTo;
+  /** Whether a finger holds the button. Its release sends the message. */
+  held = false;
+  /** @type {Recording | undefined} */
+  #recording;
+  #timer = 0;
+  #clock = el("time", { text: "0:00" });
+  #wave = el("span", { class: "wave live" });
+  #pause = this.#button("pause", "Pause", () => this.#togglePause());
+  #listen = this.#button("play", "Listen", () => void this.#play());
+  #preview = new Audio();
+  /** Whether the recording was sent or cancelled. */
+  #over = false;
+
+  connectedCallback() {
+    this.role = "group";
+    this.ariaLabel = "Voice message";
+    this.#wave.append(waveform([], 1));
+    this.#listen.hidden = true;
+    this.replaceChildren(
+      this.#button("trash", "Delete recording", () => this.cancel(), "discard"),
+      this.#listen, el("span", { class: "dot" }), this.#clock, this.#wave,
+      el("span", { class: "slide", "aria-hidden": "true" }, icon("back"), "Slide to cancel"),
+      el("span", { class: "lock", "aria-hidden": "true" }, icon("lock")),
+      this.#pause);
+    this.classList.toggle("held", this.held);
+    this.#preview.addEventListener("ended", () => this.#showListening());
+    this.#preview.addEventListener("pause", () => this.#showListening());
+    this.addEventListener("keydown", (event) => {
+      if (event.key !== "Escape") return;
+      event.stopPropagation();
+      this.cancel();
+    });
+  }
+
+  disconnectedCallback() {
+    // The user has opened another conversation.
+    if (!this.#over) this.cancel();
+  }
+
+  async begin() {
+    player.stop();
+    try {
+      const recording = await Recording.begin();
+      // The answer to the question of the browser can come late.
+      if (this.#over) return recording.stop();
+      this.#recording = recording;
+      navigator.vibrate?.(15);
+      this.#timer = window.setInterval(() => this.#show(), 60);
+      if (!this.held) this.#pause.focus({ preventScroll: true });
+    } catch (error) {
+      this.cancel();
+      toast(microphoneHelp(error));
+    }
+  }
+
+  /**
+   * The finger that holds the button has moved.
+   *
+   * @param {number} right
+   * @param {number} down
+   */
+  move(right, down) {
+    if (!this.held || this.#over) return;
+    this.style.setProperty("--slide", `${Math.min(0, Math.max(-CANCEL, right))}px`);
+    if (right < -CANCEL) this.cancel();
+    else if (down < -LOCK) this.#lock();
+  }
+
+  /** The finger has left the button. */
+  release() {
+    if (!this.held || this.#over) return;
+    // The browser has asked for the microphone, and the finger had to leave the button for the answer.
+    if (!this.#recording) this.#lock();
+    else void this.send();
+  }
+
+  #lock() {
+    this.held = false;
+    this.classList.remove("held");
+    navigator.vibrate?.(15);
+  }
+
+  cancel() {
+    this.#end();
+    this.#recording?.stop();
+  }
+
+  async send() {
+    const recording = this.#recording;
+    if (this.#over || !recording) return;
+    const isShort = recording.ms < LEAST_MS;
+    this.#end();
+    if (isShort) {
+      recording.stop();
+      toast("Hold the button to record, and release it to send.");
+      return;
+    }
+    const endBusy = beginBusy();
+    try {
+      const { file, ...voice } = await recording.finish();
+      const { talk } = this.context;
+      const ttl = disappearing(talk);
+      await untilQueued(talk, talk.sendFile(file, { voice, ...this.replyTo && { replyTo: this.replyTo }, ...ttl && { ttl } }));
+    } catch (error) {
+      toastError(error);
+    } finally {
+      endBusy();
+    }
+  }
+
+  #end() {
+    this.#over = true;
+    clearInterval(this.#timer);
+    this.#preview.pause();
+    URL.revokeObjectURL(this.#preview.src);
+    emit(this, "recorded");
+    this.remove();
+  }
+
+  #togglePause() {
+    const recording = this.#recording;
+    if (!recording) return;
+    this.#preview.pause();
+    if (recording.isPaused) recording.resume();
+    else recording.pause();
+    const { isPaused } = recording;
+    this.classList.toggle("paused", isPaused);
+    this.#listen.hidden = !isPaused;
+    this.#pause.replaceChildren(icon(isPaused ? "mic" : "pause"));
+    this.#pause.ariaLabel = this.#pause.title = isPaused ? "Continue recording" : "Pause";
+    this.#show();
+  }
+
+  async #play() {
+    if (!this.#preview.paused) return this.#preview.pause();
+    const recording = /** @type {Recording} */ (this.#recording);
+    URL.revokeObjectURL(this.#preview.src);
+    this.#preview.src = URL.createObjectURL(await recording.listen());
+    await this.#preview.play().catch(toastError);
+    this.#showListening();
+  }
+
+  #showListening() {
+    const isPlaying = !this.#preview.paused && !this.#preview.ended;
+    this.#listen.replaceChildren(icon(isPlaying ? "pause" : "play"));
+    this.#listen.ariaLabel = this.#listen.title = isPlaying ? "Stop listening" : "Listen";
+    this.#show();
+  }
+
+  #show() {
+    const recording = this.#recording;
+    if (!recording) return;
+    const isListening = !this.#preview.paused;
+    const text = lengthOf(isListening ? this.#preview.currentTime * 1_000 : recording.ms);
+    if (this.#clock.textContent !== text) this.#clock.textContent = text;
+    // While it is recorded, the newest part moves in. In a pause, the whole recording is shown.
+    const bars = Math.max(8, Math.round(this.#wave.clientWidth / BAR));
+    const levels = recording.isPaused ? recording.levels : recent(recording.levels, bars);
+    this.#wave.querySelector("svg")?.setAttribute("viewBox", boxOf(bars));
+    for (const path of this.#wave.querySelectorAll("path")) path.setAttribute("d", barsOf(levels, bars));
+    const played = isListening ? this.#preview.currentTime * 1_000 / recording.ms * 100 : 0;
+    this.#wave.style.setProperty("--played", `${played}%`);
+  }
+
+  /**
+   * @param {string} name
+   * @param {string} label
+   * @param {() => void} run
+   */
+  #button(name, label, run, more = "") {
+    return el("button", { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label, onclick: run },
+      icon(name));
+  }
+}
+customElements.define("voice-recorder", VoiceRecorder);
+
+/**
+ * Waits until a file is in the outbox. From then on, its upload keeps the tab busy, and its row shows a failure.
+ *
+ * @param {Context["talk"]} talk
+ * @param {Promise<unknown>} sending
+ */
+function untilQueued(talk, sending) {
+  const before = new Set(talk.messages.value.map(({ key }) => key));
+  return new Promise((resolve, reject) => {
+    const stop = talk.messages.subscribe((all) => {
+      if (all.some(({ key, progress }) => progress !== undefined && !before.has(key))) resolve(undefined);
+    });
+    void sending.then(resolve, reject).finally(stop);
+  });
+}
+
+/**
+ * The newest levels, with silence before the first one.
+ *
+ * @param {readonly number[]} levels
+ * @param {number} count
+ */
+function recent(levels, count) {
+  const newest = levels.slice(-count);
+  return [...Array.from({ length: count - newest.length }, () => 0), ...newest];
+}

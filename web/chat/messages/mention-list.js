@@ -1,0 +1,112 @@
+// Completion of `@` and the beginning of a name, above the input of a group.
+
+import { avatar } from "../ui/avatar.js";
+import { el } from "../ui/element.js";
+
+/** @typedef {{ user: string, name?: string }} Member */
+
+const MOST = 6;
+
+export class MentionList {
+  /** @type {Member[]} */
+  #found = [];
+  #chosen = 0;
+  #start = 0;
+
+  /**
+   * @param {HTMLTextAreaElement} input
+   * @param {() => readonly Member[]} members
+   */
+  constructor(input, members) {
+    this.input = input;
+    this.members = members;
+    this.element = el("ul", {
+      class: "mentions", role: "listbox", id: "mentions", "aria-label": "Members", hidden: true,
+    });
+    input.setAttribute("aria-autocomplete", "list");
+    input.setAttribute("aria-controls", "mentions");
+    input.addEventListener("blur", () => this.#close());
+  }
+
+  /** Looks for a name before the cursor. Called after each change of the input. */
+  update() {
+    const { value, selectionStart, selectionEnd } = this.input;
+    const before = /(?:^|[\s(])@([\p{L}\p{N}._-]*)$/u.exec(value.slice(0, selectionStart));
+    if (!before || selectionStart !== selectionEnd || document.activeElement !== this.input) {
+      this.#close();
+      return;
+    }
+    const typed = (before[1] ?? "").toLowerCase();
+    this.#start = selectionStart - typed.length - 1;
+    this.#found = this.members().filter(({ user, name }) =>
+      user.startsWith(typed) || name?.toLowerCase().split(/\s+/).some((word) => word.startsWith(typed))).slice(0, MOST);
+    this.#chosen = 0;
+    this.#show();
+  }
+
+  /**
+   * Moves in the list, or takes a name.
+   *
+   * @param {KeyboardEvent} event
+   * @returns {boolean} Whether the key was for the list.
+   */
+  key({ key }) {
+    const count = this.#found.length;
+    if (!count) return false;
+    if (key === "ArrowDown") this.#chosen = (this.#chosen + 1) % count;
+    else if (key === "ArrowUp") this.#chosen = (this.#chosen + count - 1) % count;
+    else if (key === "Enter" || key === "Tab") {
+      this.#take(this.#chosen);
+      return true;
+    } else if (key === "Escape") {
+      this.#close();
+      return true;
+    } else return false;
+    this.#show();
+    return true;
+  }
+
+  /** @param {number} index */
+  #take(index) {
+    const member = this.#found[index];
+    if (!member) return;
+    const { input } = this;
+    input.setRangeText(`@${member.user} `, this.#start, input.selectionStart, "end");
+    this.#close();
+    input.dispatchEvent(new Event("input", { bubbles: true }));
+  }
+
+  #close() {
+    this.#found = [];
+    this.#show();
+  }
+
+  #show() {
+    this.element.hidden = !this.#found.length;
+    this.element.replaceChildren(...this.#found.map(({ user, name = user }, index) => el("li", {
+      role: "option",
+      id: `mention-${index}`,
+      class: "item",
+      "aria-selected": index === this.#chosen,
+      // The input keeps the focus, and the keyboard of a phone stays open.
+      onpointerdown: (/** @type {Event} */ event) => event.preventDefault(),
+      onclick: () => this.#take(index),
+    }, avatar({ title: name, id: user, size: 32 }),
+    el("span", { class: "item-text" }, el("b", { text: name }), el("small", { text: `@${user}` })))));
+    if (this.#found.length) this.input.setAttribute("aria-activedescendant", `mention-${this.#chosen}`);
+    else this.input.removeAttribute("aria-activedescendant");
+  }
+}
+
+/**
+ * Members that a text mentions.
+ *
+ * @param {import("../../client/rookery.js").Talk} talk
+ * @param {string} text
+ */
+export function mentionsIn(talk, text) {
+  const { group } = /** @type {Partial<import("../../client/rookery.js").GroupTalk>} */ (talk);
+  const words = text.toLowerCase().split(/[^\w@.-]+/u);
+  return (group?.value.members ?? []).map(({ user }) => user).filter((user) =>
+    words.some((word) => word.replace(/[._-]+$/, "") === `@${user}` || word === `@${user}`));
+}

@@ -1,0 +1,61 @@
+// Elements for the texts of messages: links, mentions and marks, and previews with icons.
+
+import { isUnencrypted } from "../../client/kinds.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { atMarks, callOf, ELEMENTS, formOf, FORMS, isUnreadable, lengthOf, mediaOf, partsOf, preview, UNREADABLE } from "./message-text.js";
+
+/** @import { Message } from "../../client/rookery.js" */
+/** @import { NameOf } from "./message-text.js" */
+
+/**
+ * Creates the nodes of a text.
+ *
+ * @param {string} body
+ * @param {readonly string[]} mentions
+ * @param {NameOf} nameOf
+ * @returns {(Node | string)[]}
+ */
+export function textNodes(body, mentions, nameOf) {
+  const parts = partsOf(body, mentions);
+  let end = 0;
+  const placed = parts.map((part) => ({ ...part, from: end, to: end += part.text.length }));
+  const nodes = (/** @type {{ text: string, link?: true, user?: string }} */ { text, link, user }) => {
+    if (link) return el("a", { href: text, target: "_blank", rel: "noopener noreferrer", text });
+    if (!user) return text;
+    const open = (/** @type {Event} */ event) =>
+      emit(/** @type {Element} */ (event.currentTarget), "open-sheet", { name: "person", user });
+    return el("button", { type: "button", class: "mention", text: `@${nameOf(user)}`, onclick: open });
+  };
+  /** @type {(from: number, to: number) => (Node | string)[]} */
+  const plain = (from, to) =>
+    placed.filter((part) => from < to && part.from < to && part.to > from).map((part) =>
+      nodes({ ...part, text: part.text.slice(Math.max(0, from - part.from), to - part.from) }));
+  return atMarks(body, parts, plain, (mark, inner) => [el(ELEMENTS[mark], mark === "```" ? { class: "block" } : {}, ...inner)]);
+}
+
+/**
+ * The same as `preview`, with an icon before the name or caption of a file.
+ *
+ * @param {Message} message
+ * @param {NameOf} nameOf
+ * @param {string} me
+ * @returns {(Node | string)[]}
+ */
+export function previewNodes(message, nameOf, me) {
+  const mark = isUnencrypted(message) && !message.erased ? [icon("lock-open"), el("span", { class: "unseen", text: "Not encrypted: " })] : [];
+  return [...mark, ...contentNodes(message, nameOf, me)];
+}
+
+/** @param {Message} message @param {NameOf} nameOf @param {string} me @returns {(Node | string)[]} */
+function contentNodes(message, nameOf, me) {
+  const call = callOf(message);
+  if (call) return [icon(call.isVideo ? "video" : "phone"), call.text];
+  if (isUnreadable(message)) return [icon("lock"), UNREADABLE];
+  const media = mediaOf(message);
+  if (!media) return [preview(message, nameOf, me)];
+  const form = formOf(media);
+  const svg = icon(FORMS[form][0]);
+  if (form !== "voice" || !media.ms) return [svg, preview(message, nameOf, me)];
+  return [svg, el("span", { class: "unseen", text: "Voice message, " }), lengthOf(media.ms)];
+}

@@ -1,0 +1,371 @@
+// One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
+
+import { isUnencrypted } from "../../client/kinds.js";
+import { avatar, tintOf } from "../ui/avatar.js";
+import { clockTime, dayName, exactTime } from "../ui/dates.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { previewNodes, textNodes } from "./message-nodes.js";
+import { authorOf, callOf, changeText, formOf, isFewEmoji, isUnreadable, mediaOf, preview, UNREADABLE } from "./message-text.js";
+import { reasonOf, toastError } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../../client/rookery.js").Talk} Talk */
+/** @typedef {import("../media/media-box.js").MediaBox} MediaBox */
+
+/**
+ * Values that all rows of a conversation share. A new object makes all rows render again.
+ *
+ * @typedef {{ chat: import("../../client/rookery.js").Chat, talk: Talk, me: string, group: boolean,
+ *   nameOf: (user: string) => string, faceOf?: (user: string) => string | undefined }} Context
+ */
+
+/**
+ * Everything that a row shows. A row renders again only if one of the values differs.
+ *
+ * @typedef {object} Shown
+ * @property {Message} message
+ * @property {Context} context
+ * @property {readonly Message[]} [album] All messages of an album, in the row of the first one. The rows of the others are
+ *   empty, and so is their list.
+ * @property {Message} [quoted] The answered message, if it is loaded.
+ * @property {boolean} first Whether the row begins a block of one person's messages.
+ * @property {boolean} last Whether the row ends its block.
+ * @property {boolean} timed Whether time and check marks are shown. Otherwise they appear on demand.
+ * @property {boolean} day Whether the row is the first one of its day.
+ * @property {number} unread Number of unread messages for the line above the row, or 0.
+ */
+
+/** Icon and text for the progress of a message. */
+export const TICKS = /** @type {const} */ ({
+  waiting: ["clock", "Waiting for the connection"],
+  refused: ["info", "Not sent"],
+  sent: ["tick", "Sent"],
+  delivered: ["ticks", "Delivered"],
+  read: ["ticks", "Read"],
+});
+
+/** The progress of a message, from its beginning to its end. */
+const ORDER = ["refused", "waiting", "sent", "delivered", "read", "received"];
+
+export class MessageRow extends HTMLElement {
+  /** @type {Shown | undefined} */
+  #shown;
+  /** Pictures, recordings and files stay when the row renders again. @type {MediaBox | undefined} */
+  #media;
+
+  /** The message of this row. */
+  get message() {
+    return /** @type {Shown} */ (this.#shown).message;
+  }
+
+  /** Pictures that were sent together with this message, or the message alone. @type {readonly Message[]} */
+  get album() {
+    const { album, message } = /** @type {Shown} */ (this.#shown);
+    const before = this.previousElementSibling;
+    // Only the row of the first one knows all of them.
+    return album?.length === 0 && before instanceof MessageRow ? before.album : album ?? [message];
+  }
+
+  /** Puts the focus on the whole message, with one sentence for screen readers. */
+  enter() {
+    const { message, context } = /** @type {Shown} */ (this.#shown);
+    const name = message.from === context.me ? "You" : context.nameOf(message.from);
+    const state = message.state === "received" ? "" : `, ${TICKS[message.state][1]}`;
+    const mark = isUnencrypted(message) ? ", not encrypted" : "";
+    const text = preview(message, context.nameOf, context.me);
+    this.ariaLabel = `${message.change ? "" : `${name}: `}${text}, ${exactTime(message.at)}${state}${mark}`;
+    this.focus({ preventScroll: true });
+  }
+
+  /** @param {Shown} next */
+  show(next) {
+    const now = this.#shown;
+    if (now && Object.keys(next).every((name) =>
+      isEqual(now[/** @type {keyof Shown} */ (name)], next[/** @type {keyof Shown} */ (name)]))) return;
+    this.#shown = next;
+    // Rendering replaces the buttons of the row, so the focus moves to the button with the same purpose.
+    const focused = this.contains(document.activeElement) ? document.activeElement : undefined;
+    this.#render(next);
+    if (focused && focused !== this) {
+      const same = [...this.querySelectorAll("button")].find((button) => button.dataset.for ===
+        /** @type {HTMLElement} */ (focused).dataset.for);
+      (same ?? this).focus({ preventScroll: true });
+    }
+  }
+
+  /** @param {Shown} shown */
+  #render({ message, context, album, quoted, first, last, timed, day, unread }) {
+    const isLine = message.change !== undefined || isUnreadable(message);
+    const own = message.from === context.me && !isLine;
+    const large = message.kind === "text" && !message.erased && !message.replyTo
+      && !isForwarded(message) && isFewEmoji(message.body);
+    // Screen readers skip the rows whose picture is in another one.
+    this.role = album?.length === 0 ? "none" : "listitem";
+    this.tabIndex = -1;
+    if (album?.length === 0) {
+      this.className = "inside";
+      this.replaceChildren();
+      return;
+    }
+    const all = album ?? [message];
+    const media = mediaOf(message);
+    this.className = [own && "own", first && "first", last && "last", large && "large", isLine && "change",
+      all.some(({ state }) => state === "refused") && "refused", media && `with-${formOf(media)}`].filter(Boolean).join(" ");
+    this.replaceChildren();
+    if (day) this.append(el("div", { class: "day" }, el("span", { text: dayName(message.at) })));
+    if (unread) {
+      this.append(el("div", { class: "unread-line" },
+        el("span", { text: `${unread} unread ${unread === 1 ? "message" : "messages"}` })));
+    }
+    if (isLine) {
+      const text = message.change ? changeText(message.change, context.nameOf, context.me)
+        : all.length > 1 ? `${all.length} messages are not readable on this device. They appear only if another device still has them.`
+        : `${UNREADABLE}. It appears only if another device still has it.`;
+      this.append(el("div", { class: "change-line" }, el("span", { title: exactTime(message.at) },
+        message.change ? null : icon("lock"), text)));
+      return;
+    }
+
+    const name = own ? "You" : context.nameOf(message.from);
+    const named = context.group && !own && first;
+    const bubble = el("div", { class: "bubble" });
+    if (named) {
+      const isUser = !message.from.startsWith("~");
+      bubble.append(el(isUser ? "button" : "span", {
+        type: isUser ? "button" : undefined,
+        class: `sender tint-${tintOf(message.from)}`,
+        text: name,
+        "data-for": "sender",
+        onclick: () => isUser && emit(this, "open-sheet", { name: "person", user: message.from }),
+      }, !isUser && labelled("archive", "imported")));
+    } else bubble.append(el("span", { class: "unseen", text: `${name}: ` }));
+    if (isForwarded(message) && !message.erased) {
+      bubble.append(el("div", { class: "forwarded" }, icon("share"), "Forwarded"));
+    }
+    if (message.replyTo && !message.erased) bubble.append(this.#quote(message.replyTo, quoted, context));
+    bubble.append(media ? this.#file(all, context, timed) : this.#content(message, context, timed));
+    const line = el("div", { class: "line" });
+    if (context.group && !own) {
+      const face = { title: name, id: message.from, size: 32, avatar: context.faceOf?.(message.from) };
+      line.append(last ? avatar(face) : el("span", { class: "no-avatar" }));
+    }
+    line.append(bubble);
+    this.append(line);
+    for (const each of all) {
+      if (each.reactions.length && !each.erased) this.append(this.#reactions(each, context));
+      if (each.state === "refused") this.append(this.#refusal(each, context));
+    }
+  }
+
+  /**
+   * @param {readonly Message[]} album
+   * @param {Context} context
+   * @param {boolean} timed
+   */
+  #file(album, context, timed) {
+    this.#media ??= /** @type {MediaBox} */ (document.createElement("media-box"));
+    this.#media.show(album, context);
+    const slowest = album.reduce((a, b) => ORDER.indexOf(b.state) < ORDER.indexOf(a.state) ? b : a);
+    const described = album.find((message) => mediaOf(message)?.text);
+    const text = described && mediaOf(described)?.text;
+    return el("div", { class: "text" }, this.#media,
+      text ? el("div", { class: "caption", dir: "auto" }, ...textNodes(text, described.mentions, context.nameOf)) : null,
+      metaNode(slowest, timed || !text, album.some(isUnencrypted)));
+  }
+
+  /**
+   * @param {Message} message
+   * @param {Context} context
+   * @param {boolean} timed
+   */
+  #content(message, { me, talk, nameOf }, timed) {
+    const meta = metaNode(message, timed);
+    if (message.erased) {
+      const text = message.from === me ? "You deleted this message" : "This message was deleted";
+      return el("div", { class: "text erased" }, icon("block"), text, meta);
+    }
+    if (message.poll) {
+      const vote = (/** @type {number[]} */ options) => void talk.vote(message, options).catch(toastError);
+      return el("div", { class: "text" }, pollNode(message.poll, me, nameOf, vote), meta);
+    }
+    const call = callOf(message);
+    if (call) return el("div", { class: "text" }, this.#call(call), meta);
+    if (message.kind === "payment-request") {
+      const card = document.createElement("payment-card");
+      card.dataset.body = message.body;
+      return el("div", { class: "text" }, card, meta);
+    }
+    if (message.kind !== "text") {
+      return el("div", { class: "text erased" }, icon("info"), "This kind of message cannot be shown here", meta);
+    }
+    return el("div", { class: "text", dir: "auto" }, ...textNodes(message.body, message.mentions, nameOf), meta);
+  }
+
+  /** Line about a call, with a button that calls again. @param {NonNullable<ReturnType<typeof callOf>>} call */
+  #call({ text, isVideo, isMissed }) {
+    return el("button", { type: "button", class: `call-line${isMissed ? " missed" : ""}`, "data-for": "call",
+      onclick: () => emit(this, "start-call", { conv: this.message.conv, video: isVideo }) },
+    icon(isVideo ? "video" : "phone"), el("span", {}, el("b", { text }), el("small", { text: isMissed ? "Call back" : "Call again" })));
+  }
+
+  /**
+   * @param {string} mid
+   * @param {Message | undefined} original
+   * @param {Context} context
+   */
+  #quote(mid, original, { talk, me, nameOf }) {
+    if (/** @type {{ story?: boolean } | undefined} */ (this.message.client)?.story === true) {
+      const quote = document.createElement("story-quote");
+      quote.dataset.mid = mid;
+      quote.dataset.name = this.message.from === me ? "Story" : "Your story";
+      return quote;
+    }
+    const name = el("b");
+    const text = el("span", { dir: "auto" });
+    const fill = (/** @type {Message | undefined} */ found) => {
+      const author = found && authorOf(found);
+      name.textContent = !author ? "Reply" : author === me ? "You" : nameOf(author);
+      text.replaceChildren(...found ? previewNodes(found, nameOf, me) : ["The original message is not available"]);
+      if (author) button.classList.add(`tint-${tintOf(author)}`);
+    };
+    const button = el("button", {
+      type: "button",
+      class: "quote",
+      "data-for": "quote",
+      onclick: () => emit(this, "open-message", { mid, from: this.message.key }),
+    }, name, text);
+    if (original) fill(original);
+    else talk.find(mid).then(fill, () => fill(undefined));
+    return button;
+  }
+
+  /**
+   * @param {Message} message
+   * @param {Context} context
+   */
+  #reactions(message, { me, nameOf, talk }) {
+    return el("div", { class: "reactions" }, ...message.reactions.map(({ emoji, users, unencrypted }) => {
+      const own = users.includes(me);
+      const names = users.map((user) => user === me ? "You" : nameOf(user)).join(", ") + (unencrypted ? " (not encrypted)" : "");
+      return el("button", {
+        type: "button",
+        class: "reaction",
+        title: names,
+        "aria-label": `${emoji} ${names}`,
+        "aria-pressed": own,
+        "data-for": emoji,
+        onclick: () => void talk.react(message, own ? "" : emoji).catch(toastError),
+      }, el("span", { text: emoji }), users.length > 1 ? ` ${users.length}` : null, unencrypted && icon("lock-open"));
+    }));
+  }
+
+  /**
+   * @param {Message} message
+   * @param {Context} context
+   */
+  #refusal(message, { talk }) {
+    const { refusal } = message;
+    const button = (/** @type {string} */ text, /** @type {() => void} */ run) =>
+      el("button", { type: "button", text, "data-for": text, onclick: run });
+    return el("div", { class: "refusal" }, el("span", { text: refusal ? reasonOf(refusal) : "Not sent." }),
+      button("Try again", () => talk.again(message)),
+      refusal?.isDowngrade && button("Send unencrypted", () => void sendUnencrypted(talk, message).catch(toastError)),
+      button("Delete", () => void talk.discard(message)));
+  }
+}
+customElements.define("message-row", MessageRow);
+
+/** Sends a refused message as clear text, if the user agrees. @param {Talk} talk @param {Message} message */
+async function sendUnencrypted(talk, message) {
+  const { ask } = await import("../ui/sheet.js");
+  const isAgreed = await ask({
+    title: "Send without encryption?",
+    text: "This conversation is encrypted, but this message cannot be. The server could read it. Your choice is for this message only.",
+    choices: [{ value: "send", label: "Send unencrypted", danger: true }],
+  });
+  if (isAgreed) talk.again(message, { unencrypted: true });
+}
+
+/** Lists of messages are made for each rendering. @param {unknown} a @param {unknown} b */
+function isEqual(a, b) {
+  return a === b || Array.isArray(a) && Array.isArray(b) && a.length === b.length && a.every((one, index) => one === b[index]);
+}
+
+/** Whether the text was first written in another conversation. @param {Message} message */
+function isForwarded({ client }) {
+  return /** @type {{ forwarded?: boolean } | undefined} */ (client)?.forwarded === true;
+}
+
+/**
+ * Time and check marks. They stand in the last bubble of a minute. For the others, the mouse and the menu show them.
+ *
+ * @param {Message} message
+ * @param {boolean} timed
+ * @param {boolean} [unencrypted] Whether the row has clear text, although its conversation is encrypted.
+ */
+function metaNode(message, timed, unencrypted = isUnencrypted(message)) {
+  const meta = el("span", { class: timed || unencrypted ? "meta" : "meta aside unseen" });
+  if (unencrypted) meta.append(labelled("lock-open", "Not encrypted"));
+  if (message.starred) meta.append(labelled("star", "Starred"));
+  if (message.expiresAt && !message.erased) meta.append(labelled("timer", "Disappears"));
+  if (message.edited && !message.erased) meta.append("edited ");
+  meta.append(el("time", { text: clockTime(message.at), title: exactTime(message.at) }));
+  if (message.state !== "received" && !message.erased) {
+    const [name, label] = TICKS[message.state];
+    const tick = labelled(name, label);
+    tick.classList.add(message.state);
+    meta.append(tick);
+  }
+  return meta;
+}
+
+/**
+ * An icon that screen readers read out.
+ *
+ * @param {string} name
+ * @param {string} label
+ */
+export function labelled(name, label) {
+  const svg = icon(name);
+  svg.removeAttribute("aria-hidden");
+  svg.setAttribute("role", "img");
+  svg.setAttribute("aria-label", label);
+  return svg;
+}
+
+/**
+ * Options of a poll with their votes.
+ *
+ * @param {NonNullable<Message["poll"]>} poll
+ * @param {string} me
+ * @param {(user: string) => string} nameOf
+ * @param {(options: number[]) => void} vote
+ */
+function pollNode({ question, options, many, unencrypted }, me, nameOf, vote) {
+  const voters = new Set(options.flatMap(({ users }) => users));
+  const mine = options.flatMap(({ users }, index) => users.includes(me) ? [index] : []);
+  const choose = (/** @type {number} */ index) => {
+    const others = many ? mine.filter((each) => each !== index) : [];
+    vote(mine.includes(index) ? others : [...others, index].sort((a, b) => a - b));
+  };
+  return el("div", { class: "poll", role: "group", "aria-label": question },
+    el("b", { text: question, dir: "auto" }),
+    el("small", { text: many ? "Choose one or more" : "Choose one" }),
+    ...options.map(({ text, users }, index) => {
+      const bar = el("i");
+      bar.style.width = `${voters.size ? users.length / voters.size * 100 : 0}%`;
+      const chosen = mine.includes(index);
+      return el("button", {
+        type: "button",
+        class: "option",
+        "aria-pressed": chosen,
+        title: users.map((user) => user === me ? "You" : nameOf(user)).join(", "),
+        "data-for": `option ${index}`,
+        onclick: () => choose(index),
+      }, el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
+      el("span", { text, dir: "auto" }), el("span", { class: "count", text: users.length || "" }), bar);
+    }),
+    el("small", { text: voters.size ? `${voters.size} ${voters.size === 1 ? "vote" : "votes"}` : "No votes yet" },
+      unencrypted && ", not all encrypted"));
+}

@@ -1,0 +1,373 @@
+// Texts of messages: links, mentions, marks such as *bold*, large emoji, files, previews, and the changes of a group as sentences.
+// Creates no elements, so that the service worker can use it.
+
+import { fileOf } from "../../client/media/file.js";
+
+/** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
+/** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {(user: string) => string} NameOf Display name of a user. */
+
+const LINK_OR_MENTION = /https?:\/\/[^\s<>"]+|(?<![\w@.])@[a-z0-9._-]{1,64}/giu;
+// `RGI_Emoji` covers flags, families and skin colours. The flag `v` exists since 2023.
+const FEW_EMOJI = new RegExp("^(?:\\p{RGI_Emoji}\\s*){1,3}$", "v");
+
+/**
+ * Divides a text into plain parts, links and mentions. Links are made only of text that begins with `http://` or
+ * `https://`, and mentions only of users in `mentions`.
+ *
+ * @param {string} body
+ * @param {readonly string[]} mentions
+ * @returns {{ text: string, link?: true, user?: string }[]}
+ */
+export function partsOf(body, mentions) {
+  const parts = [];
+  let end = 0;
+  for (const { 0: found, index } of body.matchAll(LINK_OR_MENTION)) {
+    const part = found.startsWith("@") ? mention(found, mentions) : link(found);
+    if (!part) continue;
+    parts.push({ text: body.slice(end, index) }, part);
+    end = index + part.text.length;
+  }
+  parts.push({ text: body.slice(end) });
+  return parts.filter(({ text }) => text);
+}
+
+/** @param {string} found */
+function link(found) {
+  // A full stop or a closing bracket after a link belongs to the sentence, unless the link has the opening bracket.
+  let text = found;
+  for (;;) {
+    const last = text.at(-1) ?? "";
+    const opening = { ")": "(", "]": "[", "}": "{" }[last];
+    const closes = opening && text.split(last).length > text.split(opening).length;
+    if (!closes && !/[.,;:!?'*_~`]/.test(last)) break;
+    text = text.slice(0, -1);
+  }
+  return URL.canParse(text) ? { text, link: /** @type {const} */ (true) } : undefined;
+}
+
+/**
+ * @param {string} found
+ * @param {readonly string[]} mentions
+ */
+function mention(found, mentions) {
+  const name = found.slice(1).toLowerCase();
+  // A full stop can be a part of the name, or the end of the sentence.
+  const user = [name, name.replace(/[._-]+$/, "")].find((each) => mentions.includes(each));
+  return user && { text: found.slice(0, user.length + 1), user };
+}
+
+/** Elements for the marks that people know from other messengers: *bold*, _italic_, ~struck~, `code` and ```blocks```. */
+export const ELEMENTS = /** @type {const} */ ({ "*": "strong", _: "em", "~": "s", "`": "code", "```": "code" });
+
+/** @typedef {keyof typeof ELEMENTS} Mark */
+/** @typedef {{ mark: Mark, start: number, end: number }} Marked Places of both marks. */
+
+// A mark begins a word: it follows white space, an opening character, a dash, an emoji or another mark.
+const OPENING = /```|(?<=^|[\s\p{Ps}\p{Pi}\p{Pd}"'¿¡*_~`\p{Extended_Pictographic}\u{FE0F}])([*_~`])(?!\s|\1)/gu;
+const CLOSED = /^[\p{L}\p{N}]/u;
+
+/**
+ * Finds the marked parts of a text, but none inside others. A mark begins and ends a word, and has its partner on the
+ * same line; a block can have many lines.
+ *
+ * @param {string} text
+ */
+function* markedParts(text) {
+  // Ends of the lines that have no partner for a mark. Without them, a text of many marks would take long.
+  /** @type {Partial<Record<Mark, number>>} */
+  const alone = {};
+  const opening = new RegExp(OPENING);
+  for (let found = opening.exec(text); found; found = opening.exec(text)) {
+    const mark = /** @type {Mark} */ (found[0]);
+    const start = found.index;
+    if (start < (alone[mark] ?? 0) || text[start - 1] === mark) continue;
+    const lineEnd = mark === "```" ? text.length : endOfLine(text, start);
+    const end = partner(text, mark, start + mark.length, lineEnd);
+    if (end < 0) {
+      alone[mark] = lineEnd;
+    } else {
+      yield { mark, start, end };
+      opening.lastIndex = end + mark.length;
+    }
+  }
+}
+
+/** @param {string} text @param {number} from */
+function endOfLine(text, from) {
+  const end = text.indexOf("\n", from);
+  return end < 0 ? text.length : end;
+}
+
+/**
+ * @param {string} text
+ * @param {Mark} mark
+ * @param {number} from
+ * @param {number} lineEnd
+ */
+function partner(text, mark, from, lineEnd) {
+  for (let at = text.indexOf(mark, from + 1); at >= 0 && at < lineEnd; at = text.indexOf(mark, at + 1)) {
+    const ends = /\S/.test(text.charAt(at - 1)) && !CLOSED.test(text.slice(at + 1, at + 3));
+    if (ends || mark === "```") return at;
+  }
+  return -1;
+}
+
+/**
+ * Divides a text at its marks.
+ *
+ * @template T
+ * @param {string} body
+ * @param {ReturnType<typeof partsOf>} parts
+ * @param {(from: number, to: number) => T[]} plain Converts a range without marks.
+ * @param {(mark: Mark, inner: T[]) => T[]} wrap Converts a range between two marks.
+ * @returns {T[]}
+ */
+export function atMarks(body, parts, plain, wrap) {
+  // Links and names can contain characters that look like marks.
+  const text = parts.map(({ text, link, user }) => link || user ? "x".repeat(text.length) : text).join("");
+  /** @type {typeof plain} */
+  const within = (from, to) => {
+    /** @type {T[]} */
+    const all = [];
+    let done = from;
+    for (const { mark, start, end } of markedParts(text.slice(from, to))) {
+      const inner = ELEMENTS[mark] === "code" ? plain : within;
+      all.push(...plain(done, from + start), ...wrap(mark, inner(from + start + mark.length, from + end)));
+      done = from + end + mark.length;
+    }
+    all.push(...plain(done, to));
+    return all;
+  };
+  return within(0, body.length);
+}
+
+/**
+ * The text without its marks, for previews.
+ *
+ * @param {string} body
+ * @param {readonly string[]} mentions
+ */
+export function withoutMarks(body, mentions) {
+  return atMarks(body, partsOf(body, mentions), (from, to) => [body.slice(from, to)], (_mark, inner) => inner).join("");
+}
+
+/**
+ * Whether a text consists of one to three emoji, which are shown large.
+ *
+ * @param {string} body
+ */
+export function isFewEmoji(body) {
+  return body.length < 60 && FEW_EMOJI.test(body.trim());
+}
+
+/** Forms of files, with the icon in the page, the emoji in notifications, and the name. */
+export const FORMS = /** @type {const} */ ({
+  photo: ["camera", "📷", "Photo"],
+  video: ["video", "🎥", "Video"],
+  voice: ["mic", "🎤", "Voice message"],
+  audio: ["music", "🎵", "Audio"],
+  file: ["file", "📄", "File"],
+});
+
+/** Media types that all browsers show. */
+const PHOTO = /^image\/(png|jpeg|webp|gif|avif|bmp)$/;
+
+/** @type {WeakMap<Message, MediaFile | undefined>} */
+const files = new WeakMap();
+
+/**
+ * Returns the file of a message, if it has one that was not deleted.
+ *
+ * @param {Message} message
+ */
+export function mediaOf(message) {
+  if (message.kind !== "media" || message.erased) return undefined;
+  if (!files.has(message)) files.set(message, fileOf(message));
+  return files.get(message);
+}
+
+/** @param {Pick<MediaFile, "type" | "wave">} file @returns {keyof typeof FORMS} */
+export function formOf({ type, wave }) {
+  if (PHOTO.test(type)) return "photo";
+  if (type.startsWith("video/")) return "video";
+  return !type.startsWith("audio/") ? "file" : wave ? "voice" : "audio";
+}
+
+/**
+ * The text that the author wrote: the message itself, or the caption of a file.
+ *
+ * @param {Message} message
+ */
+export function writtenText(message) {
+  return message.kind === "text" ? message.body : mediaOf(message)?.text ?? "";
+}
+
+/**
+ * The body of a message after a change of its text.
+ *
+ * @param {Message} message
+ * @param {string} text
+ */
+export function bodyWith(message, text) {
+  return mediaOf(message) ? JSON.stringify({ ...JSON.parse(message.body), text: text || undefined }) : text;
+}
+
+/**
+ * Length of a recording: `0:07`, `1:02:45`.
+ *
+ * @param {number} ms
+ */
+export function lengthOf(ms) {
+  const seconds = Math.round(ms / 1_000);
+  const parts = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60, seconds % 60];
+  return parts.slice(parts[0] ? 0 : 1).map((part, index) => index ? `${part}`.padStart(2, "0") : part).join(":");
+}
+
+/**
+ * Length of a time in words, for disappearing messages.
+ *
+ * @param {number} seconds
+ */
+export function duration(seconds) {
+  for (const [length, unit] of /** @type {const} */ ([[86_400, "day"], [3_600, "hour"], [60, "minute"]])) {
+    const count = Math.round(seconds / length);
+    if (seconds >= length) return `${count} ${unit}${count === 1 ? "" : "s"}`;
+  }
+  return `${seconds} seconds`;
+}
+
+/**
+ * Returns a call of which a message tells. Other programs may have written it.
+ *
+ * @param {Message} message
+ * @returns {{ text: string, isVideo: boolean, isMissed: boolean } | undefined}
+ */
+export function callOf({ kind, body, erased, state }) {
+  if (kind !== "call" || erased) return undefined;
+  /** @type {{ outcome?: unknown, video?: unknown, ms?: unknown }} */
+  let call = {};
+  try {
+    call = Object(JSON.parse(body));
+  } catch {
+    // It stays a voice call.
+  }
+  const { outcome, ms } = call;
+  const isVideo = call.video === true;
+  const name = isVideo ? "Video call" : "Voice call";
+  if (typeof ms === "number" && ms > 0) return { text: `${name}, ${lengthOf(ms)}`, isVideo, isMissed: false };
+  // The call of a group. Its members can have joined it.
+  if (outcome === "started") return { text: name, isVideo, isMissed: false };
+  if (outcome === "declined") return { text: `${name}, declined`, isVideo, isMissed: false };
+  if (state === "received") return { text: `Missed ${name.toLowerCase()}`, isVideo, isMissed: true };
+  return { text: `${name}, ${outcome === "busy" ? "busy" : outcome === "lost" ? "not connected" : "no answer"}`, isVideo, isMissed: false };
+}
+
+/**
+ * Whether a message is still encrypted, because it was sent to other devices. They are asked for it.
+ *
+ * @param {Pick<Message, "kind" | "erased">} message
+ */
+export function isUnreadable({ kind, erased }) {
+  return kind === "mls" && !erased;
+}
+
+/** Text in place of such a message. */
+export const UNREADABLE = "Not readable on this device";
+
+/**
+ * Emoji for a message with a file or about a call, for notifications. They show no icons.
+ *
+ * @param {Message} message
+ */
+export function mediaEmoji(message) {
+  if (message.kind === "call") return "📞 ";
+  const media = mediaOf(message);
+  return media ? `${FORMS[formOf(media)][1]} ` : "";
+}
+
+/**
+ * Author of a message: a user, or `~` and the name of a person who has written an imported message.
+ *
+ * @param {Pick<Message, "conv" | "from" | "client">} message
+ */
+export function authorOf({ conv, from, client }) {
+  const name = /** @type {{ import?: { from?: unknown } } | undefined} */ (client)?.import?.from;
+  return conv.startsWith("g:") && typeof name === "string" && name ? `~${name.slice(0, 100)}` : from;
+}
+
+/**
+ * One line that stands for a message in the list, in a quote and in the input.
+ *
+ * @param {Message} message
+ * @param {NameOf} nameOf
+ * @param {string} me
+ */
+export function preview(message, nameOf, me) {
+  if (message.change) return changeText(message.change, nameOf, me);
+  if (message.erased) return "Message deleted";
+  if (message.poll) return `Poll: ${message.poll.question}`;
+  const media = mediaOf(message);
+  if (media) {
+    const form = formOf(media);
+    const name = form === "file" || form === "audio" ? media.name : undefined;
+    const length = form === "voice" && media.ms ? `, ${lengthOf(media.ms)}` : "";
+    const text = media.text === undefined ? undefined : withoutMarks(media.text, message.mentions).replace(/\s+/g, " ");
+    return (text ?? name ?? FORMS[form][2] + length).slice(0, 200);
+  }
+  const call = callOf(message);
+  if (call) return call.text;
+  if (isUnreadable(message)) return UNREADABLE;
+  if (message.kind === "payment-request") return requestText(message.body);
+  if (message.kind !== "text") return `Message of the type ${message.kind}`;
+  let text = withoutMarks(message.body, message.mentions);
+  for (const user of message.mentions) text = text.replaceAll(`@${user}`, `@${nameOf(user)}`);
+  return text.replace(/\s+/g, " ").slice(0, 200);
+}
+
+/** Payment request with its amount. Other programs may have written it. @param {string} body */
+function requestText(body) {
+  try {
+    const { amount, currency } = JSON.parse(body);
+    return `Payment request: ${new Intl.NumberFormat(undefined, { style: "currency", currency }).format(Number(amount))}`;
+  } catch {
+    return "Payment request";
+  }
+}
+
+/**
+ * Tells the change of a group or of the timer in a sentence.
+ *
+ * @param {NonNullable<Message["change"]>} change
+ * @param {NameOf} nameOf
+ * @param {string} me
+ */
+export function changeText(change, nameOf, me) {
+  const by = change.by === me ? "You" : nameOf(change.by);
+  const list = new Intl.ListFormat("en", { type: "conjunction" });
+  const names = (/** @type {readonly string[]} */ users) =>
+    list.format(users.map((user) => user === me ? "you" : nameOf(user)));
+  switch (change.change) {
+    case "created": return `${by} created the group`;
+    case "added":
+      return change.users.length === 1 && change.users[0] === change.by
+        ? `${by} joined by the group link`
+        : `${by} added ${names(change.users)}`;
+    case "removed": return `${by} removed ${names(change.users)}`;
+    case "timer":
+      if (change.repeated) return `${by} shared this chat’s setting: ${change.ttl_s ? `messages disappear after ${duration(change.ttl_s)}` : "disappearing messages are off"}`;
+      return change.ttl_s ? `${by} set messages to disappear after ${duration(change.ttl_s)}` : `${by} turned off disappearing messages`;
+    case "left": return `${by} left the group`;
+    case "role": {
+      const who = change.user === me ? "you" : nameOf(change.user);
+      return change.role === "admin" ? `${by} made ${who} an admin` : `${by} ended the admin role of ${who}`;
+    }
+    case "updated":
+      if (change.title !== undefined) return `${by} named the group “${change.title}”`;
+      if (change.status !== undefined) return `${by} changed the description`;
+      if (change.icon !== undefined) return `${by} changed the picture`;
+      if (change.post === "admins") return `${by} allowed only admins to write`;
+      return change.post === "all" ? `${by} allowed everyone to write` : `${by} changed the group`;
+    default: return `${by} changed the group`;
+  }
+}

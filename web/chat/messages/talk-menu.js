@@ -1,0 +1,96 @@
+// Settings of one conversation: mute, pin, archive, and the time after which its messages disappear.
+
+import { disappearing } from "./disappearing.js";
+import { el, emit } from "../ui/element.js";
+import { openMenu } from "../ui/menu.js";
+import { duration } from "./message-text.js";
+import { ask } from "../ui/sheet.js";
+import { toast, toastError } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/rookery.js").Conversation} Conversation */
+/** @typedef {import("../../client/rookery.js").Talk} Talk */
+/** @typedef {import("../ui/menu.js").Entry} Entry */
+
+const HOUR = 3_600_000;
+/** End of a muting without an end: the year 2100. */
+const ALWAYS = 4_102_444_800_000;
+/** Times after which messages can disappear, in seconds. */
+const DISAPPEAR = [0, 300, 3_600, 86_400, 604_800, 2_592_000];
+
+/**
+ * Opens the menu of a conversation.
+ *
+ * @param {Chat} chat
+ * @param {Conversation["conv"]} conv
+ * @param {Element | { x: number, y: number }} at Place of the menu.
+ * @param {readonly Entry[]} [before] Further actions at the top.
+ */
+export function openTalkMenu(chat, conv, at, before = []) {
+  const talk = chat.talk(conv);
+  const conversation = chat.conversations.value.find((each) => each.conv === conv);
+  const { pinned = false, archived = false, unread = 0 } = conversation ?? {};
+  const set = (/** @type {Parameters<typeof talk.set>[0]} */ state, /** @type {string} */ done) =>
+    void talk.set(state).then(() => toast(done), toastError);
+  const muted = isMuted(chat, conv);
+  openMenu(at, [
+    ...before,
+    before.length > 0 && "-",
+    unread > 0 && { label: "Mark as read", icon: "ticks", run: () => talk.read() },
+    { label: pinned ? "Unpin" : "Pin", icon: "pin", run: () => set({ pinned: !pinned }, pinned ? "Unpinned" : "Pinned") },
+    { label: muted ? "Unmute" : "Mute …", icon: muted ? "bell" : "bell-off", run: () => changeMuting(chat, conv, at) },
+    { label: archived ? "Move out of the archive" : "Archive", icon: "archive",
+      run: () => void talk.set({ archived: !archived }).then(() => toast(archived ? "Moved out of the archive" : "Archived",
+        { label: "Undo", run: () => void talk.set({ archived }).catch(toastError) }), toastError) },
+    { label: "Export chat", icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
+  ]);
+}
+
+/**
+ * Mutes a conversation for a time that the user chooses in a menu, or ends its muting.
+ *
+ * @param {Chat} chat
+ * @param {Conversation["conv"]} conv
+ * @param {Element | { x: number, y: number }} at Place of the menu.
+ */
+export function changeMuting(chat, conv, at) {
+  const set = (/** @type {number} */ mutedUntil, /** @type {string} */ done) =>
+    void chat.talk(conv).set({ mutedUntil }).then(() => toast(done), toastError);
+  if (isMuted(chat, conv)) return set(0, "Unmuted");
+  openMenu(at, [
+    { label: "For 8 hours", run: () => set(Date.now() + 8 * HOUR, "Muted for 8 hours") },
+    { label: "For a week", run: () => set(Date.now() + 168 * HOUR, "Muted for a week") },
+    { label: "Always", run: () => set(ALWAYS, "Muted") },
+  ]);
+}
+
+/**
+ * @param {Chat} chat
+ * @param {Conversation["conv"]} conv
+ */
+export function isMuted(chat, conv) {
+  return (chat.conversations.value.find((each) => each.conv === conv)?.mutedUntil ?? 0) > Date.now();
+}
+
+/**
+ * Asks for the time after which the messages of a conversation disappear.
+ *
+ * @param {Talk} talk
+ */
+export async function askDisappearing(talk) {
+  const now = disappearing(talk);
+  const choices = DISAPPEAR.includes(now) ? DISAPPEAR : [...DISAPPEAR, now].sort((a, b) => a - b);
+  const list = el("div", { class: "choices", role: "radiogroup", "aria-label": "Time" }, ...choices.map((seconds) =>
+    el("label", { class: "item" },
+      el("span", { class: "item-text", text: seconds ? `After ${duration(seconds)}` : "Never" }),
+      el("input", { type: "radio", name: "seconds", value: String(seconds), checked: seconds === now }))));
+  const answer = await ask({
+    title: "Disappearing messages",
+    text: "Messages that are sent from now on disappear for everyone after this time. Earlier messages stay.",
+    content: list,
+    choices: [{ value: "set", label: "Set" }],
+  });
+  if (!answer) return;
+  const seconds = Number(list.querySelector("input:checked")?.getAttribute("value"));
+  if (seconds !== (talk.timer.value ?? (now ? undefined : 0))) talk.setTimer(seconds).catch(toastError);
+}

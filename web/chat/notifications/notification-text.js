@@ -1,0 +1,26 @@
+// Text of a notification about a message. Tabs and the service worker show the same one.
+
+import { isUnencrypted } from "../../client/kinds.js";
+import { isUnreadable, mediaEmoji, preview } from "../messages/message-text.js";
+
+/** @import { Message } from "../../client/rookery.js" */
+/** @import { NameOf } from "../messages/message-text.js" */
+
+/** Key of the setting that hides the text, in the table `self` of the account. Service workers cannot read `localStorage`. */
+export const TEXT_HIDDEN = "notification-text-hidden";
+
+/** Text of a notification that tells nothing of the content. @param {number} unread */
+export const countText = (unread) => (unread > 1 ? `${unread} new messages` : "New message");
+
+/**
+ * Returns the text, in a group with the name of its author. Undefined if the message has none to show.
+ *
+ * @param {Message} message @param {NameOf} nameOf @param {string} me
+ */
+export function notificationText(message, nameOf, me) {
+  if (message.erased || isUnreadable(message)) return undefined;
+  // A notification can stay longer than its message.
+  const content = message.expiresAt ? "Disappearing message" : mediaEmoji(message) + preview(message, nameOf, me);
+  const text = isUnencrypted(message) ? `(not encrypted) ${content}` : content;
+  return message.conv.startsWith("g:") && !message.change ? `${nameOf(message.from)}: ${text}` : text;
+}

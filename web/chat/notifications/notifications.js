@@ -1,0 +1,194 @@
+// Sound and notification for a message that the user does not see, and the number of unread messages in the title.
+
+import { emit } from "../ui/element.js";
+import { callOf } from "../messages/message-text.js";
+import { countText, notificationText, TEXT_HIDDEN } from "./notification-text.js";
+import { toast } from "../ui/toast.js";
+
+/** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/chat.js").Client} Client */
+/** @typedef {import("../../client/rookery.js").Message} Message */
+
+/** Settings of this browser, `off` or missing. */
+const SOUND = "sound";
+const ASKED = "notifications-offered";
+/** Device and server key of the browser's push subscription. */
+const SUBSCRIBED = "push-subscription";
+
+export function soundIsOn() {
+  return localStorage.getItem(SOUND) !== "off";
+}
+
+/** @param {boolean} on */
+export function setSound(on) {
+  if (on) localStorage.removeItem(SOUND);
+  else localStorage.setItem(SOUND, "off");
+}
+
+/** Whether notifications of this account show the text of messages in this browser. @param {Chat} chat */
+export function textIsShown(chat) {
+  return !(/** @type {Client} */ (chat).tables.self.get(TEXT_HIDDEN));
+}
+
+/** @param {Chat} chat @param {boolean} on */
+export function setTextShown(chat, on) {
+  return /** @type {Client} */ (chat).data.commit([{ table: "self", key: TEXT_HIDDEN, row: on ? undefined : true }]);
+}
+
+/** @param {Chat} chat */
+export function notify(chat) {
+  const isFocused = focusOf(chat);
+  chat.on("message", async (message, talk) => {
+    if (message.kind === "call" && !callOf(message)?.isMissed) {
+      // The user knows of a call in which they took part. Earlier messages stay unread. In a group, the call itself does this.
+      const isOnly = chat.conversations.value.find(({ conv }) => conv === talk.conv)?.unread === 1;
+      if (isOnly && talk.conv.startsWith("u:")) talk.read();
+      return;
+    }
+    if (soundIsOn()) void ring();
+    if (!await isFocused()) await show(chat, message);
+  });
+  chat.unread.subscribe(showUnread);
+  let before = "";
+  chat.conversations.subscribe((conversations) => {
+    const read = conversations.filter(({ unread }) => !unread).map(({ conv }) => `${conv}`);
+    const all = [...read].sort().join();
+    if (all !== before) void close(({ tag }) => read.includes(tag));
+    before = all;
+  });
+  /** @type {Client} */ (chat).on("erased", (mid) => void close(({ data }) => data?.mid === mid));
+  navigator.serviceWorker?.addEventListener("message", ({ data }) => {
+    if (data?.open) emit(document.body, "open-talk", { conv: data.open });
+  });
+  document.addEventListener("visibilitychange", offer);
+  const subscribed = () => void subscribe(chat).catch((error) => console.warn("no push subscription:", error));
+  chat.link.subscribe(({ state }) => {
+    if (state === "live") subscribed();
+    if (state === "signed-out") void close(() => true);
+  });
+  navigator.permissions?.query({ name: "notifications" }).then((permission) => {
+    permission.addEventListener("change", subscribed);
+  }, () => {});
+}
+
+/**
+ * Subscribes this browser to notifications while no tab is open. The service worker shows them.
+ *
+ * @param {Chat} chat
+ */
+async function subscribe(chat) {
+  const device = chat.me.value?.device;
+  if (!device || !("Notification" in window) || Notification.permission !== "granted") return;
+  const { pushManager } = await navigator.serviceWorker?.getRegistration() ?? {};
+  const { key } = pushManager ? await chat.ask("device.push", {}) : {};
+  if (!pushManager || !key) return;
+  // A subscription belongs to one account: the browser can have another one now.
+  const owner = `${device} ${key}`;
+  if (localStorage.getItem(SUBSCRIBED) !== owner) await (await pushManager.getSubscription())?.unsubscribe();
+  const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });
+  localStorage.setItem(SUBSCRIBED, owner);
+  await chat.ask("device.push", { subscription: JSON.stringify(subscription) });
+}
+
+/**
+ * Returns a function that tells whether the user has one of their tabs in front. The tab that hears of a message can be
+ * another one.
+ *
+ * @param {Chat} chat
+ */
+function focusOf(chat) {
+  const tabs = new BroadcastChannel("focus");
+  const isHere = (/** @type {string | undefined} */ user) => document.hasFocus() && chat.me.value?.user === user;
+  let hear = () => {};
+  tabs.addEventListener("message", ({ data: { ask, here } }) => {
+    if (here) hear();
+    else if (isHere(ask)) tabs.postMessage({ here: true });
+  });
+  return () => new Promise((/** @type {(isFocused: boolean) => void} */ resolve) => {
+    const user = chat.me.value?.user;
+    if (isHere(user)) return resolve(true);
+    hear = () => resolve(true);
+    tabs.postMessage({ ask: user });
+    setTimeout(resolve, 100, false);
+  });
+}
+
+/** Number in the title, on the icon of the tab, and on the icon of the installed app. @param {number} unread */
+function showUnread(unread) {
+  document.title = unread ? `(${unread}) Rookery` : "Rookery";
+  document.querySelector('link[rel="icon"]')?.setAttribute("href", unread ? "icon-unread.svg" : "icon.svg");
+  const badge = /** @type {{ setAppBadge?: (count: number) => Promise<void> }} */ (navigator).setAppBadge;
+  badge?.call(navigator, unread).catch(() => {});
+}
+
+/**
+ * @param {Chat} chat
+ * @param {Message} message
+ */
+async function show(chat, message) {
+  if (!("Notification" in window) || Notification.permission !== "granted") return;
+  const { conv, from, mid } = message;
+  const conversation = chat.conversations.value.find((each) => each.conv === conv);
+  const nameOf = (/** @type {string} */ user) => chat.person(user).value.name || user;
+  // The author may have deleted the message since its arrival.
+  if (mid && (await /** @type {Client} */ (chat).talk(conv).storedRow(mid))?.erased) return;
+  const text = textIsShown(chat) ? notificationText(message, nameOf, chat.me.value?.user ?? "") : undefined;
+  const title = conversation?.title ?? nameOf(from);
+  const options = {
+    body: text ?? countText(conversation?.unread ?? 1),
+    // A notification replaces the earlier one of its conversation. The sound is our own.
+    tag: conv, silent: true, data: { conv, mid }, icon: "icon-192.png", badge: "badge.png",
+  };
+  const registration = await navigator.serviceWorker?.getRegistration();
+  if (registration?.active) return registration.showNotification(title, options);
+  const notification = new Notification(title, options);
+  notification.addEventListener("click", () => {
+    window.focus();
+    notification.close();
+    emit(document.body, "open-talk", { conv });
+  });
+}
+
+/**
+ * Removes notifications, for example those of conversations that were read here or on another device.
+ *
+ * @param {(notification: Notification) => boolean} isOutdated
+ */
+async function close(isOutdated) {
+  const registration = await navigator.serviceWorker?.getRegistration();
+  const shown = await registration?.getNotifications() ?? [];
+  for (const notification of shown) if (isOutdated(notification)) notification.close();
+}
+
+/** Two short soft notes. Browsers allow sounds once the user has clicked or typed on the page. */
+export async function ring() {
+  if (!navigator.userActivation?.hasBeenActive) return;
+  const audio = new AudioContext();
+  try {
+    await audio.resume();
+    for (const [index, pitch] of [784, 1175].entries()) {
+      const at = audio.currentTime + .02 + index * .11;
+      const volume = new GainNode(audio, { gain: 0 });
+      volume.gain.setValueAtTime(0, at);
+      volume.gain.linearRampToValueAtTime(.16, at + .008);
+      volume.gain.exponentialRampToValueAtTime(.0005, at + .42);
+      const tone = new OscillatorNode(audio, { frequency: pitch });
+      tone.connect(volume).connect(audio.destination);
+      tone.start(at);
+      tone.stop(at + .45);
+    }
+    await new Promise((resolve) => setTimeout(resolve, 800));
+  } finally {
+    // Without a sound device, the browser may have closed it.
+    await audio.close().catch(() => {});
+  }
+}
+
+/** Offers notifications once, when the user comes back to this tab. */
+function offer() {
+  if (document.hidden || !("Notification" in window) || Notification.permission !== "default") return;
+  if (localStorage.getItem(ASKED) || document.querySelector("sign-in")) return;
+  localStorage.setItem(ASKED, "yes");
+  toast("Show a notification for new messages?", { label: "Turn on",
+    run: () => void Notification.requestPermission() });
+}

@@ -1,0 +1,122 @@
+// Push notification: the service worker's notification for a message or a call that arrived while no tab was open. The push
+// service knows no text and no names: they come from the node, or else from this device.
+
+import { Nodes } from "../../client/http.js";
+import { isSilent, project } from "../../client/kinds.js";
+import { Preview } from "../../e2ee/preview.js";
+import { readSnapshot } from "../../e2ee/snapshot.js";
+import { isUnreadable } from "../messages/message-text.js";
+import { countText, notificationText, TEXT_HIDDEN } from "./notification-text.js";
+
+/** @import { Conv, Message } from "../../client/rookery.js" */
+/** @import { SessionRow } from "../../client/data.js" */
+/** @import { Row } from "../../client/kinds.js" */
+
+/** Time for the conversation from the node, and then for the text, in milliseconds. */
+const LOAD_WITHIN = 5_000;
+const TEXT_WITHIN = 15_000;
+/** Sizes of the pages in which the newest message and its invitation are looked for. */
+const PAGES = [20, 200, 200, 200, 200, 200];
+/** Number of the author's silent messages about a message that are read. One of them can be an edit. */
+const NOTES = 10;
+
+/**
+ * @param {ServiceWorkerRegistration} registration
+ * @param {{ user: string, conv: Conv, unread: number, kind?: string }} news
+ */
+export async function showPush(registration, { user, conv, unread, kind }) {
+  const isCall = kind === "signal";
+  const name = conv.slice(2);
+  const [session, position, isHidden, talk, person] = await optional(readRows(user, [
+    ["self", "session"], ["self", "position"], ["self", TEXT_HIDDEN], ["talks", conv], ["people", conv[0] === "g" ? conv : name],
+  ]), LOAD_WITHIN) ?? [];
+  // The caller does not wait long, so a call needs no request.
+  const isLoaded = session && !isCall;
+  const present = isLoaded ? await optional(conversationOf(session, conv), LOAD_WITHIN) : undefined;
+  const { muted_until: mutedUntil = 0, archived = false } = talk?.state ?? {};
+  const isQuiet = !isCall && (archived || mutedUntil > Date.now() || present?.unread === 0);
+  const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
+  const content = isLoaded && !isQuiet && !isHidden ? await optional(contentOf(session, conv, known), TEXT_WITHIN) : undefined;
+  // After a missed call, its message replaces the notification.
+  await registration.showNotification(present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name, {
+    body: isCall ? "Incoming call" : content?.text ?? countText(unread),
+    requireInteraction: isCall, tag: conv, data: { conv, mid: content?.mid }, icon: "icon-192.png", badge: "badge.png", silent: isQuiet,
+  });
+  // Browsers end a subscription that shows nothing.
+  if (isQuiet) for (const shown of await registration.getNotifications({ tag: conv })) shown.close();
+}
+
+/**
+ * Returns undefined after an error or a timeout. The notification appears in any case.
+ *
+ * @template T @param {Promise<T>} work @param {number} ms @returns {Promise<T | undefined>}
+ */
+async function optional(work, ms) {
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let timer;
+  try {
+    return await Promise.race([work, new Promise((_, reject) => { timer = setTimeout(reject, ms, new Error("timeout")); })]);
+  } catch (error) {
+    console.warn("cannot load a part of a notification:", error);
+    return undefined;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Name of the library's database. @param {string} user */
+const databaseOf = (user) => `rookery ${location.host} ${user}`;
+
+/** Reads rows of the library's database. @param {string} user @param {[table: string, key: string][]} keys @returns {Promise<any[]>} */
+async function readRows(user, keys) {
+  const copy = await readSnapshot(databaseOf(user), keys);
+  return Promise.all(keys.map(async ([table, key]) => /** @type {any[]} */ (await copy.read(table, { from: key, to: key }))[0]?.[1]));
+}
+
+/** Gets a conversation. It is one of the newest. @param {SessionRow} session @param {Conv} conv */
+async function conversationOf({ token }, conv) {
+  const { conversations } = await new Nodes(location.origin).call("GET /v1/conversations", { limit: 20 }, token);
+  return conversations.find((each) => each.conv === conv);
+}
+
+/** Returns the text and the id of the newest unread message. @param {Parameters<typeof newestUnread>} given */
+async function contentOf(...given) {
+  const [{ user }] = given;
+  const message = await newestUnread(...given);
+  if (!message) return undefined;
+  const users = [message.from, ...message.mentions];
+  const people = await readRows(user, users.map((each) => ["people", each]));
+  return { mid: message.mid, text: notificationText(message, (each) => people[users.indexOf(each)]?.name || each, user) };
+}
+
+/**
+ * Returns the newest unread message of a conversation, decrypted if possible.
+ *
+ * @param {SessionRow} session @param {Conv} conv
+ * @param {{ n: number, readUpTo: number }} known `n`: position in the log up to which a tab has opened all messages.
+ * @returns {Promise<Message | undefined>}
+ */
+async function newestUnread(session, conv, { n, readUpTo }) {
+  const { user, token } = session;
+  const nodes = new Nodes(location.origin);
+  const preview = new Preview(session, nodes, (prefixes) => readSnapshot(`${databaseOf(user)} seal`, prefixes));
+  const context = { me: user, delivered: 0, read: 0, starred: [] };
+  const isUnread = (/** @type {Row} */ row) => row.from !== user && row.seq > readUpTo && !isSilent(row) && !project(row, [], context).erased;
+  /** @type {Row[]} */
+  const rows = [];
+  /** @type {number | undefined} */
+  let before;
+  for (const limit of PAGES) {
+    const page = await nodes.call("GET /v1/conversations/{conv}/messages", { conv, limit, before }, token);
+    rows.unshift(.../** @type {Row[]} */ (page.messages));
+    const newest = rows.findLast(isUnread);
+    if (newest) {
+      const notes = rows.filter((row) => isSilent(row) && row.reply_to === newest.mid && row.from === newest.from);
+      const [row, ...opened] = await preview.open(conv, [newest, ...notes.slice(-NOTES)], rows);
+      if (!isUnreadable({ kind: row.kind ?? "", erased: false })) return project(row, opened, context);
+    }
+    before = page.next;
+    if (!page.more || (before ?? 0) <= n) break;
+  }
+  return undefined;
+}

@@ -1,0 +1,56 @@
+// Card of a payment request. It opens the payer's own app, or shows a QR code for it. The chat itself moves no money.
+
+import { el, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { textNodes } from "../messages/message-nodes.js";
+import { amountText, ibanText, paymentOf } from "./rules.js";
+import { copy } from "../ui/toast.js";
+
+/** Size of the QR code, in modules of the border and in pixels of a module. */
+const BORDER = 4;
+const MODULE = 6;
+
+/** Shows the request in the attribute `data-body`. */
+export class PaymentCard extends LiveElement {
+  connectedCallback() {
+    const { body = "" } = this.dataset;
+    const payment = paymentOf(body);
+    if (!payment) {
+      // Another program has written something else. Readers can still make sense of it.
+      this.className = "plain";
+      this.dir = "auto";
+      this.replaceChildren(...textNodes(body, [], (user) => user));
+      return;
+    }
+    const { note, link, transfer } = payment;
+    this.replaceChildren(el("small", {}, icon("money"), "Payment request"), el("b", { class: "amount", text: amountText(payment) }),
+      note ? el("p", { dir: "auto", text: note }) : "");
+    if (transfer) {
+      const { name, iban } = transfer;
+      const picture = el("img", { class: "qr", alt: `QR code for your banking app: ${amountText(payment)} to ${name}`, width: 184, height: 184 });
+      void import("../ui/qr-code.js").then(({ qrCode }) => { picture.src = drawn(qrCode(/** @type {string} */ (JSON.parse(body).epc))); })
+        .catch(() => picture.remove());
+      this.append(picture, el("p", { class: "hint-line", text: "Scan it with your banking app, or copy the account number." }),
+        el("button", { type: "button", class: "account", "data-for": "iban", title: "Copy the account number",
+          onclick: () => void copy(iban, "Account number copied") }, el("span", {}, el("b", { text: name, dir: "auto" }), el("span", { text: ibanText(iban) })), icon("copy")));
+    }
+    if (link) {
+      this.append(el("a", { class: "button primary", href: link.href, target: "_blank", rel: "noopener noreferrer", text: "Open payment page" }),
+        el("small", { class: "host" }, icon("link"), link.host));
+    }
+  }
+}
+customElements.define("payment-card", PaymentCard);
+
+/** Returns a picture that phones can save and give to a banking app. @param {readonly (readonly boolean[])[]} code */
+function drawn(code) {
+  const canvas = el("canvas", { width: (code.length + 2 * BORDER) * MODULE, height: (code.length + 2 * BORDER) * MODULE });
+  const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
+  context.fillStyle = "#fff";
+  context.fillRect(0, 0, canvas.width, canvas.height);
+  context.fillStyle = "#000";
+  code.forEach((row, y) => row.forEach((isDark, x) => {
+    if (isDark) context.fillRect((x + BORDER) * MODULE, (y + BORDER) * MODULE, MODULE, MODULE);
+  }));
+  return canvas.toDataURL();
+}

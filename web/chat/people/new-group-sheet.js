@@ -1,0 +1,44 @@
+// Sheet that creates a group: its title and its members.
+
+import { el, emit } from "../ui/element.js";
+import { PeoplePicker } from "./people-picker.js";
+import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
+import { toastError } from "../ui/toast.js";
+
+export class NewGroupSheet extends HTMLElement {
+  /** @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
+
+  connectedCallback() {
+    const { chat } = this;
+    const title = el("input", {
+      name: "title", required: true, maxLength: 80, autocomplete: "off", placeholder: "Family, Friday football …",
+      autofocus: true,
+    });
+    const create = el("button", { class: "button primary wide", text: "Create group" });
+    const picker = Object.assign(new PeoplePicker(), { chat, many: true });
+    picker.addEventListener("choose", () => {
+      const { size } = picker.chosen;
+      create.textContent = `Create group${size ? ` with ${size} ${size === 1 ? "person" : "people"}` : ""}`;
+    });
+    this.replaceChildren(sheetBar("New group"), el("form",
+      { class: "sheet-form", onsubmit: async (/** @type {Event} */ event) => {
+      event.preventDefault();
+      if (!isFilled(title)) return;
+      create.disabled = true;
+      try {
+        const { conv } = await chat.createGroup(title.value, [...picker.chosen.keys()]);
+        closeSheet(this);
+        emit(document.body, "open-talk", { conv });
+      } catch (error) {
+        toastError(error);
+      } finally {
+        create.disabled = false;
+      }
+    } },
+    el("div", { class: "sheet-body" }, el("div", { class: "inset" },
+      el("label", { class: "field" }, el("span", { text: "Group name" }), title)), picker),
+    el("footer", { class: "sheet-foot" }, create)));
+  }
+}
+customElements.define("new-group-sheet", NewGroupSheet);

@@ -1,0 +1,114 @@
+// Sheet about a person: profile, presence, common groups, muting and blocking.
+
+import { avatar } from "../ui/avatar.js";
+import { presence } from "../ui/dates.js";
+import { el, emit, LiveElement } from "../ui/element.js";
+import { EncryptionCard } from "../encryption/encryption-card.js";
+import { GalleryCard } from "../media/gallery.js";
+import { icon } from "../ui/icon.js";
+import { largeButton, muteButton, profileHead } from "./profile-head.js";
+import { ask, closeSheet, sheetBar } from "../ui/sheet.js";
+import { refill } from "../ui/sheet-page.js";
+import { toast, toastError } from "../ui/toast.js";
+
+/** @typedef {`g:${string}`} GroupConv */
+
+export class PersonSheet extends LiveElement {
+  /** @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
+  /** @type {{ user: string, page?: "encryption" }} */
+  detail = { user: "" };
+  #body = el("div", { class: "sheet-body" });
+  #gallery = new GalleryCard();
+  #encryption = new EncryptionCard();
+
+  connectedCallback() {
+    const { chat, detail: { user } } = this;
+    const me = chat.me.value?.user ?? "";
+    const nameOf = (/** @type {string} */ each) => chat.person(each).value.name || each;
+    this.#gallery.context = { chat, talk: chat.talk(`u:${user}`), me, group: false, nameOf };
+    this.#gallery.back = () => this.#home();
+    Object.assign(this.#encryption, { conv: `u:${user}`, contact: user === me ? undefined : nameOf(user), back: () => this.#home() });
+    this.#home();
+    const show = () => this.#show();
+    this.watch(chat.person(user), show);
+    this.watch(chat.blocked, show);
+    this.watch(chat.conversations, show);
+    for (const conv of this.#groups()) this.watch(chat.talk(conv).group, show);
+    if (this.detail.page === "encryption" && this.#encryption.isConnected) this.#encryption.open();
+  }
+
+  #home() {
+    this.replaceChildren(sheetBar("Info"), this.#body);
+  }
+
+  #groups() {
+    return this.chat.conversations.value.map(({ conv }) => conv)
+      .filter((conv) => conv.startsWith("g:")).map((conv) => /** @type {GroupConv} */ (conv));
+  }
+
+  #show() {
+    const { chat, detail: { user } } = this;
+    const person = chat.person(user).value;
+    const title = person.name || user;
+    const me = user === chat.me.value?.user;
+    const blocked = chat.blocked.value.has(user);
+    const common = me ? [] : this.#groups().map((conv) => ({ conv, group: chat.talk(conv).group.value }))
+      .filter(({ group }) => group.members.some((member) => member.user === user));
+    refill(this.#body,
+      profileHead({ title, id: user, avatar: person.avatar,
+        lines: [`@${user}`, me ? "This is you" : presence(person)] },
+        largeButton("message", "Message", () => this.#open(`u:${user}`)),
+        !me && chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && muteButton(chat, `u:${user}`),
+        largeButton("search", "Search", () => {
+          closeSheet(this);
+          emit(document.body, "open-sheet", { name: "search", conv: `u:${user}` });
+        })),
+      person.about ? el("section", { class: "card" }, el("h4", { text: "About" }),
+        el("p", { text: person.about, dir: "auto" })) : null,
+      chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && this.#gallery,
+      this.#encryption,
+      common.length ? el("section", { class: "card" },
+        el("h4", { text: common.length === 1 ? "1 group in common" : `${common.length} groups in common` }),
+        el("ul", { class: "list" }, ...common.map(({ conv, group }) => el("li", {}, el("button", {
+          type: "button", class: "item", "data-for": conv, onclick: () => this.#open(conv),
+        }, avatar({ title: group.title, id: conv.slice(2), avatar: group.icon, size: 40, group: true }),
+        el("span", { class: "item-text" }, el("b", { text: group.title }),
+          el("small", { text: names(group.members) }))))))) : null,
+      me ? null : el("section", { class: "card" }, el("button", {
+        type: "button", class: `item ${blocked ? "accent" : "danger"}`, "data-for": "block",
+        onclick: () => this.#block(title, !blocked),
+      }, icon("block"), el("span", { class: "item-text" },
+        el("b", { text: `${blocked ? "Unblock" : "Block"} ${title}` })))));
+  }
+
+  /** @param {import("../../client/rookery.js").Conv} conv */
+  #open(conv) {
+    closeSheet(this);
+    emit(document.body, "open-talk", { conv });
+  }
+
+  /**
+   * @param {string} title
+   * @param {boolean} on
+   */
+  async #block(title, on) {
+    if (on && !await ask({
+      title: `Block ${title}?`,
+      text: "Blocked people cannot send you messages or see when you are online. They are not told.",
+      choices: [{ value: "block", label: "Block", danger: true }],
+    })) return;
+    try {
+      await this.chat.block(this.detail.user, on);
+      toast(`${title} is ${on ? "blocked" : "no longer blocked"}.`);
+    } catch (error) {
+      toastError(error);
+    }
+  }
+}
+customElements.define("person-sheet", PersonSheet);
+
+/** @param {import("../../client/rookery.js").Group["members"]} members */
+function names(members) {
+  return members.map(({ user, name }) => (name || user).split(" ")[0]).join(", ");
+}

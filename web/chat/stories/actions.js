@@ -1,0 +1,127 @@
+// Actions on stories: send, answer, delete, mute, and report as seen.
+
+import { sendOnce } from "../../client/archive.js";
+import { newCid } from "../../client/kinds.js";
+import { clusterTime, stories, STORY_S } from "./inbox.js";
+import { audienceOf, cidsOf, ownOf, peopleOf, receivers } from "./rules.js";
+
+/** @import { Chat, Conv, Message, PreparedFile } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+/** @import { Story } from "./inbox.js" */
+/** @import { Audience, OwnStory, Person } from "./rules.js" */
+
+/** Messages in which the user's own ones are looked for. */
+const RECENT = 100;
+
+/** @param {Chat} chat */
+const inner = (chat) => /** @type {Client} */ (chat);
+
+/** Settings of a conversation that only this chat uses. @param {Chat} chat @param {Conv} conv @returns {Record<string, unknown>} */
+const settingsOf = (chat, conv) => inner(chat).talk(conv).state;
+
+/** Changes them on all devices of the user. @param {Chat} chat @param {Conv} conv @param {object} changes */
+const changeSettings = (chat, conv, changes) => chat.talk(conv).set(changes);
+
+// People
+
+/** People with stories, without blocked ones and those who have no conversation with the user. @param {Chat} chat @returns {Person[]} */
+export function people(chat) {
+  const known = new Set(chat.conversations.value.map(({ conv }) => conv));
+  const isKnown = (/** @type {Story} */ { conv, from }) => known.has(conv) && !chat.blocked.value.has(from);
+  return peopleOf([...stories.value.values()].filter(isKnown), {
+    me: inner(chat).user, now: clusterTime(chat), isMuted: (user) => settingsOf(chat, `u:${user}`).stories_muted === true,
+  });
+}
+
+/** @param {Chat} chat @param {string} user @param {boolean} on */
+export const mute = (chat, user, on) => changeSettings(chat, `u:${user}`, { stories_muted: on });
+
+/**
+ * Users to whom the user has written. Somebody who only writes to the user gets no stories.
+ *
+ * @param {Chat} chat
+ */
+export async function contacts(chat) {
+  const me = inner(chat).user;
+  const others = chat.conversations.value.filter(({ conv }) => conv.startsWith("u:") && conv !== `u:${me}`);
+  const written = await Promise.all(others.map(async ({ conv, last }) => {
+    if (chat.blocked.value.has(conv.slice(2))) return false;
+    if (last?.from === me) return true;
+    const rows = await inner(chat).talk(conv).storedBefore(undefined, RECENT);
+    // A device that has just signed in has only the list.
+    return rows.some((/** @type {{ from: string }} */ { from }) => from === me) || !rows.length && inner(chat).data.talk(conv).delivered > 0;
+  }));
+  return others.filter((_, index) => written[index]).map(({ conv }) => conv.slice(2));
+}
+
+/** The contacts that the user has chosen last. @param {Chat} chat @returns {Audience} */
+export const audience = (chat) => audienceOf(settingsOf(chat, `u:${inner(chat).user}`).story_audience);
+
+/** @param {Chat} chat @param {Audience} chosen */
+export const setAudience = (chat, chosen) => changeSettings(chat, `u:${inner(chat).user}`, { story_audience: chosen });
+
+// Own stories
+
+/** Own stories, also those that wait for a connection. @param {Chat} chat @returns {OwnStory[]} */
+export function ownStories(chat) {
+  const sent = [...stories.value.values()];
+  const known = new Set(sent.map(({ cid }) => cid));
+  const waiting = [...inner(chat).tables.outbox.values()].filter(({ kind, cid }) => kind === ".story" && !known.has(cid))
+    .map((row) => (row.mid ? row : { ...row, at: row.at - inner(chat).data.clockAhead }));
+  return ownOf([...sent, .../** @type {any[]} */ (waiting)], { me: inner(chat).user, now: clusterTime(chat) });
+}
+
+/**
+ * Sends a story to the chosen contacts. It waits if there is no connection.
+ *
+ * @param {Chat} chat
+ * @param {{ text: string, colour: string } | { prepared: PreparedFile, caption: string }} content
+ * @returns {Promise<number>} Number of contacts.
+ */
+export async function sendStory(chat, content) {
+  const cids = cidsOf(newCid(), receivers(await contacts(chat), audience(chat)));
+  if (!cids.size) return 0;
+  // Nodes delete this setting after some weeks, and a new device would then send to all contacts.
+  setAudience(chat, audience(chat)).catch(() => {});
+  if ("text" in content) {
+    const draft = { kind: ".story", body: content.text, ttl: STORY_S, client: { colour: content.colour } };
+    // A refused message stays in the list of receivers.
+    for (const [conv, cid] of cids) sendOnce(chat.talk(conv), draft, cid).catch(() => {});
+  } else {
+    const { prepared: { file, ...about }, caption } = content;
+    const { sendToAll } = await import("../../client/media/send.js");
+    await sendToAll(chat, file, { ...about, caption, kind: ".story", ttl: STORY_S }, cids);
+  }
+  return cids.size;
+}
+
+/** Deletes an own story on all devices. @param {Chat} chat @param {OwnStory} story */
+export async function deleteStory(chat, story) {
+  for (const copy of story) {
+    const talk = chat.talk(copy.conv);
+    if (copy.mid) await talk.erase(/** @type {Message} */ (/** @type {unknown} */ (copy)));
+    else await talk.discard(/** @type {Message} */ ({ key: /** @type {{ key?: string }} */ (copy).key ?? copy.cid }));
+  }
+}
+
+// Stories of others
+
+/** Reports a story as seen, once. @param {Chat} chat @param {Story} story */
+export function reportSeen(chat, { mid, conv }) {
+  const me = inner(chat).user;
+  const story = stories.value.get(mid);
+  if (!story || story.from === me || story.seen?.[me]) return;
+  const next = { ...story, seen: { ...story.seen, [me]: Date.now() } };
+  stories.set(new Map(stories.value).set(mid, next));
+  void inner(chat).data.commit([{ table: "stories", key: mid, row: next }]);
+  sendOnce(chat.talk(conv), { kind: ".seen", body: mid }, newCid()).catch(() => {});
+}
+
+/** Answers a story in the conversation. The draft there stays. @param {Chat} chat @param {Story} story @param {string} body */
+export function answer(chat, { conv, mid }, body) {
+  sendOnce(chat.talk(conv), { body, replyTo: mid, client: { story: true } }, newCid()).catch(() => {});
+}
+
+/** The story as a message with a file, for the functions that open files. @param {Story} story */
+export const fileMessage = (story) => /** @type {Message} */ (/** @type {unknown} */ ({ key: story.cid, ...story, kind: "media",
+  mid: story.mid, expiresAt: story.at + story.ttl_s * 1_000 }));

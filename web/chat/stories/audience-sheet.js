@@ -1,0 +1,70 @@
+// Sheet in which the user chooses the contacts who get stories.
+
+import { avatar } from "../ui/avatar.js";
+import { el } from "../ui/element.js";
+import { sheetBar } from "../ui/sheet.js";
+import { refill } from "../ui/sheet-page.js";
+import { audience, contacts, setAudience } from "./actions.js";
+import { toastError } from "../ui/toast.js";
+
+/** @typedef {import("./rules.js").Audience} Audience */
+
+/** @type {readonly [Audience["mode"], string, string][]} */
+const MODES = [
+  ["all", "All contacts", "People to whom you have written"],
+  ["except", "All contacts except …", "Nobody sees whom you exclude"],
+  ["only", "Only some contacts", ""],
+];
+
+/** Name of an audience, for a button. @param {Audience} chosen @param {number} count Number of people who get the story. */
+export function audienceText({ mode, users }, count) {
+  if (mode === "all" || mode === "except" && !users.length) return `All contacts (${count})`;
+  return mode === "except" ? `All except some (${count})` : `${count} ${count === 1 ? "contact" : "contacts"}`;
+}
+
+export class StoryAudienceSheet extends HTMLElement {
+  /** @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
+  #body = el("div", { class: "sheet-body" });
+  /** @type {readonly string[]} */
+  #contacts = [];
+  /** @type {Audience} */
+  #chosen = { mode: "all", users: [] };
+
+  connectedCallback() {
+    this.replaceChildren(sheetBar("Who gets your stories"), this.#body);
+    this.#chosen = audience(this.chat);
+    void contacts(this.chat).then((users) => {
+      this.#contacts = users;
+      this.#show();
+    });
+  }
+
+  #show() {
+    const { mode, users } = this.#chosen;
+    refill(this.#body, el("div", { role: "radiogroup", "aria-label": "Who gets your stories" }, ...MODES.map(([value, label, text]) =>
+      el("label", { class: "item" }, el("input", { type: "radio", class: "pick", name: "story-audience", value, checked: value === mode,
+        "data-for": value, onchange: () => this.#choose({ mode: value, users: [] }) }),
+      el("span", { class: "item-text" }, el("b", { text: label }), text ? el("small", { text }) : null)))),
+    mode === "all" ? null : el("h3", { class: "heading", text: mode === "only" ? "These contacts get your stories" : "These contacts get no stories" }),
+    mode === "all" ? null : el("ul", { class: "list" }, ...this.#contacts.map((user) => {
+      const { name, avatar: picture } = this.chat.person(user).value;
+      return el("li", {}, el("label", { class: "item" }, avatar({ title: name || user, id: user, avatar: picture, size: 44 }),
+        el("span", { class: "item-text" }, el("b", { text: name || user, dir: "auto" }), el("small", { text: `@${user}` })),
+        el("input", { type: "checkbox", class: "pick", checked: users.includes(user), "data-for": `u:${user}`,
+          onchange: (/** @type {Event} */ { target }) => {
+            const others = this.#chosen.users.filter((other) => other !== user);
+            this.#choose({ mode, users: /** @type {HTMLInputElement} */ (target).checked ? [...others, user] : others });
+          } })));
+    })),
+    this.#contacts.length ? null : el("p", { class: "note padded", text: "Write to somebody first. Stories go to people to whom you have written." }));
+  }
+
+  /** @param {Audience} chosen */
+  #choose(chosen) {
+    this.#chosen = chosen;
+    this.#show();
+    setAudience(this.chat, chosen).catch(toastError);
+  }
+}
+customElements.define("story-audience-sheet", StoryAudienceSheet);

@@ -1,0 +1,43 @@
+// List of the people who get an own story, with those who have seen it.
+
+import { avatar } from "../ui/avatar.js";
+import { exactTime } from "../ui/dates.js";
+import { el } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { reasonOf } from "../ui/toast.js";
+
+/** @typedef {import("./inbox.js").Story & { refusal?: object }} Copy */
+
+/**
+ * @param {import("../../client/rookery.js").Chat} chat
+ * @param {readonly Copy[]} copies
+ * @param {(isOpen: boolean) => void} changed Called when the list is opened or closed.
+ * @param {boolean} [isOpen]
+ */
+export function readersPanel(chat, copies, changed, isOpen = false) {
+  const readers = copies.map((copy) => {
+    const user = copy.conv.slice(2);
+    return { copy, user, seen: copy.seen?.[user] ?? 0 };
+  }).sort((a, b) => b.seen - a.seen);
+  const count = readers.filter(({ seen }) => seen).length;
+  const list = el("ul", { class: "list", "aria-label": "People who get this story", tabIndex: 0 }, ...readers.map(({ copy, user, seen }) => {
+    const { name, avatar: picture } = chat.person(user).value;
+    return el("li", { class: "item" }, avatar({ title: name || user, id: user, avatar: picture, size: 40 }),
+      el("span", { class: "item-text" }, el("b", { text: name || user, dir: "auto" }), el("small", { text: stateOf(copy, seen) })));
+  }));
+  const panel = el("div", { class: "story-readers" }, el("button", { type: "button", "aria-expanded": isOpen, "data-for": "readers",
+    onclick: (/** @type {Event} */ event) => {
+      const open = panel.classList.toggle("open");
+      /** @type {HTMLElement} */ (event.currentTarget).ariaExpanded = String(open);
+      changed(open);
+    } }, icon("eye"), `Seen by ${count} of ${copies.length}`), list);
+  panel.classList.toggle("open", isOpen);
+  return panel;
+}
+
+/** @param {Copy} copy @param {number} seen */
+function stateOf({ mid, refusal }, seen) {
+  if (seen) return `Seen ${exactTime(seen).replace(/^[TY]/, (letter) => letter.toLowerCase())}`;
+  if (refusal) return reasonOf(refusal);
+  return mid ? "Not seen yet" : "Waiting for the connection";
+}

@@ -1,0 +1,152 @@
+// Content of one story, and the bar that shows how much of its time is over.
+
+import { el } from "../ui/element.js";
+import { thumbAddress } from "../media/media-files.js";
+import { textNodes } from "../messages/message-nodes.js";
+import { formOf } from "../messages/message-text.js";
+import { fileMessage } from "./actions.js";
+import { contentOf, readingTime } from "./rules.js";
+import { reasonOf } from "../ui/toast.js";
+
+/** @typedef {import("./inbox.js").Story} Story */
+
+/** Time for which a photo is shown, in milliseconds. */
+const PHOTO_MS = 6_000;
+/** Time after which a file that does not come is shown as loading, in milliseconds. */
+const PATIENCE_MS = 250;
+
+export class StoryStage {
+  #chat;
+  #area;
+  #done;
+  /** Stops the loading of the present story, and frees its file. */
+  #end = new AbortController();
+  /** @type {Animation | undefined} */
+  #progress;
+  /** @type {HTMLVideoElement | undefined} */
+  #video;
+  #isPaused = false;
+
+  /**
+   * @param {import("../../client/rookery.js").Chat} chat
+   * @param {HTMLElement} area
+   * @param {() => void} done Called when the time of a story is over.
+   */
+  constructor(chat, area, done) {
+    this.#chat = chat;
+    this.#area = area;
+    this.#done = done;
+  }
+
+  /**
+   * Shows a story. Its time begins when its content is visible.
+   *
+   * @param {Story} story
+   * @param {HTMLElement} bar
+   * @returns {Promise<boolean>} Whether the story was shown.
+   */
+  async show(story, bar) {
+    this.stop();
+    const { signal } = this.#end;
+    const content = contentOf(story);
+    if (!content.file) {
+      const text = el("p", { class: "story-text", dir: "auto" }, ...nodesOf(content.text));
+      // Short texts are large.
+      text.style.setProperty("--length", String(Math.min(300, content.text.length)));
+      this.#area.style.background = content.colour;
+      this.#area.replaceChildren(text);
+      this.#run(bar, readingTime(content.text));
+      return true;
+    }
+    this.#area.style.background = "";
+    const { file } = content;
+    const caption = file.text ? el("p", { class: "story-caption", dir: "auto" }, ...nodesOf(file.text)) : "";
+    const waiting = setTimeout(() => {
+      const thumb = thumbAddress(file);
+      this.#area.replaceChildren(thumb ? el("img", { class: "thumb", alt: "", src: thumb }) : "",
+        el("span", { class: "spinner", role: "status", "aria-label": "Loading" }));
+    }, PATIENCE_MS);
+    try {
+      const form = formOf(file);
+      if (form !== "photo" && form !== "video") throw new Error("this kind of story cannot be shown here");
+      const address = URL.createObjectURL(await this.#chat.openFile(fileMessage(story), { signal }));
+      signal.addEventListener("abort", () => URL.revokeObjectURL(address));
+      if (signal.aborted) return false;
+      if (form === "video") await this.#film(address, bar, caption);
+      else {
+        const picture = el("img", { class: "full", alt: file.text ?? "Photo", src: address, draggable: false });
+        await picture.decode();
+        if (signal.aborted) return false;
+        this.#area.replaceChildren(picture, caption);
+        this.#run(bar, PHOTO_MS + (file.text ? readingTime(file.text) - 5_000 : 0));
+      }
+      return !signal.aborted;
+    } catch (error) {
+      if (!signal.aborted) this.#area.replaceChildren(el("p", { class: "story-problem", role: "alert", text: reasonOf(error) }));
+      return false;
+    } finally {
+      clearTimeout(waiting);
+    }
+  }
+
+  /** @param {string} address @param {HTMLElement} bar @param {Node | string} caption */
+  async #film(address, bar, caption) {
+    const { signal } = this.#end;
+    const video = el("video", { class: "full", src: address, playsInline: true });
+    await new Promise((resolve, reject) => {
+      video.onloadeddata = resolve;
+      video.onerror = () => reject(new Error("this video cannot be played here"));
+    });
+    if (signal.aborted) return;
+    this.#video = video;
+    video.ontimeupdate = () => { bar.style.transform = `scaleX(${video.currentTime / video.duration || 0})`; };
+    video.onended = () => this.#done();
+    this.#area.replaceChildren(video, caption);
+    if (!this.#isPaused) this.#start(video);
+  }
+
+  /** Browsers can forbid a film with sound that the user has not started. @param {HTMLVideoElement} video */
+  #start(video) {
+    video.play().catch(() => {
+      video.muted = true;
+      return video.play();
+    }).catch(() => {});
+  }
+
+  /** @param {HTMLElement} bar @param {number} duration */
+  #run(bar, duration) {
+    const progress = bar.animate([{ transform: "scaleX(0)" }, { transform: "scaleX(1)" }], { duration, fill: "forwards" });
+    this.#progress = progress;
+    progress.onfinish = () => this.#done();
+    if (this.#isPaused) progress.pause();
+  }
+
+  get isPaused() {
+    return this.#isPaused;
+  }
+
+  pause() {
+    this.#isPaused = true;
+    this.#progress?.pause();
+    this.#video?.pause();
+  }
+
+  play() {
+    this.#isPaused = false;
+    if (this.#progress?.playState === "paused") this.#progress.play();
+    if (this.#video) this.#start(this.#video);
+  }
+
+  /** Removes the content, also from the memory. */
+  stop() {
+    this.#end.abort();
+    this.#end = new AbortController();
+    this.#progress?.cancel();
+    this.#video?.pause();
+    this.#progress = this.#video = undefined;
+    this.#area.replaceChildren();
+  }
+}
+
+/** Stories mention nobody. @param {string} text */
+const nodesOf = (text) => textNodes(text, [], (user) => user);

@@ -1,0 +1,270 @@
+// Story viewer: the stories of one person after the other, with answers, and with the readers of own stories.
+
+import { isUnencrypted } from "../../client/kinds.js";
+import { avatar } from "../ui/avatar.js";
+import { exactTime } from "../ui/dates.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { closeMenu, openMenu } from "../ui/menu.js";
+import { ask } from "../ui/sheet.js";
+import { answer, deleteStory, mute, ownStories, people, reportSeen } from "./actions.js";
+import { stories } from "./inbox.js";
+import { readersPanel } from "./readers.js";
+import { StoryStage } from "./stage.js";
+import { loadStyle } from "./style-loader.js";
+import { toast, toastError } from "../ui/toast.js";
+
+/** @import { Chat } from "../../client/rookery.js" */
+/** @import { Story } from "./inbox.js" */
+
+/** Time after which a touch holds the story instead of leading to the next one, in milliseconds. */
+const HOLD_MS = 250;
+/** Part of the width in which a touch leads back. */
+const BACK_PART = .3;
+
+/** Shown stories of one person. Own ones have a copy for each contact. @typedef {{ user: string, isMuted: boolean, items: (readonly Story[])[] }} Show */
+
+/**
+ * @param {Chat} chat
+ * @param {string} user Person whose stories come first.
+ * @param {string} [mid] Story to begin with. Default: the first unseen one.
+ */
+export async function openStories(chat, user, mid) {
+  await loadStyle();
+  const me = chat.me.value?.user ?? "";
+  const others = people(chat);
+  const start = others.findIndex((person) => person.user === user);
+  /** @type {Show[]} */
+  const shows = user === me ? [{ user, isMuted: false, items: ownStories(chat) }]
+    // Muted people come only when they are chosen.
+    : others.slice(start).filter((person, index) => !index || !person.isMuted)
+      .map((person) => ({ ...person, items: person.stories.map((story) => [story]) }));
+  const first = shows[0]?.items ?? [];
+  if (!first.length) return toast("This story is not available any more.");
+  new Viewer(chat, me, shows).open(mid ? first.findIndex((copies) => copies.some((story) => story.mid === mid)) : -1);
+}
+
+class Viewer {
+  #chat;
+  #me;
+  #shows;
+  /** Shown person, and the shown story of this person. */
+  #at = [0, 0];
+  #bars = el("div", { class: "story-bars", "aria-hidden": "true" });
+  #face = el("span");
+  #name = el("b", { dir: "auto" });
+  #time = el("small");
+  #area = el("div", { class: "story-stage", "aria-live": "polite" });
+  #foot = el("footer");
+  #pause = this.#tool("pause", "Pause", () => this.#hold(!this.#stage.isPaused));
+  #stage;
+  #dialog;
+
+  /** @param {Chat} chat @param {string} me @param {Show[]} shows */
+  constructor(chat, me, shows) {
+    this.#chat = chat;
+    this.#me = me;
+    this.#shows = shows;
+    this.#stage = new StoryStage(chat, this.#area, () => this.#step(1));
+    const previous = this.#tool("back", "Previous story", () => this.#step(-1), "step previous");
+    const next = this.#tool("forward", "Next story", () => this.#step(1), "step next");
+    this.#dialog = el("dialog", { class: "stories", "aria-label": "Stories", tabIndex: -1 },
+      el("div", { class: "story-frame" }, this.#area, el("header", {}, this.#bars,
+        el("div", { class: "story-head" }, this.#face, el("span", { class: "item-text" }, this.#name, this.#time), this.#pause,
+          this.#tool("more", "Actions", (at) => this.#menu(at)), this.#tool("close", "Close", () => this.#dialog.close()))),
+      this.#foot), previous, next);
+  }
+
+  /** @param {number} first Number of the story to begin with, or -1. */
+  open(first) {
+    const dialog = this.#dialog;
+    const end = new AbortController();
+    this.#touch();
+    dialog.addEventListener("keydown", (event) => this.#key(event));
+    document.addEventListener("visibilitychange", () => document.hidden && this.#hold(true), { signal: end.signal });
+    const unwatch = stories.subscribe(() => this.#changed());
+    dialog.addEventListener("close", () => {
+      closeMenu();
+      end.abort();
+      unwatch();
+      this.#stage.stop();
+      dialog.remove();
+    });
+    document.body.append(dialog);
+    dialog.showModal();
+    dialog.focus();
+    this.#show(0, first < 0 ? this.#firstUnseen(0) : first);
+  }
+
+  get #items() {
+    return this.#shows[this.#at[0] ?? 0]?.items ?? [];
+  }
+
+  /** The shown story, with all copies of an own one. */
+  get #copies() {
+    return this.#items[this.#at[1] ?? 0] ?? [];
+  }
+
+  /** @param {number} index */
+  #firstUnseen(index) {
+    return Math.max(0, this.#shows[index]?.items.findIndex(([story]) => story?.from !== this.#me && !story?.seen?.[this.#me]) ?? 0);
+  }
+
+  /** @param {1 | -1} by */
+  #step(by) {
+    const [person = 0, item = 0] = this.#at;
+    if (this.#items[item + by]) this.#show(person, item + by);
+    else if (this.#shows[person + by]) this.#show(person + by, by > 0 ? this.#firstUnseen(person + by) : 0);
+    else if (by > 0) this.#dialog.close();
+    else this.#show(person, item);
+  }
+
+  /** @param {number} person @param {number} item */
+  #show(person, item) {
+    const isSame = this.#foot.childElementCount > 0 && person === this.#at[0];
+    this.#at = [person, item];
+    const [story] = this.#copies;
+    if (!story) return this.#dialog.close();
+    const bars = this.#items.map((_, index) => el("i", {}, el("i", { class: index < item ? "over" : "" })));
+    this.#bars.replaceChildren(...bars);
+    const { name, avatar: picture } = this.#chat.person(story.from).value;
+    const title = story.from === this.#me ? "Your story" : name || story.from;
+    this.#face.replaceChildren(avatar({ title: name || story.from, id: story.from, avatar: picture, size: 40 }));
+    this.#name.textContent = title;
+    this.#time.textContent = `${this.#copies.some(isUnencrypted) ? "Not encrypted · " : ""}${exactTime(story.at)}`;
+    this.#dialog.ariaLabel = `${title}, ${item + 1} of ${this.#items.length}`;
+    if (story.from === this.#me) this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen)));
+    else if (!isSame) this.#foot.replaceChildren(this.#answer(title));
+    this.#hold(false);
+    void this.#stage.show(story, /** @type {HTMLElement} */ (bars[item]?.firstElementChild))
+      .then((isShown) => isShown && reportSeen(this.#chat, story));
+  }
+
+  /** Leaves a story that was deleted, or whose time is over. Shows the readers of own stories. */
+  #changed() {
+    const [story] = this.#copies;
+    if (!story || !this.#foot.childElementCount) return;
+    if (story.from === this.#me) {
+      const [person = 0, item = 0] = this.#at;
+      const items = ownStories(this.#chat);
+      const now = items.findIndex((copies) => copies.some(({ cid }) => cid === story.cid));
+      this.#shows = [{ user: this.#me, isMuted: false, items }];
+      if (now < 0) return this.#show(person, Math.min(item, items.length - 1));
+      this.#at = [0, now];
+      const panel = this.#foot.querySelector(".open") !== null;
+      this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen), panel));
+    } else if (!stories.value.has(story.mid)) {
+      this.#stage.stop();
+      this.#shows = this.#shows.map((show) => ({ ...show, items: show.items.filter(([each]) => stories.value.has(each?.mid ?? "")) }));
+      const [person = 0, item = 0] = this.#at;
+      if (this.#items[item]) this.#show(person, item);
+      else this.#step(1);
+    }
+  }
+
+  /** @param {boolean} on */
+  #hold(on) {
+    if (on) this.#stage.pause();
+    else this.#stage.play();
+    this.#pause.replaceChildren(icon(on ? "play" : "pause"));
+    this.#pause.ariaLabel = this.#pause.title = on ? "Continue" : "Pause";
+  }
+
+  /** Taps lead to the next and the previous story. A longer touch holds the story, and a swipe down closes it. */
+  #touch() {
+    const area = this.#area;
+    let begin = { time: 0, x: 0, y: 0 };
+    let wasPaused = false;
+    area.addEventListener("pointerdown", (event) => {
+      if (event.button || /** @type {Element} */ (event.target).closest("a")) return;
+      begin = { time: event.timeStamp, x: event.clientX, y: event.clientY };
+      wasPaused = this.#stage.isPaused;
+      area.setPointerCapture(event.pointerId);
+      this.#stage.pause();
+    });
+    area.addEventListener("pointerup", ({ timeStamp, clientX, clientY }) => {
+      if (!begin.time) return;
+      const { time, x, y } = begin;
+      begin.time = 0;
+      if (clientY - y > 90 && clientY - y > Math.abs(clientX - x)) return this.#dialog.close();
+      if (!wasPaused) this.#hold(false);
+      const { left, width } = area.getBoundingClientRect();
+      if (timeStamp - time < HOLD_MS) this.#step(clientX - left < width * BACK_PART ? -1 : 1);
+    });
+    area.addEventListener("pointercancel", () => {
+      begin.time = 0;
+      if (!wasPaused) this.#hold(false);
+    });
+  }
+
+  /** @param {KeyboardEvent} event */
+  #key(event) {
+    const { target, key } = event;
+    if (target instanceof HTMLTextAreaElement || event.ctrlKey || event.metaKey || event.altKey) return;
+    if (key === "ArrowLeft" || key === "ArrowRight") this.#step(key === "ArrowLeft" ? -1 : 1);
+    else if (key === " " && !(target instanceof HTMLButtonElement)) this.#hold(!this.#stage.isPaused);
+    else return;
+    event.preventDefault();
+  }
+
+  /** Field for an answer. @param {string} title */
+  #answer(title) {
+    const input = el("textarea", { rows: 1, placeholder: `Answer ${title}`, "aria-label": "Answer", dir: "auto",
+      onfocus: () => this.#hold(true), onblur: () => !input.value && this.#hold(false) });
+    const form = el("form", { class: "send-foot", onsubmit: (/** @type {Event} */ event) => {
+      event.preventDefault();
+      const [story] = this.#copies;
+      const text = input.value.trim();
+      if (!text || !story) return;
+      answer(this.#chat, story, text);
+      input.value = "";
+      this.#dialog.focus();
+      this.#hold(false);
+      toast("Answer sent");
+    } }, el("div", { class: "input" }, input), el("button", { type: "submit", class: "send", "aria-label": "Send" }, icon("send")));
+    input.addEventListener("keydown", (event) => {
+      if (event.key !== "Enter" || event.shiftKey || event.isComposing || matchMedia("(pointer: coarse)").matches) return;
+      event.preventDefault();
+      form.requestSubmit();
+    });
+    return form;
+  }
+
+  /** @param {Element} at */
+  #menu(at) {
+    const chat = this.#chat;
+    const { user = "", isMuted = false } = this.#shows[this.#at[0] ?? 0] ?? {};
+    this.#hold(true);
+    const copies = this.#copies;
+    const menu = openMenu(at, user === this.#me ? [
+      { label: "Delete for everyone", icon: "trash", danger: true, run: () => void this.#delete(copies) },
+    ] : [
+      { label: "Open conversation", icon: "message", run: () => {
+        this.#dialog.close();
+        emit(document.body, "open-talk", { conv: `u:${user}` });
+      } },
+      { label: isMuted ? "Unmute stories" : "Mute stories", icon: isMuted ? "bell" : "bell-off", run: () =>
+        void mute(chat, user, !isMuted).then(() => {
+          toast(isMuted ? "Stories are unmuted" : "Stories are muted. They stay at the end of the line.");
+          this.#dialog.close();
+        }, toastError) },
+    ]);
+    menu.addEventListener("close", () => this.#dialog.open && this.#hold(false));
+  }
+
+  /** @param {readonly Story[]} copies */
+  async #delete(copies) {
+    this.#hold(true);
+    const answered = await ask({ title: "Delete this story?", text: "It disappears on all devices.",
+      choices: [{ value: "delete", label: "Delete", danger: true }] });
+    if (!answered) return this.#dialog.open && this.#hold(false);
+    this.#dialog.close();
+    await deleteStory(this.#chat, copies).then(() => toast("Story deleted"), toastError);
+  }
+
+  /** @param {string} name @param {string} label @param {(at: Element) => void} run @param {string} [more] */
+  #tool(name, label, run, more = "") {
+    return el("button", { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label,
+      onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
+  }
+}

@@ -1,0 +1,41 @@
+// Busy tabs: calls, recordings and other work that a reload would destroy. An update of the page waits for their end.
+
+import { live } from "../../client/live.js";
+
+/** Lock that all busy tabs share. The browser releases it when a tab closes or crashes. */
+const LOCK = "rookery busy";
+
+/** Number of running tasks of this tab. */
+const tasks = live(0);
+
+/** Marks this tab as busy. Returns the function that ends it. */
+export function beginBusy() {
+  let end = () => {};
+  /** @type {Promise<void>} */
+  const ended = new Promise((resolve) => { end = resolve; });
+  tasks.set(tasks.value + 1);
+  void ended.then(() => tasks.set(tasks.value - 1));
+  void navigator.locks?.request(LOCK, { mode: "shared" }, () => ended);
+  return end;
+}
+
+/** Marks this tab as busy until a task has ended. @template T @param {Promise<T>} task */
+export function busyWith(task) {
+  return task.finally(beginBusy());
+}
+
+/** Marks this tab as busy until a dialog closes. @param {HTMLDialogElement} dialog */
+export function busyWhileOpen(dialog) {
+  dialog.addEventListener("close", beginBusy(), { once: true });
+}
+
+/** Resolves when this tab is not busy. */
+export async function idle() {
+  for await (const count of tasks) if (!count) return;
+}
+
+/** Whether this tab or another one is busy. */
+export async function isAnyBusy() {
+  const { held = [] } = await navigator.locks?.query() ?? {};
+  return tasks.value > 0 || held.some(({ name }) => name === LOCK);
+}

@@ -1,0 +1,99 @@
+// Registers the service worker, and changes to another version of the page when no tab is busy.
+
+import { beginBusy, idle, isAnyBusy } from "./ui/busy-tabs.js";
+import { toast } from "./ui/toast.js";
+
+/** @import { Chat } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
+
+const SCRIPT = "sw.js";
+const HOUR = 3_600_000;
+const JUST_OPENED = 5_000;
+/** Interval in which a requested update looks whether the tabs are still busy. All times are in milliseconds. */
+const LOOK_EVERY = 1_000;
+/** Time after the last key in which the user counts as typing. The draft is stored by then. */
+const TYPING = 1_500;
+
+const pause = () => new Promise((resolve) => setTimeout(resolve, LOOK_EVERY));
+
+/** Without a service worker (plain `http` under a name), the page works, but not offline. @param {Chat} chat */
+export async function install(chat) {
+  const { serviceWorker } = navigator;
+  if (!serviceWorker) return;
+  watchUnsent(/** @type {Client} */ (chat));
+  // The policy of the page allows the address of this one script.
+  const { trustedTypes } = /** @type {any} */ (window);
+  const policy = trustedTypes?.createPolicy("worker", { createScriptURL: () => SCRIPT });
+  const registration = await serviceWorker.register(policy ? policy.createScriptURL("") : SCRIPT);
+  if (serviceWorker.controller) {
+    // The files of two versions do not fit together, so all tabs reload.
+    serviceWorker.addEventListener("controllerchange", () => void reload(/** @type {Client} */ (chat)));
+    void updateOrOffer(registration);
+    serviceWorker.controller.postMessage("refresh");
+    registration.addEventListener("updatefound", () => {
+      const next = registration.installing;
+      next?.addEventListener("statechange", () => {
+        if (next.state !== "installed") return;
+        // A page that has just been opened changes at once. Later, this would disturb its user.
+        if (performance.now() < JUST_OPENED) void updateOrOffer(registration);
+        else offer(registration);
+      });
+    });
+  }
+  let asked = Date.now();
+  document.addEventListener("visibilitychange", () => {
+    if (document.hidden) return;
+    offer(registration);
+    if (Date.now() - asked < HOUR) return;
+    asked = Date.now();
+    registration.update().catch(() => {});
+  });
+}
+
+/** Marks the tab as busy during uploads, and while the user types. @param {Client} chat */
+function watchUnsent(chat) {
+  /** @type {(() => void) | undefined} */
+  let endUpload;
+  // Each change of the outbox changes the list.
+  chat.conversations.subscribe(() => {
+    if (chat.data.isUploading) return void (endUpload ??= beginBusy());
+    endUpload?.();
+    endUpload = undefined;
+  });
+  /** @type {(() => void) | undefined} */
+  let endTyping;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let timer;
+  document.addEventListener("input", () => {
+    endTyping ??= beginBusy();
+    clearTimeout(timer);
+    timer = setTimeout(() => {
+      endTyping?.();
+      endTyping = undefined;
+    }, TYPING);
+  });
+}
+
+/** The tab can have become busy since the update began. @param {Client} chat */
+async function reload(chat) {
+  for (await idle(); chat.data.hasUnsaved; await idle()) await pause();
+  location.reload();
+}
+
+/** @param {ServiceWorkerRegistration} registration */
+async function updateOrOffer(registration) {
+  if (await isAnyBusy()) offer(registration);
+  else registration.waiting?.postMessage("activate");
+}
+
+/** @param {ServiceWorkerRegistration} registration */
+function offer(registration) {
+  if (registration.waiting && !document.hidden) toast("Rookery was updated.", { label: "Reload", run: () => void update(registration) });
+}
+
+/** The next version deletes the files of this one, and a busy tab may still need them. @param {ServiceWorkerRegistration} registration */
+async function update(registration) {
+  if (await isAnyBusy()) toast("Rookery reloads when your call, recording or upload is over.");
+  while (await isAnyBusy()) await pause();
+  registration.waiting?.postMessage("activate");
+}

@@ -1,0 +1,132 @@
+// Accepting: stores messages that other devices have sent again, and shows them.
+
+import { TIMER } from "../client/timer.js";
+import { endRow } from "./contents.js";
+import { insist } from "./directory.js";
+import { linesOf } from "./files.js";
+import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./missing.js";
+import { opened, rowOf, show, storedRow, unmarked } from "./rows.js";
+import { CONTENT_MAX, KEEP_FOR } from "./streams.js";
+
+/** @import { Conv } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
+/** @import { History } from "../client/history.js" */
+/** @import { Row } from "../client/kinds.js" */
+/** @import { ClusterClock } from "./clock.js" */
+/** @import { Content } from "./contents.js" */
+/** @import { Earlier, Wanted } from "./missing.js" */
+/** @import { Change, Vault } from "./vault.js" */
+/** @import { Task } from "./earlier.js" */
+
+/** Number of messages in a request. */
+const PAGE = 200;
+/** Longest answer of another user, in bytes. Without a limit, any user could make this device load large files. */
+const FOREIGN_MAX = IDS * 2 * CONTENT_MAX;
+
+export class Accepting {
+  /** Conversations that have got messages which the chat did not have. @type {Set<Conv>} */
+  #grown = new Set();
+  #chat;
+  #vault;
+  #clock;
+  #me;
+
+  /** @param {Client} chat @param {Vault} vault @param {ClusterClock} clock @param {string} me */
+  constructor(chat, vault, clock, me) {
+    this.#chat = chat;
+    this.#vault = vault;
+    this.#clock = clock;
+    this.#me = me;
+  }
+
+  /** Returns the ids of the messages in an answer, part by part. They are then stored. @param {Task} answer @returns {AsyncGenerator<string[]>} */
+  async *accept({ from, body }) {
+    const { file, messages } = readAnswer(body);
+    // Another user answers one question at a time.
+    const [ids, longest] = from === this.#me ? [Infinity, Infinity] : [IDS, FOREIGN_MAX];
+    let left = ids;
+    /** @type {Map<string, Wanted>} */
+    const wanted = new Map((await this.#vault.all("wanted")).map((row) => [row.mid, row]));
+    for await (const part of file ? earlierIn(linesOf(this.#chat, file, longest)) : [messages]) {
+      await this.#take(part.slice(0, left), from, wanted);
+      yield part.map(({ mid }) => mid);
+      left -= part.length;
+      if (left <= 0) return;
+    }
+  }
+
+  /** @param {readonly Earlier[]} messages @param {string} from @param {ReadonlyMap<string, Wanted>} asked */
+  async #take(messages, from, asked) {
+    const isOwn = from === this.#me;
+    /** @type {{ row: Row, isNew: boolean }[]} */
+    const found = [];
+    /** @type {Change[]} */
+    const changes = [];
+    await Promise.all(messages.map(async (message) => {
+      const { mid, kind, body } = message;
+      const wanted = asked.get(mid);
+      if (wanted && !isAccepted(from, this.#me, wanted.from)) return;
+      const place = wanted ? { conv: wanted.conv, mid, reply_to: wanted.target } : isOwn && message.conv ? /** @type {Row} */ (message) : undefined;
+      const stored = place && await storedRow(this.#chat, place);
+      if (stored) {
+        const row = opened(stored, message) ?? (isOwn ? unmarked(stored, message) : undefined);
+        if (row) found.push({ row, isNew: false });
+      } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
+        found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
+        this.#grown.add(message.conv);
+      } else {
+        // The chat asks for the content when it loads the message.
+        const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
+        changes.push({ table: "contents", key: [mid, from], row: { by: from, kind, body } }, endRow([mid, from], until));
+        return;
+      }
+      if (wanted) changes.push({ table: "wanted", key: mid });
+    }));
+    await show(this.#chat, found);
+    if (changes.length) await this.#vault.write(changes);
+  }
+
+  /**
+   * Loads what the nodes have of the conversations with added messages. The older ones follow without a gap then, and the user
+   * can search in all of them.
+   */
+  async complete() {
+    for (const conv of this.#grown) {
+      /** @type {History} */
+      const history = this.#chat.talk(conv);
+      // The number from which on everything is stored here.
+      while (history.floor) {
+        const range = { limit: PAGE, ...history.floor < Infinity && { before: history.floor } };
+        await insist(() => history.fetch(range));
+      }
+      this.#grown.delete(conv);
+    }
+  }
+
+  /**
+   * Returns the content that another device has sent for a message. The sender is the one that the node reports with it.
+   *
+   * @param {{ mid: string, from: string, at: number, ttl_s?: number }} message @returns {Promise<Content | undefined>}
+   */
+  async content({ mid, from, at, ttl_s: ttl }) {
+    const answers = /** @type {(Content & { by: string })[]} */ (await this.#vault.all("contents", mid));
+    const answer = answers.find(({ by }) => isAccepted(by, this.#me, from));
+    // Only the message itself tells when it disappears.
+    if (answer && ttl) await this.#vault.write([endRow([mid, answer.by], at + ttl * 1_000)]);
+    return answer && { kind: answer.kind, body: answer.body };
+  }
+
+  /** Shows an answer that was there before its message. Returns whether the message is readable. @param {Wanted} wanted */
+  async showLate(wanted) {
+    const stored = await storedRow(this.#chat, { conv: wanted.conv, mid: wanted.mid, reply_to: wanted.target });
+    const content = await this.content({ ...wanted, ...stored });
+    const row = stored && content && opened(stored, content);
+    if (row) await show(this.#chat, [{ row, isNew: false }]);
+    return !!content || (!!stored && !/^\.?mls$/.test(stored.kind ?? ""));
+  }
+}
+
+/** @param {AsyncGenerator<string[]>} parts */
+async function* earlierIn(parts) {
+  for await (const lines of parts) yield lines.flatMap((line) => readEarlier(JSON.parse(line)) ?? []);
+}

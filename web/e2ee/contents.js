@@ -1,0 +1,75 @@
+// Contents: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
+
+import { hashOf } from "./encoding.js";
+import { KEEP_FOR } from "./streams.js";
+
+/** @import { Key } from "../client/rookery.js" */
+/** @import { Change, Vault } from "./vault.js" */
+/** @typedef {{ kind: string, body: string }} Content */
+/**
+ * Stored content. An own message has no `mid` until it arrives from a node. `until`: time at which the message disappears.
+ * Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
+ *
+ * @typedef {Content & { stream: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
+ */
+
+/** Content of a message that only invites devices to a group. */
+export const INVITATION = { kind: ".welcome", body: "" };
+/** Kind of an answer with earlier messages. Only these messages have copies of their texts, so that erasing one deletes all. */
+export const EARLIER = ".earlier";
+
+/**
+ * Returns the rows to write for a content.
+ *
+ * @param {string} body Encrypted body. @param {ContentRow} row @param {number} now @param {number} [expires] @returns {Promise<Change[]>}
+ */
+export async function contentRows(body, row, now, expires = Infinity) {
+  const key = await hashOf(body);
+  const until = expires < Infinity ? expires : undefined;
+  const stored = { ...row, ...row.kind === EARLIER && { body: "" }, ...row.users && { awaitsPlace: true }, until };
+  return [{ table: "contents", key, row: stored }, endRow(key, Math.min(expires, now + KEEP_FOR)), ...midRows(key, row.mid)];
+}
+
+/** Row that deletes a content at the end of its time. @param {Key} key @param {number} until @returns {Change} */
+export function endRow(key, until) {
+  const end = `${new Date(until).toISOString()} ${key}`;
+  return { table: "ends", key: end, row: { end, key } };
+}
+
+/** Row that finds a content by the id of its message. @param {string} key @param {string} [mid] @returns {Change[]} */
+const midRows = (key, mid) => (mid ? [{ table: "mids", key: mid, row: { key } }] : []);
+
+/** Deletes the content of an erased message. @param {Vault} vault @param {string} mid */
+export function forgetContent(vault, mid) {
+  return vault.locked(async () => {
+    const found = await vault.get("mids", mid);
+    const answers = /** @type {{ by: string }[]} */ (await vault.all("contents", mid));
+    const keys = [...found ? [found.key] : [], ...answers.map(({ by }) => [mid, by])];
+    await vault.write([...keys.map((key) => ({ table: "contents", key })), { table: "mids", key: mid }, { table: "wanted", key: mid }]);
+  });
+}
+
+/**
+ * Returns the stored content of a message. Undefined if the message was not opened before.
+ *
+ * @param {Vault} vault @param {string} stream @param {string} body Encrypted body. @param {string} mid
+ * @param {number} [expires] Time at which the message disappears. @returns {Promise<Content | undefined>}
+ */
+export async function storedContent(vault, stream, body, mid, expires = Infinity) {
+  const key = await hashOf(body);
+  /** @type {ContentRow | undefined} */
+  const row = await vault.get("contents", key);
+  if (!row) return;
+  if (row.stream !== stream || (row.mid ?? mid) !== mid) throw new Error("a node repeats an old message as a new one");
+  if (!row.mid) {
+    const until = expires < Infinity ? expires : undefined;
+    await vault.write([{ table: "contents", key, row: { ...row, mid, until } }, ...midRows(key, mid), ...until ? [endRow(key, until)] : []]);
+  }
+  return { kind: row.kind, body: row.body };
+}
+
+/** Returns the id of the newest message with a stored content. Ids begin with their time. @param {Vault} vault */
+export async function newestMid(vault) {
+  const rows = /** @type {ContentRow[]} */ (await vault.all("contents"));
+  return rows.reduce((newest, { mid = "" }) => (mid > newest ? mid : newest), "");
+}

@@ -1,0 +1,243 @@
+// Directory: the device chains of all users, as the nodes serve them and as this device trusts them.
+
+import { continues, devicesOf, readEntry } from "./chain.js";
+import { ClusterClock } from "./clock.js";
+import { hashOf, random, toHex } from "./encoding.js";
+import { limiter } from "./limiter.js";
+
+/** @import { Client } from "../client/chat.js" */
+/** @import { Refusal } from "../client/rookery.js" */
+/** @import { Member } from "./mls.js" */
+/** @import { Change, Vault } from "./vault.js" */
+/**
+ * Chain of a user.
+ *
+ * @typedef {object} ChainRow
+ * @property {string} user
+ * @property {string[]} chain
+ * @property {number} at Time of the last answer of a node.
+ * @property {number} [served] Number of entries that the nodes have, if they have lost some.
+ * @property {boolean} [compared] Whether the user of this device has compared the safety number.
+ * @property {boolean} [isNew] Whether the keys have changed unexpectedly.
+ * @property {boolean} [isHeld] Whether nothing is sent before the user has agreed with the new keys.
+ * @property {string} [withheldUpTo] Id of the newest message that the user of this device does not send again for these keys.
+ */
+/**
+ * Checked chain: the active devices and all keys that it has ever contained.
+ *
+ * @typedef {ChainRow & Awaited<ReturnType<typeof devicesOf>>} Devices
+ */
+
+/** Time for which a chain is not loaded again, in milliseconds. */
+const HOUR = 3_600_000;
+/** The same for users without a chain: they can get one at any time. */
+const WITHOUT = 5_000;
+/** The same in large groups, where the chain is then loaded in the background. */
+const LAZY = 2_700_000;
+const LAZY_WITHOUT = 600_000;
+/** Chains that are loaded at once. */
+const REQUESTS = 8;
+/** Attempts to reach a node, and the first pause between them in milliseconds. Each further pause is twice as long. */
+const ATTEMPTS = 7;
+const PAUSE = 500;
+
+/**
+ * Repeats a request while the nodes cannot be reached.
+ *
+ * @template T @param {() => Promise<T>} request @param {number} [attempts] @returns {Promise<T>}
+ */
+export async function insist(request, attempts = ATTEMPTS) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await request();
+    } catch (error) {
+      const { retry, retryAfterMs = 0 } = /** @type {Refusal} */ (error);
+      if (!retry || attempt >= attempts) throw error;
+      await new Promise((resolve) => setTimeout(resolve, Math.max(retryAfterMs, PAUSE * 2 ** attempt)));
+    }
+  }
+}
+
+export class Directory {
+  #vault;
+  #isOwn;
+  /** The last checked chain of each user. @type {Map<string, { text: string, result: ReturnType<typeof devicesOf> }>} */
+  #checked = new Map();
+  /** @type {Map<string, Promise<Devices | undefined>>} */
+  #loading = new Map();
+  /** Users without a chain, and the times of these answers. @type {Map<string, number>} */
+  #without = new Map();
+  #limited = limiter(REQUESTS);
+  /** Stored chains, and the version of the table when they were read. @type {{ rows: Map<string, ChainRow>, version?: string }} */
+  #all = { rows: new Map() };
+
+  /** @param {Vault} vault @param {Client["call"]} call @param {(chain: Devices) => boolean} [isOwn] Whether a chain has this device. */
+  constructor(vault, call, isOwn = () => false) {
+    this.#vault = vault;
+    this.#isOwn = isOwn;
+    /** Makes any call of the HTTP API. */
+    this.call = call;
+    this.clock = new ClusterClock(vault);
+  }
+
+  /** @param {string} user @returns {Promise<Devices | undefined>} */
+  async known(user) {
+    const row = await this.#vault.get("chains", user);
+    return row && this.#check(row);
+  }
+
+  /** Returns all stored chains, for large groups. Reads them again only after a change. @returns {Promise<Map<string, ChainRow>>} */
+  async rows() {
+    const version = await this.#vault.get("self", "chains");
+    if (version !== this.#all.version) {
+      /** @type {ChainRow[]} */
+      const rows = await this.#vault.all("chains");
+      this.#all = { rows: new Map(rows.map((row) => [row.user, row])), version };
+    }
+    return this.#all.rows;
+  }
+
+  /**
+   * Returns the trusted devices of a user. Undefined if the user has none. Rejects if the nodes serve a wrong chain.
+   *
+   * @param {string} user @param {number} [maxAge] Age from which the nodes are asked again, in milliseconds.
+   */
+  async devices(user, maxAge = HOUR) {
+    const known = await this.known(user);
+    const isRecent = this.#ageOf(user, known) < (known ? maxAge : Math.min(maxAge, WITHOUT));
+    return isRecent && !this.#loading.has(user) ? known : this.#loadOnce(user, known);
+  }
+
+  /**
+   * Returns the same for a member of a large group. Does not wait for the nodes if the chain is recent enough.
+   *
+   * @param {string} user @param {Map<string, ChainRow>} rows Result of `rows`. @param {number} [maxAge]
+   */
+  async devicesOfMember(user, rows, maxAge = HOUR) {
+    const row = rows.get(user);
+    const known = row && await this.#check(row);
+    const age = this.#ageOf(user, known);
+    if (age < Math.min(maxAge, known ? LAZY : LAZY_WITHOUT)) return known;
+    const loading = this.#loadOnce(user, known);
+    if (age > maxAge) return loading;
+    loading.catch(() => {});
+    return known;
+  }
+
+  /** Time since the last answer of a node. @param {string} user @param {Devices} [known] */
+  #ageOf(user, known) {
+    // A clock that was set back must not keep a chain from being loaded again.
+    return Math.abs(Date.now() - (known?.at ?? this.#without.get(user) ?? 0));
+  }
+
+  /** @param {string} user @param {Devices} [known] */
+  #loadOnce(user, known) {
+    let loading = this.#loading.get(user);
+    if (!loading) {
+      loading = this.#limited(() => this.#load(user, known)).finally(() => this.#loading.delete(user));
+      this.#loading.set(user, loading);
+    }
+    return loading;
+  }
+
+  /** Returns the devices that the nodes have at this moment. Waits for a connection. @param {string} user */
+  async present(user) {
+    for (const start = Date.now(); ; await new Promise((resolve) => setTimeout(resolve, PAUSE))) {
+      try {
+        const devices = await this.devices(user, 0);
+        if (!devices || devices.at >= start) return devices;
+      } catch (error) {
+        if (!(/** @type {Refusal} */ (error).retry)) throw error;
+      }
+    }
+  }
+
+  /** Returns the entries that the nodes have. @param {string} user @param {number} [attempts] @returns {Promise<string[]>} */
+  async served(user, attempts) {
+    try {
+      return (await insist(() => this.call("GET /v1/users/{user}/devices", { user }), attempts)).entries;
+    } catch (error) {
+      if (/** @type {Refusal} */ (error).code === "not_found") return [];
+      throw error;
+    }
+  }
+
+  /** @param {string} user @param {Devices} [known] */
+  async #load(user, known) {
+    /** @type {string[]} */
+    let chain;
+    try {
+      chain = await this.served(user, known && 1);
+    } catch (error) {
+      // The nodes cannot be reached. The known chain is still good.
+      if (known && /** @type {Refusal} */ (error).retry) return known;
+      throw error;
+    }
+    // A wrong chain changes nothing that is stored.
+    await this.#checkedOnce(user, chain);
+    // A restored cluster can serve the chain from before the user began anew. It then lacks all entries of the present one.
+    if (known && this.#isOwn(known) && readEntry(known.chain[0]).before === await hashOf(chain.at(-1) ?? "")) chain = [];
+    return this.#vault.locked(async () => {
+      const row = accept(await this.#vault.get("chains", user), user, chain, Date.now());
+      if (!row) return void this.#without.set(user, Date.now());
+      await this.#vault.write(chainRows([row]));
+      return this.#check(row);
+    });
+  }
+
+  /** @param {ChainRow} row @returns {Promise<Devices>} */
+  async #check(row) {
+    return { ...row, ...await this.#checkedOnce(row.user, row.chain) };
+  }
+
+  /** @param {string} user @param {string[]} chain */
+  #checkedOnce(user, chain) {
+    const text = chain.join("");
+    let checked = this.#checked.get(user);
+    if (checked?.text !== text) this.#checked.set(user, (checked = { text, result: devicesOf(user, chain) }));
+    return checked.result;
+  }
+
+  /**
+   * Returns rows that make `devices` ask the nodes again, for users with devices that only others know so far.
+   *
+   * @param {readonly Member[]} members Members of an MLS group. @returns {Promise<Change[]>}
+   */
+  async outdated(members) {
+    const rows = await this.rows();
+    /** @type {ChainRow[]} */
+    const changed = [];
+    for (const { id, key } of members) {
+      const row = rows.get(id.split("/")[0]);
+      if (row && !(await this.#check(row)).all.has(key)) changed.push({ ...row, at: 0 });
+    }
+    return changed.length ? chainRows(changed) : [];
+  }
+
+  /** Changes the trust in a user. @param {string} user @param {(row: ChainRow) => Partial<ChainRow>} change */
+  async change(user, change) {
+    await this.#vault.locked(async () => {
+      const row = await this.#vault.get("chains", user);
+      if (row) await this.#vault.write(chainRows([{ ...row, ...change(row) }]));
+    });
+  }
+}
+
+/** Returns the rows to write for chains, with another version of the table. @param {ChainRow[]} rows @returns {Change[]} */
+const chainRows = (rows) => [
+  ...rows.map((row) => ({ table: "chains", key: row.user, row })), { table: "self", key: "chains", row: toHex(random(8)) },
+];
+
+/**
+ * Decides about a chain that the nodes serve, by the one that is known.
+ *
+ * @param {ChainRow | undefined} known @param {string} user @param {string[]} chain @param {number} at
+ * @returns {ChainRow | undefined}
+ */
+export function accept(known, user, chain, at) {
+  if (!known) return chain.length ? { user, chain, at } : undefined;
+  if (continues(chain, known.chain)) return { ...known, chain, at, served: undefined };
+  // An older state, for example after the loss of a node's disk. Removed devices stay removed.
+  if (continues(known.chain, chain)) return { ...known, at, served: chain.length };
+  return { user, chain, at, isNew: true, isHeld: known.compared || known.isHeld };
+}

@@ -1,0 +1,258 @@
+// Earlier messages: asks other devices for messages that this one cannot read, and answers such questions.
+
+import { live } from "../client/live.js";
+import { Accepting } from "./accepting.js";
+import { Answering } from "./answering.js";
+import { readEntry } from "./chain.js";
+import { insist } from "./directory.js";
+import { random, toHex } from "./encoding.js";
+import { Memberships } from "./memberships.js";
+import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./missing.js";
+import { countDevices } from "./public-account.js";
+import { readableContent } from "./rows.js";
+import { KEEP_FOR } from "./streams.js";
+
+/** @import { Conv, Events, Refusal } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
+/** @import { Content } from "./contents.js" */
+/** @import { OwnDevice } from "./device.js" */
+/** @import { Directory } from "./directory.js" */
+/** @import { Wanted } from "./missing.js" */
+/** @import { Member } from "./mls.js" */
+/** @import { EarlierState } from "./seal.js" */
+/** @import { Sending } from "./sending.js" */
+/** @import { Change, Vault } from "./vault.js" */
+/**
+ * Question or answer of another device, until it is handled. `key`: signature key of this device. `at`: time of the arrival.
+ *
+ * @typedef {{ mid: string, kind: string, body: string, conv: Conv, from: string, device: string, key: string, at: number }} Task
+ */
+
+/**
+ * Question of a new device for all messages, with the device's key.
+ *
+ * @typedef {{ key: string, state: "asked" | "loading" | "done", at: number }} Question
+ */
+
+/** Time in which unreadable messages are collected for one question. All times are in milliseconds. */
+const COLLECT = 2_000;
+/** Time until another attempt after an error. */
+const RETRY_AFTER = 60_000;
+/** Longest time between two looks. */
+const LOOK_EVERY = HOUR;
+
+/**
+ * Returns the row that keeps a question or an answer until it is handled.
+ *
+ * @param {{ mid: string, conv: string, from: string }} message @param {Pick<Member, "id" | "key">} sender Device that has sent it.
+ * @param {Content} content @returns {Change[]}
+ */
+export const taskRows = ({ mid, conv, from }, { id, key }, { kind, body }) => (kind !== MISSING && kind !== EARLIER ? []
+  : [{ table: "tasks", key: mid, row: { mid, kind, body, conv, from, device: id.split("/")[1], key, at: Date.now() } }]);
+
+export class EarlierMessages {
+  state = live(/** @type {EarlierState} */ ({ state: "none" }));
+  #chat;
+  #device;
+  #vault;
+  #directory;
+  #sending;
+  #accepting;
+  #answering;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  #lookAt = Infinity;
+  #isWorking = false;
+
+  /** @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Sending} sending */
+  constructor(chat, device, vault, directory, sending) {
+    this.#chat = chat;
+    this.#device = device;
+    this.#vault = vault;
+    this.#directory = directory;
+    this.#sending = sending;
+    this.#accepting = new Accepting(chat, vault, directory.clock, device.user);
+    this.memberships = new Memberships(vault, device.user);
+    this.#answering = new Answering(chat, device, vault, directory, (conv, content) => this.#post(conv, content));
+    device.state.subscribe(({ state }) => { if (state === "active") this.look(); });
+  }
+
+  /**
+   * Returns the content of a message that cannot be decrypted, if another device has sent it again. Otherwise asks for it, and
+   * throws the error.
+   *
+   * @param {Events["message"]} message @param {unknown} error @returns {Promise<Content>}
+   */
+  async instead(message, error) {
+    const { mid, from, reply_to: target } = message;
+    const conv = /** @type {Conv} */ (message.conv);
+    const content = await this.#accepting.content(message) ?? await readableContent(this.#chat, { conv, mid, reply_to: target });
+    if (content) return content;
+    if (isWanted(message) && !await this.#vault.get("wanted", mid)) {
+      /** @type {Wanted} */
+      const row = { mid, conv, from, target, since: Date.now(), tries: 0, at: 0 };
+      await this.#vault.write([{ table: "wanted", key: mid, row }]);
+      this.look(COLLECT);
+    }
+    throw error;
+  }
+
+  /** Handles questions and answers, and asks for missing messages. @param {number} [wait] */
+  look(wait = 0) {
+    // This clock runs like the timer, also when the user sets the clock of the device.
+    const at = performance.now() + Math.min(wait, LOOK_EVERY);
+    if (at >= this.#lookAt || this.#device.isOver) return;
+    this.#lookAt = at;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#lookAt = Infinity;
+      // One tab at a time does this.
+      this.#vault.alone("earlier", () => this.#work());
+    }, at - performance.now());
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+    this.#lookAt = -Infinity;
+  }
+
+  async #work() {
+    if (this.#isWorking) return this.look(COLLECT);
+    // The log may still have answers of other devices. With the connection, this is called again.
+    if (this.#device.state.peek().state !== "active" || this.#chat.link.value.state !== "live") return;
+    this.#isWorking = true;
+    let next = 0;
+    try {
+      next = Math.min(await this.#handle(), await this.#askAll(), await this.#ask());
+    } catch (error) {
+      if (this.#device.isOver) return;
+      next = Date.now() + RETRY_AFTER;
+      console.warn("rookery: cannot get earlier messages:", error);
+    } finally {
+      this.#isWorking = false;
+    }
+    this.look(next - Date.now());
+  }
+
+  /** Handles the questions and answers of other devices. Returns the time of the next look. */
+  async #handle() {
+    let next = Infinity;
+    /** @type {Task[]} */
+    const tasks = await this.#vault.all("tasks");
+    // An answer of another device can make an own one unnecessary.
+    for (const task of tasks.sort((a, b) => Number(b.kind === EARLIER) - Number(a.kind === EARLIER))) {
+      /** @type {number | undefined | void} */
+      let again;
+      try {
+        again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answering.answer(task));
+      } catch (error) {
+        if (this.#device.isOver) throw error;
+        if (/** @type {Refusal} */ (error).retry) again = Date.now() + RETRY_AFTER;
+        console.warn("rookery: cannot exchange earlier messages:", error);
+      }
+      if (again && task.at > Date.now() - KEEP_FOR) next = Math.min(next, again);
+      else await this.#vault.write([{ table: "tasks", key: task.mid }]);
+    }
+    return next;
+  }
+
+  /** @param {Task} answer @param {readonly Task[]} tasks */
+  async #accept(answer, tasks) {
+    const { from, conv, body, key } = answer;
+    const { user: me } = this.#device;
+    const asking = conv.slice(2);
+    if (from === me && !await this.#isOwn(key)) throw new Error("a device that the user has not approved sent earlier messages");
+    if (from === me && asking !== me) {
+      // Copy of an answer to another user.
+      const { file, messages } = readAnswer(body);
+      const questions = file ? tasks.filter((task) => task.kind === MISSING && task.from === asking) : [];
+      const mids = [...messages.map(({ mid }) => mid), ...questions.flatMap((task) => readQuestion(task.body).mids ?? [])];
+      return this.#answering.answered(asking, mids);
+    }
+    const question = from === me ? await this.#question() : undefined;
+    const isAwaited = question && question.state !== "done";
+    if (isAwaited) await this.#setQuestion({ ...question, state: "loading" });
+    for await (const mids of this.#accepting.accept(answer)) if (from === me) await this.#answering.answered(me, mids);
+    if (!isAwaited) return;
+    await this.#accepting.complete().catch((error) => console.warn("rookery: cannot load all older messages:", error));
+    await this.#setQuestion({ ...question, state: "done" });
+  }
+
+  /**
+   * Whether a device is in one chain with this one. A node can invent a chain of the user with another device, which could
+   * otherwise write earlier messages in the name of all contacts.
+   *
+   * @param {string} key
+   */
+  async #isOwn(key) {
+    const own = await this.#directory.known(this.#device.user);
+    return !!own && this.#device.isIn(own) && own.all.has(key);
+  }
+
+  // Asking
+
+  /** The question of this device for all messages, if it has asked. @returns {Promise<Question | undefined>} */
+  async #question() {
+    const question = await this.#vault.get("self", "earlier");
+    return question?.key === this.#device.keys.publicKey ? question : undefined;
+  }
+
+  /** @param {Question} row */
+  #setQuestion(row) {
+    return this.#vault.write([{ table: "self", key: "earlier", row }]);
+  }
+
+  /** Shows in all tabs whether earlier messages are on their way. */
+  async show() {
+    const { state = "none", at: since } = await this.#question() ?? {};
+    if (state !== this.state.peek().state) this.state.set({ state, since });
+  }
+
+  /** Asks once for all messages, if another device has approved this one. */
+  async #askAll() {
+    if (await this.#question()) return Infinity;
+    const { user, keys: { publicKey: key } } = this.#device;
+    const own = await this.#directory.known(user);
+    const entry = own?.chain.map(readEntry).find((each) => each.key === key);
+    if (entry?.signatures.length === 2 && countDevices(own) > 1) {
+      await this.#post(`u:${user}`, { kind: MISSING, body: JSON.stringify({ all: true }) });
+      await this.#setQuestion({ key, state: "asked", at: Date.now() });
+    }
+    return Infinity;
+  }
+
+  /** Asks for messages that are missing. Returns the time of the next question. */
+  async #ask() {
+    const { user } = this.#device;
+    const question = await this.#question();
+    const given = {
+      now: Date.now(), hasOthers: countDevices(await this.#directory.known(user)) > 1,
+      allSince: question && question.state !== "done" ? question.at : undefined, isApart: await this.memberships.separation(),
+    };
+    /** @type {Wanted[]} */
+    const rows = [];
+    for (const row of /** @type {Wanted[]} */ (await this.#vault.all("wanted"))) {
+      if (await this.#accepting.showLate(row)) await this.#vault.write([{ table: "wanted", key: row.mid }]);
+      else rows.push(row);
+    }
+    const { questions, next } = questionsOf(rows, user, given);
+    const asked = new Set(questions.flatMap(({ mids }) => mids));
+    if (!asked.size) return next;
+    for (const { conv, mids } of questions) {
+      // For example, the keys of a contact are new, and the user has not agreed.
+      await this.#post(conv, { kind: MISSING, body: JSON.stringify({ mids }) })
+        .catch((error) => console.warn("rookery: cannot ask for missing messages:", error));
+    }
+    // A question counts only now, because the page can close before it has left.
+    const changed = rows.filter(({ mid }) => asked.has(mid)).map((row) => ({ ...row, tries: row.tries + 1, at: given.now }));
+    await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
+    return Math.min(next, given.now + RETRY_AFTER);
+  }
+
+  /** Encrypts and sends a message. @param {Conv} conv @param {Content} content */
+  async #post(conv, content) {
+    const sealed = await this.#sending.close(conv, content);
+    if (sealed.kind !== ".mls") throw new Error(`messages in ${conv} are not encrypted`);
+    await insist(() => this.#directory.call("POST /v1/messages", { to: conv, ...sealed, cid: `mls-${toHex(random(16))}` }));
+  }
+}

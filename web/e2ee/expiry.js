@@ -1,0 +1,96 @@
+// Expiry: deletes keys and contents whose time is over.
+
+import { HOUR } from "./missing.js";
+import { KEEP_FOR, senderKey } from "./streams.js";
+
+/** @import { Client } from "../client/chat.js" */
+/** @import { ClusterClock } from "./clock.js" */
+/** @import { OwnDevice } from "./device.js" */
+/** @import { MembershipRow } from "./memberships.js" */
+/** @import { GroupRow } from "./streams.js" */
+/** @import { Change, Vault } from "./vault.js" */
+
+/** Deletes at the start, after the device has first read its log, and every hour. */
+export class Expiry {
+  #chat;
+  #device;
+  #vault;
+  #clock;
+  #timer;
+  #end;
+
+  /** @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {ClusterClock} clock */
+  constructor(chat, device, vault, clock) {
+    this.#chat = chat;
+    this.#device = device;
+    this.#vault = vault;
+    this.#clock = clock;
+    this.#timer = setInterval(() => this.#run(), HOUR);
+    let wasLive = chat.link.value.state === "live";
+    this.#run();
+    this.#end = chat.link.subscribe(({ state }) => {
+      if (state !== "live" || wasLive) return;
+      wasLive = true;
+      this.#run();
+    });
+  }
+
+  stop() {
+    clearInterval(this.#timer);
+    this.#end();
+  }
+
+  async #run() {
+    // Until the log is read, waiting messages can need old keys.
+    const isLive = this.#chat.link.value.state === "live";
+    try {
+      await this.#device.started;
+      // Without a connection, disappearing messages end by the last reading of the clock, and keys stay.
+      const hasTime = await this.#device.supply.read().then(() => true, () => false);
+      await expireContents(this.#vault, this.#clock.now());
+      if (isLive && hasTime) await expireKeys(this.#vault, this.#clock.now());
+    } catch (error) {
+      if (!this.#device.isOver) console.warn("rookery: cannot delete old keys:", error);
+    }
+  }
+}
+
+/** Deletes copies of contents, and notes about messages. @param {Vault} vault @param {number} now Time of the cluster. */
+function expireContents(vault, now) {
+  return vault.locked(async () => {
+    /** @type {Change[]} */
+    const changes = [];
+    for (const { end, key } of await vault.upTo("ends", new Date(now).toISOString())) {
+      const { mid } = await vault.get("contents", key) ?? {};
+      changes.push({ table: "contents", key }, { table: "ends", key: end });
+      if (mid) changes.push({ table: "mids", key: mid });
+    }
+    // These rows have the time of this device.
+    const own = Date.now();
+    for (const { user, mid, at } of await vault.all("given")) if (at < own - HOUR) changes.push({ table: "given", key: [user, mid] });
+    for (const { mid, since } of await vault.all("wanted")) if (since < own - KEEP_FOR) changes.push({ table: "wanted", key: mid });
+    for (const { id, at } of await vault.all("invitations")) if (at < own - KEEP_FOR) changes.push({ table: "invitations", key: id });
+    if (changes.length) await vault.write(changes);
+  });
+}
+
+/** @param {Vault} vault @param {number} now Time of the cluster. */
+function expireKeys(vault, now) {
+  return vault.locked(async () => {
+    /** @type {Change[]} */
+    const changes = [];
+    for (const { ref, until } of await vault.all("packages")) if (until < now) changes.push({ table: "packages", key: ref });
+    for (const { stream, group, replaced } of /** @type {GroupRow[]} */ (await vault.all("groups"))) {
+      if (!replaced || replaced > now - KEEP_FOR) continue;
+      changes.push({ table: "groups", key: [stream, group.id] }, { table: "members", key: group.id });
+      for (const { leaf } of await vault.all("senders", group.id)) changes.push({ table: "senders", key: senderKey(group.id, leaf) });
+    }
+    for (const { stream, user, at } of await vault.all("fetched")) {
+      if (at < now - KEEP_FOR) changes.push({ table: "fetched", key: [stream, user] });
+    }
+    for (const { conv, user, at } of /** @type {MembershipRow[]} */ (await vault.all("memberships"))) {
+      if (at < now - KEEP_FOR) changes.push({ table: "memberships", key: [conv, user] });
+    }
+    if (changes.length) await vault.write(changes);
+  });
+}

@@ -1,0 +1,62 @@
+// Marks: shown on clear text in an encrypted conversation. Nodes choose the dates, numbers and senders of such
+// messages, so only the order of their arrival at this device decides.
+
+import { isUnencrypted } from "../client/kinds.js";
+import { isSame, storedRow } from "./rows.js";
+
+/** @import { Conv, Events } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
+/** @import { EncryptedConversations } from "./conversations.js" */
+/** @import { Vault } from "./vault.js" */
+
+/** Number of older messages that are loaded before a conversation becomes encrypted. */
+const PAGE = 50;
+
+export class Marks {
+  #chat;
+  #vault;
+  #conversations;
+
+  /** @param {Client} chat @param {Vault} vault @param {EncryptedConversations} conversations */
+  constructor(chat, vault, conversations) {
+    this.#chat = chat;
+    this.#vault = vault;
+    this.#conversations = conversations;
+  }
+
+  /** Makes a conversation encrypted. Stores its newest messages first, so that they get no mark. @param {Conv} conv */
+  async begin(conv) {
+    const talk = this.#chat.talk(conv);
+    if (talk.floor) {
+      await talk.fetch({ limit: PAGE, ...talk.floor < Infinity && { before: talk.floor } })
+        .catch((/** @type {unknown} */ error) => console.warn("rookery: cannot load the messages before the encryption:", error));
+    }
+    // The first encrypted message makes another attempt.
+    await this.#conversations.add(conv).catch((error) => console.warn("rookery: cannot store that a conversation is encrypted:", error));
+  }
+
+  /** Returns the content of an unencrypted message, or nothing if it must not be shown. @param {Events["message"]} message */
+  async open(message) {
+    const { kind = "", body = "", mid, reply_to: target, client } = message;
+    const conv = /** @type {Conv} */ (message.conv);
+    // Settings of conversations are never encrypted.
+    if (kind === ".state" || !await this.#conversations.has(conv)) return { kind, body };
+    const marked = { kind, body, client: { ...client, unencrypted: true } };
+    try {
+      const known = await storedRow(this.#chat, { conv, mid, kind, reply_to: target });
+      if (known && !isUnencrypted(known) && isSame(known, message)) return { kind, body, client: known.client };
+      // Everybody who can write in the name of a user could otherwise replace the text of an encrypted message.
+      return kind === ".edit" && target && await this.#hasNoMark(conv, target) ? undefined : marked;
+    } catch (error) {
+      console.warn("rookery: cannot compare a message with the stored ones:", error);
+      return marked;
+    }
+  }
+
+  /** Whether this device has a message, and shows it without a mark. @param {Conv} conv @param {string} mid */
+  async #hasNoMark(conv, mid) {
+    if (await this.#vault.get("mids", mid)) return true;
+    const row = await storedRow(this.#chat, { conv, mid });
+    return !!row && !isUnencrypted(row);
+  }
+}

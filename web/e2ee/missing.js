@@ -1,0 +1,164 @@
+// Missing messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
+// rules: no storage and no network.
+
+import { EARLIER, INVITATION } from "./contents.js";
+import { utf8 } from "./encoding.js";
+import { CONTENT_MAX } from "./streams.js";
+
+/** @import { Conv } from "../client/rookery.js" */
+/** @import { ContentRow } from "./contents.js" */
+/**
+ * Message that this device cannot read. `target` is the message that it is about. `at`: time of the last question.
+ *
+ * @typedef {{ mid: string, conv: Conv, from: string, target?: string, since: number, tries: number, at: number }} Wanted
+ */
+/**
+ * Readable message in an answer. Devices of one user also tell each other where it belongs, because the nodes delete old
+ * messages. `restores`: number of restores of the cluster since the message got `seq` and `n`.
+ *
+ * @typedef {{ mid: string, kind: string, body: string, conv?: Conv, from?: string, at?: number, seq?: number, n?: number,
+ *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number }} Earlier
+ */
+
+/** Kind of a question for messages. */
+export const MISSING = ".missing";
+export { EARLIER };
+
+/** Time for which answers of other devices of the user are kept. The nodes delete messages before. */
+export const EARLIER_FOR = 90 * 86_400_000;
+
+/** Number of messages in a question. */
+export const IDS = 100;
+/** Number of messages for an answer without a file. */
+const PARTS = 20;
+export const HOUR = 3_600_000;
+/** Pauses after the questions for one message, in milliseconds. The last one ends the attempts. */
+const ASK_AGAIN = [60_000, 600_000, HOUR, HOUR];
+/** Time in which a user gets a message at most once, in milliseconds. Less than the shortest pause between questions. */
+export const AGAIN = 30_000;
+/** Time in which a new device can get its messages from another device of the user, before it asks the senders. */
+const ALL_WAIT = 60_000;
+/** Time that each further device of a user waits for the answer of those before it. */
+const TURN = 3_000;
+
+/** Whether a content is for the encryption itself, or still encrypted. */
+export const isInternal = (/** @type {string} */ kind) =>
+  [INVITATION.kind, MISSING, EARLIER, "mls", ".mls", ".sealed", ".device"].includes(kind);
+
+/**
+ * Whether a device asks for a message that it cannot read. Silent messages about no other one, and without an end, are
+ * those of the encryption itself. An invitation is for other devices.
+ *
+ * @param {{ kind?: string, body?: string, reply_to?: string, ttl_s?: number }} message
+ */
+export const isWanted = ({ kind, body = "", reply_to: target, ttl_s: ttl }) =>
+  !body.includes(" ") && (kind === "mls" || (kind === ".mls" && !!(target || ttl)));
+
+/**
+ * Returns the questions that are due, and the time of the next one.
+ *
+ * @param {readonly Wanted[]} rows @param {string} me
+ * @param {{ now: number, hasOthers: boolean, allSince?: number, isApart?: (conv: Conv, user: string) => boolean }} given
+ *   `hasOthers`: whether the user has other devices. `allSince`: time of an open question for all messages. `isApart`: whether
+ *   a question in a group would not reach a user.
+ * @returns {{ questions: { conv: Conv, mids: string[] }[], next: number }}
+ */
+export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity, isApart }) {
+  /** @type {Map<Conv, string[][]>} */
+  const convs = new Map();
+  let next = Infinity;
+  for (const { mid, conv, from, tries, at } of rows) {
+    const isOwn = from === me;
+    if (tries >= ASK_AGAIN.length || (isOwn && !hasOthers)) continue;
+    const due = Math.max(tries && at + ASK_AGAIN[tries - 1], allSince + ALL_WAIT);
+    if (due > now) {
+      next = Math.min(next, due);
+      continue;
+    }
+    const to = isOwn || isApart?.(conv, from) ? /** @type {Conv} */ (`u:${from}`) : conv;
+    const parts = convs.get(to) ?? [[]];
+    convs.set(to, parts);
+    if (parts[parts.length - 1].length === IDS) parts.push([]);
+    parts[parts.length - 1].push(mid);
+  }
+  return { questions: [...convs].flatMap(([conv, parts]) => parts.map((mids) => ({ conv, mids }))), next };
+}
+
+/** @param {string} body @returns {{ all: true, mids?: undefined } | { all?: undefined, mids: string[] }} */
+export function readQuestion(body) {
+  const { all, mids } = Object(JSON.parse(body));
+  if (all === true) return { all };
+  const isList = Array.isArray(mids) && mids.length > 0 && mids.length <= IDS && mids.every((mid) => typeof mid === "string");
+  if (!isList) throw new Error("a question for missing messages is damaged");
+  return { mids };
+}
+
+/** Returns the messages of an answer, or the description of the file that has them. @param {string} body */
+export function readAnswer(body) {
+  const { messages, file } = Object(JSON.parse(body));
+  if (!Array.isArray(messages) && !file) throw new Error("an answer with earlier messages is damaged");
+  return { file, messages: Array.isArray(messages) ? messages.flatMap((message) => readEarlier(message) ?? []) : [] };
+}
+
+/** Returns a message of an answer. Undefined if it is none. @param {unknown} value @returns {Earlier | undefined} */
+export function readEarlier(value) {
+  const { mid, kind, body, conv, from, at, seq, n, reply_to: target, client, ttl_s: ttl, restores } = Object(value);
+  if (![mid, kind, body].every((text) => typeof text === "string") || !mid || isInternal(kind)) return;
+  const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
+  if (!isPlaced) return { mid, kind, body };
+  return {
+    mid, kind, body, conv, from, at, seq, n,
+    ...(typeof target === "string" && { reply_to: target }), ...(client && typeof client === "object" && { client }), ...(ttl > 0 && { ttl_s: ttl }),
+    ...(Number.isSafeInteger(restores) && restores > 0 && { restores }),
+  };
+}
+
+/** Whether an answer fits into a message. @param {string} body */
+export const isShort = (body) => utf8(JSON.stringify({ kind: EARLIER, body })).length <= CONTENT_MAX;
+
+/**
+ * Divides an answer for clusters that store no files. Begins with the newest messages, and leaves out the oldest ones if there
+ * are too many.
+ *
+ * @param {string} text One message in each line.
+ */
+export function shortAnswers(text) {
+  const bodyOf = (/** @type {string[]} */ lines) => `{"messages":[${lines.join()}]}`;
+  /** @type {string[][]} */
+  const parts = [[]];
+  // Each line begins with the id of its message, and the id with the time.
+  for (const line of text.split("\n").filter((each) => each && isShort(bodyOf([each]))).sort().reverse()) {
+    const last = parts[parts.length - 1];
+    if (isShort(bodyOf([...last, line]))) last.push(line);
+    else if (parts.length < PARTS) parts.push([line]);
+    else break;
+  }
+  return parts.map(bodyOf);
+}
+
+/**
+ * Returns the time for which a device waits before it answers, so that one device of the user does.
+ *
+ * @param {readonly string[]} devices Active devices of the user. @param {string} own @param {string} [asking] Of the same user.
+ */
+export const turnOf = (devices, own, asking) =>
+  Math.max(0, devices.filter((device) => device !== asking).sort().indexOf(own)) * TURN;
+
+/**
+ * Whether a device hands out a message. Another user gets only the messages that the user of this device has sent to
+ * that user, or to a group in the time of that user's membership.
+ *
+ * @param {{ from: string, conv: Conv }} question @param {string} me
+ * @param {Pick<ContentRow, "kind" | "stream" | "users" | "until">} message @param {number} now
+ */
+export function isFor({ from, conv }, me, { kind, stream, users, until = Infinity }, now) {
+  if (isInternal(kind) || until <= now) return false;
+  if (from === me) return true;
+  const isDirect = conv === `u:${from}`;
+  // After one of both has left the group, the question comes directly.
+  if (stream.startsWith("g:")) return (isDirect || stream === conv) && !!users?.includes(from);
+  return isDirect && stream === `${me}>${from}`;
+}
+
+/** Whether an answer counts: that of the own user, or of the sender. @param {string} answering @param {string} me @param {string} sender */
+export const isAccepted = (answering, me, sender) => answering === me || answering === sender;

@@ -1,0 +1,128 @@
+// Packages: gets the key packages with which other devices are invited to a group.
+
+import { insist } from "./directory.js";
+import { limiter } from "./limiter.js";
+import { readPackage } from "./mls.js";
+import { namesOf } from "./readers.js";
+
+/** @import { Refusal } from "../client/rookery.js" */
+/** @import { OwnDevice } from "./device.js" */
+/** @import { Directory } from "./directory.js" */
+/** @import { ForeignPackage } from "./mls.js" */
+/** @import { Reading } from "./readers.js" */
+/** @import { Change, Vault } from "./vault.js" */
+/** Packages of a user for the next group of a stream. @typedef {{ stream: string, user: string, at: number, packages: string[] }} PackagesRow */
+
+/** Requests at once. */
+const REQUESTS = 6;
+/** Longest time between two attempts to get the first key package of a user, in milliseconds. */
+const WAIT = 4_000;
+/** Time for which packages are kept for a group that was not created, because the page has closed. */
+const KEPT = 86_400_000;
+
+export class Packages {
+  #device;
+  #vault;
+  #directory;
+  #limited = limiter(REQUESTS);
+  /** Time at which the nodes accept the next request. They limit the requests of a user. */
+  #next = 0;
+
+  /** @param {OwnDevice} device @param {Vault} vault @param {Directory} directory */
+  constructor(device, vault, directory) {
+    this.#device = device;
+    this.#vault = vault;
+    this.#directory = directory;
+  }
+
+  /**
+   * Returns a package of each other device. Records the devices that have none.
+   *
+   * @param {string} stream @param {Reading} reading @param {number} [wait] Time until the next attempt.
+   * @returns {Promise<ForeignPackage[]>}
+   */
+  async of(stream, reading, wait = 500) {
+    const { users, devices } = reading;
+    const { id: own, user: me } = this.#device;
+    /** Keys of the devices of each user. @type {Map<string, Map<string, string>>} */
+    const wanted = new Map();
+    for (const [id, key] of devices) {
+      const [user] = id.split("/");
+      if (id !== own) wanted.set(user, (wanted.get(user) ?? new Map()).set(id, key));
+    }
+    /** @type {PackagesRow[]} */
+    const rows = await this.#vault.all("fetched", stream);
+    const kept = new Map(rows.filter(({ at }) => at > this.#directory.clock.now() - KEPT).map((row) => [row.user, row.packages]));
+    let isOver = false;
+    const loading = [...wanted].map(([user, keys]) =>
+      this.#limited(async () => (isOver ? [] : this.#load(stream, user, keys, kept.get(user)))));
+    // After an error, the next attempt makes the other requests.
+    const packages = (await Promise.all(loading).finally(() => { isOver = true; })).flat();
+    const present = new Set([own, ...packages.map(({ id }) => id)]);
+    await this.#record([...devices.keys()], present);
+    const others = users.filter((user) => user !== me);
+    if (!others.length || packages.some(({ id }) => !id.startsWith(`${me}/`))) return packages;
+    if (wait > WAIT) throw new Error(`no device of ${namesOf(others)} has keys for new messages. Try again later`);
+    // A new device uploads its packages after its approval.
+    await new Promise((resolve) => setTimeout(resolve, wait));
+    return this.of(stream, reading, 2 * wait);
+  }
+
+  /** Deletes the packages that a group has used. @param {string} stream @returns {Promise<Change[]>} */
+  async used(stream) {
+    /** @type {PackagesRow[]} */
+    const rows = await this.#vault.all("fetched", stream);
+    return rows.map(({ user }) => ({ table: "fetched", key: [stream, user] }));
+  }
+
+  /**
+   * Loads the packages of a user. In a large group this takes minutes, so the packages survive the end of the page.
+   *
+   * @param {string} stream @param {string} user @param {ReadonlyMap<string, string>} keys Expected devices.
+   * @param {string[]} [kept] Packages that were loaded before.
+   */
+  async #load(stream, user, keys, kept = []) {
+    const { clock } = this.#directory;
+    const usable = await read(kept, keys, clock.now());
+    if (usable.length === keys.size) return usable;
+    const answer = await insist(() => this.#take(user));
+    await clock.set(answer);
+    const packages = answer.keys.flatMap((key) => (key.long ? [key.package, key.long] : key.package));
+    await this.#vault.write([{ table: "fetched", key: [stream, user], row: { stream, user, at: clock.now(), packages } }]);
+    return read(packages, keys, clock.now());
+  }
+
+  /** Makes a request, and repeats it as often as the nodes ask for a pause. @param {string} user */
+  async #take(user) {
+    for (;;) {
+      try {
+        return await this.#directory.call("POST /v1/users/{user}/keys", { user });
+      } catch (error) {
+        const { code, retryAfterMs = 1_000 } = /** @type {Refusal} */ (error);
+        if (code !== "rate_limited" || this.#device.isOver) throw error;
+        // Each waiting request gets a time of its own.
+        this.#next = Math.max(this.#next, Date.now()) + retryAfterMs;
+        await new Promise((resolve) => setTimeout(resolve, this.#next - Date.now()));
+      }
+    }
+  }
+
+  /** Records which devices have no package. @param {string[]} ids @param {ReadonlySet<string>} present */
+  async #record(ids, present) {
+    const known = new Map((await this.#vault.all("absent")).map((row) => [row.id, row]));
+    const now = this.#directory.clock.now();
+    await this.#vault.write(ids.filter((id) => known.has(id) || !present.has(id)).map((id) => ({
+      table: "absent", key: id, row: present.has(id) ? undefined : { id, since: known.get(id)?.since ?? now, at: now },
+    })));
+  }
+}
+
+/**
+ * Returns the first valid package of each device. Nodes can invent packages, but no keys of the device chain.
+ *
+ * @param {string[]} texts @param {ReadonlyMap<string, string>} keys @param {number} now
+ */
+async function read(texts, keys, now) {
+  const found = await Promise.all(texts.map((text) => readPackage(text, now).catch(() => undefined)));
+  return [...keys].flatMap(([id, key]) => found.find((each) => each?.id === id && each.key === key) ?? []);
+}

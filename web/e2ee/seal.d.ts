@@ -1,0 +1,86 @@
+/**
+ * End-to-end encryption for a chat: a module apart from the client library, because it needs an MLS library.
+ *
+ * `openChat` needs the encryption before there is a chat. The README of the client has an example.
+ */
+
+import type { Chat, Conv, Live, Seal, Store } from "../client/rookery.js";
+
+/**
+ * Starts the encryption for the signed-in user, also after a later login. Keys are kept in `store`. Default: a database
+ * of their own in IndexedDB, which all tabs share. It is deleted only together with the data of the chat. A chat that has
+ * its data only in memory has its keys there, too.
+ */
+export function openSeal(chat: Chat, store?: Store, options?: SealOptions): Encryption;
+
+export interface SealOptions {
+  /**
+   * Whether the password of an account is published, as in a demonstration. Its devices then need no approval, and
+   * everybody can read its messages. Never take this answer from a node.
+   */
+  isPublic?(user: string): boolean;
+}
+
+export interface Encryption extends Seal {
+  readonly device: Live<DeviceState>;
+  /** Own devices that wait for approval. */
+  readonly requests: Live<readonly { readonly device: string }[]>;
+  /** Earlier messages, which a new device gets from the others of the user. */
+  readonly earlier: Live<EarlierState>;
+  /** Approves a device. Rejects with a text for the user if the digits are wrong. */
+  approve(device: string, digits: string): Promise<void>;
+  /**
+   * Removes a device from the device chain, so that it can read no further message. Call it with `chat.removeDevice`.
+   * Without it, the next look at the list of devices does the same, within two hours.
+   */
+  remove(device: string): Promise<void>;
+  /** Begins a new device chain with this device, after the loss of all others. All contacts see that the keys are new. */
+  beginAnew(): Promise<void>;
+  /** State of a conversation. The same object each time. */
+  state(conv: Conv): Live<ConversationState>;
+  /** Keys of a contact. Undefined: the contact has none. */
+  contact(user: string): Promise<Contact | undefined>;
+  /**
+   * Agrees with the keys of a contact. `on` tells whether the user has compared the number. The contact's devices can then get
+   * the user's messages of the last 30 days again, unless `resend` is false: ask the user before.
+   */
+  verify(user: string, on?: boolean, options?: { resend?: boolean }): Promise<void>;
+  /** Ends the encryption. `close` is the method that encrypts a message. */
+  stop(): void;
+}
+
+export interface DeviceState {
+  /** `waiting`: another device of the user must approve this one. */
+  readonly state: "starting" | "active" | "waiting" | "failed";
+  /**
+   * The 24 digits to enter on the other device, in six blocks. Missing while `waiting`: another device has begun anew.
+   * Ask the user whether this is right, and then call `verify` with the user's own name, or `beginAnew`.
+   */
+  readonly digits?: string;
+  /** Reason for the user. Set if `failed`. */
+  readonly reason?: string;
+}
+
+export interface EarlierState {
+  /** `asked`: no other device has answered yet. `loading`: the answer has arrived. `none`: this device has not asked. */
+  readonly state: "none" | "asked" | "loading" | "done";
+  /** Time of the question. */
+  readonly since?: number;
+}
+
+export interface ConversationState {
+  /** `open`: messages are not encrypted. */
+  readonly state: "checking" | "encrypted" | "open";
+  /** Reason for the user why messages are not encrypted, or cannot be sent. */
+  readonly reason?: string;
+  /** Users whose keys have changed unexpectedly. `verify` removes a user from this list. */
+  readonly newKeys: readonly string[];
+}
+
+export interface Contact {
+  /** The safety number: 60 digits in blocks of five. Both users see the same one. */
+  readonly number: string;
+  /** Whether the user has compared the number. */
+  readonly verified: boolean;
+  readonly devices: readonly string[];
+}

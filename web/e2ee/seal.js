@@ -1,0 +1,280 @@
+// Encryption of a chat: connects the parts for the signed-in user. `seal.d.ts` describes the interface.
+
+import { indexedDbStore } from "../client/data.js";
+import { live } from "../client/live.js";
+import { memoryStore } from "../client/memory-store.js";
+import { safetyNumber } from "./chain.js";
+import { forgetContent, newestMid } from "./contents.js";
+import { EncryptedConversations } from "./conversations.js";
+import { OwnDevice, REQUEST } from "./device.js";
+import { Directory } from "./directory.js";
+import { EarlierMessages } from "./earlier.js";
+import { Expiry } from "./expiry.js";
+import { Invitations } from "./invitations.js";
+import { queue } from "./limiter.js";
+import { Marks } from "./marks.js";
+import { Readers } from "./readers.js";
+import { Receiving } from "./receiving.js";
+import { Restores } from "./restores.js";
+import { Sending } from "./sending.js";
+import { isEncrypted } from "./streams.js";
+import { Vault } from "./vault.js";
+
+/** @import { Chat, Conv, Events, Store } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
+/** @import { Live } from "../client/live.js" */
+/** @import * as seal from "./seal.js" */
+
+/** Age from which the keys of a conversation are loaded again when it is opened, in milliseconds. */
+const OPENED = 60_000;
+/** Time in which several changes are shown together. */
+const SHOW_AFTER = 100;
+
+/**
+ * Returns a store in memory if the chat in a browser has its data there. That chat is another device, whose keys would replace
+ * the stored ones. The chat decides: a second test of the database could have another result.
+ *
+ * @param {Client} chat
+ */
+function temporaryStore({ data }) {
+  const isBrowser = "indexedDB" in globalThis || "document" in globalThis;
+  return isBrowser && "isTemporary" in (data.store ?? {}) ? memoryStore() : undefined;
+}
+
+/** Parts for one signed-in user. */
+class Session {
+  /**
+   * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} store
+   * @param {() => void} changed @param {seal.SealOptions} options
+   */
+  constructor(chat, { user, device }, store, changed, { isPublic }) {
+    const name = `${chat.name} ${user} seal`;
+    this.vault = new Vault(store ?? indexedDbStore(name), store ? undefined : name, changed,
+      // An application can use this file with an older library.
+      (failure) => chat.storageState?.report(this, failure));
+    this.conversations = new EncryptedConversations(this.vault, {
+      name: globalThis.document && name, hasStore: !!store || "indexedDB" in globalThis,
+    });
+    this.marks = new Marks(chat, this.vault, this.conversations);
+    /** @type {Directory} */
+    this.directory = new Directory(this.vault, chat.call.bind(chat), (chain) => chain.user === user && !!this.device.keys && this.device.isIn(chain));
+    this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
+    this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
+    this.invitations = new Invitations(chat, this.vault);
+    this.sending = new Sending(this.device, this.vault, this.directory, this.readers, this.invitations, this.conversations);
+    this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.sending);
+    this.receiving = new Receiving(this.device, this.vault, this.directory, this.invitations, () => this.earlier.look());
+    this.restores = new Restores(chat, this.device, this.vault, this.directory);
+    this.expiry = new Expiry(chat, this.device, this.vault, this.directory.clock);
+  }
+
+  /** The chat has received all events. */
+  connected() {
+    this.restores.follow().then(() => this.earlier.look(), (error) => {
+      if (!this.device.isOver) console.warn("rookery: cannot renew the keys after a restore:", error);
+    });
+  }
+
+  stop() {
+    this.expiry.stop();
+    this.earlier.stop();
+    this.device.stop();
+    this.invitations.stop();
+    this.vault.close();
+  }
+}
+
+/** @implements {seal.Encryption} */
+class Encryption {
+  device = live(/** @type {seal.DeviceState} */ ({ state: "starting" }));
+  requests = live(/** @type {readonly { device: string }[]} */ ([]));
+  earlier = live(/** @type {seal.EarlierState} */ ({ state: "none" }));
+  #chat;
+  #store;
+  #options;
+  /** Missing while no user is signed in. @type {Live<Session | undefined>} */
+  #session = live(/** @type {Session | undefined} */ (undefined));
+  /** Newest session, also after its end. @type {Session | undefined} */
+  #last;
+  /** @type {Map<Conv, Live<seal.ConversationState>>} */
+  #states = new Map();
+  /** Conversations whose state is up to date. @type {Set<Conv>} */
+  #checked = new Set();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  /** Ends all subscriptions. @type {(() => void)[]} */
+  #ends;
+  #isOver = false;
+
+  /** @param {Client} chat @param {Store} [store] @param {seal.SealOptions} [options] */
+  constructor(chat, store, options = {}) {
+    this.#chat = chat;
+    this.#store = store;
+    this.#options = options;
+    // Only its confirmation gives the copy of an own message an id, so the erasure must not overtake it.
+    const inOrder = queue();
+    /** Handles an event of the log. The chat acknowledges it afterwards. @param {string} event @param {(session: Session, value: any) => Promise<unknown>} handle */
+    const on = (event, handle) => chat.on(event, (value, waitFor) => {
+      const task = inOrder(async () => handle(await this.#ready(), value));
+      waitFor?.(task);
+      return task;
+    });
+    this.#ends = [
+      chat.me.subscribe((me) => this.#follow(me)),
+      chat.link.subscribe(({ state, isErased }) => {
+        if (state === "live") this.#session.peek()?.connected();
+        else this.#session.peek()?.readers.disconnected();
+        if (state === "signed-out") this.#signedOut(isErased);
+      }),
+      // Only one tab gets these events.
+      on("confirmed", (_, message) => this.open(message)),
+      on("erased", ({ vault }, mid) => forgetContent(vault, mid)),
+      on("regrouped", ({ earlier, readers }, change) => {
+        readers.disconnected();
+        return earlier.memberships.changed(change);
+      }),
+      on("placed", ({ earlier }, message) => earlier.memberships.sent(message)),
+    ];
+  }
+
+  /** The user has signed in or out. @param {{ user: string, device: string } | undefined} me */
+  #follow(me) {
+    const old = this.#session.peek();
+    old?.stop();
+    if (!me) return;
+    const session = new Session(this.#chat, me, this.#store ?? temporaryStore(this.#chat), () => this.#changed(), this.#options);
+    session.device.state.subscribe(this.device.set);
+    session.device.requests.subscribe(this.requests.set);
+    session.earlier.state.subscribe(this.earlier.set);
+    this.#last = session;
+    this.#session.set(session);
+    this.#changed();
+  }
+
+  /** After the end of a session, the user can sign in again and continue. After `signOut`, nothing may remain. @param {boolean} [isErased] */
+  async #signedOut(isErased) {
+    const session = this.#last;
+    this.#session.set(undefined);
+    if (!(isErased ?? await this.#isStoreEmpty())) return;
+    session?.conversations.eraseCopy();
+    await session?.vault.erase();
+  }
+
+  /** Whether the chat has deleted its data. Older libraries do not report this. */
+  async #isStoreEmpty() {
+    const { store } = this.#chat.options;
+    return store ? !(await store.read("self", { from: "session", to: "session" })).length : !this.#chat.remembered();
+  }
+
+  async #ready() {
+    for await (const session of this.#session) {
+      await session?.device.started;
+      if (session) return session;
+      if (this.#isOver) break;
+    }
+    throw new Error("the encryption has ended");
+  }
+
+  /** @param {Conv} conv @param {{ kind: string, body: string }} content */
+  async close(conv, content) {
+    const { device, restores, sending } = await this.#ready();
+    await device.ready();
+    await restores.follow();
+    return sending.close(conv, content);
+  }
+
+  /** @param {Events["message"]} message */
+  async open(message) {
+    const { kind = "" } = message;
+    const { conversations, device, earlier, marks, receiving } = await this.#ready();
+    if (kind === REQUEST) return void await device.requested(message);
+    if (!isEncrypted(message)) return marks.open(message);
+    // An unreadable message counts, too: a new device or member must not answer it with clear text.
+    await conversations.add(message.conv);
+    return receiving.open(message).catch((error) => earlier.instead(message, error));
+  }
+
+  /** @param {string} device @param {string} digits */
+  async approve(device, digits) {
+    await (await this.#ready()).device.approve(device, digits);
+  }
+
+  /** @param {string} device */
+  async remove(device) {
+    await (await this.#ready()).device.remove(device);
+  }
+
+  async beginAnew() {
+    await (await this.#ready()).device.beginAnew();
+  }
+
+  /** @param {Conv} conv */
+  state(conv) {
+    let state = this.#states.get(conv);
+    if (!state) {
+      state = live(/** @type {seal.ConversationState} */ ({ state: "checking", newKeys: [] }), (isWatched) => {
+        if (isWatched || !this.#checked.has(conv)) this.#check(conv, isWatched ? OPENED : undefined);
+      });
+      this.#states.set(conv, state);
+    }
+    return state;
+  }
+
+  /** Finds out whether a conversation is encrypted. @param {Conv} conv @param {number} [maxAge] */
+  async #check(conv, maxAge) {
+    this.#checked.add(conv);
+    const { conversations, device, marks, readers } = await this.#ready();
+    await device.ready();
+    const { reason, isOpen, newKeys } = await readers.of(conv, maxAge)
+      // Messages cannot be sent, for example because a chain is forged.
+      .catch(({ message }) => ({ reason: message, isOpen: true, newKeys: [] }));
+    if (device.isOver) return;
+    const wasEncrypted = await conversations.has(conv);
+    /** @type {seal.ConversationState} */
+    const next = { state: isOpen && !wasEncrypted ? "open" : "encrypted", reason, newKeys };
+    // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
+    if (!isOpen && !wasEncrypted && device.keys) await marks.begin(conv);
+    const state = this.#states.get(conv);
+    if (JSON.stringify(next) !== JSON.stringify(state?.peek())) state?.set(next);
+  }
+
+  /** A tab has changed stored keys. */
+  #changed() {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      const { device, earlier } = this.#session.peek() ?? {};
+      device?.show().then(() => earlier?.show()).catch(() => {});
+      this.#checked.clear();
+      for (const [conv, state] of this.#states) if (state.isWatched) this.#check(conv);
+    }, SHOW_AFTER);
+  }
+
+  /** @param {string} user */
+  async contact(user) {
+    const { device, directory } = await this.#ready();
+    const [own, other] = await Promise.all([directory.devices(device.user), directory.devices(user, OPENED)]);
+    if (!own || !other) return;
+    const number = await safetyNumber([own, other].map(({ user: name, chain }) => ({ user: name, first: chain[0] })));
+    return { number, verified: !!other.compared, devices: [...other.active.keys()] };
+  }
+
+  /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */
+  async verify(user, on = true, { resend = true } = {}) {
+    const { directory, earlier, vault } = await this.#ready();
+    const withheld = resend ? {} : { withheldUpTo: await newestMid(vault) };
+    await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
+    // A question of this user may have waited for the agreement.
+    earlier.look();
+  }
+
+  stop() {
+    this.#isOver = true;
+    for (const end of this.#ends) end();
+    clearTimeout(this.#timer);
+    this.#session.peek()?.stop();
+    this.#session.set(undefined);
+  }
+}
+
+/** @param {Chat} chat @param {Store} [store] @param {seal.SealOptions} [options] @returns {seal.Encryption} */
+export const openSeal = (chat, store, options) => new Encryption(/** @type {Client} */ (chat), store, options);

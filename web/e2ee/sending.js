@@ -1,0 +1,158 @@
+// Sending: encrypts messages. The new state of the keys is stored before the message leaves.
+
+import { INVITATION, contentRows } from "./contents.js";
+import { insist } from "./directory.js";
+import { random, toHex } from "./encoding.js";
+import { create, encrypt } from "./mls.js";
+import { Packages } from "./packages.js";
+import { namesOf } from "./readers.js";
+import { groupRows, isPresent, memberRows, newestOf, nextId, pack, senderKey, senderRows, streamOf, withGroup } from "./streams.js";
+
+/** @import { Conv, Refusal } from "../client/rookery.js" */
+/** @import { Content } from "./contents.js" */
+/** @import { EncryptedConversations } from "./conversations.js" */
+/** @import { OwnDevice } from "./device.js" */
+/** @import { Directory } from "./directory.js" */
+/** @import { Invitations } from "./invitations.js" */
+/** @import { Readers, Reading } from "./readers.js" */
+/** @import { GroupRow } from "./streams.js" */
+/** @import { Vault } from "./vault.js" */
+
+/** Age of the device chains from which a new group is made, in milliseconds. */
+const RECENT = 10_000;
+
+export class Sending {
+  #device;
+  #vault;
+  #directory;
+  #readers;
+  #invitations;
+  #conversations;
+  #packages;
+
+  /**
+   * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
+   * @param {Invitations} invitations @param {EncryptedConversations} conversations
+   */
+  constructor(device, vault, directory, readers, invitations, conversations) {
+    this.#device = device;
+    this.#vault = vault;
+    this.#directory = directory;
+    this.#readers = readers;
+    this.#invitations = invitations;
+    this.#conversations = conversations;
+    this.#packages = new Packages(device, vault, directory);
+  }
+
+  /**
+   * Returns the content for the nodes. Without a connection, waits for one, as the message itself does.
+   *
+   * @param {Conv} conv @param {Content} content @returns {Promise<Content>}
+   */
+  async close(conv, content) {
+    for (;;) {
+      try {
+        return await this.#close(conv, content);
+      } catch (error) {
+        if (!(/** @type {Refusal} */ (error).retry) || this.#device.isOver) throw error;
+      }
+    }
+  }
+
+  /** @param {Conv} conv @param {Content} content @returns {Promise<Content>} */
+  async #close(conv, content) {
+    const stream = streamOf(this.#device.user, conv, this.#device.user);
+    const start = Date.now();
+    let reading = await this.#check(conv);
+    let row = reading && await this.#find(stream, reading);
+    if (reading && !row) {
+      // The present group may contain a device that is missing in a chain of the last hour.
+      reading = await this.#check(conv, RECENT + Date.now() - start);
+      row = reading && (await this.#find(stream, reading) ?? await this.#renew(stream, reading));
+    }
+    if (!row) return content;
+    const { group } = row;
+    const users = conv[0] === "g" ? reading?.users : undefined;
+    await this.#invite(conv, row);
+    const packed = pack(content);
+    return this.#vault.locked(async () => {
+      const own = await this.#vault.get("senders", senderKey(group.id, group.leaf));
+      const { sender, message } = await encrypt(group, own, this.#device.keys, packed);
+      const copy = await contentRows(message, { ...content, stream, users }, this.#directory.clock.now());
+      await this.#vault.write([...senderRows(group.id, [sender]), ...copy]);
+      return { kind: content.kind[0] === "." ? ".mls" : "mls", body: message };
+    });
+  }
+
+  /** Returns the readers. Undefined if the message is sent as it is. @param {Conv} conv @param {number} [maxAge] */
+  async #check(conv, maxAge) {
+    const reading = await this.#readers.of(conv, maxAge, !!maxAge);
+    const { reason, isOpen, isForSome, held } = reading;
+    if (isOpen && !await this.#conversations.has(conv)) return;
+    if (reason && !isForSome) throw Object.assign(new Error(reason), { isDowngrade: isOpen });
+    await this.#conversations.add(conv);
+    if (held.length) throw new Error(`the keys of ${namesOf(held)} are new. Compare the safety number, or accept the new keys`);
+    return reading;
+  }
+
+  /**
+   * Returns the present group if exactly the readers can read it.
+   *
+   * @param {string} stream @param {Reading} reading @returns {Promise<GroupRow | undefined>}
+   */
+  async #find(stream, { devices }) {
+    const row = newestOf(await this.#vault.all("groups", stream));
+    if (!row) return;
+    const [members, absences] = await Promise.all([this.#vault.get("members", row.group.id), this.#vault.all("absent")]);
+    return isPresent(row, members, devices, absences, { now: this.#directory.clock.now(), own: Date.now() }) ? row : undefined;
+  }
+
+  /** Creates the next group of a stream. @param {string} stream @param {Reading} reading @returns {Promise<GroupRow>} */
+  async #renew(stream, reading) {
+    const { id, keys } = this.#device;
+    const packages = await this.#packages.of(stream, reading);
+    // The missing devices may have no packages. Then the present group is still the right one.
+    const present = await this.#find(stream, reading);
+    if (present) return present;
+    const now = this.#directory.clock.now();
+    const groupId = nextId(stream, await this.#vault.all("groups", stream));
+    const { group, senders, welcome } = await create(groupId, id, keys, packages, now);
+    /** @type {GroupRow} */
+    const row = { stream, group, since: now, seen: Date.now() };
+    if (welcome) {
+      const { sender, message } = await encrypt(group, senders[group.leaf], keys, pack(INVITATION));
+      senders[group.leaf] = sender;
+      row.welcome = { cid: `mls-${toHex(random(16))}`, body: `${welcome} ${message}` };
+    }
+    return this.#vault.locked(async () => {
+      // Another tab can have been faster. Two groups must not use the same packages.
+      const other = await this.#find(stream, reading);
+      if (other) return other;
+      const rows = groupRows(withGroup(await this.#vault.all("groups", stream), row, now));
+      await this.#vault.write([...rows, ...memberRows(groupId, senders), ...await this.#packages.used(stream)]);
+      return row;
+    });
+  }
+
+  /**
+   * Sends the invitation to a group until a node has it. It is a message of its own, because the user can withdraw the
+   * first message.
+   *
+   * @param {Conv} conv @param {GroupRow} row
+   */
+  async #invite(conv, { stream, group: { id }, welcome }) {
+    if (!welcome) return;
+    const { cid } = welcome;
+    const body = await this.#invitations.shorten(welcome.body);
+    /** @param {GroupRow["welcome"]} [next] */
+    const store = (next) => this.#vault.locked(async () => {
+      const { welcome: _, ...row } = await this.#vault.get("groups", [stream, id]);
+      const rows = groupRows([next ? { ...row, welcome: next } : row]);
+      await this.#vault.write([...rows, ...next ? await contentRows(body, { ...INVITATION, stream }, this.#directory.clock.now()) : []]);
+    });
+    // The message can return before the answer of the node.
+    await store({ cid, body });
+    await insist(() => this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }));
+    await store();
+  }
+}

@@ -1,0 +1,122 @@
+// Streams: one direction of a conversation, with the MLS groups for its messages. Pure rules: no storage and no network.
+
+import { random, textOf, toHex, utf8 } from "./encoding.js";
+
+/** @import { Conv } from "../client/rookery.js" */
+/** @import { Group, Member, Sender } from "./mls.js" */
+/** @import { Change } from "./vault.js" */
+/**
+ * Stored MLS group. `since`: time of its creation, or 0 if the next message must begin a new group. `replaced`: time from which it has a newer generation.
+ * `seen`: time of this device when it stored the group. `welcome`: invitation that no node has confirmed.
+ *
+ * @typedef {{ stream: string, group: Group, since: number, seen?: number, replaced?: number, welcome?: { cid: string, body: string } }} GroupRow
+ */
+/** Device that had no key package: the first and the last time. @typedef {{ id: string, since: number, at: number }} Absence */
+
+const DAY = 86_400_000;
+/** Time after which the keys of a group are renewed, by a new group. */
+const RENEW_AFTER = 7 * DAY;
+/** Time for which the groups before the newest generation are kept. */
+export const KEEP_FOR = 30 * DAY;
+/**
+ * Time after which a device without a key package is tried again. At first short, because a new device uploads its packages
+ * after its approval.
+ */
+const RETRY_MIN = 5_000;
+const RETRY_MAX = 3_600_000;
+/** Encrypted content has a multiple of this length, in bytes. */
+const BLOCK = 128;
+/** Content of a message, in bytes. */
+export const CONTENT_MAX = 20 * 1_024;
+
+/** Whether a message from a node is encrypted. @param {{ kind?: string }} message */
+export const isEncrypted = ({ kind }) => kind === "mls" || kind === ".mls";
+
+/** Returns the stream of a message. @param {string} me @param {Conv} conv @param {string} from */
+export const streamOf = (me, conv, from) => (conv[0] === "g" ? conv : `${from}>${from === me ? conv.slice(2) : me}`);
+
+/** Returns the stream and the generation in the id of an MLS group. @param {string} id */
+export function partsOf(id) {
+  const [, stream, generation] = /^(.+)\/([1-9]\d{0,8})\/[0-9a-f]{16}$/.exec(id) ?? [];
+  if (!stream) throw new Error("an encrypted message has an unknown group");
+  return { stream, generation: Number(generation) };
+}
+
+/** Returns the id of the next generation. @param {string} stream @param {readonly GroupRow[]} rows */
+export function nextId(stream, rows) {
+  const last = Math.max(0, ...rows.map(({ group }) => partsOf(group.id).generation));
+  return `${stream}/${last + 1}/${toHex(random(8))}`;
+}
+
+/** Returns the newest group. Of several with one generation, all devices choose the same. @param {readonly GroupRow[]} rows */
+export const newestOf = (rows) => [...rows].sort(({ group: a }, { group: b }) =>
+  partsOf(b.id).generation - partsOf(a.id).generation || (a.id < b.id ? -1 : 1))[0];
+
+/**
+ * Adds a group to those of its stream. Returns the rows to write.
+ *
+ * @param {readonly GroupRow[]} rows @param {GroupRow} added @param {number} now @returns {GroupRow[]}
+ */
+export function withGroup(rows, added, now) {
+  const generationOf = (/** @type {GroupRow} */ { group }) => partsOf(group.id).generation;
+  const newest = Math.max(...[...rows, added].map(generationOf));
+  const isReplaced = (/** @type {GroupRow} */ row) => !row.replaced && generationOf(row) < newest;
+  const replaced = rows.filter(isReplaced).map((row) => ({ ...row, replaced: now }));
+  return [isReplaced(added) ? { ...added, replaced: now } : added, ...replaced];
+}
+
+/**
+ * Whether the newest group of a stream is right for the next message. Otherwise a new one is needed.
+ *
+ * @param {GroupRow} row
+ * @param {readonly Member[]} members Members of this group.
+ * @param {ReadonlyMap<string, string>} devices Expected devices: `USER/DEVICE` and their signature keys.
+ * @param {readonly Absence[]} absences
+ * @param {{ now: number, own: number }} times Time of the cluster, and that of this device.
+ */
+export function isPresent({ since, seen }, members, devices, absences, { now, own }) {
+  // A time in the future comes from a wrong clock.
+  if (!since || since < now - RENEW_AFTER || since > now + DAY) return false;
+  // A node can stop the time of the cluster.
+  if (Math.abs(own - (seen ?? own)) > RENEW_AFTER) return false;
+  const ids = new Set(members.map(({ id }) => id));
+  for (const { id, since: first, at } of absences) if (Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - first))) ids.add(id);
+  return members.every(({ id, key }) => devices.get(id) === key) && [...devices.keys()].every((id) => ids.has(id));
+}
+
+/** @param {{ kind: string, body: string }} content */
+export function pack({ kind, body }) {
+  const plain = utf8(JSON.stringify({ kind, body }));
+  if (plain.length > CONTENT_MAX) throw new Error("the text is too long. Send it as a file");
+  const padded = new Uint8Array(Math.ceil(plain.length / BLOCK) * BLOCK).fill(0x20);
+  padded.set(plain);
+  return padded;
+}
+
+/** @param {Uint8Array} bytes */
+export function unpack(bytes) {
+  const { kind, body } = Object(JSON.parse(textOf(bytes)));
+  if (typeof kind !== "string" || typeof body !== "string") throw new Error("an encrypted message has an unknown content");
+  return { kind, body };
+}
+
+/** @param {readonly GroupRow[]} rows @returns {Change[]} */
+export const groupRows = (rows) => rows.map((row) => ({ table: "groups", key: [row.stream, row.group.id], row }));
+
+/** Returns the rows after which the next message begins a new group. @param {readonly GroupRow[]} rows */
+export const expiredGroupRows = (rows) => groupRows(rows.map((row) => ({ ...row, since: 0 })));
+
+/** Key of the row that has the message keys of a member. @param {string} group @param {number} leaf */
+export const senderKey = (group, leaf) => [group, `${leaf}`];
+
+/** @param {string} group @param {readonly Sender[]} senders @returns {Change[]} */
+export const senderRows = (group, senders) =>
+  senders.map((row) => ({ table: "senders", key: senderKey(group, row.leaf), row }));
+
+/**
+ * Returns the rows for the members of a new group. Their list never changes.
+ *
+ * @param {string} group @param {readonly Sender[]} senders @returns {Change[]}
+ */
+export const memberRows = (group, senders) =>
+  [{ table: "members", key: group, row: senders.map(({ id, key, leaf }) => ({ id, key, leaf })) }, ...senderRows(group, senders)];

@@ -1,0 +1,238 @@
+// Browser: Chromium for tests. Each test also fails if a page reports an error or asks another host.
+
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { chromium } from "playwright-core";
+import { isLive, open, skip as noCluster, start } from "../../client/tests/cluster.js";
+import { memoryStore } from "../../client/rookery.js";
+import { program, QUIET } from "./chromium.js";
+import { DEADLINE, eventually } from "./eventually.js";
+
+/** @import { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core" */
+
+export { program, QUIET };
+
+/** Switches for a microphone with short tones and a camera that no page has to ask for. Few frames keep calls cheap. */
+const MICROPHONE = ["--use-fake-device-for-media-stream=fps=5", "--use-fake-ui-for-media-stream"];
+
+/** Reason to skip the tests, if any. */
+export const skip = noCluster || (program ? false : "no browser: install `chromium`, or set BROWSER_UNDER_TEST to the path of one");
+if (skip && process.env.CI) throw new Error(skip);
+
+/** The API refuses a request, for example because a user does not exist. Browsers report this as an error of the page. */
+const REFUSED = /responded with a status of 4\d\d .*\/v1\//;
+
+/** Errors of the browser about nodes that were stopped on purpose. While nodes start or take over, they answer 503. */
+export const UNREACHABLE = new RegExp([
+  "ERR_(CONNECTION_|SOCKET_NOT_CONNECTED|INTERNET_DISCONNECTED)",
+  "ERR_(EMPTY_RESPONSE|INCOMPLETE_CHUNKED|CONTENT_LENGTH_MISMATCH)",
+  "WebSocket connection to .* failed",
+  "responded with a status of 503 ",
+].join("|"));
+
+/** Names of the check marks of a message that a node has stored. */
+export const TICK = /^(Sent|Delivered|Read)$/;
+
+/** @type {Browser | undefined} */
+let browser;
+/** @type {Awaited<ReturnType<typeof start>> | undefined} */
+let cluster;
+let count = 0;
+
+after(async () => {
+  await browser?.close();
+  await cluster?.stop();
+});
+
+/** Separate users of the browser, for one test. */
+export class Visit {
+  /** Errors, requests to other hosts and breaches of the policy. @type {string[]} */
+  faults = [];
+  /** @type {BrowserContext[]} */
+  contexts = [];
+  /** Clients of the library. @type {import("../../client/rookery.js").Chat[]} */
+  clients = [];
+  /** Open sockets of each page. @type {Map<Page, Set<object>>} */
+  sockets = new Map();
+  #run = `${(++count).toString(36)}${Date.now().toString(36).slice(-5)}`;
+
+  /**
+   * @param {Awaited<ReturnType<typeof start>>} nodes @param {RegExp} [allowed] Errors that the test provokes.
+   * @param {boolean} [hasServiceWorker] Whether profiles install the service worker.
+   */
+  constructor(nodes, allowed, hasServiceWorker = false) {
+    this.cluster = nodes;
+    this.allowed = allowed;
+    this.hasServiceWorker = hasServiceWorker;
+    this.url = /** @type {string} */ (nodes.urls[0]);
+  }
+
+  /** Returns a user name that no other test uses. @param {string} name */
+  user(name) {
+    return `${name}-${this.#run}`;
+  }
+
+  /** Opens a browser profile of its own. @param {BrowserContextOptions} [options] */
+  async profile(options) {
+    const serviceWorkers = this.hasServiceWorker ? "allow" : "block";
+    const context = await /** @type {Browser} */ (browser).newContext({ locale: "en-GB", reducedMotion: "reduce", serviceWorkers, ...options });
+    context.setDefaultTimeout(DEADLINE);
+    this.contexts.push(context);
+    // Files have a port of their own.
+    const hosts = new Set(this.cluster.urls.flatMap((url) => {
+      const { host, hostname, port } = new URL(url);
+      return [host, `${hostname}:${Number(port) + 300}`];
+    }));
+    const check = (/** @type {string} */ address) => {
+      const { protocol, host } = new URL(address);
+      if (/^(http|ws)/.test(protocol) && !hosts.has(host)) this.faults.push(`request to another host: ${address}`);
+    };
+    context.on("request", (request) => check(request.url()));
+    context.on("page", (page) => {
+      const open = new Set();
+      this.sockets.set(page, open);
+      page.on("websocket", (socket) => {
+        check(socket.url());
+        open.add(socket);
+        socket.on("close", () => open.delete(socket));
+      });
+    });
+    context.on("weberror", (error) => this.faults.push(`uncaught: ${error.error().stack || error.error().message}`));
+    context.on("console", (message) => {
+      const text = `${message.text()} ${message.location().url}`;
+      if (message.type() === "error" && !REFUSED.test(text) && !this.allowed?.test(text)) this.faults.push(text);
+    });
+    return context;
+  }
+
+  /** Creates an account with a client of the library that does not encrypt. @param {string} name */
+  async plainClient(name) {
+    const chat = open(this.url, this.user(name.toLowerCase()), { store: memoryStore() });
+    this.clients.push(chat);
+    await isLive(chat);
+    await chat.profile({ name });
+    return chat;
+  }
+
+  /**
+   * Opens the chat in a new profile and creates an account.
+   *
+   * @param {string} name
+   * @param {{ url?: string, options?: BrowserContextOptions }} [where]
+   */
+  async join(name, { url = this.url, options } = {}) {
+    const page = await (await this.profile(options)).newPage();
+    await page.goto(url);
+    return this.register(page, name);
+  }
+
+  /** Creates an account in the sign-in form. @param {Page} page @param {string} name */
+  async register(page, name) {
+    await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
+    await page.getByLabel("Your name").fill(name);
+    await enterPassword(page, this.user(name.toLowerCase()));
+    await page.getByRole("heading", { name: "Chats" }).waitFor();
+    await ready(page);
+    return page;
+  }
+}
+
+/** Waits until the page has all modules, and the account its name and keys. The list is there before that. @param {Page} page */
+export const ready = (page) => page.locator("html[data-ready]").waitFor({ state: "attached" });
+
+/**
+ * Defines a test with a cluster. All tests of a file share the cluster and the browser.
+ *
+ * @param {string} name
+ * @param {(visit: Visit) => Promise<void>} run
+ * @param {{ nodes?: number, allowed?: RegExp, settings?: string, skip?: string | false, hasServiceWorker?: boolean }
+ *   & Parameters<typeof start>[2]} [options]
+ *   `allowed` are the errors that the test provokes, and `settings` further tables of `cluster.toml`. The service worker is
+ *   off by default: its copy of the app doubles the processor time of a profile.
+ */
+export function browserTest(name, run, { nodes = 1, allowed, settings, skip: reason, hasServiceWorker, ...how } = {}) {
+  test(name, { skip: skip || reason, timeout: 400_000 }, async () => {
+    cluster ??= await start(nodes, settings, how);
+    // An earlier test can have failed while the nodes were stopped.
+    await cluster.up();
+    browser ??= await chromium.launch({ executablePath: program, args: [...QUIET, ...MICROPHONE] });
+    const visit = new Visit(cluster, allowed, hasServiceWorker);
+    try {
+      await run(visit);
+    } catch (error) {
+      // The content of the pages usually shows the reason.
+      for (const page of visit.contexts.flatMap((context) => context.pages())) {
+        console.error(`${page.url()}\n${await page.locator("body").ariaSnapshot({ timeout: 1_000 }).catch(String)}`);
+      }
+      console.error(visit.faults.join("\n"));
+      throw error;
+    } finally {
+      for (const context of visit.contexts) await context.close();
+      for (const client of visit.clients) await client.close();
+    }
+    assert.deepEqual(visit.faults, []);
+  });
+}
+
+/** Explanation that a new device shows. @param {Page} page */
+export const approval = (page) => page.getByRole("dialog", { name: "Approve this device" });
+
+/** Submits the sign-in form. @param {Page} page @param {string} user */
+export async function enterPassword(page, user) {
+  await page.getByLabel("User name").fill(user);
+  await page.getByLabel("Password", { exact: true }).fill("correct horse");
+  await page.keyboard.press("Enter");
+}
+
+/** Signs in with an existing account. The approval of the device is postponed. @param {Page} page @param {string} user */
+export async function signIn(page, user) {
+  await page.addLocatorHandler(approval(page), (dialog) => dialog.getByRole("button", { name: "Later" }).click());
+  await enterPassword(page, user);
+  await page.getByRole("heading", { name: "Chats" }).waitFor();
+  await ready(page);
+}
+
+/** Opens the conversation with a user by the user's exact name. @param {Page} page @param {string} user */
+export async function talkTo(page, user) {
+  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("searchbox", { name: "Find people" }).fill(user);
+  await page.getByRole("list", { name: "People" }).getByRole("button", { name: user }).click();
+  await page.getByRole("textbox", { name: "Message" }).waitFor();
+}
+
+/** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
+export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"));
+
+/** Returns the rows of one table, or of all, in the databases of a page, each as JSON. @param {Page} page @param {string} [table] */
+const stored = (page, table) => page.evaluate(async (wanted) => {
+  /** @param {IDBRequest} request @returns {Promise<any>} */
+  const result = (request) => new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
+  const range = wanted ? IDBKeyRange.bound([wanted], [wanted, []]) : undefined;
+  const rows = [];
+  for (const { name = "" } of await indexedDB.databases()) {
+    const db = await result(indexedDB.open(name));
+    for (const store of db.objectStoreNames) rows.push(...await result(db.transaction(store).objectStore(store).getAll(range)));
+    db.close();
+  }
+  return rows.map((row) => JSON.stringify(row));
+}, table);
+
+/** Returns whether a text is in one table, or in any. @param {Page} page @param {string} text @param {string} [table] */
+export const isStored = async (page, text, table) => (await stored(page, table)).some((row) => row.includes(text));
+
+/** Waits until a table has this number of rows. @param {Page} page @param {string} table @param {number} rows */
+export const keeps = (page, table, rows) => eventually(async () => (await stored(page, table)).length === rows);
+
+/** Rows of the open conversation. @param {Page} page */
+export const messages = (page) => page.getByRole("log").getByRole("listitem");
+
+/** Writes messages in the open conversation. @param {Page} page @param {...string} texts */
+export async function say(page, ...texts) {
+  for (const text of texts) {
+    await page.getByRole("textbox", { name: "Message" }).fill(text);
+    await page.keyboard.press("Enter");
+  }
+}
