@@ -36,9 +36,21 @@ const FILE_LIST = "self.FILES = Object.assign({}, /* FILES */);";
 
 /** @type {BuildOptions} */
 const OPTIONS = {
-  absWorkingDir: WEB, outdir: ASSETS, entryNames: "[name]-[hash]", chunkNames: "[name]-[hash]", assetNames: "[name]-[hash]",
-  bundle: true, minify: true, format: "esm", target: "es2022", charset: "utf8", sourcemap: true, logLevel: "silent",
-  loader: { ".svg": "dataurl", ".wasm": "file" }, tsconfigRaw: {}, preserveSymlinks: true,
+  absWorkingDir: WEB,
+  outdir: ASSETS,
+  entryNames: "[name]-[hash]",
+  chunkNames: "[name]-[hash]",
+  assetNames: "[name]-[hash]",
+  bundle: true,
+  minify: true,
+  format: "esm",
+  target: "es2022",
+  charset: "utf8",
+  sourcemap: true,
+  logLevel: "silent",
+  loader: { ".svg": "dataurl", ".wasm": "file" },
+  tsconfigRaw: {},
+  preserveSymlinks: true,
   // `licences.txt` has the notices of all libraries.
   legalComments: "none",
   // ts-mls loads these only for ciphersuites that are not used.
@@ -66,8 +78,13 @@ class Bundle {
    * @param {string} source @param {BuildOptions} [options]
    */
   async add(source, options) {
-    const { metafile, outputFiles, warnings } =
-      await build({ ...OPTIONS, ...options, entryPoints: [source], metafile: true, write: false });
+    const { metafile, outputFiles, warnings } = await build({
+      ...OPTIONS,
+      ...options,
+      entryPoints: [source],
+      metafile: true,
+      write: false,
+    });
     const [warning] = warnings;
     if (warning) throw new Error(`${warning.location?.file ?? source}:${warning.location?.line ?? 0}: ${warning.text}`);
     for (const { path, contents } of outputFiles) this.files.set(pathOf(path), contents);
@@ -90,17 +107,22 @@ async function addApp(bundle) {
   const groups = await Groups.find(OPTIONS);
   const generated = groups.modules();
   /** @type {Plugin} */
-  const plugin = { name: "app", setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^[^.]/ }, ({ path }) => (generated.has(path) ? { path, namespace: "group" } : undefined));
-    onLoad({ filter: /^/, namespace: "group" }, ({ path }) => ({ contents: generated.get(path), resolveDir: WEB }));
-    onLoad({ filter: /\.m?js$/, namespace: "file" }, async ({ path }) => {
-      const added = groups.importFor(pathOf(path));
-      if (pathOf(path).includes("node_modules/")) return { contents: await readFile(path, "utf8") + added };
-      const text = (await withReferences(bundle, path))
-        .replace(LAZY_IMPORT, (written, name) => groups.loaderOf(pathOf(resolve(dirname(path), name))) ?? written);
-      return { contents: text + added };
-    });
-  } };
+  const plugin = {
+    name: "app",
+    setup({ onLoad, onResolve }) {
+      onResolve({ filter: /^[^.]/ }, ({ path }) => (generated.has(path) ? { path, namespace: "group" } : undefined));
+      onLoad({ filter: /^/, namespace: "group" }, ({ path }) => ({ contents: generated.get(path), resolveDir: WEB }));
+      onLoad({ filter: /\.m?js$/, namespace: "file" }, async ({ path }) => {
+        const added = groups.importFor(pathOf(path));
+        if (pathOf(path).includes("node_modules/")) return { contents: (await readFile(path, "utf8")) + added };
+        const text = (await withReferences(bundle, path)).replace(
+          LAZY_IMPORT,
+          (written, name) => groups.loaderOf(pathOf(resolve(dirname(path), name))) ?? written,
+        );
+        return { contents: text + added };
+      });
+    },
+  };
   // The client library declares that it has no side effects, so esbuild would report the imports of the groups.
   return bundle.add(APP, { splitting: true, plugins: [plugin], logOverride: { "ignored-bare-import": "silent" } });
 }
@@ -119,10 +141,14 @@ async function withReferences(bundle, file) {
 async function addPage(bundle) {
   let page = await readFile(join(WEB, "chat/index.html"), "utf8");
   const addressOf = (/** @type {string} */ path) => path.slice("chat/".length);
-  for (const [tag, name = ""] of page.matchAll(/<(?:script [^>]*src|link rel="stylesheet" href)="([^"]+)"[^>]*>(?:<\/script>)?/g)) {
+  for (const [tag, name = ""] of page.matchAll(
+    /<(?:script [^>]*src|link rel="stylesheet" href)="([^"]+)"[^>]*>(?:<\/script>)?/g,
+  )) {
     const source = `chat/${name}`;
     const isClassic = extname(name) === ".js" && !tag.includes('type="module"');
-    const [built = "", ...imports] = await (source === APP ? addApp(bundle) : bundle.add(source, isClassic ? CLASSIC : {}));
+    const [built = "", ...imports] = await (source === APP
+      ? addApp(bundle)
+      : bundle.add(source, isClassic ? CLASSIC : {}));
     const preloads = imports.map((path) => `\n  <link rel="modulepreload" href="${addressOf(path)}">`);
     page = page.replace(tag, tag.replace(`"${name}"`, `"${addressOf(built)}"`) + preloads.join(""));
   }
@@ -130,16 +156,24 @@ async function addPage(bundle) {
 }
 
 /** Adds the service worker: a classic script at a fixed address, as browsers have registered it. @param {Bundle} bundle */
-const addServiceWorker = (bundle) => bundle.add("chat/sw.js", {
-  outdir: "chat", entryNames: "[name]", format: "iife", banner: { js: FILE_LIST }, define: { "import.meta.url": "location.href" },
-});
+const addServiceWorker = (bundle) =>
+  bundle.add("chat/sw.js", {
+    outdir: "chat",
+    entryNames: "[name]",
+    format: "iife",
+    banner: { js: FILE_LIST },
+    define: { "import.meta.url": "location.href" },
+  });
 
 /** Adds the encryption at its documented address, as one file with the licences of its libraries. @param {Bundle} bundle */
 async function addSeal(bundle) {
   const alone = new Bundle();
   const [path = ""] = await alone.add(SEAL, { sourcemap: false });
   const code = Buffer.from(alone.files.get(path) ?? "").toString();
-  bundle.files.set("chat/parts/seal.js", `${code}/*!\n${(await licencesOf(WEB, alone.inputs)).replaceAll("*/", "* /")}*/\n`);
+  bundle.files.set(
+    "chat/parts/seal.js",
+    `${code}/*!\n${(await licencesOf(WEB, alone.inputs)).replaceAll("*/", "* /")}*/\n`,
+  );
 }
 
 /** Adds files of a folder without a change. @param {Bundle} bundle @param {string} folder @param {RegExp} wanted */
@@ -164,8 +198,12 @@ export async function buildPages() {
   const bundle = new Bundle();
   const served = /(?<!\.md|\.ts)$/;
   await Promise.all([
-    addPage(bundle), addServiceWorker(bundle), addSeal(bundle),
-    addCopies(bundle, "chat", PICTURES), addCopies(bundle, "client", served), addCopies(bundle, "operator", served),
+    addPage(bundle),
+    addServiceWorker(bundle),
+    addSeal(bundle),
+    addCopies(bundle, "chat", PICTURES),
+    addCopies(bundle, "client", served),
+    addCopies(bundle, "operator", served),
   ]);
   for (const [path, text] of RELOAD_OFFERS) bundle.files.set(path, text);
   return bundle.files.set("chat/licences.txt", await licencesOf(WEB, bundle.inputs));

@@ -13,8 +13,26 @@ const SIGN_IN = ["client/sign-in.js", "client/memory-store.js"];
 
 /** Entries of the second group: the modules that nearly every visit needs after the first page. All others are rare. */
 const SESSION = [
-  ...["calls/loader", "conversation/compose-menu", "encryption/device-line", "messages/disappearing", "ui/emoji-picker", "encryption/encryption", "ui/avatar-cache", "conversation/gestures", "updates", "people/invite-links",
-    "list/connection-line", "conversation/message-menu", "notifications/notifications", "ui/sheet", "list/storage-line", "stories/strip", "messages/talk-menu", "conversation/talk-view", "media/voice-recorder",
+  ...[
+    "calls/loader",
+    "conversation/compose-menu",
+    "encryption/device-line",
+    "messages/disappearing",
+    "ui/emoji-picker",
+    "encryption/encryption",
+    "ui/avatar-cache",
+    "conversation/gestures",
+    "updates",
+    "people/invite-links",
+    "list/connection-line",
+    "conversation/message-menu",
+    "notifications/notifications",
+    "ui/sheet",
+    "list/storage-line",
+    "stories/strip",
+    "messages/talk-menu",
+    "conversation/talk-view",
+    "media/voice-recorder",
   ].map((name) => `chat/${name}.js`),
   // Without `media/send`, a tab would lose its recording after an upgrade of the nodes.
   ...["actions", "media/files", "media/open", "media/send", "seal"].map((name) => `client/${name}.js`),
@@ -50,7 +68,15 @@ export class Groups {
 
   /** @param {BuildOptions} options */
   static async find(options) {
-    const { metafile } = await build({ ...options, entryPoints: [APP], minify: false, sourcemap: false, metafile: true, write: false, splitting: true });
+    const { metafile } = await build({
+      ...options,
+      entryPoints: [APP],
+      minify: false,
+      sourcemap: false,
+      metafile: true,
+      write: false,
+      splitting: true,
+    });
     return new Groups(metafile.inputs);
   }
 

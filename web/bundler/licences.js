@@ -11,13 +11,15 @@ import { join } from "node:path";
  */
 export async function licencesOf(web, inputs) {
   const packages = [...inputs].flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
-  const notices = await Promise.all([...new Set(packages)].sort().map(async (path) => {
-    const folder = join(web, path);
-    const { name, version } = JSON.parse(await readFile(join(folder, "package.json"), "utf8"));
-    const files = (await readdir(folder)).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file)).sort();
-    if (!files.length) throw new Error(`the package ${name} has no licence file`);
-    const texts = await Promise.all(files.map(async (file) => (await readFile(join(folder, file), "utf8")).trim()));
-    return `${name} ${version}\n\n${texts.join("\n\n")}\n`;
-  }));
+  const notices = await Promise.all(
+    [...new Set(packages)].sort().map(async (path) => {
+      const folder = join(web, path);
+      const { name, version } = JSON.parse(await readFile(join(folder, "package.json"), "utf8"));
+      const files = (await readdir(folder)).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file)).sort();
+      if (!files.length) throw new Error(`the package ${name} has no licence file`);
+      const texts = await Promise.all(files.map(async (file) => (await readFile(join(folder, file), "utf8")).trim()));
+      return `${name} ${version}\n\n${texts.join("\n\n")}\n`;
+    }),
+  );
   return notices.join("\n\n");
 }

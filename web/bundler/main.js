@@ -8,7 +8,10 @@ import { SOURCES, WEB, writePages } from "./bundle.js";
 /** Time in which several changes lead to one build, in milliseconds. */
 const SETTLE_MS = 100;
 
-const { values, positionals: [given] } = parseArgs({ options: { watch: { type: "boolean" } }, allowPositionals: true });
+const {
+  values,
+  positionals: [given],
+} = parseArgs({ options: { watch: { type: "boolean" } }, allowPositionals: true });
 const directory = given ? resolve(given) : join(WEB, "dist");
 if (directory === resolve(WEB)) throw new Error("the bundle would replace its sources: name another directory");
 
@@ -28,7 +31,9 @@ if (values.watch) {
   let timer;
   const changed = () => {
     clearTimeout(timer);
-    timer = setTimeout(() => { building = building.then(buildOnce); }, SETTLE_MS);
+    timer = setTimeout(() => {
+      building = building.then(buildOnce);
+    }, SETTLE_MS);
   };
   for (const folder of SOURCES) watch(join(WEB, folder), { recursive: true }, changed);
 }

@@ -1,9 +1,29 @@
 // Unbundled tabs: support for open tabs of the chat that nodes served as single modules. Such a tab loads some modules with
 // their first use. Unless a service worker has stored them, it asks a node that no longer has them.
 
-const SHEETS = ["export", "forward", "group", "import", "new-group", "new-talk", "payment", "person", "search", "settings", "story-audience"];
+const SHEETS = [
+  "export",
+  "forward",
+  "group",
+  "import",
+  "new-group",
+  "new-talk",
+  "payment",
+  "person",
+  "search",
+  "settings",
+  "story-audience",
+];
 const MODULES = [
-  "call-control", "faces", "media-files", "send-files", "sheet", "story-editor", "story-viewer", "talk-menu", "viewer",
+  "call-control",
+  "faces",
+  "media-files",
+  "send-files",
+  "sheet",
+  "story-editor",
+  "story-viewer",
+  "talk-menu",
+  "viewer",
   ...SHEETS.map((name) => `${name}-sheet`),
 ];
 

@@ -17,12 +17,18 @@ const FORM_FIRST_MS = 1_000;
 
 let loadRest = () => {};
 /** Resolves when the list or the sign-in form is shown. Other modules would delay them. @type {Promise<void>} */
-const firstPage = new Promise((resolve) => { loadRest = resolve; });
+const firstPage = new Promise((resolve) => {
+  loadRest = resolve;
+});
 document.addEventListener("shown", () => setTimeout(loadRest, FORM_FIRST_MS));
 
 /** Class of the view of a conversation. The list does not wait for it. @type {(new () => TalkView) | undefined} */
 let View;
-const viewing = firstPage.then(() => import("./conversation/talk-view.js")).then((part) => { View = part.TalkView; }, notLoaded);
+const viewing = firstPage
+  .then(() => import("./conversation/talk-view.js"))
+  .then((part) => {
+    View = part.TalkView;
+  }, notLoaded);
 
 // browser-check.js shows a notice instead, if this browser or address cannot encrypt.
 await /** @type {{ browserAccepted?: Promise<unknown> }} */ (window).browserAccepted;
@@ -34,11 +40,19 @@ const login = location.hash.startsWith("#demo/") ? await demoLogin() : undefined
  *
  * @returns {Promise<import("../client/rookery.js").Seal>}
  */
-const encryption = () => import("./encryption/encryption.js").then((part) => part.startEncryption(chat), () => new Promise(() => {}));
-const chat = openChat({ url: location.origin, login, seal: {
-  close: async (conv, content) => (await encryption()).close(conv, content),
-  open: async (message) => (await encryption()).open(message),
-} });
+const encryption = () =>
+  import("./encryption/encryption.js").then(
+    (part) => part.startEncryption(chat),
+    () => new Promise(() => {}),
+  );
+const chat = openChat({
+  url: location.origin,
+  login,
+  seal: {
+    close: async (conv, content) => (await encryption()).close(conv, content),
+    open: async (message) => (await encryption()).open(message),
+  },
+});
 keepStories(chat);
 
 /** Creates the elements of a signed-in user. */
@@ -48,9 +62,15 @@ function layout() {
   const line = el("div", { class: "link-place" });
   // Most visits have a connection and an approved device, and never see these lines.
   const lines = Promise.all([
-    firstPage.then(() => import("./list/connection-line.js")).then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat }))),
-    viewing.then(() => import("./encryption/device-line.js")).then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat }))),
-    viewing.then(() => import("./list/storage-line.js")).then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
+    firstPage
+      .then(() => import("./list/connection-line.js"))
+      .then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat }))),
+    viewing
+      .then(() => import("./encryption/device-line.js"))
+      .then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat }))),
+    viewing
+      .then(() => import("./list/storage-line.js"))
+      .then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
   ]).then(() => true, notLoaded);
   return { list, place, lines, app: el("div", { class: "app" }, line, list, place) };
 }
@@ -59,7 +79,10 @@ let { list, place, lines, app } = layout();
 let view;
 
 /** Modules that the first page does not wait for. Resolves with whether all have arrived. */
-const modules = firstPage.then(() => new Promise((resolve) => setTimeout(resolve))).then(loadModules).then(() => true, notLoaded);
+const modules = firstPage
+  .then(() => new Promise((resolve) => setTimeout(resolve)))
+  .then(loadModules)
+  .then(() => true, notLoaded);
 
 chat.link.subscribe(({ state }) => {
   const signIn = /** @type {SignIn | null} */ (document.querySelector("body > sign-in"));
@@ -94,7 +117,7 @@ async function markReady(signingIn) {
   const [hasModules, hasLines] = await Promise.all([modules, lines, viewing, signingIn]);
   if (!hasModules || !hasLines || !View) return;
   const { keysSetUp } = await import("./encryption/encryption.js");
-  if (await keysSetUp() && shown.isConnected) document.documentElement.dataset.ready = "";
+  if ((await keysSetUp()) && shown.isConnected) document.documentElement.dataset.ready = "";
 }
 
 /** The page works without a module that has not arrived, as far as it can. @param {unknown} error */
@@ -125,7 +148,7 @@ function show() {
   list.current = conv;
   if (view?.isConnected && view.conv === conv) return;
   if (conv && !View) {
-    return void viewing.then(() => View ? show() : offerReload());
+    return void viewing.then(() => (View ? show() : offerReload()));
   }
   if (!conv && view && matchMedia("(width < 700px)").matches) {
     // On a phone, the conversation moves out first.
@@ -136,10 +159,16 @@ function show() {
   }
   view = conv && View && Object.assign(new View(), { chat, conv });
   const command = /Mac/.test(navigator.userAgent) ? "⌘" : "Ctrl+";
-  place.replaceChildren(view ?? el("div", { class: "empty" },
-    el("img", { src: "icon.svg", alt: "", width: 88, height: 88 }),
-    el("b", { text: "Choose a conversation" }),
-    el("span", { text: `${command}K finds people and groups.` })));
+  place.replaceChildren(
+    view ??
+      el(
+        "div",
+        { class: "empty" },
+        el("img", { src: "icon.svg", alt: "", width: 88, height: 88 }),
+        el("b", { text: "Choose a conversation" }),
+        el("span", { text: `${command}K finds people and groups.` }),
+      ),
+  );
   // A phone would cover half of the messages with its keyboard.
   if (matchMedia("(hover: hover)").matches) view?.escape();
 }
@@ -161,7 +190,9 @@ function open(conv) {
   }
 }
 
-window.addEventListener("unhandledrejection", ({ reason }) => { if (isMissingModule(reason)) offerReload(); });
+window.addEventListener("unhandledrejection", ({ reason }) => {
+  if (isMissingModule(reason)) offerReload();
+});
 
 document.addEventListener("open-sheet", (event) => {
   const { detail } = /** @type {CustomEvent} */ (event);
@@ -215,7 +246,11 @@ async function loadModules() {
   const stories = import("./stories/strip.js").catch(notLoaded);
   void encryption();
   const [{ notify }, { followInvites }, { install }, { receiveCalls }, { shareChoices }] = await Promise.all([
-    import("./notifications/notifications.js"), import("./people/invite-links.js"), import("./updates.js"), import("./calls/loader.js"), import("./messages/disappearing.js"),
+    import("./notifications/notifications.js"),
+    import("./people/invite-links.js"),
+    import("./updates.js"),
+    import("./calls/loader.js"),
+    import("./messages/disappearing.js"),
   ]);
   notify(chat);
   receiveCalls(chat);
@@ -225,8 +260,15 @@ async function loadModules() {
   await Promise.all([
     stories,
     // Deletes the opened files of erased messages, even if the user opens no other file.
-    import("../client/media/files.js").then(({ filesOf }) => chat.me.subscribe((me) => { if (me) filesOf(chat); })),
+    import("../client/media/files.js").then(({ filesOf }) =>
+      chat.me.subscribe((me) => {
+        if (me) filesOf(chat);
+      }),
+    ),
     // With these in memory, the first menu opens at once.
-    import("./conversation/message-menu.js"), import("./conversation/compose-menu.js"), import("./ui/emoji-picker.js"), import("./media/voice-recorder.js"),
+    import("./conversation/message-menu.js"),
+    import("./conversation/compose-menu.js"),
+    import("./ui/emoji-picker.js"),
+    import("./media/voice-recorder.js"),
   ]);
 }

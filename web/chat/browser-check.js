@@ -4,19 +4,33 @@
 (function () {
   /** Set when the user has chosen to go on without encryption. */
   var ACCEPTED = "unencrypted-accepted";
-  var BROWSERS = "Update it, or use another one: Chrome or Edge 137, Firefox 130, Safari or iOS 17.5, Samsung Internet 30, or newer.";
-  var WITHOUT = "Without encryption, the server can read what you write, and your encrypted conversations do not work here.";
+  var BROWSERS =
+    "Update it, or use another one: Chrome or Edge 137, Firefox 130, Safari or iOS 17.5, Samsung Internet 30, or newer.";
+  var WITHOUT =
+    "Without encryption, the server can read what you write, and your encrypted conversations do not work here.";
 
   var start = function () {};
   // app.js waits for this.
-  if (window.Promise) /** @type {any} */ (window).browserAccepted = new Promise(function (resolve) { start = function () { resolve(0); }; });
+  if (window.Promise)
+    /** @type {any} */ (window).browserAccepted = new Promise(function (resolve) {
+      start = function () {
+        resolve(0);
+      };
+    });
 
   /** Whether the browser has the newest features without which the page fails. Each older feature came before them. */
   function canRun() {
     try {
-      return CSS.supports("color", "light-dark(red, blue)") && "any" in AbortSignal && "canParse" in URL
-        && "popover" in HTMLElement.prototype && "Segmenter" in Intl && "unicodeSets" in RegExp.prototype;
-    } catch (ignored) { // eslint-disable-line no-unused-vars -- This syntax needs the name.
+      return (
+        CSS.supports("color", "light-dark(red, blue)") &&
+        "any" in AbortSignal &&
+        "canParse" in URL &&
+        "popover" in HTMLElement.prototype &&
+        "Segmenter" in Intl &&
+        "unicodeSets" in RegExp.prototype
+      );
+    } catch (ignored) {
+      // eslint-disable-line no-unused-vars -- This syntax needs the name.
       // One of the objects is missing.
       return false;
     }
@@ -44,7 +58,9 @@
     var alert = add(card, "div", "");
     alert.setAttribute("role", "alert");
     add(alert, "h1", "", title);
-    texts.forEach(function (text) { add(alert, "p", "", text); });
+    texts.forEach(function (text) {
+      add(alert, "p", "", text);
+    });
     return card;
   }
 
@@ -59,10 +75,17 @@
 
   /** Starts the chat if the user agrees to use it without encryption. @param {string} title @param {string[]} texts */
   function ask(title, texts) {
-    if (withStorage(function (storage) { return storage.getItem(ACCEPTED); })) return start();
+    if (
+      withStorage(function (storage) {
+        return storage.getItem(ACCEPTED);
+      })
+    )
+      return start();
     var card = show(title, texts.concat(WITHOUT));
     add(card, "button", "button plain", "Continue without encryption").onclick = function () {
-      withStorage(function (storage) { storage.setItem(ACCEPTED, "yes"); });
+      withStorage(function (storage) {
+        storage.setItem(ACCEPTED, "yes");
+      });
       document.body.removeChild(/** @type {Node} */ (card.parentNode));
       start();
     };
@@ -77,7 +100,10 @@
     ]);
   } else {
     tryCurves().then(start, function () {
-      ask("This browser cannot encrypt", ["This browser is too old for the end-to-end encryption of Rookery.", BROWSERS]);
+      ask("This browser cannot encrypt", [
+        "This browser is too old for the end-to-end encryption of Rookery.",
+        BROWSERS,
+      ]);
     });
   }
 })();

@@ -13,13 +13,21 @@ const PAINTED_WITHIN = 300;
 
 /** @param {Element} element @returns {Stored} */
 function stored(element) {
-  return [element.localName, Object.fromEntries([...element.attributes].map(({ name, value }) => [name, value])),
-    [...element.childNodes].slice(0, ROWS).map((node) => (node instanceof Element ? stored(node) : node.textContent ?? ""))];
+  return [
+    element.localName,
+    Object.fromEntries([...element.attributes].map(({ name, value }) => [name, value])),
+    [...element.childNodes]
+      .slice(0, ROWS)
+      .map((node) => (node instanceof Element ? stored(node) : (node.textContent ?? ""))),
+  ];
 }
 
 /** @param {Stored} element @returns {HTMLElement | SVGElement} */
 function restored([tag, attributes, children]) {
-  const element = tag === "svg" || tag === "path" ? document.createElementNS("http://www.w3.org/2000/svg", tag) : document.createElement(tag);
+  const element =
+    tag === "svg" || tag === "path"
+      ? document.createElementNS("http://www.w3.org/2000/svg", tag)
+      : document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
     // The policy of the page forbids the attribute.
     if (name === "style") element.style.cssText = value;
@@ -32,15 +40,18 @@ function restored([tag, attributes, children]) {
 /** The account that the library opens in this tab. A window of the demonstration opens another one. */
 function account() {
   const name = `rookery ${location.host}`;
-  return location.hash.startsWith("#demo/") ? undefined : sessionStorage.getItem(name) ?? localStorage.getItem(name);
+  return location.hash.startsWith("#demo/") ? undefined : (sessionStorage.getItem(name) ?? localStorage.getItem(name));
 }
 
 function showList() {
   const [user, list] = JSON.parse(localStorage.getItem(LIST) ?? "[]");
   if (!list || user !== account()) return;
   // The list is in the second row of the grid.
-  const last = restored(["div", { class: "app", inert: "", "aria-hidden": "true" },
-    [["div", { style: "grid-column: 1 / -1" }, []], list, ["div", { class: "place" }, []]]]);
+  const last = restored([
+    "div",
+    { class: "app", inert: "", "aria-hidden": "true" },
+    [["div", { style: "grid-column: 1 / -1" }, []], list, ["div", { class: "place" }, []]],
+  ]);
   document.body.prepend(last);
   return last;
 }

@@ -23,9 +23,14 @@ const worker = /** @type {{ addEventListener(name: string, hear: (event: any) =>
 
 worker.addEventListener("install", (event) => {
   // Browsers that can do this read the files from the cache without starting the worker.
-  event.addRoutes?.([PAGE, "/*.js", "/*.css", "/*.svg"].map((urlPattern) => ({
-    condition: { urlPattern, requestMethod: "GET" }, source: { cacheName: CACHE },
-  }))).catch(() => {});
+  event
+    .addRoutes?.(
+      [PAGE, "/*.js", "/*.css", "/*.svg"].map((urlPattern) => ({
+        condition: { urlPattern, requestMethod: "GET" },
+        source: { cacheName: CACHE },
+      })),
+    )
+    .catch(() => {});
   event.waitUntil(store());
 });
 worker.addEventListener("activate", (event) => event.waitUntil(clean()));
@@ -38,7 +43,8 @@ worker.addEventListener("message", (event) => {
 });
 worker.addEventListener("fetch", (event) => {
   const { origin, pathname } = new URL(event.request.url);
-  if (origin === location.origin && pathname.startsWith(FILMS)) return event.respondWith(play(event, pathname.slice(FILMS.length)));
+  if (origin === location.origin && pathname.startsWith(FILMS))
+    return event.respondWith(play(event, pathname.slice(FILMS.length)));
   if (event.request.method !== "GET" || origin !== location.origin || !FILES[pathname]) return;
   event.respondWith(serve(pathname, event.request));
 });
@@ -53,12 +59,14 @@ function checksum(text) {
 /** Takes the unchanged files from the caches of earlier versions, and gets the others. All or none are stored. */
 async function store() {
   const cache = await caches.open(CACHE);
-  await Promise.all(Object.keys(FILES).map(async (path) => {
-    const known = await caches.match(path);
-    if (known && isPresent(path, known)) await cache.put(path, known);
-    // The next chance after a failure is the next visit, so a broken connection gets a second try.
-    else await refresh(path).catch(() => refresh(path));
-  }));
+  await Promise.all(
+    Object.keys(FILES).map(async (path) => {
+      const known = await caches.match(path);
+      if (known && isPresent(path, known)) await cache.put(path, known);
+      // The next chance after a failure is the next visit, so a broken connection gets a second try.
+      else await refresh(path).catch(() => refresh(path));
+    }),
+  );
 }
 
 /**
@@ -102,7 +110,7 @@ async function clean() {
  * @param {Request} request
  */
 async function serve(path, request) {
-  return await caches.match(path, { cacheName: CACHE }) ?? fetch(request);
+  return (await caches.match(path, { cacheName: CACHE })) ?? fetch(request);
 }
 
 /**
@@ -115,27 +123,41 @@ async function play({ clientId, request }, film) {
   const page = await worker.clients.get(clientId);
   if (!page) return Response.error();
   const { port1: port, port2 } = new MessageChannel();
-  const next = () => new Promise((resolve) => { port.onmessage = ({ data }) => resolve(data); });
+  const next = () =>
+    new Promise((resolve) => {
+      port.onmessage = ({ data }) => resolve(data);
+    });
   const answer = next();
   const range = request.headers.get("range");
   page.postMessage({ film, range }, [port2]);
   const { size, type, from, to } = await answer;
   if (!size) return Response.error();
   if (from >= to) return new Response(null, { status: 416, headers: { "content-range": `bytes */${size}` } });
-  const body = new ReadableStream({
-    async pull(controller) {
-      const heard = next();
-      port.postMessage("next");
-      const { part, error } = await heard;
-      if (part) controller.enqueue(part);
-      else if (error) controller.error(new Error(error));
-      else controller.close();
+  const body = new ReadableStream(
+    {
+      async pull(controller) {
+        const heard = next();
+        port.postMessage("next");
+        const { part, error } = await heard;
+        if (part) controller.enqueue(part);
+        else if (error) controller.error(new Error(error));
+        else controller.close();
+      },
+      cancel: () => port.postMessage("stop"),
     },
-    cancel: () => port.postMessage("stop"),
-  }, { highWaterMark: 0 });
-  const headers = { "content-type": type, "content-length": `${to - from}`, "accept-ranges": "bytes", "x-content-type-options": "nosniff" };
+    { highWaterMark: 0 },
+  );
+  const headers = {
+    "content-type": type,
+    "content-length": `${to - from}`,
+    "accept-ranges": "bytes",
+    "x-content-type-options": "nosniff",
+  };
   if (!range) return new Response(body, { headers });
-  return new Response(body, { status: 206, headers: { ...headers, "content-range": `bytes ${from}-${to - 1}/${size}` } });
+  return new Response(body, {
+    status: 206,
+    headers: { ...headers, "content-range": `bytes ${from}-${to - 1}/${size}` },
+  });
 }
 
 // Notifications. Their `data` has the conversation, and the message whose text they show: `{ conv: "u:bob", mid }`.
@@ -156,7 +178,7 @@ async function open(conv) {
   const address = `/chat/#${conv ?? ""}`;
   const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
   const chat = windows.find((/** @type {{ url: string }} */ { url }) => new URL(url).pathname === "/chat/");
-  if (!chat) return void await worker.clients.openWindow(address);
+  if (!chat) return void (await worker.clients.openWindow(address));
   await chat.focus();
   chat.postMessage({ open: conv });
 }

@@ -88,7 +88,8 @@ async function updateOrOffer(registration) {
 
 /** @param {ServiceWorkerRegistration} registration */
 function offer(registration) {
-  if (registration.waiting && !document.hidden) toast("Rookery was updated.", { label: "Reload", run: () => void update(registration) });
+  if (registration.waiting && !document.hidden)
+    toast("Rookery was updated.", { label: "Reload", run: () => void update(registration) });
 }
 
 /** The next version deletes the files of this one, and a busy tab may still need them. @param {ServiceWorkerRegistration} registration */

@@ -71,8 +71,11 @@ export async function block(chat, user, on = true) {
 /** @param {Client} chat @returns {ReturnType<Chat["devices"]>} */
 export async function devices(chat) {
   const answer = await chat.call("GET /v1/devices", {});
-  return answer.devices.map(({ last_seen_ms: lastSeen, ...device }) =>
-    ({ ...device, lastSeen, current: device.device === chat.me.value?.device }));
+  return answer.devices.map(({ last_seen_ms: lastSeen, ...device }) => ({
+    ...device,
+    lastSeen,
+    current: device.device === chat.me.value?.device,
+  }));
 }
 
 /** @param {Client} chat @param {string} device */
@@ -175,10 +178,13 @@ export async function load(talk) {
 async function rowOf(talk, mid) {
   const stored = await talk.storedRow(mid);
   if (stored) return stored;
-  const rows = await talk.chat.call("GET /v1/messages/{mid}", { mid }).then((row) => [/** @type {Row} */ (row)], (error) => {
-    if (error.code !== "not_found") throw error;
-    return [];
-  });
+  const rows = await talk.chat.call("GET /v1/messages/{mid}", { mid }).then(
+    (row) => [/** @type {Row} */ (row)],
+    (error) => {
+      if (error.code !== "not_found") throw error;
+      return [];
+    },
+  );
   return (await talk.chat.unseal(rows))[0];
 }
 
@@ -287,7 +293,8 @@ export async function again(talk, message, { unencrypted } = {}) {
   // The message is encrypted again, for the devices of today.
   const { refusal, cid, sealed, ...row } = old;
   const { kind = "", body = "", client } = old;
-  if (unencrypted && refusal.isDowngrade) Object.assign(row, { sealed: { kind, body }, client: { ...client, unencrypted } });
+  if (unencrypted && refusal.isDowngrade)
+    Object.assign(row, { sealed: { kind, body }, client: { ...client, unencrypted } });
   else if (client?.unencrypted) row.client = { ...client, unencrypted: undefined };
   // The cluster may remember that it has refused the old `cid`.
   await chat.write({ ...row, key: message.key, cid: chat.newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);

@@ -41,7 +41,7 @@ export async function sendOnce(talk, draft, cid) {
   const start = Date.now();
   const message = await chat.send(letterOf(conv, draft, cid));
   // No further event tells of a message that the cluster had before.
-  if (message.at < start && message.mid && await history.storedRow(message.mid)) {
+  if (message.at < start && message.mid && (await history.storedRow(message.mid))) {
     await chat.data.commit([{ table: "outbox", key: cid, conv }]);
   }
   return message;

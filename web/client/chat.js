@@ -36,9 +36,23 @@ const REVOKED = { code: "unauthenticated", message: "this device was logged out;
 const LEADER = "leader";
 
 /** @implements {rookery.Chat} */
-export class Client extends withActions(Object,
-  "openFile", "fileUrl", "takeOver", "signOut", "logoutEverywhere", "logoutOthers", "changePassword", "profile", "settings",
-  "block", "devices", "removeDevice", "signal", "createGroup", "joinGroup",
+export class Client extends withActions(
+  Object,
+  "openFile",
+  "fileUrl",
+  "takeOver",
+  "signOut",
+  "logoutEverywhere",
+  "logoutOthers",
+  "changePassword",
+  "profile",
+  "settings",
+  "block",
+  "devices",
+  "removeDevice",
+  "signal",
+  "createGroup",
+  "joinGroup",
 ) {
   /** @type {Live<{ user: string, device: string } | undefined>} */
   me = live(/** @type {{ user: string, device: string } | undefined} */ (undefined));
@@ -80,9 +94,13 @@ export class Client extends withActions(Object,
     this.nodes = new Nodes(options.url);
     this.name = `rookery ${this.nodes.urls[0].replace(/^\w+:\/\//, "")}`;
     for (const event of ["online", "visibilitychange"]) {
-      globalThis.addEventListener?.(event, () => {
-        if (!globalThis.document?.hidden) this.reconnect();
-      }, { signal: this.#closing.signal });
+      globalThis.addEventListener?.(
+        event,
+        () => {
+          if (!globalThis.document?.hidden) this.reconnect();
+        },
+        { signal: this.#closing.signal },
+      );
     }
     this.#start(options.login).catch((error) => this.signedOut(false, error));
   }
@@ -119,11 +137,19 @@ export class Client extends withActions(Object,
     const { store, label } = this.options;
     const name = `${this.name} ${user}`;
     let isShared = !store;
-    let data = store ? new Data(store, this) : new Data(indexedDbStore(name, () => this.#checkStore(data)), this, new SideStore(name));
+    let data = store
+      ? new Data(store, this)
+      : new Data(
+          indexedDbStore(name, () => this.#checkStore(data)),
+          this,
+          new SideStore(name),
+        );
     /** @type {Refusal | undefined} */
     let refusal;
     const loading = data.load();
-    const timeout = new Promise((_, reject) => { AbortSignal.timeout(STORE_WAIT).onabort = reject; });
+    const timeout = new Promise((_, reject) => {
+      AbortSignal.timeout(STORE_WAIT).onabort = reject;
+    });
     // Node.js has no IndexedDB, some browsers forbid it in private windows, and a damaged one does not answer.
     await Promise.race([loading, timeout]).catch(async () => {
       isShared = false;
@@ -131,7 +157,12 @@ export class Client extends withActions(Object,
       data = new Data(memoryStore(), this);
       refusal = new Refusal(REASON);
       // It may only have been slow.
-      loading.then(() => { if (!this.session) this.#start(session.login); }, () => {});
+      loading.then(
+        () => {
+          if (!this.session) this.#start(session.login);
+        },
+        () => {},
+      );
     });
     if (this.#closing.signal.aborted) return;
     // The application can have one store for all users.
@@ -148,7 +179,8 @@ export class Client extends withActions(Object,
     else session.resume(old);
     // The keys of that device are lost. While the cluster lists it, this device would wait for its approval.
     if (isNew && evicted) {
-      await session.call("DELETE /v1/devices/{device}", { device: evicted })
+      await session
+        .call("DELETE /v1/devices/{device}", { device: evicted })
         .catch((error) => console.warn("rookery: cannot remove the evicted device:", error));
     }
     this.#close();
@@ -159,7 +191,13 @@ export class Client extends withActions(Object,
     }
     this.nodes.learn(old?.urls ?? []);
     /** @type {SessionRow} */
-    const row = { user: user ?? old?.user ?? "", device, token: session.token ?? "", urls: this.nodes.urls, clockAhead: session.clockAhead };
+    const row = {
+      user: user ?? old?.user ?? "",
+      device,
+      token: session.token ?? "",
+      urls: this.nodes.urls,
+      clockAhead: session.clockAhead,
+    };
     this.data = data;
     this.session = session;
     this.remember(row.user);
@@ -276,7 +314,10 @@ export class Client extends withActions(Object,
     const row = data.session;
     // Another tab may have stored a newer login.
     if (row?.token === session.token) {
-      await data.commit([{ table: "self", key: "session", row: { ...row, token: "" } }], AbortSignal.timeout(LOGOUT_WAIT));
+      await data.commit(
+        [{ table: "self", key: "session", row: { ...row, token: "" } }],
+        AbortSignal.timeout(LOGOUT_WAIT),
+      );
       this.post({ isEnd: true });
     }
     if (session === this.session) await this.signedOut(false, new Refusal(REVOKED));
@@ -397,7 +438,7 @@ export class Client extends withActions(Object,
     const row = { ...letter, conv: /** @type {Conv} */ (to), at: Date.now(), seq: UNSENT };
     const write = () => {
       const ttl = ttl_s ?? (isSilent(row) ? 0 : this.talk(to).timer.value);
-      return this.write({ ...row, ...ttl && { ttl_s: ttl }, from: this.user });
+      return this.write({ ...row, ...(ttl && { ttl_s: ttl }), from: this.user });
     };
     // With a signed-in user, the message is visible when this function returns.
     if (this.me.value) write();

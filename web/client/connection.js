@@ -63,7 +63,9 @@ export class Session {
   async get(why) {
     if (this.token && !this.#isDue(why)) return this.token;
     // A call and a socket that need a token at the same time get the same one.
-    this.#pending ??= this.#get(why).finally(() => { this.#pending = undefined; });
+    this.#pending ??= this.#get(why).finally(() => {
+      this.#pending = undefined;
+    });
     return (this.token = await this.#pending);
   }
 
@@ -88,7 +90,9 @@ export class Session {
     if (token && !this.token) return token;
     if (why === "ends") return this.#issued(await this.#renew());
     if (!password) throw new Refusal({ code: "unauthenticated", message: "the session has ended; sign in again" });
-    return this.#issued(await (await import("./sign-in.js")).signIn(this.nodes, { user, password, ...this.device }, register));
+    return this.#issued(
+      await (await import("./sign-in.js")).signIn(this.nodes, { user, password, ...this.device }, register),
+    );
   }
 
   async #renew() {
@@ -117,7 +121,8 @@ export class Session {
 
 /** Returns a clock in milliseconds. It counts the time in which the computer slept, and never goes back. */
 function clock() {
-  let last = 0, offset = 0;
+  let last = 0,
+    offset = 0;
   return () => {
     offset = Math.max(offset, last - Date.now());
     return (last = Date.now() + offset);
@@ -168,7 +173,7 @@ export class Wire {
     const output = input(this.rules);
     if (!this.#isRunning) {
       this.#isRunning = true;
-      for (let effect; (effect = this.rules.effects.shift()); ) this.#perform(effect);
+      for (let effect; (effect = this.rules.effects.shift());) this.#perform(effect);
       this.#isRunning = false;
       clearTimeout(this.#timer);
       // Set again after each frame: browsers delay the timers of hidden tabs, but less if no other timer has set them.
@@ -308,7 +313,10 @@ export function openConnection(options) {
         if (entry) yield entry;
         else if (end?.error) throw end.error;
         else if (end) return;
-        else await new Promise((resolve) => { wake = () => resolve(undefined); });
+        else
+          await new Promise((resolve) => {
+            wake = () => resolve(undefined);
+          });
       }
     },
   };

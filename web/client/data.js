@@ -61,7 +61,14 @@ export class Data {
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, self: Map<string, any> }}
    */
-  tables = { talks: new Map(), outbox: new Map(), people: new Map(), drafts: new Map(), floors: new Map(), self: new Map() };
+  tables = {
+    talks: new Map(),
+    outbox: new Map(),
+    people: new Map(),
+    drafts: new Map(),
+    floors: new Map(),
+    self: new Map(),
+  };
   #chat;
   /** Whether rows have changed since `load` began. */
   #hasChanged = false;
@@ -98,8 +105,18 @@ export class Data {
 
   /** Returns an entry of the conversation list. @param {Conv} conv @returns {TalkRow} */
   talk(conv) {
-    return this.tables.talks.get(conv)
-      ?? { conv, at: 0, unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 };
+    return (
+      this.tables.talks.get(conv) ?? {
+        conv,
+        at: 0,
+        unread: 0,
+        recent: [],
+        received: 0,
+        readUpTo: 0,
+        delivered: 0,
+        read: 0,
+      }
+    );
   }
 
   /** @returns {Position | undefined} */
@@ -125,9 +142,13 @@ export class Data {
   async load() {
     const tables = /** @type {Record<string, Map<string, any>>} */ (this.tables);
     this.#hasChanged = false;
-    await Promise.all(Object.keys(tables).map(async (table) => {
-      tables[table] = new Map(/** @type {[string, any][]} */ (await this.store?.read(table, { from: "", to: "\uffff" })));
-    }));
+    await Promise.all(
+      Object.keys(tables).map(async (table) => {
+        tables[table] = new Map(
+          /** @type {[string, any][]} */ (await this.store?.read(table, { from: "", to: "\uffff" })),
+        );
+      }),
+    );
     // The rows that were read can lack these changes.
     if (this.#hasChanged) return this.load();
     for (const changes of [this.side?.changes ?? [], ...this.#unstored]) this.#set(changes);
@@ -141,11 +162,16 @@ export class Data {
    */
   async commit(changes, signal) {
     this.apply(changes);
-    const rows = changes.map(({ table, key, row }) => ({ table, key, row: row !== undefined && table in this.tables ? [key, row] : row }));
+    const rows = changes.map(({ table, key, row }) => ({
+      table,
+      key,
+      row: row !== undefined && table in this.tables ? [key, row] : row,
+    }));
     let isKept = false;
     this.#unstored.add(changes);
     try {
-      if (await this.#queue?.write(rows, { signal, divert: () => (isKept = !!this.side?.keep(changes)) })) this.side?.drop(changes);
+      if (await this.#queue?.write(rows, { signal, divert: () => (isKept = !!this.side?.keep(changes)) }))
+        this.side?.drop(changes);
       else if (!isKept) return;
     } catch (error) {
       // The store can never take these rows. They must not stop all later ones.
@@ -179,10 +205,11 @@ export class Data {
 }
 
 /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
-const result = (request) => new Promise((resolve, reject) => {
-  request.onsuccess = () => resolve(request.result);
-  request.onerror = () => reject(request.error);
-});
+const result = (request) =>
+  new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
 
 /**
  * @param {string} name
@@ -225,7 +252,7 @@ export function indexedDbStore(name, onClosed) {
       if (!newestFirst) return result(rows.getAll(range, limit));
       // A cursor reads one row at a time. It only finds the last key that is not wanted.
       const request = rows.openKeyCursor(range, "prev");
-      if (limit && await result(request)) {
+      if (limit && (await result(request))) {
         request.result?.advance(limit);
         const cursor = await result(request);
         if (cursor) range = IDBKeyRange.bound(cursor.key, full(table, to), true);

@@ -30,7 +30,9 @@ const PAGE = 500;
 export async function beginEra(chat, { n, epoch, head }, signal) {
   const { data } = chat;
   const { talks, floors, outbox } = data.tables;
-  const convs = /** @type {Conv[]} */ ([...new Set([...talks.keys(), ...floors.keys(), ...[...outbox.values()].map(({ conv }) => conv)])]);
+  const convs = /** @type {Conv[]} */ ([
+    ...new Set([...talks.keys(), ...floors.keys(), ...[...outbox.values()].map(({ conv }) => conv)]),
+  ]);
   const newest = await Promise.all(convs.map((conv) => chat.talk(conv).stored({ newestFirst: true, limit: 1 })));
   const recent = await Promise.all(convs.map((conv) => recentWithTtl(chat, conv)));
   if (signal.aborted) return;
@@ -41,16 +43,32 @@ export async function beginEra(chat, { n, epoch, head }, signal) {
   for (const [i, conv] of convs.entries()) {
     const talk = inbox.talk(conv);
     const { readUpTo, delivered, read, past, state, stateAt = latest } = talk;
-    Object.assign(talk, {
-      past: { ...past, [data.era]: { at: times[i], readUpTo, delivered, read } }, pastUnread: unreadOf(talk),
-      unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0,
-    }, state && { state: { ...state, seq: 0 }, stateAt });
+    Object.assign(
+      talk,
+      {
+        past: { ...past, [data.era]: { at: times[i], readUpTo, delivered, read } },
+        pastUnread: unreadOf(talk),
+        unread: 0,
+        recent: [],
+        received: 0,
+        readUpTo: 0,
+        delivered: 0,
+        read: 0,
+      },
+      state && { state: { ...state, seq: 0 }, stateAt },
+    );
     // The socket delivers all that the cluster has, so the store alone has the whole history.
     inbox.put("floors", conv, 0);
   }
   const settled = inbox.changes.flatMap(({ table, row }) => (table === "messages" && row?.ttl_s ? row : []));
-  const expiring = [...recent.flat(), ...settled].map(({ conv, mid, at, ttl_s }) => ({ conv, mid, end: at + ttl_s * 1_000 }));
-  inbox.put("self", "expiring", [...new Map([...expiringOf(data), ...expiring].map((each) => [each.mid, each])).values()]);
+  const expiring = [...recent.flat(), ...settled].map(({ conv, mid, at, ttl_s }) => ({
+    conv,
+    mid,
+    end: at + ttl_s * 1_000,
+  }));
+  inbox.put("self", "expiring", [
+    ...new Map([...expiringOf(data), ...expiring].map((each) => [each.mid, each])).values(),
+  ]);
   inbox.put("self", "log", { era: data.era + 1, head });
   inbox.put("self", "position", { n, epoch });
   await data.commit(inbox.changes, signal);
@@ -84,7 +102,10 @@ export function overdueErasures(data) {
   const now = Date.now() - data.clockAhead;
   const all = expiringOf(data);
   const frames = all.filter(({ end }) => end <= now).map(({ conv, mid }) => ({ ev: "erased", d: { conv, mid } }));
-  return { frames, changes: frames.length ? [{ table: "self", key: "expiring", row: all.filter(({ end }) => end > now) }] : [] };
+  return {
+    frames,
+    changes: frames.length ? [{ table: "self", key: "expiring", row: all.filter(({ end }) => end > now) }] : [],
+  };
 }
 
 /** Stores the rows of the outbox that have numbers of the old log. Their events may never come. @param {Client} chat @param {Inbox} inbox */
@@ -108,7 +129,9 @@ export async function repeatedRow(chat, { ev, d }) {
   if (!chat.data.era || (ev !== "message" && ev !== "sent")) return;
   const { conv, mid, reply_to: target } = d;
   const key = [conv, target, mid];
-  const notes = /** @type {Row[]} */ (target ? await chat.data.store?.read("notes", { from: key, to: key }) ?? [] : []);
-  const row = notes[0] ?? await chat.talk(conv).storedRow(mid);
+  const notes = /** @type {Row[]} */ (
+    target ? ((await chat.data.store?.read("notes", { from: key, to: key })) ?? []) : []
+  );
+  const row = notes[0] ?? (await chat.talk(conv).storedRow(mid));
   return row && !isSameEra(row, chat.data) ? row : undefined;
 }

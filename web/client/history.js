@@ -48,12 +48,22 @@ export class History {
   get context() {
     const { data, user } = this.chat;
     const { delivered, read, past } = data.talk(this.conv);
-    return { me: user, delivered, read, era: data.era, past, clockAhead: data.clockAhead, starred: this.state.starred ?? [] };
+    return {
+      me: user,
+      delivered,
+      read,
+      era: data.era,
+      past,
+      clockAhead: data.clockAhead,
+      starred: this.state.starred ?? [],
+    };
   }
 
   /** @param {Row} row @returns {Message} */
   project(row) {
-    const unsent = [...this.chat.tables.outbox.values()].filter((note) => row.mid && note.reply_to === row.mid && isSilent(note));
+    const unsent = [...this.chat.tables.outbox.values()].filter(
+      (note) => row.mid && note.reply_to === row.mid && isSilent(note),
+    );
     return project(row, [...(this.#notes.get(row.mid)?.values() ?? []), ...unsent], this.context);
   }
 
@@ -78,7 +88,11 @@ export class History {
         if (page.length || !this.floor) return page;
         n = this.floor;
       }
-      const { rows, more, next = 0 } = await this.fetch({ ...(n < Infinity && { before: n }), limit: Math.max(count, PAGE) });
+      const {
+        rows,
+        more,
+        next = 0,
+      } = await this.fetch({ ...(n < Infinity && { before: n }), limit: Math.max(count, PAGE) });
       if (n < this.floor && (rows.length || !more)) return rows;
       n = next;
     }
@@ -105,10 +119,15 @@ export class History {
    */
   async stored({ from = "", to = LAST, ...options }) {
     const { store } = this.chat.data;
-    const rows = /** @type {Row[]} */ (await store?.read("messages", { from: [this.conv, from], to: [this.conv, to], ...options }));
+    const rows = /** @type {Row[]} */ (
+      await store?.read("messages", { from: [this.conv, from], to: [this.conv, to], ...options })
+    );
     const mids = rows.map(({ mid = "" }) => mid).sort();
     if (mids.length) {
-      const notes = await store?.read("notes", { from: [this.conv, mids[0]], to: [this.conv, mids[mids.length - 1], LAST] });
+      const notes = await store?.read("notes", {
+        from: [this.conv, mids[0]],
+        to: [this.conv, mids[mids.length - 1], LAST],
+      });
       for (const note of /** @type {Row[]} */ (notes)) this.note(note);
     }
     return rows;

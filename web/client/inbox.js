@@ -11,7 +11,19 @@ import { TIMER, readTimer, replaces, timerIn } from "./timer.js";
 const REPEAT_EVERY = 600_000;
 
 /** Returns a message without its content. By `ttl_s`, a message that has disappeared differs from a deleted one. @param {Row} row @returns {Row} */
-const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s, erased: true });
+const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({
+  conv,
+  mid,
+  n,
+  seq,
+  era,
+  at,
+  from,
+  cid,
+  key,
+  ttl_s,
+  erased: true,
+});
 
 /** Returns the number of unread messages. @param {TalkRow} talk */
 export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
@@ -81,7 +93,8 @@ export class Inbox {
     else if (ev === "erased" || ev === "expired") {
       const row = this.changes.find((change) => change.table === "messages" && change.row?.mid === mid)?.row ?? stored;
       const message = "nobody fetched this message in time";
-      const gone = (/** @type {Row} */ old) => (ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", message } });
+      const gone = (/** @type {Row} */ old) =>
+        ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", message } };
       // Nobody can hide a change of the timer.
       if (row && row.kind !== TIMER) this.put("messages", [conv, placeOf(row)], gone(row));
       const talk = this.talk(conv);
@@ -134,7 +147,7 @@ export class Inbox {
    */
   #renumber(stored, { n, seq, era, erased }) {
     const { conv, mid = "", from, cid, reply_to: target = "" } = stored;
-    const row = { ...erased && !isSilent(stored) ? stripped(stored) : stored, n, seq, era };
+    const row = { ...(erased && !isSilent(stored) ? stripped(stored) : stored), n, seq, era };
     if (isSilent(row) && row.kind !== TIMER) this.put("notes", [conv, target, mid], row);
     else {
       this.put("messages", [conv, placeOf(stored)]);
@@ -145,7 +158,8 @@ export class Inbox {
     const talk = this.talk(conv);
     const { last } = talk;
     if (last?.mid === mid && !row.erased) talk.last = { ...last, n, seq, era };
-    else if (!isSilent(row) && (!last || !isBefore(row, last))) Object.assign(talk, { last: row, at: Math.max(talk.at, row.at) });
+    else if (!isSilent(row) && (!last || !isBefore(row, last)))
+      Object.assign(talk, { last: row, at: Math.max(talk.at, row.at) });
     if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
     this.#carryMarks(row, stored.era ?? 0, stored.seq);
     return true;
@@ -165,7 +179,9 @@ export class Inbox {
   #carryMarks({ conv, from, seq }, era, oldSeq) {
     const talk = this.talk(conv);
     const past = talk.past?.[era];
-    for (const mark of from === this.#me ? /** @type {const} */ (["delivered", "read"]) : /** @type {const} */ (["readUpTo"])) {
+    for (const mark of from === this.#me
+      ? /** @type {const} */ (["delivered", "read"])
+      : /** @type {const} */ (["readUpTo"])) {
       if (past && oldSeq <= past[mark]) talk[mark] = Math.max(talk[mark], seq);
     }
   }
@@ -180,7 +196,8 @@ export class Inbox {
     if (!isOutdated) Object.assign(talk, { state: { ...state, seq }, stateAt: at });
     const timer = readTimer(state.timer, at);
     // The user's password is enough to write these notes.
-    if (timer && (!talk.timer || talk.timer.isCopy) && replaces(conv, timer, talk.timer)) talk.timer = { ...timer, isCopy: true };
+    if (timer && (!talk.timer || talk.timer.isCopy) && replaces(conv, timer, talk.timer))
+      talk.timer = { ...timer, isCopy: true };
   }
 
   /** Setting for disappearing messages. It never changes stored messages. @param {Row} row @param {boolean} [isOld] */
@@ -195,13 +212,15 @@ export class Inbox {
     if (isNewer) talk.timer = timer;
     if (!isOld && !isOutdated) talk.owedBy = undefined;
     // A repetition is news only for a device whose setting it changes.
-    if (!isRepeated || (isNewer && timer.ttl_s !== (old?.ttl_s ?? 0))) this.put("messages", [conv, placeOf(row)], row, isOld);
+    if (!isRepeated || (isNewer && timer.ttl_s !== (old?.ttl_s ?? 0)))
+      this.put("messages", [conv, placeOf(row)], row, isOld);
   }
 
   /** Notes that the sender of a message may lack the timer. @param {TalkRow} talk @param {Row} row */
   #compareWithTimer(talk, { ttl_s = 0, at, erased }) {
     const { timer, missedAt = 0 } = talk;
-    if (!timer || timer.isCopy || erased || ttl_s === timer.ttl_s || at < Math.max(timer.at, missedAt + REPEAT_EVERY)) return;
+    if (!timer || timer.isCopy || erased || ttl_s === timer.ttl_s || at < Math.max(timer.at, missedAt + REPEAT_EVERY))
+      return;
     talk.owedBy ??= timer.by;
     talk.missedAt = at;
   }

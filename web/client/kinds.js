@@ -65,7 +65,8 @@ export const keyOf = (row) => row.key ?? row.cid ?? row.mid ?? "";
  *
  * @param {Row} row
  */
-export const placeOf = ({ mid, n = 0, era = 0, change }) => timeOf(mid) + `${(change ? era * ERA_STEP : 0) + n}`.padStart(16, "0");
+export const placeOf = ({ mid, n = 0, era = 0, change }) =>
+  timeOf(mid) + `${(change ? era * ERA_STEP : 0) + n}`.padStart(16, "0");
 
 /** Whether two values belong to the same log, so that their numbers can be compared. @param {{ era?: number }} a @param {{ era?: number }} b */
 export const isSameEra = (a, b) => (a.era ?? 0) === (b.era ?? 0);
@@ -134,7 +135,12 @@ function pollOf(body, votes) {
   const { question, options, many } = Object(parse(body));
   if (typeof question !== "string" || !Array.isArray(options)) return;
   const users = group(votes.map((vote) => [vote.from, [parse(vote.body)].flat().slice(0, many ? options.length : 1)]));
-  return { question, many: !!many, options: texts(options).map((text, i) => ({ text, users: users.get(i) ?? [] })), ...markOf(votes) };
+  return {
+    question,
+    many: !!many,
+    options: texts(options).map((text, i) => ({ text, users: users.get(i) ?? [] })),
+    ...markOf(votes),
+  };
 }
 
 /** @param {Row} row @param {Context} context @returns {Message["state"]} */
@@ -177,8 +183,9 @@ export function project(row, notes, context) {
   // A user's own messages are numbered in their order.
   const sorted = erased ? [] : [...notes].sort(bySeq);
   /** Returns the last message of each user. */
-  const newest = (/** @type {string} */ silent) =>
-    [...new Map(sorted.filter((note) => note.kind === silent).map((note) => [note.from, note])).values()];
+  const newest = (/** @type {string} */ silent) => [
+    ...new Map(sorted.filter((note) => note.kind === silent).map((note) => [note.from, note])).values(),
+  ];
   const edit = sorted.findLast((note) => note.kind === ".edit" && isValidEdit(note, row));
   const reactions = newest(".reaction").filter((note) => note.body && note.body.length < 40);
   return {
@@ -187,10 +194,13 @@ export function project(row, notes, context) {
     from,
     at,
     kind,
-    body: change ? "" : edit?.body ?? body,
+    body: change ? "" : (edit?.body ?? body),
     state: stateOf(row, context),
-    reactions: [...group(reactions.map((note) => [note.from, [note.body ?? ""]]))]
-      .map(([emoji, users]) => ({ emoji, users, ...markOf(reactions.filter((note) => note.body === emoji)) })),
+    reactions: [...group(reactions.map((note) => [note.from, [note.body ?? ""]]))].map(([emoji, users]) => ({
+      emoji,
+      users,
+      ...markOf(reactions.filter((note) => note.body === emoji)),
+    })),
     edited: !!(edit || edited),
     erased,
     mentions: texts(client?.mentions),
@@ -224,11 +234,25 @@ export function newCid() {
  * @returns {Letter}
  */
 export function letterOf(to, draft, cid = newCid()) {
-  const { kind = "text", body, replyTo, client, ttl, mentions, urgent } = typeof draft === "string" ? { body: draft } : draft;
-  return JSON.parse(JSON.stringify({
-    to, cid, kind, body, urgent,
-    reply_to: Object(replyTo).mid ?? replyTo,
-    client: mentions?.length ? { ...client, mentions } : client,
-    ttl_s: ttl,
-  }));
+  const {
+    kind = "text",
+    body,
+    replyTo,
+    client,
+    ttl,
+    mentions,
+    urgent,
+  } = typeof draft === "string" ? { body: draft } : draft;
+  return JSON.parse(
+    JSON.stringify({
+      to,
+      cid,
+      kind,
+      body,
+      urgent,
+      reply_to: Object(replyTo).mid ?? replyTo,
+      client: mentions?.length ? { ...client, mentions } : client,
+      ttl_s: ttl,
+    }),
+  );
 }

@@ -77,9 +77,12 @@ export class Leader {
 
   /** Gives unsent clear text to the encryption again: its conversation may have become encrypted since. */
   #reviewClearText() {
-    const isClear = (/** @type {OutboxRow} */ { sealed, kind, body }) => sealed && sealed.kind === kind && sealed.body === body;
+    const isClear = (/** @type {OutboxRow} */ { sealed, kind, body }) =>
+      sealed && sealed.kind === kind && sealed.body === body;
     // The user has agreed to send the marked ones as they are.
-    const rows = [...this.#data.tables.outbox.values()].filter((row) => isClear(row) && !row.mid && !isUnencrypted(row));
+    const rows = [...this.#data.tables.outbox.values()].filter(
+      (row) => isClear(row) && !row.mid && !isUnencrypted(row),
+    );
     if (rows.length) this.#data.apply(rows.map(({ sealed, ...row }) => ({ table: "outbox", key: row.cid, row })));
   }
 
@@ -133,12 +136,17 @@ export class Leader {
       if (row && !this.#isOver) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, ...changes } }]);
     };
     // The cluster knows a `cid` for 30 days. An older message could arrive twice.
-    if (at < Date.now() - 29 * DAY) return change({ refusal: { code: "unavailable", message: "not sent for a month" } });
+    if (at < Date.now() - 29 * DAY)
+      return change({ refusal: { code: "unavailable", message: "not sent for a month" } });
     if (progress !== undefined) return import("./media/send.js").then((part) => part.upload(this.#chat, cid));
-    if (this.#chat.link.value.state !== "live") return void (this.#held.has(cid) || this.#held.set(cid, this.#data.talk(conv).timer?.ttl_s));
-    if (this.#chat.options.seal && !sealed) return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
-    wire.send(/** @type {Letter} */ ({ to: conv, cid, ...letter, ...sealed }))
-      .then((ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era }), ({ fault }) => change({ refusal: fault }));
+    if (this.#chat.link.value.state !== "live")
+      return void (this.#held.has(cid) || this.#held.set(cid, this.#data.talk(conv).timer?.ttl_s));
+    if (this.#chat.options.seal && !sealed)
+      return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
+    wire.send(/** @type {Letter} */ ({ to: conv, cid, ...letter, ...sealed })).then(
+      (ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era }),
+      ({ fault }) => change({ refusal: fault }),
+    );
   }
 
   /** Sends the messages that were written without a connection. A timer that was set meanwhile holds for them. */
@@ -187,7 +195,9 @@ export class Leader {
       this.#hangUp();
       if (code === 4305) {
         // A tab that was frozen learns this before it learns that another tab has taken over.
-        setTimeout(() => { if (!this.#isOver) this.#chat.replaced(); }, 1_000);
+        setTimeout(() => {
+          if (!this.#isOver) this.#chat.replaced();
+        }, 1_000);
         return;
       }
       const { session } = this.#chat;
@@ -239,10 +249,16 @@ export class Leader {
     const { frames: overdue, changes } = isCaughtUp ? overdueErasures(this.#data) : { frames: [], changes: [] };
     const batch = [...received, ...overdue];
     // Events about messages that are already stored.
-    const stored = await Promise.all(batch.map((frame) =>
-      (isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRow(frame.d.mid) : repeatedRow(chat, frame))));
+    const stored = await Promise.all(
+      batch.map((frame) =>
+        isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRow(frame.d.mid) : repeatedRow(chat, frame),
+      ),
+    );
     this.#queue.splice(0, received.length);
-    await chat.unseal(batch.filter((frame, i) => !stored[i] || isAboutMessage(frame)), true);
+    await chat.unseal(
+      batch.filter((frame, i) => !stored[i] || isAboutMessage(frame)),
+      true,
+    );
     // The next leader gets these events again.
     if (this.#isOver) return;
     const inbox = chat.inbox();
@@ -272,7 +288,8 @@ export class Leader {
       if (!this.#isListed) this.#list();
       this.#release();
       this.#timers.lookAtAll();
-    } else if (state === "live") this.#timers.look(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
+    } else if (state === "live")
+      this.#timers.look(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
   }
 
   async #changeLog() {
@@ -284,7 +301,8 @@ export class Leader {
   /** A device whose clock is ahead would otherwise hide disappearing messages before its user has seen them. */
   #storeClock() {
     const ahead = this.#wire?.clockAhead ?? 0;
-    if (Math.abs(ahead - this.#data.clockAhead) > CLOCK_TOLERANCE) this.#data.commit([{ table: "self", key: "clockAhead", row: ahead }]);
+    if (Math.abs(ahead - this.#data.clockAhead) > CLOCK_TOLERANCE)
+      this.#data.commit([{ table: "self", key: "clockAhead", row: ahead }]);
   }
 
   /** Renews the token in time, and stores it for the next start. */
@@ -314,6 +332,10 @@ export class Leader {
   /** Loads the conversation list. The socket works without it, and then sends the whole log. */
   async #list() {
     this.#isListed = await import("./sign-in.js")
-      .then((part) => part.loadConversations(this.#chat)).then(() => true, () => false);
+      .then((part) => part.loadConversations(this.#chat))
+      .then(
+        () => true,
+        () => false,
+      );
   }
 }

@@ -83,7 +83,10 @@ export function live(value, onUse = () => {}) {
         for (;;) {
           const seen = value;
           yield seen;
-          while (seen === value) await new Promise((resolve) => { wake = resolve; });
+          while (seen === value)
+            await new Promise((resolve) => {
+              wake = resolve;
+            });
         }
       } finally {
         end();

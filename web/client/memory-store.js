@@ -14,7 +14,8 @@ export function memoryStore() {
   const tables = new Map();
   /** Returns the index of the first row whose key is not below `key`. @param {[string, unknown][]} rows @param {string} key */
   const find = (rows, key) => {
-    let low = 0, high = rows.length;
+    let low = 0,
+      high = rows.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (rows[middle][0] < key) low = middle + 1;
@@ -29,7 +30,9 @@ export function memoryStore() {
       const start = find(rows, textOf(from));
       // The range contains its end.
       const end = find(rows, `${textOf(to)}\0`);
-      const range = newestFirst ? rows.slice(Math.max(start, end - limit), end).reverse() : rows.slice(start, Math.min(end, start + limit));
+      const range = newestFirst
+        ? rows.slice(Math.max(start, end - limit), end).reverse()
+        : rows.slice(start, Math.min(end, start + limit));
       return range.map(([, row]) => row);
     },
     async write(changes) {
@@ -38,7 +41,11 @@ export function memoryStore() {
         tables.set(table, rows);
         const text = textOf(key);
         const at = find(rows, text);
-        rows.splice(at, Number(rows[at]?.[0] === text), ...(row === undefined ? [] : [/** @type {[string, unknown]} */ ([text, row])]));
+        rows.splice(
+          at,
+          Number(rows[at]?.[0] === text),
+          ...(row === undefined ? [] : [/** @type {[string, unknown]} */ ([text, row])]),
+        );
       }
     },
     async erase() {

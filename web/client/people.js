@@ -79,7 +79,10 @@ export class People {
   /** @param {string} user */
   #watch(user) {
     if (this.#chat.link.value.state !== "live") return;
-    this.#chat.ask("watch", { users: [user] }).then(({ presence }) => this.#present(presence[0]), () => {});
+    this.#chat.ask("watch", { users: [user] }).then(
+      ({ presence }) => this.#present(presence[0]),
+      () => {},
+    );
   }
 
   stop() {
@@ -93,7 +96,9 @@ export class People {
 
   async loadBlocked() {
     this.#hasBlocked = true;
-    const answer = await this.#chat.insist("blocked", {}).catch(() => { this.#hasBlocked = false; });
+    const answer = await this.#chat.insist("blocked", {}).catch(() => {
+      this.#hasBlocked = false;
+    });
     if (answer) this.blocked.set(new Set(answer.users));
   }
 

@@ -128,7 +128,10 @@ export interface Chat {
    * Returns the content of a file, from this device or from the cluster. A file that was changed on the way is refused.
    * `onProgress` gets the loaded part, 0 to 1.
    */
-  openFile(file: Message | MediaFile, options?: { onProgress?: (part: number) => void; signal?: AbortSignal }): Promise<Blob>;
+  openFile(
+    file: Message | MediaFile,
+    options?: { onProgress?: (part: number) => void; signal?: AbortSignal },
+  ): Promise<Blob>;
   /**
    * Returns an address for `<img>`, `<audio>` and `<video>`, valid while this page is open. With the service worker of
    * the chat, a film plays at once and from any place. Otherwise, the whole file is loaded first. `URL.revokeObjectURL`
@@ -323,7 +326,11 @@ export interface Message {
   readonly change?: Events["group"] | TimerChange;
 
   /** Reactions, the first one first. Each user has one at most. `unencrypted`: one came as clear text in an encrypted conversation. */
-  readonly reactions: readonly { readonly emoji: string; readonly users: readonly string[]; readonly unencrypted?: boolean }[];
+  readonly reactions: readonly {
+    readonly emoji: string;
+    readonly users: readonly string[];
+    readonly unencrypted?: boolean;
+  }[];
   readonly edited: boolean;
   /** Whether the message was deleted for everyone, or has disappeared. */
   readonly erased: boolean;
@@ -431,7 +438,9 @@ export function prepareFile(file: Blob, options?: { best?: boolean }): Promise<P
 
 /** Uploads a file without a message, for example for a profile picture. Takes the options of `sendFile` for the content. */
 export function storeFile(
-  chat: Chat, file: Blob, options?: FileOptions & { onProgress?: (part: number) => void; signal?: AbortSignal },
+  chat: Chat,
+  file: Blob,
+  options?: FileOptions & { onProgress?: (part: number) => void; signal?: AbortSignal },
 ): Promise<MediaFile>;
 
 /**
@@ -446,8 +455,14 @@ export interface Person extends Profile {
   /** Undefined if the user hides it from you. */
   readonly lastSeen?: number;
 }
-export interface Profile { readonly name?: string; readonly about?: string; readonly avatar?: string }
-export interface Settings { readonly lastSeen: "everyone" | "contacts" | "nobody" }
+export interface Profile {
+  readonly name?: string;
+  readonly about?: string;
+  readonly avatar?: string;
+}
+export interface Settings {
+  readonly lastSeen: "everyone" | "contacts" | "nobody";
+}
 export interface Device {
   readonly device: string;
   readonly label?: string;
@@ -502,7 +517,9 @@ export interface Seal {
    * for received messages in their order, and for older ones when they are loaded. After an error, the message is
    * shown as the nodes have it. `unencrypted: true` in the returned `client` marks clear text in an encrypted conversation.
    */
-  open(message: Events["message"]): Promise<{ kind: string; body: string; client?: Record<string, unknown> } | undefined>;
+  open(
+    message: Events["message"],
+  ): Promise<{ kind: string; body: string; client?: Record<string, unknown> } | undefined>;
   /** For an encryption that is loaded later: resolves when it has started. Events of the log that concern it wait for this. */
   readonly ready?: Promise<unknown>;
 }
@@ -536,7 +553,10 @@ export interface ConnectionOptions extends Pick<ChatOptions, "url" | "WebSocket"
   /** Position at which an earlier connection ended. */
   resume?: Position;
 }
-export interface Position { readonly n: number; readonly epoch: string }
+export interface Position {
+  readonly n: number;
+  readonly epoch: string;
+}
 export interface Connection extends AsyncIterable<Entry> {
   /** Sends a message, and repeats it until a node answers. */
   send(to: Conv, draft: Omit<Draft, "replyTo"> & { replyTo?: string; cid?: string }): Promise<Ops["send"]["ok"]>;

@@ -16,7 +16,8 @@ export { fileOf } from "./media/file.js";
 export const prepareFile = async (file, options) => (await import("./media/prepare.js")).prepareFile(file, options);
 
 /** @type {typeof rookery.storeFile} */
-export const storeFile = async (chat, file, options) => (await import("./media/send.js")).storeFile(chat, file, options);
+export const storeFile = async (chat, file, options) =>
+  (await import("./media/send.js")).storeFile(chat, file, options);
 
 /** @type {typeof rookery.keepFile} */
 export const keepFile = async (chat, file) => (await import("./media/send.js")).keepFile(chat, file);

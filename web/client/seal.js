@@ -34,16 +34,19 @@ export function close(chat, cid, leader) {
   turns.set(chat, previous);
   /** @type {Promise<unknown>} */
   const last = previous.get(conv) ?? Promise.resolve();
-  previous.set(conv, last.then(async () => {
-    // An earlier turn can have encrypted this message, and given it to an earlier leader.
-    const own = chat.data.tables.outbox.get(cid);
-    if (own?.sealed && submittedTo.get(own.sealed) !== leader) leader.submit(own);
-    const next = oldest(chat, conv) ?? (own?.sealed ? undefined : cid);
-    const row = next && await encrypt(chat, next);
-    if (!row) return;
-    if (row.sealed) submittedTo.set(row.sealed, leader);
-    leader.submit(row);
-  }));
+  previous.set(
+    conv,
+    last.then(async () => {
+      // An earlier turn can have encrypted this message, and given it to an earlier leader.
+      const own = chat.data.tables.outbox.get(cid);
+      if (own?.sealed && submittedTo.get(own.sealed) !== leader) leader.submit(own);
+      const next = oldest(chat, conv) ?? (own?.sealed ? undefined : cid);
+      const row = next && (await encrypt(chat, next));
+      if (!row) return;
+      if (row.sealed) submittedTo.set(row.sealed, leader);
+      leader.submit(row);
+    }),
+  );
 }
 
 /** Returns the oldest message of a conversation that waits for its encryption. @param {Client} chat @param {string} [conv] */
@@ -55,7 +58,10 @@ function oldest({ data }, conv) {
 
 /** Returns the row to send, if the user has not withdrawn it. @param {Client} chat @param {string} cid */
 async function encrypt(chat, cid) {
-  const { options: { seal }, data } = chat;
+  const {
+    options: { seal },
+    data,
+  } = chat;
   const { outbox } = data.tables;
   const wanted = outbox.get(cid);
   // After a new login, a message can be submitted again while it waits here.
@@ -91,7 +97,11 @@ async function encrypt(chat, cid) {
  * @param {boolean} [areRows] Whether all are messages. A node can give a message the fields of an event.
  */
 export async function open(chat, received, areRows) {
-  const { options: { seal }, data, user } = chat;
+  const {
+    options: { seal },
+    data,
+    user,
+  } = chat;
   for (const entry of received) {
     const { ev, d: row = entry } = /** @type {Frame} */ (areRows ? {} : entry);
     if (ev === "erased") await tell(chat, ev, row.mid);
@@ -109,15 +119,15 @@ export async function open(chat, received, areRows) {
       // The encryption does not check an erased message, so it must have no content.
       delete row.kind;
       delete row.body;
-      if (!await isTrace(chat, row)) continue;
+      if (!(await isTrace(chat, row))) continue;
       // Entries of the log cannot be left out, but they can be empty.
       if (ev) Object.assign(entry, { ev: "none" });
       else row.kind = ".erased";
     }
     if (!seal || row.erased || !(row.kind || row.body)) continue;
     try {
-      const message = /** @type {Events["message"]} */ ({ ...row, from: ev === "sent" ? user : row.from ?? user });
-      Object.assign(row, await seal.open(message) ?? HIDDEN);
+      const message = /** @type {Events["message"]} */ ({ ...row, from: ev === "sent" ? user : (row.from ?? user) });
+      Object.assign(row, (await seal.open(message)) ?? HIDDEN);
     } catch (error) {
       console.warn("rookery: cannot decrypt a message:", error);
     }
@@ -136,7 +146,9 @@ async function tell(chat, event, value) {
   /** @type {Promise<unknown>[]} */
   const tasks = [];
   chat.emit(event, value, (/** @type {Promise<unknown>} */ task) => tasks.push(task));
-  await Promise.all(tasks).catch((error) => console.warn(`rookery: the encryption cannot store the event ${event}:`, error));
+  await Promise.all(tasks).catch((error) =>
+    console.warn(`rookery: the encryption cannot store the event ${event}:`, error),
+  );
 }
 
 /**
@@ -150,5 +162,5 @@ async function isTrace(chat, { conv, at, mid = "", cid = "" }) {
   if (conv[0] !== "u" || chat.data.talk(conv).last?.mid === mid) return false;
   if (!cid.includes("-story-") && at > Date.now() - STORY_OVER) return false;
   // A known message must lose its content.
-  return !await chat.talk(conv).storedRow(mid);
+  return !(await chat.talk(conv).storedRow(mid));
 }

@@ -39,7 +39,10 @@ async function* searchOne(talk, words) {
       const message = talk.project(row);
       const file = fileOf(message);
       // The body of a call has only names of fields.
-      const text = message.change || row.kind === "call" ? "" : folded(file ? `${file.text ?? ""} ${file.name ?? ""}` : message.body);
+      const text =
+        message.change || row.kind === "call"
+          ? ""
+          : folded(file ? `${file.text ?? ""} ${file.name ?? ""}` : message.body);
       if (text && words.every((word) => text.includes(word))) yield message;
     }
   }

@@ -27,26 +27,36 @@ export class SideStore {
 
   /** Changes that the database lacks. @returns {Change[]} */
   get changes() {
-    return this.#use((storage) => this.#keys(storage, "row ").map((key) => JSON.parse(storage.getItem(key) ?? ""))) ?? [];
+    return (
+      this.#use((storage) => this.#keys(storage, "row ").map((key) => JSON.parse(storage.getItem(key) ?? ""))) ?? []
+    );
   }
 
   /** Keeps changes of unsent messages and drafts. Returns false for others, and without space. @param {Change[]} changes */
   keep(changes) {
-    return changes.every(isWritten) && !!this.#use((storage) => {
-      for (const change of changes) storage.setItem(this.#keyOf(change), JSON.stringify(change));
-      return true;
-    });
+    return (
+      changes.every(isWritten) &&
+      !!this.#use((storage) => {
+        for (const change of changes) storage.setItem(this.#keyOf(change), JSON.stringify(change));
+        return true;
+      })
+    );
   }
 
   /** Deletes the kept changes of rows that were written to the database. @param {Change[]} changes */
   drop(changes) {
-    for (const change of changes) if (isWritten(change)) this.#use((storage) => storage.removeItem(this.#keyOf(change)));
+    for (const change of changes)
+      if (isWritten(change)) this.#use((storage) => storage.removeItem(this.#keyOf(change)));
   }
 
   /** Deletes all values, and the record of encrypted conversations. */
   erase() {
     const isOwn = (/** @type {string} */ key) => key.startsWith(this.#prefix) || key.startsWith(`${this.#name} seal `);
-    this.#use((storage) => Object.keys(storage).filter(isOwn).forEach((key) => storage.removeItem(key)));
+    this.#use((storage) =>
+      Object.keys(storage)
+        .filter(isOwn)
+        .forEach((key) => storage.removeItem(key)),
+    );
   }
 
   /** @param {Change} change */
@@ -56,7 +66,9 @@ export class SideStore {
 
   /** Returns keys in the order of the alphabet, which is that of unsent messages. @param {Storage} storage @param {string} start */
   #keys(storage, start) {
-    return Object.keys(storage).filter((key) => key.startsWith(this.#prefix + start)).sort();
+    return Object.keys(storage)
+      .filter((key) => key.startsWith(this.#prefix + start))
+      .sort();
   }
 
   /** @template T @param {(storage: Storage) => T} use */

@@ -25,9 +25,11 @@ function deviceLabel() {
 export async function signIn(nodes, given, register) {
   const enter = (/** @type {"POST /v1/register" | "POST /v1/login"} */ call) =>
     nodes.call(call, { ...given, label: given.label ?? deviceLabel() });
-  const answer = register && (await enter("POST /v1/register").catch((error) => {
-    if (error.code !== "conflict") throw error;
-  }));
+  const answer =
+    register &&
+    (await enter("POST /v1/register").catch((error) => {
+      if (error.code !== "conflict") throw error;
+    }));
   return (answer || (await enter("POST /v1/login"))).token;
 }
 
@@ -62,10 +64,29 @@ export async function loadConversations(chat) {
     await chat.unseal(page.conversations.flatMap(({ last }) => /** @type {any} */ (last ?? [])));
     const inbox = chat.inbox();
     let at = Date.now();
-    for (const { conv, last, title, name, avatar, unread, received, read_up_to: readUpTo, delivered, read } of page.conversations) {
+    for (const {
+      conv,
+      last,
+      title,
+      name,
+      avatar,
+      unread,
+      received,
+      read_up_to: readUpTo,
+      delivered,
+      read,
+    } of page.conversations) {
       // A conversation without a readable message keeps its place in the list.
       at = last?.at ?? at - 1;
-      const talk = Object.assign(inbox.talk(/** @type {Conv} */ (conv)), { title, unread, recent: [], received, readUpTo, delivered, read });
+      const talk = Object.assign(inbox.talk(/** @type {Conv} */ (conv)), {
+        title,
+        unread,
+        recent: [],
+        received,
+        readUpTo,
+        delivered,
+        read,
+      });
       if (isFirst || !talk.at) Object.assign(talk, { at, last: last ?? undefined });
       if (isFirst) inbox.put("floors", conv, start.n + 1);
       if (name || avatar) inbox.put("people", conv.slice(2), { name, avatar, at: 0 });
@@ -74,6 +95,8 @@ export async function loadConversations(chat) {
   } while (cursor);
   // The settings of all conversations are silent notes to oneself.
   const notes = chat.talk(`u:${chat.user}`);
-  for (let pages = 0, before; pages < 10 && before !== 0 && notes.floor; pages++) before = (await notes.fetch({ limit: 200, before })).next ?? 0;
-  if (start.epoch && !data.position) await data.commit([{ table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);
+  for (let pages = 0, before; pages < 10 && before !== 0 && notes.floor; pages++)
+    before = (await notes.fetch({ limit: 200, before })).next ?? 0;
+  if (start.epoch && !data.position)
+    await data.commit([{ table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);
 }

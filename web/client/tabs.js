@@ -43,7 +43,10 @@ export class Tabs {
         chat.replaced();
       } else if (notice.ask) {
         if (!this.isLeader) return;
-        const result = await chat.leader?.ask(.../** @type {Request} */ (notice.request)).then((ok) => ({ ok }), ({ fault }) => ({ err: fault }));
+        const result = await chat.leader?.ask(.../** @type {Request} */ (notice.request)).then(
+          (ok) => ({ ok }),
+          ({ fault }) => ({ err: fault }),
+        );
         this.post({ answer: notice.ask, ...result });
       } else if (notice.answer) this.#answers.arrived(notice.answer, notice);
       else chat.noticed(notice);
@@ -66,10 +69,14 @@ export class Tabs {
       return this.#lead();
     }
     const options = steal ? { steal } : { signal: this.#abort.signal };
-    await locks.request(this.#channel.name, options, () => {
-      this.#lead();
-      return new Promise((resolve) => { this.#abort.signal.onabort = resolve; });
-    }).catch(() => {});
+    await locks
+      .request(this.#channel.name, options, () => {
+        this.#lead();
+        return new Promise((resolve) => {
+          this.#abort.signal.onabort = resolve;
+        });
+      })
+      .catch(() => {});
     // Another tab has taken the lock, because this one was frozen.
     if (this.isLeader && !this.#abort.signal.aborted) {
       this.isLeader = false;

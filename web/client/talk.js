@@ -31,8 +31,20 @@ const DAY = 86_400_000;
 const isOlder = (row, other) => (isSameEra(row, other) ? (row.n ?? Infinity) < (other.n ?? 0) : row.at < other.at);
 
 /** @implements {rookery.Talk} */
-export class Talk extends withActions(History,
-  "find", "around", "react", "edit", "sendFile", "again", "discard", "erase", "poll", "vote", "star", "set",
+export class Talk extends withActions(
+  History,
+  "find",
+  "around",
+  "react",
+  "edit",
+  "sendFile",
+  "again",
+  "discard",
+  "erase",
+  "poll",
+  "vote",
+  "star",
+  "set",
 ) {
   /** @type {Entry[]} Loaded messages in their order. */
   entries = [];
@@ -132,7 +144,9 @@ export class Talk extends withActions(History,
   #show() {
     const { user, tables } = this.chat;
     if (this.#lineAfter < Infinity) {
-      const first = this.entries.find(({ row }) => row.from !== user && !row.change && !isSilent(row) && row.seq > this.#readUpTo(row));
+      const first = this.entries.find(
+        ({ row }) => row.from !== user && !row.change && !isSilent(row) && row.seq > this.#readUpTo(row),
+      );
       this.firstUnread.set(first && this.#item(first));
     }
     const unsent = [];
@@ -149,7 +163,8 @@ export class Talk extends withActions(History,
     const old = this.messages.peek();
     if (items.length !== old.length || items.some((item, i) => item !== old[i])) this.messages.set(items);
     clearTimeout(this.#expiryTimer);
-    if (nextExpiry < Infinity) this.#expiryTimer = setTimeout(() => this.#show(), Math.min(nextExpiry - Date.now(), DAY));
+    if (nextExpiry < Infinity)
+      this.#expiryTimer = setTimeout(() => this.#show(), Math.min(nextExpiry - Date.now(), DAY));
     // A program in Node.js must end after `close`.
     Object(this.#expiryTimer).unref?.();
   }
@@ -194,7 +209,8 @@ export class Talk extends withActions(History,
     const [first] = this.entries;
     for (const { table, row, isOld } of changes) {
       if (row?.conv !== this.conv) continue;
-      if (table === "messages" && !isOld && (!first || this.known.has(row.mid) || !isOlder(row, first.row))) rows.push(row);
+      if (table === "messages" && !isOld && (!first || this.known.has(row.mid) || !isOlder(row, first.row)))
+        rows.push(row);
       if (table === "notes") this.note(row);
       this.#refresh(row.reply_to);
     }
@@ -202,7 +218,8 @@ export class Talk extends withActions(History,
     const isClockNew = changes.some(({ key }) => key === "clockAhead");
     for (const entry of this.entries) {
       const { row, item } = entry;
-      if (isClockNew || item?.state !== stateOf(row, context) || item.starred !== isStarred(row, context)) entry.item = undefined;
+      if (isClockNew || item?.state !== stateOf(row, context) || item.starred !== isStarred(row, context))
+        entry.item = undefined;
     }
     this.insert(rows);
   }
@@ -211,7 +228,11 @@ export class Talk extends withActions(History,
   typed(user, on) {
     clearTimeout(this.#typists.get(user));
     const wasOn = this.#typists.delete(user);
-    if (on) this.#typists.set(user, setTimeout(() => this.typed(user, false), TYPING_FOR));
+    if (on)
+      this.#typists.set(
+        user,
+        setTimeout(() => this.typed(user, false), TYPING_FOR),
+      );
     if (on === wasOn) return;
     this.typing.set([...this.#typists.keys()]);
     this.chat.list.refresh([this.conv]);
@@ -245,7 +266,8 @@ export class Talk extends withActions(History,
 
   /** @param {number} seconds */
   async setTimer(seconds) {
-    if (!isTtl(seconds)) throw new Refusal({ code: "bad_request", message: "the time must be 0, or 5 to 2,592,000 whole seconds" });
+    if (!isTtl(seconds))
+      throw new Refusal({ code: "bad_request", message: "the time must be 0, or 5 to 2,592,000 whole seconds" });
     await this.sendTimer({ ttl_s: seconds });
   }
 
@@ -306,7 +328,9 @@ export class GroupTalk extends withActions(Talk, "load", "add", "remove", "role"
   loaded = 0;
 
   /** @type {Live<Group>} */
-  group = live(/** @type {Group} */ ({ title: "", members: [], myRole: "member", post: "all", link: false }), () => { this.load(); });
+  group = live(/** @type {Group} */ ({ title: "", members: [], myRole: "member", post: "all", link: false }), () => {
+    this.load();
+  });
 
   /** @override @param {Change[]} changes */
   changed(changes) {

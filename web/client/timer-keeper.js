@@ -36,12 +36,20 @@ export class TimerKeeper {
       const talk = chat.talk(conv);
       // A new device of the user reads these notes before its first connection, and needs no keys for them.
       if (replaces(conv, timer, talk.state.timer)) {
-        talk.set({ timer }).catch((/** @type {unknown} */ error) => console.warn("rookery: cannot tell the other devices of a timer:", error));
+        talk
+          .set({ timer })
+          .catch((/** @type {unknown} */ error) =>
+            console.warn("rookery: cannot tell the other devices of a timer:", error),
+          );
       }
       if (!owedBy || this.#planned.has(conv) || this.#failed.has(conv)) continue;
       // Few members draw a short wait, so that a large group gets few repetitions.
-      const wait = conv[0] === "u" || owedBy === chat.user ? 0 : Math.max(WAIT_MIN, WAIT_MAX * (1 + Math.log(Math.random()) / 7));
-      this.#planned.set(conv, setTimeout(() => this.#repeat(conv), wait));
+      const wait =
+        conv[0] === "u" || owedBy === chat.user ? 0 : Math.max(WAIT_MIN, WAIT_MAX * (1 + Math.log(Math.random()) / 7));
+      this.#planned.set(
+        conv,
+        setTimeout(() => this.#repeat(conv), wait),
+      );
     }
   }
 
@@ -58,12 +66,16 @@ export class TimerKeeper {
     if (!owedBy) return;
     void chat.data.commit([{ table: "talks", key: conv, row }]);
     const { data } = chat;
-    chat.talk(conv).sendTimer(row.timer).catch((/** @type {{ code?: string }} */ error) => {
-      // For example, only admins can post. Their devices repeat the setting then.
-      if (error.code === "forbidden") return;
-      console.warn("rookery: cannot repeat a timer:", error);
-      this.#failed.add(conv);
-      if (data === chat.data && chat.leader) void data.commit([{ table: "talks", key: conv, row: { ...data.talk(conv), owedBy } }]);
-    });
+    chat
+      .talk(conv)
+      .sendTimer(row.timer)
+      .catch((/** @type {{ code?: string }} */ error) => {
+        // For example, only admins can post. Their devices repeat the setting then.
+        if (error.code === "forbidden") return;
+        console.warn("rookery: cannot repeat a timer:", error);
+        this.#failed.add(conv);
+        if (data === chat.data && chat.leader)
+          void data.commit([{ table: "talks", key: conv, row: { ...data.talk(conv), owedBy } }]);
+      });
   }
 }

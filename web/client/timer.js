@@ -14,7 +14,8 @@
 export const TIMER = ".timer";
 
 /** Whether nodes accept a time, or it is 0. @param {unknown} seconds */
-export const isTtl = (seconds) => seconds === 0 || (Number.isInteger(seconds) && Number(seconds) >= 5 && Number(seconds) <= 2_592_000);
+export const isTtl = (seconds) =>
+  seconds === 0 || (Number.isInteger(seconds) && Number(seconds) >= 5 && Number(seconds) <= 2_592_000);
 
 /**
  * Returns a setting that a message passes on. Undefined if it is damaged.
@@ -25,7 +26,12 @@ export const isTtl = (seconds) => seconds === 0 || (Number.isInteger(seconds) &&
  */
 export function readTimer(value, latest) {
   const { ttl_s, at, by, seq } = Object(value);
-  if (!isTtl(ttl_s) || typeof by !== "string" || ![at, seq].every((number) => Number.isSafeInteger(number) && number >= 0)) return;
+  if (
+    !isTtl(ttl_s) ||
+    typeof by !== "string" ||
+    ![at, seq].every((number) => Number.isSafeInteger(number) && number >= 0)
+  )
+    return;
   return { ttl_s, at: Math.min(at, latest), by, seq };
 }
 

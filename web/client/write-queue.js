@@ -52,7 +52,7 @@ export class WriteQueue {
   async #write(rows, turn, divert, signal) {
     const waited = this.#waited;
     // The first attempt begins at once, so that it precedes later reads.
-    if (!this.#waiting && !await this.#attempt(rows)) {
+    if (!this.#waiting && !(await this.#attempt(rows))) {
       await turn;
       // The repetition of an earlier write may have replaced these rows.
       if (waited === this.#waited) return true;

@@ -62,26 +62,35 @@ export class Accepting {
     const found = [];
     /** @type {Change[]} */
     const changes = [];
-    await Promise.all(messages.map(async (message) => {
-      const { mid, kind, body } = message;
-      const wanted = asked.get(mid);
-      if (wanted && !isAccepted(from, this.#me, wanted.from)) return;
-      const place = wanted ? { conv: wanted.conv, mid, reply_to: wanted.target } : isOwn && message.conv ? /** @type {Row} */ (message) : undefined;
-      const stored = place && await storedRow(this.#chat, place);
-      if (stored) {
-        const row = opened(stored, message) ?? (isOwn ? unmarked(stored, message) : undefined);
-        if (row) found.push({ row, isNew: false });
-      } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
-        found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
-        this.#grown.add(message.conv);
-      } else {
-        // The chat asks for the content when it loads the message.
-        const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
-        changes.push({ table: "contents", key: [mid, from], row: { by: from, kind, body } }, endRow([mid, from], until));
-        return;
-      }
-      if (wanted) changes.push({ table: "wanted", key: mid });
-    }));
+    await Promise.all(
+      messages.map(async (message) => {
+        const { mid, kind, body } = message;
+        const wanted = asked.get(mid);
+        if (wanted && !isAccepted(from, this.#me, wanted.from)) return;
+        const place = wanted
+          ? { conv: wanted.conv, mid, reply_to: wanted.target }
+          : isOwn && message.conv
+            ? /** @type {Row} */ (message)
+            : undefined;
+        const stored = place && (await storedRow(this.#chat, place));
+        if (stored) {
+          const row = opened(stored, message) ?? (isOwn ? unmarked(stored, message) : undefined);
+          if (row) found.push({ row, isNew: false });
+        } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
+          found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
+          this.#grown.add(message.conv);
+        } else {
+          // The chat asks for the content when it loads the message.
+          const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
+          changes.push(
+            { table: "contents", key: [mid, from], row: { by: from, kind, body } },
+            endRow([mid, from], until),
+          );
+          return;
+        }
+        if (wanted) changes.push({ table: "wanted", key: mid });
+      }),
+    );
     await show(this.#chat, found);
     if (changes.length) await this.#vault.write(changes);
   }
@@ -96,7 +105,7 @@ export class Accepting {
       const history = this.#chat.talk(conv);
       // The number from which on everything is stored here.
       while (history.floor) {
-        const range = { limit: PAGE, ...history.floor < Infinity && { before: history.floor } };
+        const range = { limit: PAGE, ...(history.floor < Infinity && { before: history.floor }) };
         await insist(() => history.fetch(range));
       }
       this.#grown.delete(conv);

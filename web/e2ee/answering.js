@@ -41,7 +41,8 @@ export class Answering {
   /** Another device of the user has answered. @param {string} user Asking user. @param {Iterable<string>} mids */
   async answered(user, mids) {
     const now = Date.now();
-    if (user !== this.#device.user) return void await this.#vault.write([...mids].map((mid) => given(user, mid, now)));
+    if (user !== this.#device.user)
+      return void (await this.#vault.write([...mids].map((mid) => given(user, mid, now))));
     for (const mid of mids) this.#sent.set(mid, now);
   }
 
@@ -53,7 +54,7 @@ export class Answering {
   async answer({ from, conv, device, body, at }) {
     const { user: me, device: own } = this.#device;
     const question = readQuestion(body);
-    const devices = [...(await this.#directory.known(me))?.active.keys() ?? []];
+    const devices = [...((await this.#directory.known(me))?.active.keys() ?? [])];
     const due = at + turnOf(devices, own, from === me ? device : undefined);
     if (due > Date.now()) return due;
     if (question.all) return from === me ? this.#answerAll(device, at) : undefined;
@@ -61,10 +62,16 @@ export class Answering {
     const { isNew, withheldUpTo = "" } = (from === me ? undefined : await this.#directory.devices(from)) ?? {};
     if (isNew) return Infinity;
     const now = Date.now();
-    const recent = new Set((await this.#vault.all("given", from)).filter((row) => row.at > now - AGAIN).map(({ mid }) => mid));
-    const mids = question.mids.filter((mid) => mid > withheldUpTo && !recent.has(mid) && !(from === me && this.#isSent(mid, at)));
+    const recent = new Set(
+      (await this.#vault.all("given", from)).filter((row) => row.at > now - AGAIN).map(({ mid }) => mid),
+    );
+    const mids = question.mids.filter(
+      (mid) => mid > withheldUpTo && !recent.has(mid) && !(from === me && this.#isSent(mid, at)),
+    );
     const streams = new Set([streamOf(me, `u:${from}`, me)]);
-    const messages = (await Promise.all(mids.map((mid) => this.#find({ from, conv }, mid, streams)))).flatMap((found) => found ?? []);
+    const messages = (await Promise.all(mids.map((mid) => this.#find({ from, conv }, mid, streams)))).flatMap(
+      (found) => found ?? [],
+    );
     if (from === me) await this.#addStored(messages, mids);
     if (!messages.length) return;
     await this.#renewSoon(streams);
@@ -93,9 +100,9 @@ export class Answering {
    * @returns {Promise<Earlier | undefined>}
    */
   async #find(question, mid, streams) {
-    const { key } = await this.#vault.get("mids", mid) ?? {};
+    const { key } = (await this.#vault.get("mids", mid)) ?? {};
     /** @type {ContentRow | undefined} */
-    const row = key && await this.#vault.get("contents", key);
+    const row = key && (await this.#vault.get("contents", key));
     if (!row || !isFor(question, this.#device.user, row, this.#directory.clock.now())) return;
     streams.add(row.stream);
     return { mid, kind: row.kind, body: row.body };
@@ -120,7 +127,7 @@ export class Answering {
   /** @param {string} device @param {number} asked */
   async #answerAll(device, asked) {
     const { user: me } = this.#device;
-    const { at = -Infinity } = await this.#vault.get("given", [me, `all ${device}`]) ?? {};
+    const { at = -Infinity } = (await this.#vault.get("given", [me, `all ${device}`])) ?? {};
     if (at + ALL_EVERY > Date.now()) return at + ALL_EVERY;
     const pages = [];
     let isAnswered = false;

@@ -18,7 +18,8 @@ const ENTRY_BYTES = 1_024;
 const ENTRIES = 256;
 /** Hash in the first entry of a user. */
 const NOTHING = "0".repeat(64);
-const SIGNED = /^rookery device 1\nuser (\S+)\nn ([1-9]\d{0,2})\nbefore ([0-9a-f]{64})\n(add|remove) (\S+)(?: ed25519:(\S+))?\n/;
+const SIGNED =
+  /^rookery device 1\nuser (\S+)\nn ([1-9]\d{0,2})\nbefore ([0-9a-f]{64})\n(add|remove) (\S+)(?: ed25519:(\S+))?\n/;
 const SIGNATURES = /^(?:sign \S+ \S+\n){1,2}$/;
 
 /** Reads an entry, without a check of its signatures. @param {string} text @returns {Entry} */
@@ -28,10 +29,13 @@ export function readEntry(text) {
   if (!signed || !SIGNATURES.test(rest) || (verb === "add") !== !!key || utf8(text).length > ENTRY_BYTES) {
     throw new Error("an entry of the device chain is damaged");
   }
-  const signatures = rest.trimEnd().split("\n").map((line) => {
-    const [, signer, signature] = line.split(" ");
-    return { device: signer, signature };
-  });
+  const signatures = rest
+    .trimEnd()
+    .split("\n")
+    .map((line) => {
+      const [, signer, signature] = line.split(" ");
+      return { device: signer, signature };
+    });
   return { user, n: Number(n), before, verb: verb === "add" ? verb : "remove", device, key, signed, signatures };
 }
 
@@ -61,7 +65,8 @@ export async function devicesOf(user, chain) {
     };
     if (entry.user !== user) fail("belongs to another user");
     // The first entry can follow an older chain, which the nodes have deleted.
-    if (entry.n !== i + 1 || (i > 0 && entry.before !== await hashOf(chain[i - 1]))) fail("does not follow the one before");
+    if (entry.n !== i + 1 || (i > 0 && entry.before !== (await hashOf(chain[i - 1]))))
+      fail("does not follow the one before");
     const isFirst = i === 0;
     if (verb === "add" ? active.has(device) || all.has(key) : !active.has(device)) fail("cannot be applied");
     const signers = signatures.map((signature) => signature.device);
@@ -69,7 +74,7 @@ export async function devicesOf(user, chain) {
     if (verb === "remove" && (isFirst || signers.length !== 1)) fail("has wrong signatures");
     for (const [at, { device: signer, signature }] of signatures.entries()) {
       const signerKey = verb === "add" && at === 0 ? key : active.get(signer);
-      if (!signerKey || !await isSigned(signerKey, signature, signed)) fail("has a wrong signature");
+      if (!signerKey || !(await isSigned(signerKey, signature, signed))) fail("has a wrong signature");
     }
     if (verb === "add") {
       active.set(device, key);
@@ -83,7 +88,8 @@ export async function devicesOf(user, chain) {
 export async function createKeys() {
   const pair = /** @type {CryptoKeyPair} */ (await crypto.subtle.generateKey("Ed25519", true, ["sign", "verify"]));
   const [publicKey, privateKey] = await Promise.all([
-    crypto.subtle.exportKey("raw", pair.publicKey), crypto.subtle.exportKey("pkcs8", pair.privateKey),
+    crypto.subtle.exportKey("raw", pair.publicKey),
+    crypto.subtle.exportKey("pkcs8", pair.privateKey),
   ]);
   return { publicKey: toBase64(new Uint8Array(publicKey)), privateKey: toBase64(new Uint8Array(privateKey)) };
 }
@@ -109,8 +115,12 @@ export async function sign(text, device, { privateKey }) {
 export async function nextEntry(user, chain, change, isNew) {
   const last = chain.at(-1);
   return [
-    "rookery device 1", `user ${user}`, `n ${isNew ? 1 : chain.length + 1}`, `before ${last ? await hashOf(last) : NOTHING}`,
-    "add" in change ? `add ${change.add} ed25519:${change.key}` : `remove ${change.remove}`, "",
+    "rookery device 1",
+    `user ${user}`,
+    `n ${isNew ? 1 : chain.length + 1}`,
+    `before ${last ? await hashOf(last) : NOTHING}`,
+    "add" in change ? `add ${change.add} ed25519:${change.key}` : `remove ${change.remove}`,
+    "",
   ].join("\n");
 }
 
@@ -129,11 +139,13 @@ export async function digitsOf(user, device, key) {
  * @param {{ user: string, first: string }[]} users
  */
 export async function safetyNumber(users) {
-  const parts = await Promise.all(users.map(async ({ user, first }) => {
-    const bytes = await hash(utf8(`rookery safety 1\n${user}\n${first}`), "SHA-512");
-    const groups = [0, 5, 10, 15, 20, 25].map((from) => numberOf(bytes.subarray(from, from + 5)) % 100_000n);
-    return { name: utf8(user), digits: groups.map((group) => `${group}`.padStart(5, "0")).join("") };
-  }));
+  const parts = await Promise.all(
+    users.map(async ({ user, first }) => {
+      const bytes = await hash(utf8(`rookery safety 1\n${user}\n${first}`), "SHA-512");
+      const groups = [0, 5, 10, 15, 20, 25].map((from) => numberOf(bytes.subarray(from, from + 5)) % 100_000n);
+      return { name: utf8(user), digits: groups.map((group) => `${group}`.padStart(5, "0")).join("") };
+    }),
+  );
   parts.sort((a, b) => compare(a.name, b.name));
   return blocks(parts.map(({ digits }) => digits).join(""), 5);
 }

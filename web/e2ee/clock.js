@@ -22,7 +22,7 @@ export class ClusterClock {
 
   /** Takes the last reading of any tab. */
   async load() {
-    this.#offset = await this.#vault.get("self", "clock") ?? this.#offset;
+    this.#offset = (await this.#vault.get("self", "clock")) ?? this.#offset;
   }
 
   /** Takes the time in the answer of a node. Older versions of the nodes send none. @param {{ server_time_ms?: number }} answer */

@@ -26,8 +26,12 @@ export const EARLIER = ".earlier";
 export async function contentRows(body, row, now, expires = Infinity) {
   const key = await hashOf(body);
   const until = expires < Infinity ? expires : undefined;
-  const stored = { ...row, ...row.kind === EARLIER && { body: "" }, ...row.users && { awaitsPlace: true }, until };
-  return [{ table: "contents", key, row: stored }, endRow(key, Math.min(expires, now + KEEP_FOR)), ...midRows(key, row.mid)];
+  const stored = { ...row, ...(row.kind === EARLIER && { body: "" }), ...(row.users && { awaitsPlace: true }), until };
+  return [
+    { table: "contents", key, row: stored },
+    endRow(key, Math.min(expires, now + KEEP_FOR)),
+    ...midRows(key, row.mid),
+  ];
 }
 
 /** Row that deletes a content at the end of its time. @param {Key} key @param {number} until @returns {Change} */
@@ -44,8 +48,12 @@ export function forgetContent(vault, mid) {
   return vault.locked(async () => {
     const found = await vault.get("mids", mid);
     const answers = /** @type {{ by: string }[]} */ (await vault.all("contents", mid));
-    const keys = [...found ? [found.key] : [], ...answers.map(({ by }) => [mid, by])];
-    await vault.write([...keys.map((key) => ({ table: "contents", key })), { table: "mids", key: mid }, { table: "wanted", key: mid }]);
+    const keys = [...(found ? [found.key] : []), ...answers.map(({ by }) => [mid, by])];
+    await vault.write([
+      ...keys.map((key) => ({ table: "contents", key })),
+      { table: "mids", key: mid },
+      { table: "wanted", key: mid },
+    ]);
   });
 }
 
@@ -63,7 +71,11 @@ export async function storedContent(vault, stream, body, mid, expires = Infinity
   if (row.stream !== stream || (row.mid ?? mid) !== mid) throw new Error("a node repeats an old message as a new one");
   if (!row.mid) {
     const until = expires < Infinity ? expires : undefined;
-    await vault.write([{ table: "contents", key, row: { ...row, mid, until } }, ...midRows(key, mid), ...until ? [endRow(key, until)] : []]);
+    await vault.write([
+      { table: "contents", key, row: { ...row, mid, until } },
+      ...midRows(key, mid),
+      ...(until ? [endRow(key, until)] : []),
+    ]);
   }
   return { kind: row.kind, body: row.body };
 }

@@ -23,7 +23,7 @@ export class EncryptedConversations {
     if (!this.#hasStore) return false;
     if (this.#withCopy((storage, prefix) => storage.getItem(prefix + conv))) return true;
     try {
-      return !!await this.#vault.get("conversations", conv);
+      return !!(await this.#vault.get("conversations", conv));
     } catch (error) {
       console.warn("rookery: cannot read whether a conversation is encrypted:", error);
       return true;

@@ -104,7 +104,9 @@ export class OwnDevice {
         if (this.isOver) return;
         this.#isKeeper = true;
         this.look();
-        await new Promise((resolve) => { this.#end = () => resolve(undefined); });
+        await new Promise((resolve) => {
+          this.#end = () => resolve(undefined);
+        });
       });
       if (this.state.peek().state === "starting") this.look();
     } catch (error) {
@@ -126,7 +128,7 @@ export class OwnDevice {
     return this.#vault.locked(async () => {
       const stored = await this.#vault.get("self", "keys");
       if (stored?.device === this.device && !(isRenewal && stored.publicKey === this.keys.publicKey)) return stored;
-      const row = { ...await createKeys(), device: this.device };
+      const row = { ...(await createKeys()), device: this.device };
       // Key packages contain the key of the device.
       const packages = (await this.#vault.all("packages")).map(({ ref }) => ({ table: "packages", key: ref }));
       await this.#vault.write([{ table: "self", key: "keys", row }, ...packages]);
@@ -145,7 +147,9 @@ export class OwnDevice {
 
   /** Compares this device with the device chain, and continues the chain if necessary. @returns {Promise<void>} */
   look() {
-    return this.#looking ??= this.#look().finally(() => { this.#looking = undefined; });
+    return (this.#looking ??= this.#look().finally(() => {
+      this.#looking = undefined;
+    }));
   }
 
   /** Looks after the cluster has changed. A running look may have seen the state before. */
@@ -172,7 +176,10 @@ export class OwnDevice {
       // An active device needs no connection to the key directory to stay active.
       if (!retry && this.state.peek().state === "starting") {
         const isOld = code === "not_found" || code === "bad_request";
-        await this.#show({ state: "failed", reason: isOld ? "this version of the cluster cannot store keys" : message });
+        await this.#show({
+          state: "failed",
+          reason: isOld ? "this version of the cluster cannot store keys" : message,
+        });
         wait = CHECK_EVERY;
       }
       console.warn("rookery: cannot check the keys of this device:", error);
@@ -188,7 +195,7 @@ export class OwnDevice {
     if (this.isIn(own)) {
       // The nodes accept no chain that follows one which they never had. Only a restore explains that.
       const isLost = own?.served === 0 && !(await this.#directory.served(user)).length;
-      if (isLost && await oncePerRestore(this.#vault, () => this.#begin([]))) return this.#join();
+      if (isLost && (await oncePerRestore(this.#vault, () => this.#begin([])))) return this.#join();
       if (own?.isNew) await this.#directory.change(user, () => ({ isNew: false, isHeld: false }));
       return true;
     }
@@ -228,7 +235,7 @@ export class OwnDevice {
     for (let attempt = 0; attempt < VISITOR_ATTEMPTS; attempt++) {
       const { entry, displaced } = await visitorEntry(user, own, device, keys);
       // The earliest visitor is signed out, or that device would take the place of the next one.
-      if (await this.#append(entry) && displaced && (await this.#listed()).has(displaced)) {
+      if ((await this.#append(entry)) && displaced && (await this.#listed()).has(displaced)) {
         await this.#directory.call("DELETE /v1/devices/{device}", { device: displaced });
       }
       own = await this.#directory.devices(user, 0);
@@ -244,7 +251,7 @@ export class OwnDevice {
    */
   async #others(own) {
     // The name of this device with another key counts, too: its keys may only be out of reach.
-    const active = [...own?.active.keys() ?? []];
+    const active = [...(own?.active.keys() ?? [])];
     if (!active.length) return "none";
     const listed = await this.#listed();
     const isAlone = !active.some((device) => listed.has(device));
@@ -274,7 +281,9 @@ export class OwnDevice {
   /** Begins a chain with this device. Returns false if another device was faster. @param {readonly string[]} before Chain that it replaces. */
   async #begin(before) {
     const { user, device, keys } = this;
-    return this.#append(await sign(await nextEntry(user, before, { add: device, key: keys.publicKey }, true), device, keys));
+    return this.#append(
+      await sign(await nextEntry(user, before, { add: device, key: keys.publicKey }, true), device, keys),
+    );
   }
 
   // Key packages
@@ -305,7 +314,7 @@ export class OwnDevice {
   /** Shows the stored state of this device, and the devices that wait for approval. */
   async show() {
     await this.#directory.clock.load();
-    const { device: present, ...state } = await this.#vault.get("self", "state") ?? {};
+    const { device: present, ...state } = (await this.#vault.get("self", "state")) ?? {};
     if (present === this.device) {
       // Another tab can have renewed them.
       this.keys = await this.#vault.get("self", "keys");
@@ -333,7 +342,8 @@ export class OwnDevice {
       if (!own || !this.isIn(own)) throw new Error("this device is not approved itself");
       if (own.all.has(key)) return;
       request = await this.#vault.get("requests", device);
-      const isNext = request && readEntry(request.text).signed === await nextEntry(user, own.chain, { add: device, key });
+      const isNext =
+        request && readEntry(request.text).signed === (await nextEntry(user, own.chain, { add: device, key }));
       // The entry of the other device must follow the newest one. It sends another one after each change of the chain.
       if (request && isNext) {
         const entry = await sign(request.text, this.device, keys);
@@ -341,7 +351,11 @@ export class OwnDevice {
         await devicesOf(user, [...own.chain, entry]);
         await this.#append(entry);
       } else if (own.active.has(device)) await this.remove(device);
-      else await new Promise((resolve) => { this.#wake = () => resolve(undefined); setTimeout(resolve, 1_000); });
+      else
+        await new Promise((resolve) => {
+          this.#wake = () => resolve(undefined);
+          setTimeout(resolve, 1_000);
+        });
     }
     throw new Error(`${device} must be online for its approval. Open the chat there, and try again`);
   }
@@ -360,8 +374,10 @@ export class OwnDevice {
     const own = await this.#directory.known(this.user);
     const listed = await this.#listed();
     const awaited = await awaitedDevices(this.#vault, listed, this.#directory.clock.now());
-    const unlisted = [...own?.active ?? []].filter(([device, key]) => !listed.has(device) && device !== this.device && !isShared(key))
-      .map(([device]) => device).filter((device) => !awaited.includes(device));
+    const unlisted = [...(own?.active ?? [])]
+      .filter(([device, key]) => !listed.has(device) && device !== this.device && !isShared(key))
+      .map(([device]) => device)
+      .filter((device) => !awaited.includes(device));
     // A new device can be in the chain before it is in the list, but not for an hour.
     for (const device of unlisted) if (this.#unlisted.has(device)) await this.remove(device);
     this.#unlisted = new Set(unlisted);
@@ -370,7 +386,7 @@ export class OwnDevice {
   /** Begins a new device chain with this device alone. */
   async beginAnew() {
     const served = await this.#directory.served(this.user);
-    if (!await this.#begin(served)) throw new Error("another device has changed the list of devices. Try again");
+    if (!(await this.#begin(served))) throw new Error("another device has changed the list of devices. Try again");
     await this.lookAgain();
   }
 }

@@ -115,7 +115,7 @@ export class Directory {
    */
   async devicesOfMember(user, rows, maxAge = HOUR) {
     const row = rows.get(user);
-    const known = row && await this.#check(row);
+    const known = row && (await this.#check(row));
     const age = this.#ageOf(user, known);
     if (age < Math.min(maxAge, known ? LAZY : LAZY_WITHOUT)) return known;
     const loading = this.#loadOnce(user, known);
@@ -176,7 +176,8 @@ export class Directory {
     // A wrong chain changes nothing that is stored.
     await this.#checkedOnce(user, chain);
     // A restored cluster can serve the chain from before the user began anew. It then lacks all entries of the present one.
-    if (known && this.#isOwn(known) && readEntry(known.chain[0]).before === await hashOf(chain.at(-1) ?? "")) chain = [];
+    if (known && this.#isOwn(known) && readEntry(known.chain[0]).before === (await hashOf(chain.at(-1) ?? "")))
+      chain = [];
     return this.#vault.locked(async () => {
       const row = accept(await this.#vault.get("chains", user), user, chain, Date.now());
       if (!row) return void this.#without.set(user, Date.now());
@@ -187,7 +188,7 @@ export class Directory {
 
   /** @param {ChainRow} row @returns {Promise<Devices>} */
   async #check(row) {
-    return { ...row, ...await this.#checkedOnce(row.user, row.chain) };
+    return { ...row, ...(await this.#checkedOnce(row.user, row.chain)) };
   }
 
   /** @param {string} user @param {string[]} chain */
@@ -225,7 +226,8 @@ export class Directory {
 
 /** Returns the rows to write for chains, with another version of the table. @param {ChainRow[]} rows @returns {Change[]} */
 const chainRows = (rows) => [
-  ...rows.map((row) => ({ table: "chains", key: row.user, row })), { table: "self", key: "chains", row: toHex(random(8)) },
+  ...rows.map((row) => ({ table: "chains", key: row.user, row })),
+  { table: "self", key: "chains", row: toHex(random(8)) },
 ];
 
 /**

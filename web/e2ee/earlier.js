@@ -47,8 +47,16 @@ const LOOK_EVERY = HOUR;
  * @param {{ mid: string, conv: string, from: string }} message @param {Pick<Member, "id" | "key">} sender Device that has sent it.
  * @param {Content} content @returns {Change[]}
  */
-export const taskRows = ({ mid, conv, from }, { id, key }, { kind, body }) => (kind !== MISSING && kind !== EARLIER ? []
-  : [{ table: "tasks", key: mid, row: { mid, kind, body, conv, from, device: id.split("/")[1], key, at: Date.now() } }]);
+export const taskRows = ({ mid, conv, from }, { id, key }, { kind, body }) =>
+  kind !== MISSING && kind !== EARLIER
+    ? []
+    : [
+        {
+          table: "tasks",
+          key: mid,
+          row: { mid, kind, body, conv, from, device: id.split("/")[1], key, at: Date.now() },
+        },
+      ];
 
 export class EarlierMessages {
   state = live(/** @type {EarlierState} */ ({ state: "none" }));
@@ -74,7 +82,9 @@ export class EarlierMessages {
     this.#accepting = new Accepting(chat, vault, directory.clock, device.user);
     this.memberships = new Memberships(vault, device.user);
     this.#answering = new Answering(chat, device, vault, directory, (conv, content) => this.#post(conv, content));
-    device.state.subscribe(({ state }) => { if (state === "active") this.look(); });
+    device.state.subscribe(({ state }) => {
+      if (state === "active") this.look();
+    });
   }
 
   /**
@@ -86,9 +96,10 @@ export class EarlierMessages {
   async instead(message, error) {
     const { mid, from, reply_to: target } = message;
     const conv = /** @type {Conv} */ (message.conv);
-    const content = await this.#accepting.content(message) ?? await readableContent(this.#chat, { conv, mid, reply_to: target });
+    const content =
+      (await this.#accepting.content(message)) ?? (await readableContent(this.#chat, { conv, mid, reply_to: target }));
     if (content) return content;
-    if (isWanted(message) && !await this.#vault.get("wanted", mid)) {
+    if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
       /** @type {Wanted} */
       const row = { mid, conv, from, target, since: Date.now(), tries: 0, at: 0 };
       await this.#vault.write([{ table: "wanted", key: mid, row }]);
@@ -161,12 +172,16 @@ export class EarlierMessages {
     const { from, conv, body, key } = answer;
     const { user: me } = this.#device;
     const asking = conv.slice(2);
-    if (from === me && !await this.#isOwn(key)) throw new Error("a device that the user has not approved sent earlier messages");
+    if (from === me && !(await this.#isOwn(key)))
+      throw new Error("a device that the user has not approved sent earlier messages");
     if (from === me && asking !== me) {
       // Copy of an answer to another user.
       const { file, messages } = readAnswer(body);
       const questions = file ? tasks.filter((task) => task.kind === MISSING && task.from === asking) : [];
-      const mids = [...messages.map(({ mid }) => mid), ...questions.flatMap((task) => readQuestion(task.body).mids ?? [])];
+      const mids = [
+        ...messages.map(({ mid }) => mid),
+        ...questions.flatMap((task) => readQuestion(task.body).mids ?? []),
+      ];
       return this.#answering.answered(asking, mids);
     }
     const question = from === me ? await this.#question() : undefined;
@@ -204,14 +219,17 @@ export class EarlierMessages {
 
   /** Shows in all tabs whether earlier messages are on their way. */
   async show() {
-    const { state = "none", at: since } = await this.#question() ?? {};
+    const { state = "none", at: since } = (await this.#question()) ?? {};
     if (state !== this.state.peek().state) this.state.set({ state, since });
   }
 
   /** Asks once for all messages, if another device has approved this one. */
   async #askAll() {
     if (await this.#question()) return Infinity;
-    const { user, keys: { publicKey: key } } = this.#device;
+    const {
+      user,
+      keys: { publicKey: key },
+    } = this.#device;
     const own = await this.#directory.known(user);
     const entry = own?.chain.map(readEntry).find((each) => each.key === key);
     if (entry?.signatures.length === 2 && countDevices(own) > 1) {
@@ -226,8 +244,10 @@ export class EarlierMessages {
     const { user } = this.#device;
     const question = await this.#question();
     const given = {
-      now: Date.now(), hasOthers: countDevices(await this.#directory.known(user)) > 1,
-      allSince: question && question.state !== "done" ? question.at : undefined, isApart: await this.memberships.separation(),
+      now: Date.now(),
+      hasOthers: countDevices(await this.#directory.known(user)) > 1,
+      allSince: question && question.state !== "done" ? question.at : undefined,
+      isApart: await this.memberships.separation(),
     };
     /** @type {Wanted[]} */
     const rows = [];
@@ -240,11 +260,14 @@ export class EarlierMessages {
     if (!asked.size) return next;
     for (const { conv, mids } of questions) {
       // For example, the keys of a contact are new, and the user has not agreed.
-      await this.#post(conv, { kind: MISSING, body: JSON.stringify({ mids }) })
-        .catch((error) => console.warn("rookery: cannot ask for missing messages:", error));
+      await this.#post(conv, { kind: MISSING, body: JSON.stringify({ mids }) }).catch((error) =>
+        console.warn("rookery: cannot ask for missing messages:", error),
+      );
     }
     // A question counts only now, because the page can close before it has left.
-    const changed = rows.filter(({ mid }) => asked.has(mid)).map((row) => ({ ...row, tries: row.tries + 1, at: given.now }));
+    const changed = rows
+      .filter(({ mid }) => asked.has(mid))
+      .map((row) => ({ ...row, tries: row.tries + 1, at: given.now }));
     await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
     return Math.min(next, given.now + RETRY_AFTER);
   }
@@ -253,6 +276,8 @@ export class EarlierMessages {
   async #post(conv, content) {
     const sealed = await this.#sending.close(conv, content);
     if (sealed.kind !== ".mls") throw new Error(`messages in ${conv} are not encrypted`);
-    await insist(() => this.#directory.call("POST /v1/messages", { to: conv, ...sealed, cid: `mls-${toHex(random(16))}` }));
+    await insist(() =>
+      this.#directory.call("POST /v1/messages", { to: conv, ...sealed, cid: `mls-${toHex(random(16))}` }),
+    );
   }
 }

@@ -46,7 +46,10 @@ export class Expiry {
     try {
       await this.#device.started;
       // Without a connection, disappearing messages end by the last reading of the clock, and keys stay.
-      const hasTime = await this.#device.supply.read().then(() => true, () => false);
+      const hasTime = await this.#device.supply.read().then(
+        () => true,
+        () => false,
+      );
       await expireContents(this.#vault, this.#clock.now());
       if (isLive && hasTime) await expireKeys(this.#vault, this.#clock.now());
     } catch (error) {
@@ -61,15 +64,18 @@ function expireContents(vault, now) {
     /** @type {Change[]} */
     const changes = [];
     for (const { end, key } of await vault.upTo("ends", new Date(now).toISOString())) {
-      const { mid } = await vault.get("contents", key) ?? {};
+      const { mid } = (await vault.get("contents", key)) ?? {};
       changes.push({ table: "contents", key }, { table: "ends", key: end });
       if (mid) changes.push({ table: "mids", key: mid });
     }
     // These rows have the time of this device.
     const own = Date.now();
-    for (const { user, mid, at } of await vault.all("given")) if (at < own - HOUR) changes.push({ table: "given", key: [user, mid] });
-    for (const { mid, since } of await vault.all("wanted")) if (since < own - KEEP_FOR) changes.push({ table: "wanted", key: mid });
-    for (const { id, at } of await vault.all("invitations")) if (at < own - KEEP_FOR) changes.push({ table: "invitations", key: id });
+    for (const { user, mid, at } of await vault.all("given"))
+      if (at < own - HOUR) changes.push({ table: "given", key: [user, mid] });
+    for (const { mid, since } of await vault.all("wanted"))
+      if (since < own - KEEP_FOR) changes.push({ table: "wanted", key: mid });
+    for (const { id, at } of await vault.all("invitations"))
+      if (at < own - KEEP_FOR) changes.push({ table: "invitations", key: id });
     if (changes.length) await vault.write(changes);
   });
 }
@@ -79,11 +85,13 @@ function expireKeys(vault, now) {
   return vault.locked(async () => {
     /** @type {Change[]} */
     const changes = [];
-    for (const { ref, until } of await vault.all("packages")) if (until < now) changes.push({ table: "packages", key: ref });
+    for (const { ref, until } of await vault.all("packages"))
+      if (until < now) changes.push({ table: "packages", key: ref });
     for (const { stream, group, replaced } of /** @type {GroupRow[]} */ (await vault.all("groups"))) {
       if (!replaced || replaced > now - KEEP_FOR) continue;
       changes.push({ table: "groups", key: [stream, group.id] }, { table: "members", key: group.id });
-      for (const { leaf } of await vault.all("senders", group.id)) changes.push({ table: "senders", key: senderKey(group.id, leaf) });
+      for (const { leaf } of await vault.all("senders", group.id))
+        changes.push({ table: "senders", key: senderKey(group.id, leaf) });
     }
     for (const { stream, user, at } of await vault.all("fetched")) {
       if (at < now - KEEP_FOR) changes.push({ table: "fetched", key: [stream, user] });

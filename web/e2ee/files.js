@@ -50,7 +50,7 @@ export async function* linesOf(chat, described, longest) {
       length += value.length;
       if (length > longest) throw tooLong();
       const lines = (rest + value).split("\n");
-      rest = done ? "" : lines.pop() ?? "";
+      rest = done ? "" : (lines.pop() ?? "");
       if (rest.length > LINE_MAX) throw new Error("an answer with earlier messages has a line that is too long");
       for (let at = 0; at < lines.length; at += LINES) yield lines.slice(at, at + LINES).filter(Boolean);
       if (done) return;

@@ -42,13 +42,15 @@ export class Invitations {
     const [welcome, message] = body.split(" ");
     const bytes = fromBase64(welcome);
     const file = /** @type {any} */ ({
-      length: bytes.length, read: async (/** @type {number} */ from, /** @type {number} */ to) => bytes.subarray(from, to),
+      length: bytes.length,
+      read: async (/** @type {number} */ from, /** @type {number} */ to) => bytes.subarray(from, to),
     });
     try {
       return `${FILE}${await uploadFile(this.#chat, file, await hash(bytes), { signal: this.#end.signal })} ${message}`;
     } catch (error) {
       const { code, message: reason } = /** @type {Refusal} */ (error);
-      const cause = code === "not_found" ? "the cluster stores no files. Its setting `media_listen` changes that" : reason;
+      const cause =
+        code === "not_found" ? "the cluster stores no files. Its setting `media_listen` changes that" : reason;
       throw new Error(`the invitation to this large group was not uploaded: ${cause}`, { cause: error });
     }
   }
@@ -81,10 +83,18 @@ export class Invitations {
     // Another user has written the id. It must not lead to another address.
     const path = `/v1/media/${encodeURIComponent(id)}`;
     const headers = { range: `bytes=0-${FILE_MAX - 1}` };
-    return atNode(this.#chat, async (node) => {
-      const response = await node.ask("GET", path, { headers, signal });
-      // The connection can break within the answer.
-      return new Uint8Array(await response.arrayBuffer().catch(() => { throw offline(); }));
-    }, { signal });
+    return atNode(
+      this.#chat,
+      async (node) => {
+        const response = await node.ask("GET", path, { headers, signal });
+        // The connection can break within the answer.
+        return new Uint8Array(
+          await response.arrayBuffer().catch(() => {
+            throw offline();
+          }),
+        );
+      },
+      { signal },
+    );
   }
 }

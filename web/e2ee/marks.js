@@ -28,11 +28,16 @@ export class Marks {
   async begin(conv) {
     const talk = this.#chat.talk(conv);
     if (talk.floor) {
-      await talk.fetch({ limit: PAGE, ...talk.floor < Infinity && { before: talk.floor } })
-        .catch((/** @type {unknown} */ error) => console.warn("rookery: cannot load the messages before the encryption:", error));
+      await talk
+        .fetch({ limit: PAGE, ...(talk.floor < Infinity && { before: talk.floor }) })
+        .catch((/** @type {unknown} */ error) =>
+          console.warn("rookery: cannot load the messages before the encryption:", error),
+        );
     }
     // The first encrypted message makes another attempt.
-    await this.#conversations.add(conv).catch((error) => console.warn("rookery: cannot store that a conversation is encrypted:", error));
+    await this.#conversations
+      .add(conv)
+      .catch((error) => console.warn("rookery: cannot store that a conversation is encrypted:", error));
   }
 
   /** Returns the content of an unencrypted message, or nothing if it must not be shown. @param {Events["message"]} message */
@@ -40,13 +45,13 @@ export class Marks {
     const { kind = "", body = "", mid, reply_to: target, client } = message;
     const conv = /** @type {Conv} */ (message.conv);
     // Settings of conversations are never encrypted.
-    if (kind === ".state" || !await this.#conversations.has(conv)) return { kind, body };
+    if (kind === ".state" || !(await this.#conversations.has(conv))) return { kind, body };
     const marked = { kind, body, client: { ...client, unencrypted: true } };
     try {
       const known = await storedRow(this.#chat, { conv, mid, kind, reply_to: target });
       if (known && !isUnencrypted(known) && isSame(known, message)) return { kind, body, client: known.client };
       // Everybody who can write in the name of a user could otherwise replace the text of an encrypted message.
-      return kind === ".edit" && target && await this.#hasNoMark(conv, target) ? undefined : marked;
+      return kind === ".edit" && target && (await this.#hasNoMark(conv, target)) ? undefined : marked;
     } catch (error) {
       console.warn("rookery: cannot compare a message with the stored ones:", error);
       return marked;

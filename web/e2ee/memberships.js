@@ -31,7 +31,9 @@ export class Memberships {
       const outdated = users.includes(this.#me) ? await this.#of(conv) : [];
       /** @type {Change[]} */
       const changes = outdated.map(({ user }) => ({ table: "memberships", key: [conv, user] }));
-      changes.push(...users.map((user) => ({ table: "memberships", key: [conv, user], row: { conv, user, isMember, at } })));
+      changes.push(
+        ...users.map((user) => ({ table: "memberships", key: [conv, user], row: { conv, user, isMember, at } })),
+      );
       // A returning user can be in the present MLS group, and have missed its invitation.
       if (isMember) changes.push(...expiredGroupRows(await this.#vault.all("groups", conv)));
       await this.#vault.write(changes);
@@ -47,9 +49,9 @@ export class Memberships {
   async sent({ conv, mid }) {
     const joined = (await this.#of(conv)).filter(({ isMember }) => isMember).map(({ user }) => user);
     await this.#vault.locked(async () => {
-      const { key } = await this.#vault.get("mids", mid) ?? {};
+      const { key } = (await this.#vault.get("mids", mid)) ?? {};
       /** @type {ContentRow | undefined} */
-      const row = key && await this.#vault.get("contents", key);
+      const row = key && (await this.#vault.get("contents", key));
       if (row?.stream !== conv || !row.users || !row.awaitsPlace) return;
       const users = [...new Set([...row.users, ...joined])];
       await this.#vault.write([{ table: "contents", key, row: { ...row, users, awaitsPlace: false } }]);
@@ -61,7 +63,8 @@ export class Memberships {
     /** @type {MembershipRow[]} */
     const rows = await this.#vault.all("memberships");
     const gone = new Set(rows.filter(({ isMember }) => !isMember).map(({ conv, user }) => `${conv} ${user}`));
-    return (/** @type {Conv} */ conv, /** @type {string} */ user) => gone.has(`${conv} ${user}`) || gone.has(`${conv} ${this.#me}`);
+    return (/** @type {Conv} */ conv, /** @type {string} */ user) =>
+      gone.has(`${conv} ${user}`) || gone.has(`${conv} ${this.#me}`);
   }
 
   /** @param {string} conv @returns {Promise<MembershipRow[]>} */

@@ -88,7 +88,8 @@ export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity, is
 export function readQuestion(body) {
   const { all, mids } = Object(JSON.parse(body));
   if (all === true) return { all };
-  const isList = Array.isArray(mids) && mids.length > 0 && mids.length <= IDS && mids.every((mid) => typeof mid === "string");
+  const isList =
+    Array.isArray(mids) && mids.length > 0 && mids.length <= IDS && mids.every((mid) => typeof mid === "string");
   if (!isList) throw new Error("a question for missing messages is damaged");
   return { mids };
 }
@@ -107,8 +108,17 @@ export function readEarlier(value) {
   const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
   if (!isPlaced) return { mid, kind, body };
   return {
-    mid, kind, body, conv, from, at, seq, n,
-    ...(typeof target === "string" && { reply_to: target }), ...(client && typeof client === "object" && { client }), ...(ttl > 0 && { ttl_s: ttl }),
+    mid,
+    kind,
+    body,
+    conv,
+    from,
+    at,
+    seq,
+    n,
+    ...(typeof target === "string" && { reply_to: target }),
+    ...(client && typeof client === "object" && { client }),
+    ...(ttl > 0 && { ttl_s: ttl }),
     ...(Number.isSafeInteger(restores) && restores > 0 && { restores }),
   };
 }
@@ -127,7 +137,11 @@ export function shortAnswers(text) {
   /** @type {string[][]} */
   const parts = [[]];
   // Each line begins with the id of its message, and the id with the time.
-  for (const line of text.split("\n").filter((each) => each && isShort(bodyOf([each]))).sort().reverse()) {
+  for (const line of text
+    .split("\n")
+    .filter((each) => each && isShort(bodyOf([each])))
+    .sort()
+    .reverse()) {
     const last = parts[parts.length - 1];
     if (isShort(bodyOf([...last, line]))) last.push(line);
     else if (parts.length < PARTS) parts.push([line]);
@@ -142,7 +156,13 @@ export function shortAnswers(text) {
  * @param {readonly string[]} devices Active devices of the user. @param {string} own @param {string} [asking] Of the same user.
  */
 export const turnOf = (devices, own, asking) =>
-  Math.max(0, devices.filter((device) => device !== asking).sort().indexOf(own)) * TURN;
+  Math.max(
+    0,
+    devices
+      .filter((device) => device !== asking)
+      .sort()
+      .indexOf(own),
+  ) * TURN;
 
 /**
  * Whether a device hands out a message. Another user gets only the messages that the user of this device has sent to

@@ -10,16 +10,27 @@ import { encode } from "ts-mls/codec/tlsEncoder.js";
 import { getCiphersuiteFromName } from "ts-mls/crypto/ciphersuite.js";
 import { getCiphersuiteImpl } from "ts-mls/crypto/getCiphersuiteImpl.js";
 import { deriveTreeSecret } from "ts-mls/crypto/kdf.js";
-import { createConfirmationTag, createContentCommitSignature, verifyFramedContentSignature } from "ts-mls/framedContent.js";
+import {
+  createConfirmationTag,
+  createContentCommitSignature,
+  verifyFramedContentSignature,
+} from "ts-mls/framedContent.js";
 import { decodeGroupContext, groupContextEncoder } from "ts-mls/groupContext.js";
 import {
-  decodeKeyPackage, encodeKeyPackage, generateKeyPackageWithKey, makeKeyPackageRef, verifyKeyPackage,
+  decodeKeyPackage,
+  encodeKeyPackage,
+  generateKeyPackageWithKey,
+  makeKeyPackageRef,
+  verifyKeyPackage,
 } from "ts-mls/keyPackage.js";
 import { initializeEpoch } from "ts-mls/keySchedule.js";
 import { decodeMlsMessage, encodeMlsMessage } from "ts-mls/message.js";
 import { protectApplicationData } from "ts-mls/messageProtection.js";
 import {
-  decodePrivateMessageContent, decryptSenderData, privateContentAADEncoder, toAuthenticatedContent,
+  decodePrivateMessageContent,
+  decryptSenderData,
+  privateContentAADEncoder,
+  toAuthenticatedContent,
 } from "ts-mls/privateMessage.js";
 import { createSecretTree, deriveKey, deriveNonce } from "ts-mls/secretTree.js";
 import { emptyPskIndex } from "ts-mls/pskIndex.js";
@@ -99,8 +110,10 @@ async function generate(id, { publicKey, privateKey }, now, { before, after } = 
   return generateKeyPackageWithKey(
     { credentialType: "basic", identity: utf8(id) },
     { versions: ["mls10"], ciphersuites: [SUITE], extensions: [], proposals: [], credentials: ["basic"] },
-    { notBefore: BigInt(time - before), notAfter: BigInt(time + after) }, [],
-    { signKey: fromBase64(privateKey), publicKey: fromBase64(publicKey) }, await suite(),
+    { notBefore: BigInt(time - before), notAfter: BigInt(time + after) },
+    [],
+    { signKey: fromBase64(privateKey), publicKey: fromBase64(publicKey) },
+    await suite(),
   );
 }
 
@@ -117,7 +130,10 @@ export async function createPackage(id, keys, now, isLong) {
   const { publicPackage, privatePackage } = await generate(id, keys, now, lifetime);
   const value = toBase64(encodeKeyPackage(publicPackage));
   return {
-    ref: await refOf(value), value, init: toBase64(privatePackage.initPrivateKey), leaf: toBase64(privatePackage.hpkePrivateKey),
+    ref: await refOf(value),
+    value,
+    init: toBase64(privatePackage.initPrivateKey),
+    leaf: toBase64(privatePackage.hpkePrivateKey),
     until: now + lifetime.after * 1_000,
   };
 }
@@ -132,8 +148,11 @@ export async function readPackage(text, now) {
   const value = read(decodeKeyPackage, text);
   const { leafNode, cipherSuite } = value;
   const remaining = Number(leafNode.lifetime.notAfter) - now / 1_000;
-  const isValid = cipherSuite === SUITE && remaining > 0 && remaining <= REMAINING_MAX
-    && await verifyKeyPackage(value, (await suite()).signature);
+  const isValid =
+    cipherSuite === SUITE &&
+    remaining > 0 &&
+    remaining <= REMAINING_MAX &&
+    (await verifyKeyPackage(value, (await suite()).signature));
   if (!isValid) throw new Error("a key package is invalid");
   return { id: idOf(leafNode.credential), key: toBase64(leafNode.signaturePublicKey), value };
 }
@@ -142,14 +161,24 @@ export async function readPackage(text, now) {
 function stored({ groupContext, keySchedule, privatePath, ratchetTree, secretTree }) {
   /** @type {Group} */
   const group = {
-    id: textOf(groupContext.groupId), context: toBase64(encode(groupContextEncoder)(groupContext)),
-    senderSecret: toBase64(keySchedule.senderDataSecret), leaf: privatePath.leafIndex,
+    id: textOf(groupContext.groupId),
+    context: toBase64(encode(groupContextEncoder)(groupContext)),
+    senderSecret: toBase64(keySchedule.senderDataSecret),
+    leaf: privatePath.leafIndex,
   };
   /** @type {Sender[]} */
-  const senders = ratchetTree.flatMap((node, i) => (node?.nodeType !== "leaf" ? [] : {
-    id: idOf(node.leaf.credential), key: toBase64(node.leaf.signaturePublicKey), leaf: i / 2,
-    secret: toBase64(secretTree[i].application.secret), next: 0, skipped: {},
-  }));
+  const senders = ratchetTree.flatMap((node, i) =>
+    node?.nodeType !== "leaf"
+      ? []
+      : {
+          id: idOf(node.leaf.credential),
+          key: toBase64(node.leaf.signaturePublicKey),
+          leaf: i / 2,
+          secret: toBase64(secretTree[i].application.secret),
+          next: 0,
+          skipped: {},
+        },
+  );
   return { group, senders };
 }
 
@@ -164,7 +193,10 @@ export async function create(groupId, id, keys, packages, now) {
   const { publicPackage, privatePackage } = await generate(id, keys, now);
   const state = await createGroup(utf8(groupId), publicPackage, privatePackage, [], cipherSuite);
   if (!packages.length) return stored(state);
-  const { next, welcome } = await addMembers(state, packages.map(({ value }) => value));
+  const { next, welcome } = await addMembers(
+    state,
+    packages.map(({ value }) => value),
+  );
   const message = encodeMlsMessage({ version: "mls10", wireformat: "mls_welcome", welcome });
   return { ...stored(next), welcome: toBase64(message) };
 }
@@ -180,26 +212,55 @@ async function addMembers(state, packages) {
   const { hash, hpke, kdf, signature: signer } = cipherSuite;
   const leafIndex = toLeafIndex(state.privatePath.leafIndex);
   /** @type {import("ts-mls").ProposalOrRef[]} */
-  const proposals = packages.map((keyPackage) => ({ proposalOrRefType: "proposal", proposal: { proposalType: "add", add: { keyPackage } } }));
+  const proposals = packages.map((keyPackage) => ({
+    proposalOrRefType: "proposal",
+    proposal: { proposalType: "add", add: { keyPackage } },
+  }));
   // With `false`, the library checks everything in the packages except their lifetimes.
   const { tree, pskSecret } = await applyProposals(state, proposals, leafIndex, emptyPskIndex, false, cipherSuite);
   const { signature, framedContent } = await createContentCommitSignature(
-    state.groupContext, "mls_private_message", { proposals, path: undefined }, { senderType: "member", leafIndex }, new Uint8Array(),
-    state.signaturePrivateKey, signer,
+    state.groupContext,
+    "mls_private_message",
+    { proposals, path: undefined },
+    { senderType: "member", leafIndex },
+    new Uint8Array(),
+    state.signaturePrivateKey,
+    signer,
   );
   const groupContext = await nextEpochContext(
-    state.groupContext, "mls_private_message", framedContent, signature, await treeHashRoot(tree, hash), state.confirmationTag, hash,
+    state.groupContext,
+    "mls_private_message",
+    framedContent,
+    signature,
+    await treeHashRoot(tree, hash),
+    state.confirmationTag,
+    hash,
   );
-  const { keySchedule, joinerSecret, welcomeSecret, encryptionSecret } =
-    await initializeEpoch(state.keySchedule.initSecret, new Uint8Array(kdf.size), groupContext, pskSecret, kdf);
+  const { keySchedule, joinerSecret, welcomeSecret, encryptionSecret } = await initializeEpoch(
+    state.keySchedule.initSecret,
+    new Uint8Array(kdf.size),
+    groupContext,
+    pskSecret,
+    kdf,
+  );
   const tag = await createConfirmationTag(keySchedule.confirmationKey, groupContext.confirmedTranscriptHash, hash);
   const info = await createGroupInfoWithRatchetTree(groupContext, tag, state, tree, [], cipherSuite);
   const encryptedGroupInfo = await encryptGroupInfo(info, welcomeSecret, cipherSuite);
-  const secrets = await Promise.all(packages.map(async (each) => {
-    const key = await hpke.importPublicKey(each.initKey);
-    const { enc, ct } = await encryptGroupSecrets(key, encryptedGroupInfo, { joinerSecret, pathSecret: undefined, psks: [] }, hpke);
-    return { newMember: await makeKeyPackageRef(each, hash), encryptedGroupSecrets: { kemOutput: enc, ciphertext: ct } };
-  }));
+  const secrets = await Promise.all(
+    packages.map(async (each) => {
+      const key = await hpke.importPublicKey(each.initKey);
+      const { enc, ct } = await encryptGroupSecrets(
+        key,
+        encryptedGroupInfo,
+        { joinerSecret, pathSecret: undefined, psks: [] },
+        hpke,
+      );
+      return {
+        newMember: await makeKeyPackageRef(each, hash),
+        encryptedGroupSecrets: { kemOutput: enc, ciphertext: ct },
+      };
+    }),
+  );
   const secretTree = await createSecretTree(leafWidth(tree.length), encryptionSecret, kdf);
   return {
     next: { ...state, groupContext, keySchedule, secretTree, ratchetTree: tree },
@@ -215,7 +276,8 @@ async function addMembers(state, packages) {
 export function readBody(body) {
   const parts = body.split(" ");
   const last = read(decodeMlsMessage, parts[parts.length - 1]);
-  if (parts.length > 2 || last.wireformat !== "mls_private_message") throw new Error("an encrypted message has an unknown form");
+  if (parts.length > 2 || last.wireformat !== "mls_private_message")
+    throw new Error("an encrypted message has an unknown form");
   const [first] = parts.slice(0, -1);
   const file = first?.startsWith(FILE) ? first.slice(FILE.length) : undefined;
   const welcome = first && file === undefined ? readWelcome(fromBase64(first)) : undefined;
@@ -228,7 +290,8 @@ export function readBody(body) {
 /** @param {Uint8Array} bytes */
 export function readWelcome(bytes) {
   const [message, length] = decodeMlsMessage(bytes, 0) ?? [];
-  if (message?.wireformat !== "mls_welcome" || length !== bytes.length) throw new Error("an invitation has an unknown form");
+  if (message?.wireformat !== "mls_welcome" || length !== bytes.length)
+    throw new Error("an invitation has an unknown form");
   return message.welcome;
 }
 
@@ -239,7 +302,9 @@ export const refsOf = ({ secrets }) => secrets.map(({ newMember }) => toHex(newM
 export async function joinGroup(welcome, { value, init, leaf }, { privateKey }) {
   const own = read(decodeKeyPackage, value);
   const privateKeys = {
-    initPrivateKey: fromBase64(init), hpkePrivateKey: fromBase64(leaf), signaturePrivateKey: fromBase64(privateKey),
+    initPrivateKey: fromBase64(init),
+    hpkePrivateKey: fromBase64(leaf),
+    signaturePrivateKey: fromBase64(privateKey),
   };
   const tree = await treeOf(welcome, own, privateKeys.initPrivateKey);
   // Only commits create parent nodes. Their check would take minutes in a large tree.
@@ -251,8 +316,14 @@ export async function joinGroup(welcome, { value, init, leaf }, { privateKey }) 
 async function treeOf(welcome, own, init) {
   const cipherSuite = await suite();
   const { hash: hashes, hpke, kdf } = cipherSuite;
-  const secrets = await decryptGroupSecrets(await hpke.importPrivateKey(init), await makeKeyPackageRef(own, hashes), welcome, hpke);
-  const info = secrets && await decryptGroupInfo(welcome, secrets.joinerSecret, new Uint8Array(kdf.size), cipherSuite);
+  const secrets = await decryptGroupSecrets(
+    await hpke.importPrivateKey(init),
+    await makeKeyPackageRef(own, hashes),
+    welcome,
+    hpke,
+  );
+  const info =
+    secrets && (await decryptGroupInfo(welcome, secrets.joinerSecret, new Uint8Array(kdf.size), cipherSuite));
   return info && ratchetTreeFromExtension(info);
 }
 
@@ -268,8 +339,15 @@ export async function encrypt(group, own, { privateKey }, content) {
   const tree = [];
   tree[leaf * 2] = { handshake: application, application };
   const { newSecretTree, privateMessage } = await protectApplicationData(
-    fromBase64(privateKey), fromBase64(group.senderSecret), content, new Uint8Array(), read(decodeGroupContext, group.context),
-    tree, leaf, { kind: "padUntilLength", padUntilLength: 0 }, await suite(),
+    fromBase64(privateKey),
+    fromBase64(group.senderSecret),
+    content,
+    new Uint8Array(),
+    read(decodeGroupContext, group.context),
+    tree,
+    leaf,
+    { kind: "padUntilLength", padUntilLength: 0 },
+    await suite(),
   );
   const after = newSecretTree[leaf * 2].application;
   const message = encodeMlsMessage({ version: "mls10", wireformat: "mls_private_message", privateMessage });
@@ -287,17 +365,30 @@ export async function encrypt(group, own, { privateKey }, content) {
 export async function decrypt(group, message, find) {
   const cipherSuite = await suite();
   const data = await decryptSenderData(message, fromBase64(group.senderSecret), cipherSuite);
-  const found = data && await find(data.leafIndex);
-  if (!data || !found || message.contentType !== "application") throw new Error("the sender of an encrypted message is unknown");
+  const found = data && (await find(data.leafIndex));
+  if (!data || !found || message.contentType !== "application")
+    throw new Error("the sender of an encrypted message is unknown");
   const { ratchet, key: secret, nonce } = await keyOf(found, data.generation);
   for (const [i, byte] of data.reuseGuard.entries()) nonce[i] ^= byte;
-  const plain = await cipherSuite.hpke.decryptAead(secret, nonce, encode(privateContentAADEncoder)(message), message.ciphertext);
+  const plain = await cipherSuite.hpke.decryptAead(
+    secret,
+    nonce,
+    encode(privateContentAADEncoder)(message),
+    message.ciphertext,
+  );
   const decoded = decodePrivateMessageContent("application")(plain, 0)?.[0];
   if (decoded?.contentType !== "application") throw new Error("an encrypted message is damaged");
   const { content, auth } = toAuthenticatedContent(decoded, message, found.leaf);
   const context = read(decodeGroupContext, group.context);
   const key = fromBase64(found.key);
-  const isSigned = await verifyFramedContentSignature(key, "mls_private_message", content, auth, context, cipherSuite.signature);
+  const isSigned = await verifyFramedContentSignature(
+    key,
+    "mls_private_message",
+    content,
+    auth,
+    context,
+    cipherSuite.signature,
+  );
   if (!isSigned) throw new Error("an encrypted message has a wrong signature");
   /** @type {Sender} */
   const sender = { ...found, ...ratchet };
@@ -322,7 +413,10 @@ async function keyOf({ secret, next, skipped }, n) {
   if (n - next > GAP) throw new Error("too many messages before this one are missing");
   let current = fromBase64(secret);
   for (let i = next; ; i++) {
-    const keys = i < n - SKIPPED ? [] : await Promise.all([deriveKey(current, i, cipherSuite), deriveNonce(current, i, cipherSuite)]);
+    const keys =
+      i < n - SKIPPED
+        ? []
+        : await Promise.all([deriveKey(current, i, cipherSuite), deriveNonce(current, i, cipherSuite)]);
     current = new Uint8Array(await deriveTreeSecret(current, "secret", i, cipherSuite.kdf.size, cipherSuite.kdf));
     const [key, nonce] = keys;
     if (i === n) {

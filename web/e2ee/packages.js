@@ -52,12 +52,19 @@ export class Packages {
     }
     /** @type {PackagesRow[]} */
     const rows = await this.#vault.all("fetched", stream);
-    const kept = new Map(rows.filter(({ at }) => at > this.#directory.clock.now() - KEPT).map((row) => [row.user, row.packages]));
+    const kept = new Map(
+      rows.filter(({ at }) => at > this.#directory.clock.now() - KEPT).map((row) => [row.user, row.packages]),
+    );
     let isOver = false;
     const loading = [...wanted].map(([user, keys]) =>
-      this.#limited(async () => (isOver ? [] : this.#load(stream, user, keys, kept.get(user)))));
+      this.#limited(async () => (isOver ? [] : this.#load(stream, user, keys, kept.get(user)))),
+    );
     // After an error, the next attempt makes the other requests.
-    const packages = (await Promise.all(loading).finally(() => { isOver = true; })).flat();
+    const packages = (
+      await Promise.all(loading).finally(() => {
+        isOver = true;
+      })
+    ).flat();
     const present = new Set([own, ...packages.map(({ id }) => id)]);
     await this.#record([...devices.keys()], present);
     const others = users.filter((user) => user !== me);
@@ -88,7 +95,9 @@ export class Packages {
     const answer = await insist(() => this.#take(user));
     await clock.set(answer);
     const packages = answer.keys.flatMap((key) => (key.long ? [key.package, key.long] : key.package));
-    await this.#vault.write([{ table: "fetched", key: [stream, user], row: { stream, user, at: clock.now(), packages } }]);
+    await this.#vault.write([
+      { table: "fetched", key: [stream, user], row: { stream, user, at: clock.now(), packages } },
+    ]);
     return read(packages, keys, clock.now());
   }
 
@@ -111,9 +120,15 @@ export class Packages {
   async #record(ids, present) {
     const known = new Map((await this.#vault.all("absent")).map((row) => [row.id, row]));
     const now = this.#directory.clock.now();
-    await this.#vault.write(ids.filter((id) => known.has(id) || !present.has(id)).map((id) => ({
-      table: "absent", key: id, row: present.has(id) ? undefined : { id, since: known.get(id)?.since ?? now, at: now },
-    })));
+    await this.#vault.write(
+      ids
+        .filter((id) => known.has(id) || !present.has(id))
+        .map((id) => ({
+          table: "absent",
+          key: id,
+          row: present.has(id) ? undefined : { id, since: known.get(id)?.since ?? now, at: now },
+        })),
+    );
   }
 }
 

@@ -13,24 +13,31 @@ let previous = 0;
 let turn = Promise.resolve();
 
 /** Waits for all earlier steps, and for the page if a pause is due. */
-export const step = () => (turn = turn.then(async () => {
-  const now = performance.now();
-  if (now - previous > BUSY) start = now;
-  previous = now;
-  // A hidden page shows nothing, and browsers delay its timers.
-  if (now - start < BUSY || (globalThis.document?.hidden ?? true)) return;
-  await new Promise((resolve) => setTimeout(resolve));
-  start = previous = performance.now();
-}));
+export const step = () =>
+  (turn = turn.then(async () => {
+    const now = performance.now();
+    if (now - previous > BUSY) start = now;
+    previous = now;
+    // A hidden page shows nothing, and browsers delay its timers.
+    if (now - start < BUSY || (globalThis.document?.hidden ?? true)) return;
+    await new Promise((resolve) => setTimeout(resolve));
+    start = previous = performance.now();
+  }));
 
 /**
  * Returns functions that take turns.
  *
  * @template {object} T @param {T} functions @returns {T}
  */
-const inTurns = (functions) => /** @type {T} */ (Object.fromEntries(Object.entries(functions).map(([name, value]) => [
-  name, typeof value === "function" ? async (/** @type {any[]} */ ...given) => (await step(), value(...given)) : value,
-])));
+const inTurns = (functions) =>
+  /** @type {T} */ (
+    Object.fromEntries(
+      Object.entries(functions).map(([name, value]) => [
+        name,
+        typeof value === "function" ? async (/** @type {any[]} */ ...given) => (await step(), value(...given)) : value,
+      ]),
+    )
+  );
 
 /** Returns a ciphersuite that pauses between its calculations in a page. @param {CiphersuiteImpl} suite @returns {CiphersuiteImpl} */
 export function withPauses(suite) {

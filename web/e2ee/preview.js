@@ -44,12 +44,17 @@ export class Preview {
     const invitations = page.filter((row) => row.body?.includes(" ") && groups.has(groupOf(row) ?? ""));
     const encrypted = [...new Set([...invitations, ...wanted.filter(isEncrypted)])];
     const prefixes = await Promise.all(encrypted.map((row) => this.#prefixesOf(row)));
-    const vault = new Vault(await this.#snapshot([["self", "keys"], ["packages"], ["conversations", conv], ...prefixes.flat()]));
+    const vault = new Vault(
+      await this.#snapshot([["self", "keys"], ["packages"], ["conversations", conv], ...prefixes.flat()]),
+    );
     const contents = await this.#decrypt(vault, encrypted);
-    const wasEncrypted = !!await vault.get("conversations", conv);
+    const wasEncrypted = !!(await vault.get("conversations", conv));
     const isLate = (/** @type {Row} */ row) => wasEncrypted || page.slice(0, page.indexOf(row)).some(isEncrypted);
     return wanted.map((row) =>
-      (!isEncrypted(row) && isLate(row) ? { ...row, client: { ...row.client, unencrypted: true } } : { ...row, ...contents.get(row) }));
+      !isEncrypted(row) && isLate(row)
+        ? { ...row, client: { ...row.client, unencrypted: true } }
+        : { ...row, ...contents.get(row) },
+    );
   }
 
   /** Returns the rows that `Receiving` reads for a message. @param {Row} row @returns {Promise<Prefix[]>} */
@@ -57,8 +62,12 @@ export class Preview {
     const { conv, from, body = "" } = row;
     const group = groupOf(row) ?? "";
     return [
-      ["contents", await hashOf(body)], ["chains", from], ["groups", streamOf(this.#session.user, conv, from)],
-      ["members", group], ["senders", group], ["invitations", group],
+      ["contents", await hashOf(body)],
+      ["chains", from],
+      ["groups", streamOf(this.#session.user, conv, from)],
+      ["members", group],
+      ["senders", group],
+      ["invitations", group],
     ];
   }
 
@@ -68,21 +77,34 @@ export class Preview {
     const nodes = this.#nodes;
     const keys = await vault.get("self", "keys");
     /** @type {Client["call"]} */
-    const call = (name, given) => nodes.call(name, given, token).catch((error) => {
-      // `Directory` waits for a connection after a refusal, and a notification cannot wait.
-      throw new Error(`${name} has failed`, { cause: error });
-    });
-    const chat = /** @type {Client} */ (/** @type {unknown} */ ({ nodes, link: live({}), session: { get: async () => token } }));
-    const receiving = new Receiving({
-      user, keys, isIn: (chain) => chain?.active.get(device) === keys.publicKey,
-      // The tab that opens the invitation replaces the key package.
-      used() {},
-    }, vault, new Directory(vault, call), new Invitations(chat, vault), () => {});
+    const call = (name, given) =>
+      nodes.call(name, given, token).catch((error) => {
+        // `Directory` waits for a connection after a refusal, and a notification cannot wait.
+        throw new Error(`${name} has failed`, { cause: error });
+      });
+    const chat = /** @type {Client} */ (
+      /** @type {unknown} */ ({ nodes, link: live({}), session: { get: async () => token } })
+    );
+    const receiving = new Receiving(
+      {
+        user,
+        keys,
+        isIn: (chain) => chain?.active.get(device) === keys.publicKey,
+        // The tab that opens the invitation replaces the key package.
+        used() {},
+      },
+      vault,
+      new Directory(vault, call),
+      new Invitations(chat, vault),
+      () => {},
+    );
     /** @type {Map<Row, Awaited<ReturnType<Receiving["open"]>>>} */
     const contents = new Map();
     for (const row of rows) {
-      await receiving.open(/** @type {Events["message"]} */ (row))
-        .then((content) => contents.set(row, content), (error) => console.debug("rookery: cannot decrypt a message:", error));
+      await receiving.open(/** @type {Events["message"]} */ (row)).then(
+        (content) => contents.set(row, content),
+        (error) => console.debug("rookery: cannot decrypt a message:", error),
+      );
     }
     return contents;
   }

@@ -10,7 +10,10 @@ import { nextEntry, sign } from "./chain.js";
 
 const SHARED_DEVICE = "all-visitors";
 /** The Ed25519 keys whose secret is 32 zeros. @type {Keys} */
-const SHARED_KEYS = { publicKey: "O2onvM62pC1io6jQKm8Nc2UyFXcd4kOmOsBIoYtZ2ik=", privateKey: `MC4CAQAwBQYDK2VwBCIEI${"A".repeat(43)}` };
+const SHARED_KEYS = {
+  publicKey: "O2onvM62pC1io6jQKm8Nc2UyFXcd4kOmOsBIoYtZ2ik=",
+  privateKey: `MC4CAQAwBQYDK2VwBCIEI${"A".repeat(43)}`,
+};
 /** Limits of the nodes: active devices and entries of a chain. */
 const DEVICES_MAX = 8;
 const ENTRIES_MAX = 256;
@@ -22,7 +25,7 @@ export const isShared = (key) => key === SHARED_KEYS.publicKey;
 export const admitsVisitors = (own) => isShared(own?.active.get(SHARED_DEVICE));
 
 /** Returns the number of active devices without the shared one. @param {Devices} [own] */
-export const countDevices = (own) => [...own?.active.values() ?? []].filter((key) => !isShared(key)).length;
+export const countDevices = (own) => [...(own?.active.values() ?? [])].filter((key) => !isShared(key)).length;
 
 /**
  * Returns the next entry on the way of a visitor's device into the chain, and the device that loses its place by it.
@@ -34,7 +37,11 @@ export async function visitorEntry(user, own, device, keys) {
   const approve = (/** @type {string} */ text) => sign(text, SHARED_DEVICE, SHARED_KEYS);
   // The shared device never joins a chain: the chain of a real account stays closed.
   if (!own || !admitsVisitors(own) || own.chain.length >= ENTRIES_MAX) {
-    return { entry: await approve(await nextEntry(user, own?.chain ?? [], { add: SHARED_DEVICE, key: SHARED_KEYS.publicKey }, true)) };
+    return {
+      entry: await approve(
+        await nextEntry(user, own?.chain ?? [], { add: SHARED_DEVICE, key: SHARED_KEYS.publicKey }, true),
+      ),
+    };
   }
   // This browser has lost its earlier keys.
   if (own.active.has(device)) return { entry: await approve(await nextEntry(user, own.chain, { remove: device })) };
@@ -42,5 +49,9 @@ export async function visitorEntry(user, own, device, keys) {
     const [displaced] = [...own.active.keys()].filter((name) => name !== SHARED_DEVICE);
     return { entry: await approve(await nextEntry(user, own.chain, { remove: displaced })), displaced };
   }
-  return { entry: await approve(await sign(await nextEntry(user, own.chain, { add: device, key: keys.publicKey }), device, keys)) };
+  return {
+    entry: await approve(
+      await sign(await nextEntry(user, own.chain, { add: device, key: keys.publicKey }), device, keys),
+    ),
+  };
 }

@@ -61,8 +61,9 @@ export class Readers {
     const version = this.#versionOf(conv);
     let members = this.#members.get(conv);
     if (members?.version !== version) {
-      const users = insist(() => this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) }))
-        .then((group) => group.members.map((member) => member.user));
+      const users = insist(() => this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) })).then(
+        (group) => group.members.map((member) => member.user),
+      );
       users.catch(() => this.#members.delete(conv));
       members = { version, users };
       this.#members.set(conv, members);
@@ -87,14 +88,19 @@ export class Readers {
     /** @type {string[]} */
     const without = [];
     const rows = reading.users.length < LARGE ? undefined : await this.#directory.rows();
-    await Promise.all(reading.users.map(async (user) => {
-      await step();
-      const chain = await (rows ? this.#directory.devicesOfMember(user, rows, isNew ? maxAge : undefined) : this.#directory.devices(user, maxAge));
-      for (const [device, key] of chain?.active ?? []) if (!isShared(key)) reading.devices.set(`${user}/${device}`, key);
-      if (!chain?.active.size) without.push(user);
-      if (chain?.isNew && user !== me) reading.newKeys.push(user);
-      if (chain?.isHeld && user !== me) reading.held.push(user);
-    }));
+    await Promise.all(
+      reading.users.map(async (user) => {
+        await step();
+        const chain = await (rows
+          ? this.#directory.devicesOfMember(user, rows, isNew ? maxAge : undefined)
+          : this.#directory.devices(user, maxAge));
+        for (const [device, key] of chain?.active ?? [])
+          if (!isShared(key)) reading.devices.set(`${user}/${device}`, key);
+        if (!chain?.active.size) without.push(user);
+        if (chain?.isNew && user !== me) reading.newKeys.push(user);
+        if (chain?.isHeld && user !== me) reading.held.push(user);
+      }),
+    );
     const others = without.filter((user) => user !== me);
     const isActive = reading.devices.get(id) === keys.publicKey;
     if (others.length) {
@@ -104,9 +110,13 @@ export class Readers {
     if (without.length) return open(reason ?? "this device has no keys yet");
     if (reading.devices.size > DEVICES) return open(tooMany);
     if (isActive) return reading;
-    return { ...reading, reason: reason ?? "this device is not approved yet. Enter its digits on another device of yours" };
+    return {
+      ...reading,
+      reason: reason ?? "this device is not approved yet. Enter its digits on another device of yours",
+    };
   }
 }
 
 /** Returns the first names of a list. @param {readonly string[]} users */
-export const namesOf = (users) => [...users].sort().slice(0, NAMES).join(", ") + (users.length > NAMES ? ` and ${users.length - NAMES} others` : "");
+export const namesOf = (users) =>
+  [...users].sort().slice(0, NAMES).join(", ") + (users.length > NAMES ? ` and ${users.length - NAMES} others` : "");

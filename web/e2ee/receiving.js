@@ -43,20 +43,23 @@ export class Receiving {
   async open(message) {
     const { conv, from, body = "", mid, at, ttl_s: ttl = Infinity } = message;
     const stream = streamOf(this.#device.user, /** @type {Conv} */ (conv), from);
-    const content = await storedContent(this.#vault, stream, body, mid, at + ttl * 1_000)
-      ?? await this.#decrypt(message, stream, readBody(body));
+    const content =
+      (await storedContent(this.#vault, stream, body, mid, at + ttl * 1_000)) ??
+      (await this.#decrypt(message, stream, readBody(body)));
     return isInternal(content.kind) ? undefined : content;
   }
 
   /** @param {Events["message"]} message @param {string} stream @param {Body} body */
   async #decrypt(message, stream, body) {
     const { from } = message;
-    if (partsOf(body.groupId).stream !== stream) throw new Error("an encrypted message belongs to another conversation");
+    if (partsOf(body.groupId).stream !== stream)
+      throw new Error("an encrypted message belongs to another conversation");
     const parts = await this.#invitations.complete(body);
     const known = await this.#directory.known(from);
-    const content = (known && await this.#read(message, stream, parts, known))
+    const content =
+      (known && (await this.#read(message, stream, parts, known))) ??
       // The sender may have added the device after the chain was loaded.
-      ?? await this.#read(message, stream, parts, await this.#directory.present(from));
+      (await this.#read(message, stream, parts, await this.#directory.present(from)));
     if (!content) throw new Error(`a device that ${from} has not approved sent this message`);
     return content;
   }
@@ -80,7 +83,8 @@ export class Receiving {
       const held = rows.find(({ group }) => group.id === parts.groupId);
       const { group, senders } = held ? { ...held, senders: undefined } : await this.#join(parts, changes);
       const { sender: device, content: plain } = await decrypt(group, parts.message, async (leaf) =>
-        (senders ? senders.find((each) => each.leaf === leaf) : this.#vault.get("senders", senderKey(group.id, leaf))));
+        senders ? senders.find((each) => each.leaf === leaf) : this.#vault.get("senders", senderKey(group.id, leaf)),
+      );
       // A node can invent a chain of this user with a device of its own, but not with this one.
       if (from === this.#device.user && !this.#device.isIn(sender)) return;
       // A removed device is accepted: its messages can arrive after its removal.
@@ -88,16 +92,18 @@ export class Receiving {
       const content = unpack(plain);
       if (senders) {
         changes.push(...groupRows(withGroup(rows, { stream, group, since: Math.min(at, now), seen: Date.now() }, now)));
-        changes.push(...memberRows(group.id, senders), ...await this.#directory.outdated(senders));
+        changes.push(...memberRows(group.id, senders), ...(await this.#directory.outdated(senders)));
       }
       const isOwn = from === this.#device.user && conv[0] === "g";
       /** @type {Member[]} */
-      const members = isOwn ? senders ?? await this.#vault.get("members", group.id) : [];
+      const members = isOwn ? (senders ?? (await this.#vault.get("members", group.id))) : [];
       const users = isOwn ? [...new Set(members.map(({ id }) => id.split("/")[0]))] : undefined;
       const tasks = taskRows({ mid, conv, from }, device, content);
       await this.#vault.write([
-        ...changes, ...senderRows(group.id, [device]),
-        ...await contentRows(body, { ...content, stream, mid, users }, now, at + ttl * 1_000), ...tasks,
+        ...changes,
+        ...senderRows(group.id, [device]),
+        ...(await contentRows(body, { ...content, stream, mid, users }, now, at + ttl * 1_000)),
+        ...tasks,
       ]);
       if (!held) this.#device.used();
       if (tasks.length) this.#asked();

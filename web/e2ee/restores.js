@@ -40,7 +40,9 @@ export class Restores {
       const done = this.#follow(era, !!this.#followed);
       this.#followed = { era, done };
       // The caller gets the error, and the next call makes another attempt.
-      done.catch(() => { this.#followed = undefined; });
+      done.catch(() => {
+        this.#followed = undefined;
+      });
     }
     await this.#followed?.done;
   }
@@ -62,7 +64,7 @@ export class Restores {
     const groups = await this.#vault.all("groups");
     const own = await this.#directory.known(this.#device.user);
     /** @type {RestoreRow} */
-    const row = { era, at: this.#directory.clock.now(), unseen: [...own?.active.keys() ?? []] };
+    const row = { era, at: this.#directory.clock.now(), unseen: [...(own?.active.keys() ?? [])] };
     await this.#vault.write([...expiredGroupRows(groups), { table: "self", key: "restore", row }]);
     return true;
   }
@@ -79,7 +81,8 @@ export async function awaitedDevices(vault, listed, now) {
     const row = await vault.get("self", "restore");
     if (!row || row.at < now - KEEP_FOR) return [];
     const unseen = row.unseen.filter((device) => !listed.has(device));
-    if (unseen.length < row.unseen.length) await vault.write([{ table: "self", key: "restore", row: { ...row, unseen } }]);
+    if (unseen.length < row.unseen.length)
+      await vault.write([{ table: "self", key: "restore", row: { ...row, unseen } }]);
     return unseen;
   });
 }
@@ -97,7 +100,8 @@ export async function oncePerRestore(vault, begin) {
   const isNew = await begin();
   await vault.locked(async () => {
     const row = await vault.get("self", "restore");
-    if (row?.era === before.era) await vault.write([{ table: "self", key: "restore", row: { ...row, hasBegun: true } }]);
+    if (row?.era === before.era)
+      await vault.write([{ table: "self", key: "restore", row: { ...row, hasBegun: true } }]);
   });
   return isNew;
 }

@@ -30,25 +30,56 @@ export function opened(row, { kind, body }) {
  *
  * @param {Partial<Omit<Row, "conv" | "client">>} a @param {Partial<Omit<Row, "conv" | "client">>} b
  */
-export const isSame = (a, b) => /** @type {const} */ (["from", "kind", "body", "at", "seq", "reply_to"]).every((name) => a[name] === b[name]);
+export const isSame = (a, b) =>
+  /** @type {const} */ (["from", "kind", "body", "at", "seq", "reply_to"]).every((name) => a[name] === b[name]);
 
 /**
  * Returns a stored message without its mark, if another device of the user has it from the time before the encryption.
  *
  * @param {Row} row @param {Earlier} own @returns {Row | undefined}
  */
-export const unmarked = (row, own) => (isUnencrypted(row) && !isUnencrypted(own) && isSame(row, own) ? { ...row, client: own.client } : undefined);
+export const unmarked = (row, own) =>
+  isUnencrypted(row) && !isUnencrypted(own) && isSame(row, own) ? { ...row, client: own.client } : undefined;
 
 /**
  * Returns a stored message in the form for other devices of the user. Undefined if they cannot use it.
  *
  * @param {Row} row @param {number} now @param {number} [present] Era of the present log.
  */
-function earlierOf({ mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal }, now, present = 0) {
+function earlierOf(
+  { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal },
+  now,
+  present = 0,
+) {
   const isOver = at + (ttl_s ?? Infinity) * 1_000 <= now;
   // Settings of conversations are not encrypted, so each device has them.
-  if (!mid || !kind || body === undefined || n === undefined || erased || change || refusal || isOver || kind === ".state" || isInternal(kind)) return;
-  return /** @type {Earlier} */ ({ mid, kind, body, conv, from, at, seq, n, reply_to, client, ttl_s, restores: present - era || undefined });
+  if (
+    !mid ||
+    !kind ||
+    body === undefined ||
+    n === undefined ||
+    erased ||
+    change ||
+    refusal ||
+    isOver ||
+    kind === ".state" ||
+    isInternal(kind)
+  )
+    return;
+  return /** @type {Earlier} */ ({
+    mid,
+    kind,
+    body,
+    conv,
+    from,
+    at,
+    seq,
+    n,
+    reply_to,
+    client,
+    ttl_s,
+    restores: present - era || undefined,
+  });
 }
 
 /** Returns the row for a message from another device of the user. @param {Earlier} message @param {number} [present] Era of the present log. */
@@ -66,11 +97,14 @@ export async function* readable({ data }, now) {
   const earlier = (/** @type {Row[]} */ rows) => rows.flatMap((row) => earlierOf(row, now, data.era) ?? []);
   // The newest message of a conversation can be in the list alone.
   yield earlier([...data.tables.talks.values()].flatMap(({ last }) => last ?? []));
-  for (const [table, keyOf] of /** @type {const} */ ([["messages", placeIn], ["notes", noteIn]])) {
+  for (const [table, keyOf] of /** @type {const} */ ([
+    ["messages", placeIn],
+    ["notes", noteIn],
+  ])) {
     /** @type {Key} */
     let from = "";
     for (;;) {
-      const rows = /** @type {Row[]} */ (await data.store?.read(table, { from, to: "\uffff", limit: PAGE }) ?? []);
+      const rows = /** @type {Row[]} */ ((await data.store?.read(table, { from, to: "\uffff", limit: PAGE })) ?? []);
       yield earlier(rows);
       if (rows.length < PAGE) break;
       // The next key after that of the last row.
@@ -90,7 +124,7 @@ const noteIn = (/** @type {Place} */ { conv, reply_to: target = "", mid = "" }) 
 export async function storedRow({ data }, { conv, mid, kind, reply_to }) {
   const time = timeOf(mid);
   const read = async (/** @type {string} */ table, /** @type {Key} */ from, /** @type {Key} */ to) =>
-    /** @type {Row[]} */ (await data.store?.read(table, { from, to }) ?? []).find((row) => row.mid === mid);
+    /** @type {Row[]} */ ((await data.store?.read(table, { from, to })) ?? []).find((row) => row.mid === mid);
   const note = noteIn({ conv, mid, reply_to });
   const message = kind?.[0] === "." ? undefined : await read("messages", [conv, time], [conv, `${time}~`]);
   return message ?? (reply_to && (!kind || kind[0] === ".") ? read("notes", note, note) : undefined);
@@ -118,7 +152,9 @@ export async function show({ data }, found) {
     const isNote = isSilent(row) && !timerIn(row);
     if (isNote && !row.reply_to) continue;
     // The user sees a new one when scrolling there.
-    changes.push(isNote ? { table: "notes", key: noteIn(row), row } : { table: "messages", key: placeIn(row), row, isOld: isNew });
+    changes.push(
+      isNote ? { table: "notes", key: noteIn(row), row } : { table: "messages", key: placeIn(row), row, isOld: isNew },
+    );
     const talk = talks.get(row.conv) ?? data.talk(row.conv);
     const next = newest(talk, row);
     if (next !== talk) talks.set(row.conv, next);

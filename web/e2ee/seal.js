@@ -49,30 +49,51 @@ class Session {
    */
   constructor(chat, { user, device }, store, changed, { isPublic }) {
     const name = `${chat.name} ${user} seal`;
-    this.vault = new Vault(store ?? indexedDbStore(name), store ? undefined : name, changed,
+    this.vault = new Vault(
+      store ?? indexedDbStore(name),
+      store ? undefined : name,
+      changed,
       // An application can use this file with an older library.
-      (failure) => chat.storageState?.report(this, failure));
+      (failure) => chat.storageState?.report(this, failure),
+    );
     this.conversations = new EncryptedConversations(this.vault, {
-      name: globalThis.document && name, hasStore: !!store || "indexedDB" in globalThis,
+      name: globalThis.document && name,
+      hasStore: !!store || "indexedDB" in globalThis,
     });
     this.marks = new Marks(chat, this.vault, this.conversations);
     /** @type {Directory} */
-    this.directory = new Directory(this.vault, chat.call.bind(chat), (chain) => chain.user === user && !!this.device.keys && this.device.isIn(chain));
+    this.directory = new Directory(
+      this.vault,
+      chat.call.bind(chat),
+      (chain) => chain.user === user && !!this.device.keys && this.device.isIn(chain),
+    );
     this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
     this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
     this.invitations = new Invitations(chat, this.vault);
-    this.sending = new Sending(this.device, this.vault, this.directory, this.readers, this.invitations, this.conversations);
+    this.sending = new Sending(
+      this.device,
+      this.vault,
+      this.directory,
+      this.readers,
+      this.invitations,
+      this.conversations,
+    );
     this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.sending);
-    this.receiving = new Receiving(this.device, this.vault, this.directory, this.invitations, () => this.earlier.look());
+    this.receiving = new Receiving(this.device, this.vault, this.directory, this.invitations, () =>
+      this.earlier.look(),
+    );
     this.restores = new Restores(chat, this.device, this.vault, this.directory);
     this.expiry = new Expiry(chat, this.device, this.vault, this.directory.clock);
   }
 
   /** The chat has received all events. */
   connected() {
-    this.restores.follow().then(() => this.earlier.look(), (error) => {
-      if (!this.device.isOver) console.warn("rookery: cannot renew the keys after a restore:", error);
-    });
+    this.restores.follow().then(
+      () => this.earlier.look(),
+      (error) => {
+        if (!this.device.isOver) console.warn("rookery: cannot renew the keys after a restore:", error);
+      },
+    );
   }
 
   stop() {
@@ -114,11 +135,12 @@ class Encryption {
     // Only its confirmation gives the copy of an own message an id, so the erasure must not overtake it.
     const inOrder = queue();
     /** Handles an event of the log. The chat acknowledges it afterwards. @param {string} event @param {(session: Session, value: any) => Promise<unknown>} handle */
-    const on = (event, handle) => chat.on(event, (value, waitFor) => {
-      const task = inOrder(async () => handle(await this.#ready(), value));
-      waitFor?.(task);
-      return task;
-    });
+    const on = (event, handle) =>
+      chat.on(event, (value, waitFor) => {
+        const task = inOrder(async () => handle(await this.#ready(), value));
+        waitFor?.(task);
+        return task;
+      });
     this.#ends = [
       chat.me.subscribe((me) => this.#follow(me)),
       chat.link.subscribe(({ state, isErased }) => {
@@ -142,7 +164,13 @@ class Encryption {
     const old = this.#session.peek();
     old?.stop();
     if (!me) return;
-    const session = new Session(this.#chat, me, this.#store ?? temporaryStore(this.#chat), () => this.#changed(), this.#options);
+    const session = new Session(
+      this.#chat,
+      me,
+      this.#store ?? temporaryStore(this.#chat),
+      () => this.#changed(),
+      this.#options,
+    );
     session.device.state.subscribe(this.device.set);
     session.device.requests.subscribe(this.requests.set);
     session.earlier.state.subscribe(this.earlier.set);
@@ -155,7 +183,7 @@ class Encryption {
   async #signedOut(isErased) {
     const session = this.#last;
     this.#session.set(undefined);
-    if (!(isErased ?? await this.#isStoreEmpty())) return;
+    if (!(isErased ?? (await this.#isStoreEmpty()))) return;
     session?.conversations.eraseCopy();
     await session?.vault.erase();
   }
@@ -187,7 +215,7 @@ class Encryption {
   async open(message) {
     const { kind = "" } = message;
     const { conversations, device, earlier, marks, receiving } = await this.#ready();
-    if (kind === REQUEST) return void await device.requested(message);
+    if (kind === REQUEST) return void (await device.requested(message));
     if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
@@ -225,7 +253,8 @@ class Encryption {
     this.#checked.add(conv);
     const { conversations, device, marks, readers } = await this.#ready();
     await device.ready();
-    const { reason, isOpen, newKeys } = await readers.of(conv, maxAge)
+    const { reason, isOpen, newKeys } = await readers
+      .of(conv, maxAge)
       // Messages cannot be sent, for example because a chain is forged.
       .catch(({ message }) => ({ reason: message, isOpen: true, newKeys: [] }));
     if (device.isOver) return;
@@ -243,7 +272,10 @@ class Encryption {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       const { device, earlier } = this.#session.peek() ?? {};
-      device?.show().then(() => earlier?.show()).catch(() => {});
+      device
+        ?.show()
+        .then(() => earlier?.show())
+        .catch(() => {});
       this.#checked.clear();
       for (const [conv, state] of this.#states) if (state.isWatched) this.#check(conv);
     }, SHOW_AFTER);

@@ -6,7 +6,18 @@ import { random, toHex } from "./encoding.js";
 import { create, encrypt } from "./mls.js";
 import { Packages } from "./packages.js";
 import { namesOf } from "./readers.js";
-import { groupRows, isPresent, memberRows, newestOf, nextId, pack, senderKey, senderRows, streamOf, withGroup } from "./streams.js";
+import {
+  groupRows,
+  isPresent,
+  memberRows,
+  newestOf,
+  nextId,
+  pack,
+  senderKey,
+  senderRows,
+  streamOf,
+  withGroup,
+} from "./streams.js";
 
 /** @import { Conv, Refusal } from "../client/rookery.js" */
 /** @import { Content } from "./contents.js" */
@@ -64,11 +75,11 @@ export class Sending {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
     const start = Date.now();
     let reading = await this.#check(conv);
-    let row = reading && await this.#find(stream, reading);
+    let row = reading && (await this.#find(stream, reading));
     if (reading && !row) {
       // The present group may contain a device that is missing in a chain of the last hour.
       reading = await this.#check(conv, RECENT + Date.now() - start);
-      row = reading && (await this.#find(stream, reading) ?? await this.#renew(stream, reading));
+      row = reading && ((await this.#find(stream, reading)) ?? (await this.#renew(stream, reading)));
     }
     if (!row) return content;
     const { group } = row;
@@ -88,10 +99,11 @@ export class Sending {
   async #check(conv, maxAge) {
     const reading = await this.#readers.of(conv, maxAge, !!maxAge);
     const { reason, isOpen, isForSome, held } = reading;
-    if (isOpen && !await this.#conversations.has(conv)) return;
+    if (isOpen && !(await this.#conversations.has(conv))) return;
     if (reason && !isForSome) throw Object.assign(new Error(reason), { isDowngrade: isOpen });
     await this.#conversations.add(conv);
-    if (held.length) throw new Error(`the keys of ${namesOf(held)} are new. Compare the safety number, or accept the new keys`);
+    if (held.length)
+      throw new Error(`the keys of ${namesOf(held)} are new. Compare the safety number, or accept the new keys`);
     return reading;
   }
 
@@ -103,8 +115,13 @@ export class Sending {
   async #find(stream, { devices }) {
     const row = newestOf(await this.#vault.all("groups", stream));
     if (!row) return;
-    const [members, absences] = await Promise.all([this.#vault.get("members", row.group.id), this.#vault.all("absent")]);
-    return isPresent(row, members, devices, absences, { now: this.#directory.clock.now(), own: Date.now() }) ? row : undefined;
+    const [members, absences] = await Promise.all([
+      this.#vault.get("members", row.group.id),
+      this.#vault.all("absent"),
+    ]);
+    return isPresent(row, members, devices, absences, { now: this.#directory.clock.now(), own: Date.now() })
+      ? row
+      : undefined;
   }
 
   /** Creates the next group of a stream. @param {string} stream @param {Reading} reading @returns {Promise<GroupRow>} */
@@ -129,7 +146,7 @@ export class Sending {
       const other = await this.#find(stream, reading);
       if (other) return other;
       const rows = groupRows(withGroup(await this.#vault.all("groups", stream), row, now));
-      await this.#vault.write([...rows, ...memberRows(groupId, senders), ...await this.#packages.used(stream)]);
+      await this.#vault.write([...rows, ...memberRows(groupId, senders), ...(await this.#packages.used(stream))]);
       return row;
     });
   }
@@ -145,11 +162,15 @@ export class Sending {
     const { cid } = welcome;
     const body = await this.#invitations.shorten(welcome.body);
     /** @param {GroupRow["welcome"]} [next] */
-    const store = (next) => this.#vault.locked(async () => {
-      const { welcome: _, ...row } = await this.#vault.get("groups", [stream, id]);
-      const rows = groupRows([next ? { ...row, welcome: next } : row]);
-      await this.#vault.write([...rows, ...next ? await contentRows(body, { ...INVITATION, stream }, this.#directory.clock.now()) : []]);
-    });
+    const store = (next) =>
+      this.#vault.locked(async () => {
+        const { welcome: _, ...row } = await this.#vault.get("groups", [stream, id]);
+        const rows = groupRows([next ? { ...row, welcome: next } : row]);
+        await this.#vault.write([
+          ...rows,
+          ...(next ? await contentRows(body, { ...INVITATION, stream }, this.#directory.clock.now()) : []),
+        ]);
+      });
     // The message can return before the answer of the node.
     await store({ cid, body });
     await insist(() => this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }));

@@ -6,10 +6,11 @@ import { memoryStore } from "../client/memory-store.js";
 /** Table and the first parts of a key. @typedef {[table: string, ...key: string[]]} Prefix */
 
 /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
-const result = (request) => new Promise((resolve, reject) => {
-  request.onsuccess = () => resolve(request.result);
-  request.onerror = () => reject(request.error);
-});
+const result = (request) =>
+  new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
 
 /**
  * Copies the rows whose keys begin with one of the prefixes. Rejects if the database does not exist.
@@ -24,14 +25,19 @@ export async function readSnapshot(name, prefixes) {
   try {
     // One transaction sees all or nothing of each change by a tab.
     const stored = db.transaction("rows").objectStore("rows");
-    const parts = await Promise.all(prefixes.map((prefix) => {
-      // An array is larger than all texts.
-      const range = IDBKeyRange.bound(prefix, [...prefix, []]);
-      return Promise.all([result(stored.getAllKeys(range)), result(stored.getAll(range))]);
-    }));
+    const parts = await Promise.all(
+      prefixes.map((prefix) => {
+        // An array is larger than all texts.
+        const range = IDBKeyRange.bound(prefix, [...prefix, []]);
+        return Promise.all([result(stored.getAllKeys(range)), result(stored.getAll(range))]);
+      }),
+    );
     const copy = memoryStore();
-    await copy.write(parts.flatMap(([keys, rows]) =>
-      /** @type {Prefix[]} */ (keys).map(([table, ...key], index) => ({ table, key, row: rows[index] }))));
+    await copy.write(
+      parts.flatMap(([keys, rows]) =>
+        /** @type {Prefix[]} */ (keys).map(([table, ...key], index) => ({ table, key, row: rows[index] })),
+      ),
+    );
     return copy;
   } finally {
     db.close();

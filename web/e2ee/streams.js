@@ -49,8 +49,10 @@ export function nextId(stream, rows) {
 }
 
 /** Returns the newest group. Of several with one generation, all devices choose the same. @param {readonly GroupRow[]} rows */
-export const newestOf = (rows) => [...rows].sort(({ group: a }, { group: b }) =>
-  partsOf(b.id).generation - partsOf(a.id).generation || (a.id < b.id ? -1 : 1))[0];
+export const newestOf = (rows) =>
+  [...rows].sort(
+    ({ group: a }, { group: b }) => partsOf(b.id).generation - partsOf(a.id).generation || (a.id < b.id ? -1 : 1),
+  )[0];
 
 /**
  * Adds a group to those of its stream. Returns the rows to write.
@@ -80,7 +82,8 @@ export function isPresent({ since, seen }, members, devices, absences, { now, ow
   // A node can stop the time of the cluster.
   if (Math.abs(own - (seen ?? own)) > RENEW_AFTER) return false;
   const ids = new Set(members.map(({ id }) => id));
-  for (const { id, since: first, at } of absences) if (Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - first))) ids.add(id);
+  for (const { id, since: first, at } of absences)
+    if (Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - first))) ids.add(id);
   return members.every(({ id, key }) => devices.get(id) === key) && [...devices.keys()].every((id) => ids.has(id));
 }
 
@@ -96,7 +99,8 @@ export function pack({ kind, body }) {
 /** @param {Uint8Array} bytes */
 export function unpack(bytes) {
   const { kind, body } = Object(JSON.parse(textOf(bytes)));
-  if (typeof kind !== "string" || typeof body !== "string") throw new Error("an encrypted message has an unknown content");
+  if (typeof kind !== "string" || typeof body !== "string")
+    throw new Error("an encrypted message has an unknown content");
   return { kind, body };
 }
 
@@ -118,5 +122,7 @@ export const senderRows = (group, senders) =>
  *
  * @param {string} group @param {readonly Sender[]} senders @returns {Change[]}
  */
-export const memberRows = (group, senders) =>
-  [{ table: "members", key: group, row: senders.map(({ id, key, leaf }) => ({ id, key, leaf })) }, ...senderRows(group, senders)];
+export const memberRows = (group, senders) => [
+  { table: "members", key: group, row: senders.map(({ id, key, leaf }) => ({ id, key, leaf })) },
+  ...senderRows(group, senders),
+];

@@ -36,7 +36,10 @@ export class Supply {
 
   /** Returns which packages the nodes have, and sets the cluster clock. */
   async read() {
-    const left = await this.#directory.call("GET /v1/devices/{device}/keys", { device: this.#device.device, time: true });
+    const left = await this.#directory.call("GET /v1/devices/{device}/keys", {
+      device: this.#device.device,
+      time: true,
+    });
     await this.#directory.clock.set(left);
     return left;
   }
@@ -58,12 +61,17 @@ export class Supply {
       nextLast = await this.#create(now, { isLast: true });
       nextLong = takesLong ? await this.#create(now, { isLast: true, isLong: true }) : undefined;
       // Messages can still arrive that were encrypted with the old ones. Expired ones may be deleted at this moment.
-      const old = reusable.filter(({ until }) => until > now).map((row) => ({ ...row, since: 0, until: Math.min(row.until, now + KEEP_FOR) }));
-      rows.push(nextLast, ...nextLong ? [nextLong] : [], ...old);
+      const old = reusable
+        .filter(({ until }) => until > now)
+        .map((row) => ({ ...row, since: 0, until: Math.min(row.until, now + KEEP_FOR) }));
+      rows.push(nextLast, ...(nextLong ? [nextLong] : []), ...old);
     }
     await this.#vault.write(rows.map((row) => ({ table: "packages", key: row.ref, row })));
     await this.#directory.call("PUT /v1/devices/{device}/keys", {
-      device: this.#device.device, single: added.map(({ value }) => value), last: nextLast.value, long: takesLong ? nextLong?.value : undefined,
+      device: this.#device.device,
+      single: added.map(({ value }) => value),
+      last: nextLast.value,
+      long: takesLong ? nextLong?.value : undefined,
     });
   }
 

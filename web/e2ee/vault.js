@@ -55,7 +55,10 @@ export class Vault {
    * @param {string} table @param {string} [start] @returns {Promise<any[]>}
    */
   async all(table, start) {
-    return this.#open.read(table, start === undefined ? { from: "", to: [LAST] } : { from: [start], to: [start, LAST] });
+    return this.#open.read(
+      table,
+      start === undefined ? { from: "", to: [LAST] } : { from: [start], to: [start, LAST] },
+    );
   }
 
   /** Returns the rows up to a key. @param {string} table @param {string} to @returns {Promise<any[]>} */
@@ -65,7 +68,7 @@ export class Vault {
 
   /** Writes all rows or none. Waits while the store is full. @param {Change[]} changes */
   async write(changes) {
-    if (this.#isClosed || !await this.#writes.write(changes)) throw new Error(ENDED);
+    if (this.#isClosed || !(await this.#writes.write(changes))) throw new Error(ENDED);
     this.#channel?.postMessage(0);
     this.#changed();
   }
@@ -76,7 +79,8 @@ export class Vault {
    * @template T @param {() => Promise<T>} task @returns {Promise<T>}
    */
   locked(task) {
-    if (this.#name && globalThis.navigator?.locks) return /** @type {Promise<any>} */ (navigator.locks.request(this.#name, task));
+    if (this.#name && globalThis.navigator?.locks)
+      return /** @type {Promise<any>} */ (navigator.locks.request(this.#name, task));
     return this.#inOrder(task);
   }
 

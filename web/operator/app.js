@@ -20,7 +20,7 @@ const WITHIN = 5_000;
 /** Key of the admin token in the storage of this tab. */
 const TOKEN = "admin-token";
 
-const rate = (/** @type {number | undefined} */ value) => value === undefined ? "–" : `${number(value)}/s`;
+const rate = (/** @type {number | undefined} */ value) => (value === undefined ? "–" : `${number(value)}/s`);
 const charts = [
   new Chart("Messages", rate, 5, [
     { name: "accepted", color: "blue", of: ({ accepted }) => accepted },
@@ -31,7 +31,7 @@ const charts = [
     { name: "half within", color: "blue", of: ({ p50 }) => p50 },
     { name: "99 % within", color: "amber", of: ({ p99 }) => p99 },
   ]),
-  new Chart("Sockets", (value) => value === undefined ? "–" : number(value), 5, [
+  new Chart("Sockets", (value) => (value === undefined ? "–" : number(value)), 5, [
     { name: "open", color: "blue", of: ({ sockets }) => sockets },
   ]),
 ];
@@ -77,7 +77,7 @@ async function get(path) {
 }
 
 /** @param {unknown} error */
-const reason = (error) => error instanceof Refused ? error.message : "This node does not answer.";
+const reason = (error) => (error instanceof Refused ? error.message : "This node does not answer.");
 
 /** @param {Cluster} latest */
 function show(latest) {

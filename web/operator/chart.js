@@ -84,8 +84,13 @@ export class Chart {
       this.#label();
     });
     const legend = el("ul", { class: "legend" }, ...this.lines.map(({ entry }) => entry));
-    this.element = el("figure", { class: "panel chart" },
-      el("figcaption", {}, el("span", { text: title }), this.#time), legend, plot);
+    this.element = el(
+      "figure",
+      { class: "panel chart" },
+      el("figcaption", {}, el("span", { text: title }), this.#time),
+      legend,
+      plot,
+    );
   }
 
   /**
@@ -101,11 +106,15 @@ export class Chart {
     const top = roundUp(Math.max(this.least, ...values));
     setText(this.#top, this.format(top));
     for (const line of this.lines) {
-      let path = "", area = "", start = 0, before = -Infinity;
+      let path = "",
+        area = "",
+        start = 0,
+        before = -Infinity;
       for (const point of points) {
         const value = line.of(point);
         if (value === undefined) continue;
-        const x = this.#x(point.time).toFixed(1), y = (HEIGHT * (1 - value / top)).toFixed(1);
+        const x = this.#x(point.time).toFixed(1),
+          y = (HEIGHT * (1 - value / top)).toFixed(1);
         if (point.time - before > GAP_MS) {
           if (area) area += `V${HEIGHT}H${start}Z`;
           [path, area, start] = [`${path}M${x} ${y}`, `${area}M${x} ${HEIGHT}V${y}`, Number(x)];
@@ -127,14 +136,22 @@ export class Chart {
 
   #label() {
     const at = this.#pointer === undefined ? WIDTH : this.#pointer * WIDTH;
-    const nearest = this.#points.reduce((/** @type {Point | undefined} */ best, point) =>
-      best && Math.abs(this.#x(best.time) - at) < Math.abs(this.#x(point.time) - at) ? best : point, undefined);
+    const nearest = this.#points.reduce(
+      (/** @type {Point | undefined} */ best, point) =>
+        best && Math.abs(this.#x(best.time) - at) < Math.abs(this.#x(point.time) - at) ? best : point,
+      undefined,
+    );
     const isPast = this.#pointer !== undefined && nearest !== undefined;
     setText(this.#time, isPast ? clock(nearest.time) : "");
     this.#cursor.classList.toggle("on", isPast);
     if (nearest) {
       const x = this.#x(nearest.time).toFixed(1);
-      for (const [name, value] of [["x1", x], ["x2", x], ["y1", "0"], ["y2", String(HEIGHT)]]) {
+      for (const [name, value] of [
+        ["x1", x],
+        ["x2", x],
+        ["y1", "0"],
+        ["y2", String(HEIGHT)],
+      ]) {
         this.#cursor.setAttribute(name, value);
       }
     }

@@ -47,7 +47,8 @@ export function changes(before, cluster) {
   if (moved.size > 0) {
     events.push(`New leaders: ${list([...moved].map(([node, count]) => `${node} for ${plural(count, "shard")}`))}.`);
   }
-  const texts = (/** @type {Cluster} */ { missing = [] }) => missing.filter(({ part }) => part === "settings").map(({ text }) => text);
+  const texts = (/** @type {Cluster} */ { missing = [] }) =>
+    missing.filter(({ part }) => part === "settings").map(({ text }) => text);
   events.push(...texts(cluster).filter((text) => !texts(before).includes(text)));
   const wasIncomplete = (before.missing ?? []).some(({ part }) => part !== "leaders");
   if (wasIncomplete && (cluster.missing ?? []).length === 0) events.push("The cluster is complete again.");
@@ -66,7 +67,9 @@ export function changes(before, cluster) {
  */
 export function addEvents(element, events, now) {
   for (const text of events) {
-    element.prepend(el("li", {}, el("time", { datetime: new Date(now).toISOString(), text: clock(now) }), " ", el("span", { text })));
+    element.prepend(
+      el("li", {}, el("time", { datetime: new Date(now).toISOString(), text: clock(now) }), " ", el("span", { text })),
+    );
   }
   while (element.children.length > SHOWN_MAX) element.lastChild?.remove();
 }

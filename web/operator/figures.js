@@ -9,8 +9,12 @@ export const HISTORY_MS = 5 * 60_000;
 const LATENCY_OVER_MS = 10_000;
 
 /** Counters of which rates are shown. */
-const COUNTERS = ["rookery_messages_accepted_total", "rookery_messages_delivered_total",
-  "rookery_messages_refused_total", "rookery_sockets_opened_total"];
+const COUNTERS = [
+  "rookery_messages_accepted_total",
+  "rookery_messages_delivered_total",
+  "rookery_messages_refused_total",
+  "rookery_sockets_opened_total",
+];
 
 /**
  * Figures of the whole cluster at one moment. Rates are per second, latencies in seconds.
@@ -99,10 +103,11 @@ export class Figures {
     }
     const nodes = [...this.#nodes.values()].filter(({ rates }) => rates.size > 0);
     // The first answer has no rates.
-    const rate = (/** @type {string} */ name) => nodes.length === 0 ? undefined
-      : nodes.reduce((all, { rates }) => all + (rates.get(name) ?? 0), 0);
-    this.accepted = new Map([...this.#nodes].map(([name, { rates }]) =>
-      [name, rates.get("rookery_messages_accepted_total") ?? 0]));
+    const rate = (/** @type {string} */ name) =>
+      nodes.length === 0 ? undefined : nodes.reduce((all, { rates }) => all + (rates.get(name) ?? 0), 0);
+    this.accepted = new Map(
+      [...this.#nodes].map(([name, { rates }]) => [name, rates.get("rookery_messages_accepted_total") ?? 0]),
+    );
     this.points = this.points.filter(({ time }) => now - time < HISTORY_MS);
     this.points.push({
       time: now,
@@ -131,7 +136,7 @@ export class Figures {
     const seconds = (metrics.at - before.metrics.at) / 1000;
     if (seconds <= 0) return;
     /** @param {number} value @param {number} earlier */
-    const added = (value, earlier) => value < earlier ? value : value - earlier; // The node was restarted.
+    const added = (value, earlier) => (value < earlier ? value : value - earlier); // The node was restarted.
     for (const counter of COUNTERS) {
       rates.set(counter, added(sum(metrics, counter), sum(before.metrics, counter)) / seconds);
     }

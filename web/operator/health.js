@@ -21,7 +21,8 @@ function tolerance({ nodes, shards, files }) {
   const spare = Math.floor((copies - 1) / 2);
   const storage = copies > 1 ? `Each message is stored on ${copies} nodes.` : "Each message is stored on one node.";
   if (spare === 0) return `${storage} No node may fail.`;
-  if (files?.copies === 1 && files.stored) return `${storage} Each photo and file is on one node, and is lost with its disk.`;
+  if (files?.copies === 1 && files.stored)
+    return `${storage} Each photo and file is on one node, and is lost with its disk.`;
   return `${storage} ${spare === 1 ? "One node" : `${spare} nodes`} of ${nodes.length} may fail at any time.`;
 }
 
@@ -48,7 +49,9 @@ function election({ nodes, shards, missing = [], time }) {
   const lost = shards.filter(({ leader }) => !leader);
   const since = missing.find(({ part }) => part === "leaders")?.since ?? time;
   const up = new Set(nodes.filter(({ state }) => state !== "down").map(({ name }) => name));
-  const canElect = lost.every(({ replicas }) => replicas.filter(({ node }) => up.has(node)).length * 2 > replicas.length);
+  const canElect = lost.every(
+    ({ replicas }) => replicas.filter(({ node }) => up.has(node)).length * 2 > replicas.length,
+  );
   if (lost.length === 0 || !canElect || time - since > ELECTION_MS) return undefined;
   const verb = lost.length === 1 ? "elects" : "elect";
   return `${plural(lost.length, "shard")} ${verb} a new leader. Their users can continue in a moment.`;
@@ -76,10 +79,11 @@ export class Health {
     if (state !== this.#shown) {
       this.#shown = state;
       this.#ages = [];
-      this.element.replaceChildren(...(missing.length > 0 ? this.#incomplete(cluster, missing) : [
-        el("h1", { text: "The cluster is complete." }),
-        el("p", { text: electing ?? tolerance(cluster) }),
-      ]));
+      this.element.replaceChildren(
+        ...(missing.length > 0
+          ? this.#incomplete(cluster, missing)
+          : [el("h1", { text: "The cluster is complete." }), el("p", { text: electing ?? tolerance(cluster) })]),
+      );
     }
     this.element.className = missing.length === 0 ? "good" : missing[0].part === "leaders" ? "bad" : "warning";
     for (const [part, element] of this.#ages) {
@@ -98,13 +102,21 @@ export class Health {
       // The age changes every second. Screen readers must not read it each time.
       const since = el("span", { class: "since", "aria-live": "off" });
       this.#ages.push([part, since]);
-      return el("div", { class: "missing" }, el(index === 0 ? "h1" : "h2", { text: sentence(part.text) }),
-        el("p", {}, since, " ", ...(part.action ? [el("strong", { text: sentence(part.action) })] : [])));
+      return el(
+        "div",
+        { class: "missing" },
+        el(index === 0 ? "h1" : "h2", { text: sentence(part.text) }),
+        el("p", {}, since, " ", ...(part.action ? [el("strong", { text: sentence(part.action) })] : [])),
+      );
     });
     const lost = cluster.shards.filter(({ leader }) => !leader).length;
-    const effect = lost === 0 ? "All users can send and receive messages."
-      : election(cluster) ?? (lost === cluster.shards.length ? "No user can send or receive messages."
-        : `The users of ${plural(lost, "shard")} cannot send or receive messages.`);
+    const effect =
+      lost === 0
+        ? "All users can send and receive messages."
+        : (election(cluster) ??
+          (lost === cluster.shards.length
+            ? "No user can send or receive messages."
+            : `The users of ${plural(lost, "shard")} cannot send or receive messages.`));
     return [...parts, el("p", { class: "effect", text: effect })];
   }
 
@@ -116,18 +128,23 @@ export class Health {
    * @param {number} since milliseconds
    */
   lost(reason, last, since) {
-    const others = (last?.nodes ?? []).filter(({ state, admin_url }) =>
-      state !== "down" && new URL(admin_url).origin !== location.origin);
+    const others = (last?.nodes ?? []).filter(
+      ({ state, admin_url }) => state !== "down" && new URL(admin_url).origin !== location.origin,
+    );
     const state = JSON.stringify([reason, since]);
     if (state === this.#shown) return;
     this.#shown = state;
     this.#ages = [];
     this.element.className = "bad";
-    const links = others.flatMap(({ name, admin_url }, index) =>
-      [index > 0 ? ", " : "", el("a", { href: admin_url, text: `node ${name}` })]);
-    this.element.replaceChildren(el("h1", { text: sentence(reason) }),
+    const links = others.flatMap(({ name, admin_url }, index) => [
+      index > 0 ? ", " : "",
+      el("a", { href: admin_url, text: `node ${name}` }),
+    ]);
+    this.element.replaceChildren(
+      el("h1", { text: sentence(reason) }),
       el("p", { text: `Since ${clock(since)}.${last ? " The figures below are from that time." : ""}` }),
-      ...(links.length > 0 ? [el("p", {}, "Open the page of another node: ", ...links, ".")] : []));
+      ...(links.length > 0 ? [el("p", {}, "Open the page of another node: ", ...links, ".")] : []),
+    );
   }
 }
 
@@ -139,8 +156,11 @@ export class Health {
 export function level({ level }) {
   if (!level) return "";
   const waits = level.waits_for ?? [];
-  const next = !level.next ? "" : waits.length > 0 ? ` Level ${level.next} waits for ${list(waits)}.`
-    : ` Level ${level.next} follows ten minutes after the last restart of a node.`;
+  const next = !level.next
+    ? ""
+    : waits.length > 0
+      ? ` Level ${level.next} waits for ${list(waits)}.`
+      : ` Level ${level.next} follows ten minutes after the last restart of a node.`;
   return `Level of the stored data: ${level.current}.${next}`;
 }
 

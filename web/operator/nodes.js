@@ -39,7 +39,9 @@ function rows(cluster, { metrics, leads, sessions }, accepted) {
  */
 export function showNodes(list, cluster, accepted, now) {
   while (list.children.length < cluster.nodes.length) {
-    list.append(el("li", { class: "panel" }, el("h3"), el("p", { class: "state" }), el("dl"), el("p", { class: "quiet" })));
+    list.append(
+      el("li", { class: "panel" }, el("h3"), el("p", { class: "state" }), el("dl"), el("p", { class: "quiet" })),
+    );
   }
   while (list.children.length > cluster.nodes.length) list.lastChild?.remove();
   cluster.nodes.forEach((node, index) => {

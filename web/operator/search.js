@@ -37,13 +37,23 @@ function sockets({ sessions }) {
  */
 export function showPlace(element, cluster, name, answer) {
   const { isGroup, id } = query(name);
-  const close = el("button", { type: "button", class: "close", "aria-label": "Close", text: "×",
-    onclick: () => { element.hidden = true; } });
+  const close = el("button", {
+    type: "button",
+    class: "close",
+    "aria-label": "Close",
+    text: "×",
+    onclick: () => {
+      element.hidden = true;
+    },
+  });
   const title = el("h2", { text: `${isGroup ? "Group" : "User"} ${id}` });
-  const body = typeof answer === "string" ? [el("p", { text: answer })] : [
-    el("p", { text: `Stored in shard ${answer.shard}.${isGroup ? "" : ` ${sockets(answer)}`}` }),
-    replicas(cluster, answer),
-  ];
+  const body =
+    typeof answer === "string"
+      ? [el("p", { text: answer })]
+      : [
+          el("p", { text: `Stored in shard ${answer.shard}.${isGroup ? "" : ` ${sockets(answer)}`}` }),
+          replicas(cluster, answer),
+        ];
   element.replaceChildren(close, title, ...body);
   element.hidden = false;
 }

@@ -19,7 +19,9 @@ export function stateOf(cluster, { node, applied, behind, joining }) {
   if (cluster.nodes.some(({ name, state }) => name === node && state === "down")) return ["no connection", false];
   if (joining) return ["copying data", false];
   if (behind === null) return ["connected", true];
-  return behind > CAUGHT_UP ? [`${number(behind)} entries behind`, false] : [`up to date, entry ${number(applied ?? 0)}`, true];
+  return behind > CAUGHT_UP
+    ? [`${number(behind)} entries behind`, false]
+    : [`up to date, entry ${number(applied ?? 0)}`, true];
 }
 
 /**
@@ -39,12 +41,20 @@ function health(cluster, shard) {
  * @param {{ leader: string | null, replicas: readonly Replica[] }} shard
  */
 export function replicas(cluster, { leader, replicas }) {
-  return el("ul", { class: "replicas" }, ...replicas.map((replica) => {
-    const [text, isComplete] = stateOf(cluster, replica);
-    const index = cluster.nodes.findIndex(({ name }) => name === replica.node);
-    return el("li", { "data-node": index % 8, class: isComplete ? undefined : "trouble" },
-      el("strong", { text: replica.node }), ` ${replica.node === leader ? "leader, " : ""}${text}`);
-  }));
+  return el(
+    "ul",
+    { class: "replicas" },
+    ...replicas.map((replica) => {
+      const [text, isComplete] = stateOf(cluster, replica);
+      const index = cluster.nodes.findIndex(({ name }) => name === replica.node);
+      return el(
+        "li",
+        { "data-node": index % 8, class: isComplete ? undefined : "trouble" },
+        el("strong", { text: replica.node }),
+        ` ${replica.node === leader ? "leader, " : ""}${text}`,
+      );
+    }),
+  );
 }
 
 /** Grid of shards. One shard is chosen; arrow keys choose another. */
@@ -106,8 +116,9 @@ export class Shards {
       const cell = /** @type {HTMLElement} */ (this.#grid.children[index]);
       const leader = cluster.nodes.findIndex(({ name }) => name === shard.leader);
       const state = health(cluster, shard);
-      const label = `Shard ${shard.shard}, ${shard.leader ? `leader ${shard.leader}` : "no leader"}`
-        + (state === "short" ? ", too few replicas" : "");
+      const label =
+        `Shard ${shard.shard}, ${shard.leader ? `leader ${shard.leader}` : "no leader"}` +
+        (state === "short" ? ", too few replicas" : "");
       if (cell.getAttribute("aria-label") !== label) cell.setAttribute("aria-label", label);
       cell.dataset.node = leader < 0 ? "" : String(leader % 8);
       cell.dataset.state = state;
@@ -126,20 +137,41 @@ export class Shards {
     this.#shown = text;
     this.#legend.replaceChildren(
       ...cluster.nodes.map(({ name, leads }, index) =>
-        el("li", { "data-node": index % 8 }, el("span", { text: `led by ${name}` }), el("strong", { text: String(leads) }))),
-      ...(short > 0 ? [el("li", { class: "short" }, el("span", { text: "too few replicas" }), el("strong", { text: String(short) }))] : []),
-      ...(lost > 0 ? [el("li", { class: "lost" }, el("span", { text: "no leader" }), el("strong", { text: String(lost) }))] : []),
+        el(
+          "li",
+          { "data-node": index % 8 },
+          el("span", { text: `led by ${name}` }),
+          el("strong", { text: String(leads) }),
+        ),
+      ),
+      ...(short > 0
+        ? [
+            el(
+              "li",
+              { class: "short" },
+              el("span", { text: "too few replicas" }),
+              el("strong", { text: String(short) }),
+            ),
+          ]
+        : []),
+      ...(lost > 0
+        ? [el("li", { class: "lost" }, el("span", { text: "no leader" }), el("strong", { text: String(lost) }))]
+        : []),
     );
   }
 
   #describe() {
-    const cluster = this.#cluster, shard = cluster?.shards[this.#chosen];
+    const cluster = this.#cluster,
+      shard = cluster?.shards[this.#chosen];
     if (!cluster || !shard) return;
     const title = `Shard ${shard.shard}`;
-    const term = shard.leader ? `Leader ${shard.leader}, Raft term ${shard.term}.`
-      : `No leader: ${shard.replicas.length > 1
-        ? `${Math.floor(shard.replicas.length / 2) + 1} of ${plural(shard.replicas.length, "replica")} must be up.`
-        : `node ${list(shard.replicas.map(({ node }) => node))} must be up.`}`;
+    const term = shard.leader
+      ? `Leader ${shard.leader}, Raft term ${shard.term}.`
+      : `No leader: ${
+          shard.replicas.length > 1
+            ? `${Math.floor(shard.replicas.length / 2) + 1} of ${plural(shard.replicas.length, "replica")} must be up.`
+            : `node ${list(shard.replicas.map(({ node }) => node))} must be up.`
+        }`;
     const next = [el("h3", { text: title }), el("p", { text: term }), replicas(cluster, shard)];
     next.forEach((element, index) => {
       const known = this.#details.children[index];

@@ -15,10 +15,17 @@ async function check(page, view) {
     const violations = await page.evaluate(async () => {
       // Colours that are between two values would count as a low contrast.
       const isChange = (/** @type {Animation} */ animation) => animation instanceof CSSTransition;
-      await Promise.allSettled(document.getAnimations().filter(isChange).map(({ finished }) => finished));
+      await Promise.allSettled(
+        document
+          .getAnimations()
+          .filter(isChange)
+          .map(({ finished }) => finished),
+      );
       const { violations: found } = await /** @type {any} */ (globalThis).axe.run();
-      return found.map((/** @type {any} */ { id, help, nodes }) =>
-        `${id}: ${help}: ${nodes.map((/** @type {any} */ { html, any }) => `${html} ${any[0]?.message ?? ""}`).join("; ")}`);
+      return found.map(
+        (/** @type {any} */ { id, help, nodes }) =>
+          `${id}: ${help}: ${nodes.map((/** @type {any} */ { html, any }) => `${html} ${any[0]?.message ?? ""}`).join("; ")}`,
+      );
     });
     assert.deepEqual(violations, [], `${view}, ${colorScheme}`);
   }
@@ -52,7 +59,10 @@ browserTest("axe finds no barrier in the views of the chat", async (visit) => {
   await check(page, "editor of a story");
   await ann.getByRole("button", { name: "Send the story" }).click();
   await ann.getByRole("list", { name: "Stories" }).getByRole("button", { name: "Your story" }).click();
-  await ann.getByRole("dialog", { name: /Your story/ }).getByRole("button", { name: "Seen by 0 of 1" }).click();
+  await ann
+    .getByRole("dialog", { name: /Your story/ })
+    .getByRole("button", { name: "Seen by 0 of 1" })
+    .click();
   await check(page, "story");
 });
 
@@ -102,5 +112,8 @@ browserTest("two people find each other and chat with the keyboard alone", async
   await page.getByText("Reply to Bob").waitFor();
   await keyboard.type("How are you?");
   await keyboard.press("Enter");
-  await messages(bob).filter({ hasText: "How are you?" }).getByRole("button", { name: /Hello Ann/ }).waitFor();
+  await messages(bob)
+    .filter({ hasText: "How are you?" })
+    .getByRole("button", { name: /Hello Ann/ })
+    .waitFor();
 });

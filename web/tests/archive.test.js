@@ -36,17 +36,29 @@ async function exportChat(page) {
 }
 
 /** Content of the open conversation: side, author, text and reactions of each message. @param {Page} page */
-const contentOf = (page) => messages(page).evaluateAll((rows) => rows.filter((row) => !row.classList.contains("change")).map((row) => [
-  row.classList.contains("own") ? "own" : "other", row.querySelector(".sender")?.firstChild?.textContent ?? "",
-  row.querySelector(".text")?.firstChild?.textContent ?? "", row.querySelector(".reactions")?.textContent ?? "",
-].join("|")));
+const contentOf = (page) =>
+  messages(page).evaluateAll((rows) =>
+    rows
+      .filter((row) => !row.classList.contains("change"))
+      .map((row) =>
+        [
+          row.classList.contains("own") ? "own" : "other",
+          row.querySelector(".sender")?.firstChild?.textContent ?? "",
+          row.querySelector(".text")?.firstChild?.textContent ?? "",
+          row.querySelector(".reactions")?.textContent ?? "",
+        ].join("|"),
+      ),
+  );
 
 browserTest("a chat from WhatsApp is imported, exported, and imported by another user", async (visit) => {
   const folder = await mkdtemp(join(tmpdir(), "rookery-archive-"));
   const ann = await visit.join("Ann");
   // Without this function, the browser downloads the file and asks nobody.
-  await ann.evaluate(() => { delete (/** @type {any} */ (window)).showSaveFilePicker; });
-  const chat = "24/12/2020, 14:05 - Ann: Hello <b>Tom</b>\n24/12/2020, 14:06 - Tom: icon-192.png (file attached)\n25/12/2020, 09:00 - Tom: Merry Christmas";
+  await ann.evaluate(() => {
+    delete /** @type {any} */ (window).showSaveFilePicker;
+  });
+  const chat =
+    "24/12/2020, 14:05 - Ann: Hello <b>Tom</b>\n24/12/2020, 14:06 - Tom: icon-192.png (file attached)\n25/12/2020, 09:00 - Tom: Merry Christmas";
   const files = [PHOTO, join(folder, "WhatsApp Chat with Tom.txt")];
   await writeFile(/** @type {string} */ (files[1]), chat);
   await importChat(ann, files, /Ann/);
@@ -76,7 +88,10 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   await messages(tom).filter({ hasText: "Thank you" }).waitFor();
   const after = await contentOf(tom);
   const sides = (/** @type {string[]} */ list) => list.map((text) => text.split("|")[0]);
-  assert.deepEqual(sides(after), sides(before).map((side) => side === "own" ? "other" : "own"));
+  assert.deepEqual(
+    sides(after),
+    sides(before).map((side) => (side === "own" ? "other" : "own")),
+  );
   const rest = (/** @type {string[]} */ list) => list.map((text) => text.split("|").slice(2));
   assert.deepEqual(rest(after), rest(before));
 
@@ -98,7 +113,11 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
 
 browserTest("an import of a closed tab goes on without doubling a message", async (visit) => {
   const texts = Array.from({ length: 300 }, (_, index) => `Message ${index}`);
-  const buffer = Buffer.from(texts.map((text, index) => `24/12/2020, 14:${String(Math.floor(index / 6)).padStart(2, "0")} - Tom: ${text}`).join("\n"));
+  const buffer = Buffer.from(
+    texts
+      .map((text, index) => `24/12/2020, 14:${String(Math.floor(index / 6)).padStart(2, "0")} - Tom: ${text}`)
+      .join("\n"),
+  );
   const file = { name: "WhatsApp Chat with Tom.txt", mimeType: "text/plain", buffer };
   const first = await visit.join("Ann");
   await startImport(first, file, "None of them");
@@ -106,7 +125,9 @@ browserTest("an import of a closed tab goes on without doubling a message", asyn
   await eventually(() => bar.evaluate((/** @type {HTMLProgressElement} */ { value }) => value > 40));
   const page = await first.context().newPage();
   await first.close();
-  await page.addInitScript(() => { delete (/** @type {any} */ (window)).showSaveFilePicker; });
+  await page.addInitScript(() => {
+    delete /** @type {any} */ (window).showSaveFilePicker;
+  });
   await page.goto(`${visit.url}/chat/`);
   await page.getByRole("link", { name: "Tom" }).waitFor();
   await importChat(page, file, "None of them");
@@ -117,5 +138,8 @@ browserTest("an import of a closed tab goes on without doubling a message", asyn
   assert.ok(entry);
   const { messages: exported } = JSON.parse(await (await unzip(zip, entry)).text());
   const written = exported.filter((/** @type {{ kind: string }} */ { kind }) => kind === "text");
-  assert.deepEqual(written.map((/** @type {{ text: string }} */ { text }) => text), texts);
+  assert.deepEqual(
+    written.map((/** @type {{ text: string }} */ { text }) => text),
+    texts,
+  );
 });

@@ -26,42 +26,53 @@ async function attach(page, entry, files) {
   return page.getByRole("dialog", { name: "Send files" });
 }
 
-browserTest("photos that are sent together arrive as one album, and open in the whole window", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await talkTo(ann, visit.user("bob"));
-  const dialog = await attach(ann, "Photos and videos",
-    [await photo(ann, "red"), await photo(ann, "green"), await photo(ann, "blue", 300, 400)]);
-  await dialog.getByRole("button", { name: "Remove green.jpg" }).click();
-  await dialog.getByLabel("Caption").fill("At the lake");
-  await dialog.getByRole("button", { name: "Send", exact: true }).click();
+browserTest(
+  "photos that are sent together arrive as one album, and open in the whole window",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    await talkTo(ann, visit.user("bob"));
+    const dialog = await attach(ann, "Photos and videos", [
+      await photo(ann, "red"),
+      await photo(ann, "green"),
+      await photo(ann, "blue", 300, 400),
+    ]);
+    await dialog.getByRole("button", { name: "Remove green.jpg" }).click();
+    await dialog.getByLabel("Caption").fill("At the lake");
+    await dialog.getByRole("button", { name: "Send", exact: true }).click();
 
-  await bob.getByRole("link", { name: /Ann/ }).filter({ hasText: /Photo|At the lake/ }).click();
-  const album = messages(bob).filter({ hasText: "At the lake" });
-  await album.locator("media-picture.loaded").nth(1).waitFor();
-  assert.equal(await album.locator("media-picture").count(), 2);
-  await album.getByRole("button", { name: "Open photo" }).first().click();
-  const viewer = bob.getByRole("dialog", { name: "Photos and videos" });
-  await viewer.getByRole("img", { name: "At the lake" }).waitFor();
-  await bob.keyboard.press("ArrowRight");
-  await viewer.getByRole("img", { name: "Photo" }).waitFor();
-  const size = await viewer.getByRole("img", { name: "Photo" }).evaluate((/** @type {HTMLImageElement} */ { naturalWidth, naturalHeight }) =>
-    [naturalWidth, naturalHeight]);
-  assert.deepEqual(size, [300, 400]);
-  const saved = bob.waitForEvent("download");
-  await viewer.getByRole("button", { name: "Save" }).click();
-  assert.match((await saved).suggestedFilename(), /^blue\./);
-  await bob.keyboard.press("Escape");
+    await bob
+      .getByRole("link", { name: /Ann/ })
+      .filter({ hasText: /Photo|At the lake/ })
+      .click();
+    const album = messages(bob).filter({ hasText: "At the lake" });
+    await album.locator("media-picture.loaded").nth(1).waitFor();
+    assert.equal(await album.locator("media-picture").count(), 2);
+    await album.getByRole("button", { name: "Open photo" }).first().click();
+    const viewer = bob.getByRole("dialog", { name: "Photos and videos" });
+    await viewer.getByRole("img", { name: "At the lake" }).waitFor();
+    await bob.keyboard.press("ArrowRight");
+    await viewer.getByRole("img", { name: "Photo" }).waitFor();
+    const size = await viewer
+      .getByRole("img", { name: "Photo" })
+      .evaluate((/** @type {HTMLImageElement} */ { naturalWidth, naturalHeight }) => [naturalWidth, naturalHeight]);
+    assert.deepEqual(size, [300, 400]);
+    const saved = bob.waitForEvent("download");
+    await viewer.getByRole("button", { name: "Save" }).click();
+    assert.match((await saved).suggestedFilename(), /^blue\./);
+    await bob.keyboard.press("Escape");
 
-  // Pictures that were seen come from this device.
-  await keeps(bob, "opened", 2);
-  let loaded = 0;
-  bob.on("request", (request) => {
-    if (/\/v1\/media\/\w{32}/.test(request.url())) loaded += 1;
-  });
-  await bob.reload();
-  await album.locator("media-picture.loaded").nth(1).waitFor();
-  assert.equal(loaded, 0);
-}, { hasServiceWorker: true });
+    // Pictures that were seen come from this device.
+    await keeps(bob, "opened", 2);
+    let loaded = 0;
+    bob.on("request", (request) => {
+      if (/\/v1\/media\/\w{32}/.test(request.url())) loaded += 1;
+    });
+    await bob.reload();
+    await album.locator("media-picture.loaded").nth(1).waitFor();
+    assert.equal(loaded, 0);
+  },
+  { hasServiceWorker: true },
+);
 
 browserTest("a photo that is deleted for everyone leaves the device of its reader", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
@@ -90,11 +101,19 @@ browserTest("a voice message is recorded and played", async (visit) => {
   await recorder.getByRole("button", { name: "Stop listening" }).waitFor();
   await ann.getByRole("button", { name: "Send", exact: true }).click();
 
-  await bob.getByRole("link", { name: /Ann/ }).filter({ hasText: /Voice message, 0:0\d/ }).click();
-  await messages(bob).getByRole("button", { name: /^Play, 0:0\d/ }).click();
+  await bob
+    .getByRole("link", { name: /Ann/ })
+    .filter({ hasText: /Voice message, 0:0\d/ })
+    .click();
+  await messages(bob)
+    .getByRole("button", { name: /^Play, 0:0\d/ })
+    .click();
   await messages(bob).getByRole("button", { name: "Pause" }).waitFor();
   const position = messages(bob).getByRole("slider", { name: "Position" });
-  await bob.waitForFunction((slider) => /** @type {HTMLInputElement} */ (slider).valueAsNumber > 300, await position.elementHandle());
+  await bob.waitForFunction(
+    (slider) => /** @type {HTMLInputElement} */ (slider).valueAsNumber > 300,
+    await position.elementHandle(),
+  );
 
   await ann.evaluate(() => {
     navigator.mediaDevices.getUserMedia = () => Promise.reject(new DOMException("", "NotAllowedError"));
@@ -107,13 +126,16 @@ browserTest("a voice message is recorded and played", async (visit) => {
 browserTest("files are pasted and dropped, and a refused one tells the reason and is sent again", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   await talkTo(ann, visit.user("bob"));
-  const give = (/** @type {string} */ event, /** @type {string} */ selector) => ann.evaluate(([name, target]) => {
-    const data = new DataTransfer();
-    data.items.add(new File([`The plan of ${name}`], `${name}.txt`, { type: "text/plain" }));
-    const element = /** @type {Element} */ (document.querySelector(target));
-    if (name === "paste") return element.dispatchEvent(new ClipboardEvent(name, { clipboardData: data, bubbles: true }));
-    for (const each of ["dragover", name]) element.dispatchEvent(new DragEvent(each, { dataTransfer: data, bubbles: true, cancelable: true }));
-  }, /** @type {const} */ ([event, selector]));
+  const give = (/** @type {string} */ event, /** @type {string} */ selector) =>
+    ann.evaluate(([name, target]) => {
+      const data = new DataTransfer();
+      data.items.add(new File([`The plan of ${name}`], `${name}.txt`, { type: "text/plain" }));
+      const element = /** @type {Element} */ (document.querySelector(target));
+      if (name === "paste")
+        return element.dispatchEvent(new ClipboardEvent(name, { clipboardData: data, bubbles: true }));
+      for (const each of ["dragover", name])
+        element.dispatchEvent(new DragEvent(each, { dataTransfer: data, bubbles: true, cancelable: true }));
+    }, /** @type {const} */ ([event, selector]));
   const dialog = ann.getByRole("dialog", { name: "Send files" });
   await give("paste", "textarea");
   await dialog.getByRole("button", { name: "Send", exact: true }).click();
@@ -124,7 +146,11 @@ browserTest("files are pasted and dropped, and a refused one tells the reason an
   for await (const chunk of await (await saved).createReadStream()) chunks.push(chunk);
   assert.equal(Buffer.concat(chunks).toString(), "The plan of paste");
 
-  const refusal = { status: 413, headers: { "access-control-allow-origin": "*" }, json: { code: "too_large", detail: "the file is too large", retry: false } };
+  const refusal = {
+    status: 413,
+    headers: { "access-control-allow-origin": "*" },
+    json: { code: "too_large", detail: "the file is too large", retry: false },
+  };
   await ann.route("**/v1/uploads**", (route) => route.fulfill(refusal));
   await give("drop", "message-list");
   await dialog.getByRole("button", { name: "Send", exact: true }).click();

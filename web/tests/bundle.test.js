@@ -16,20 +16,38 @@ async function sourcesOf(names) {
   const loaded = new Set(names);
   const sources = [];
   for (const name of loaded) {
-    for (const [, other = ""] of (await read(`chat/assets/${name}`)).matchAll(/(?:from|import)"\.\/([^"]+)"/g)) loaded.add(other);
+    for (const [, other = ""] of (await read(`chat/assets/${name}`)).matchAll(/(?:from|import)"\.\/([^"]+)"/g))
+      loaded.add(other);
     sources.push(...JSON.parse(await read(`chat/assets/${name}.map`)).sources);
   }
   return sources.join(" ");
 }
 
 test("the library is served as it is written", async () => {
-  const names = (await readdir(join(WEB, "client"), { recursive: true })).filter((name) => /^(?!tests).*\.js$/.test(name));
+  const names = (await readdir(join(WEB, "client"), { recursive: true })).filter((name) =>
+    /^(?!tests).*\.js$/.test(name),
+  );
   assert.ok(names.includes("rookery.js"));
-  for (const name of names) assert.equal(await read(`client/${name}`), await readFile(join(WEB, "client", name), "utf8"), name);
+  for (const name of names)
+    assert.equal(await read(`client/${name}`), await readFile(join(WEB, "client", name), "utf8"), name);
   const exported = Object.keys(await import("../client/rookery.js"));
-  const released = ["Refusal", "allMessages", "fileOf", "indexedDbStore", "keepFile", "memoryStore", "openChat", "openConnection",
-    "prepareFile", "sendOnce", "storeFile"];
-  assert.deepEqual(released.filter((name) => !exported.includes(name)), []);
+  const released = [
+    "Refusal",
+    "allMessages",
+    "fileOf",
+    "indexedDbStore",
+    "keepFile",
+    "memoryStore",
+    "openChat",
+    "openConnection",
+    "prepareFile",
+    "sendOnce",
+    "storeFile",
+  ];
+  assert.deepEqual(
+    released.filter((name) => !exported.includes(name)),
+    [],
+  );
   const manifest = JSON.parse(await readFile(join(WEB, "package.json"), "utf8"));
   assert.equal(manifest.dependencies, undefined, "libraries of the chat belong into chat/package.json");
 });
@@ -52,8 +70,13 @@ test("each asset has a hash in its name, and a source map", async () => {
 
 test("each library has its licence in the bundle", async () => {
   const { dependencies } = JSON.parse(await readFile(join(WEB, "chat/package.json"), "utf8"));
-  const listed = [...(await read("chat/licences.txt")).matchAll(/^(\S+) \d+\.\d+\.\d+\n\n\S/gm)].map(([, name]) => name);
-  assert.deepEqual(Object.keys(dependencies).filter((name) => !listed.includes(name)), ["esbuild"]);
+  const listed = [...(await read("chat/licences.txt")).matchAll(/^(\S+) \d+\.\d+\.\d+\n\n\S/gm)].map(
+    ([, name]) => name,
+  );
+  assert.deepEqual(
+    Object.keys(dependencies).filter((name) => !listed.includes(name)),
+    ["esbuild"],
+  );
 });
 
 test("rare screens and their libraries load with their first use", async () => {
@@ -63,5 +86,8 @@ test("rare screens and their libraries load with their first use", async () => {
   assert.doesNotMatch(first, /talk-view\.js|node_modules/);
   const session = await sourcesOf(assets.filter((name) => /^session-.*\.js$/.test(name)));
   assert.match(session, /talk-view\.js/);
-  assert.doesNotMatch(session, /node_modules|-sheet\.js|payments\/sheet\.js|archive\/|calls\/view\.js|stories\/editor\.js/);
+  assert.doesNotMatch(
+    session,
+    /node_modules|-sheet\.js|payments\/sheet\.js|archive\/|calls\/view\.js|stories\/editor\.js/,
+  );
 });

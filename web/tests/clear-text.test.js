@@ -11,11 +11,14 @@ const call = (page, name, given) =>
   page.evaluate((all) => /** @type {any} */ (document.querySelector("talk-list")).chat.call(...all), [name, given]);
 
 /** Returns the kinds of the messages that the node has, without silent ones. @param {Page} page @param {string} user */
-const kindsWith = async (page, user) => (await call(page, "GET /v1/conversations/{conv}/messages", { conv: `u:${user}` })).messages
-  .map((/** @type {{ kind: string }} */ { kind }) => kind).filter((/** @type {string} */ kind) => kind[0] !== ".");
+const kindsWith = async (page, user) =>
+  (await call(page, "GET /v1/conversations/{conv}/messages", { conv: `u:${user}` })).messages
+    .map((/** @type {{ kind: string }} */ { kind }) => kind)
+    .filter((/** @type {string} */ kind) => kind[0] !== ".");
 
 /** Lets the node claim that a user has no keys. @param {Page} page @param {string} user */
-const hideKeys = (page, user) => page.route(`**/v1/users/${user}/devices*`, (route) => route.fulfill({ json: { entries: [] } }));
+const hideKeys = (page, user) =>
+  page.route(`**/v1/users/${user}/devices*`, (route) => route.fulfill({ json: { entries: [] } }));
 
 /** @param {Page} page @param {string} text */
 const markOf = (page, text) => messages(page).filter({ hasText: text }).getByRole("img", { name: "Not encrypted" });
@@ -23,7 +26,9 @@ const markOf = (page, text) => messages(page).filter({ hasText: text }).getByRol
 /** Opens the chat. Its encryption loads long after a text has arrived. @param {Page} page @param {string} url @param {string} text */
 async function openSlowly(page, url, text) {
   const arrival = new Promise((resolve) => {
-    page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => payload.includes(text) && resolve(undefined)));
+    page.on("websocket", (socket) =>
+      socket.on("framereceived", ({ payload }) => payload.includes(text) && resolve(undefined)),
+    );
   });
   await page.clock.install();
   await page.route(/\/seal-\w+\.js/, async (route) => {
@@ -37,68 +42,88 @@ async function openSlowly(page, url, text) {
 
 const options = /** @type {const} */ ({ serviceWorkers: "block" });
 
-browserTest("clear text in an encrypted conversation has a mark, and leaves only if the user agrees", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob", { options })]);
-  const [annId, bobId] = [visit.user("ann"), visit.user("bob")];
-  const sendClear = (/** @type {object} */ fields) => call(ann, "POST /v1/messages", { to: `u:${bobId}`, kind: "text", cid: crypto.randomUUID(), ...fields });
-  await sendClear({ body: "From before" });
-  await bob.getByRole("link", { name: /Ann.*From before/ }).click();
-  await talkTo(ann, bobId);
-  await say(ann, "A secret");
-  await messages(bob).filter({ hasText: "A secret" }).waitFor();
+browserTest(
+  "clear text in an encrypted conversation has a mark, and leaves only if the user agrees",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob", { options })]);
+    const [annId, bobId] = [visit.user("ann"), visit.user("bob")];
+    const sendClear = (/** @type {object} */ fields) =>
+      call(ann, "POST /v1/messages", { to: `u:${bobId}`, kind: "text", cid: crypto.randomUUID(), ...fields });
+    await sendClear({ body: "From before" });
+    await bob.getByRole("link", { name: /Ann.*From before/ }).click();
+    await talkTo(ann, bobId);
+    await say(ann, "A secret");
+    await messages(bob).filter({ hasText: "A secret" }).waitFor();
 
-  const { mid } = await sendClear({ body: "In between" });
-  await sendClear({ kind: ".reaction", body: "👍", reply_to: mid });
-  await markOf(bob, "In between").waitFor();
-  await bob.getByRole("button", { name: "👍 Ann (not encrypted)" }).waitFor();
-  await bob.getByRole("link", { name: /Ann.*Not encrypted: In between/ }).waitFor();
-  for (const text of ["From before", "A secret"]) assert.equal(await markOf(bob, text).count(), 0, text);
+    const { mid } = await sendClear({ body: "In between" });
+    await sendClear({ kind: ".reaction", body: "👍", reply_to: mid });
+    await markOf(bob, "In between").waitFor();
+    await bob.getByRole("button", { name: "👍 Ann (not encrypted)" }).waitFor();
+    await bob.getByRole("link", { name: /Ann.*Not encrypted: In between/ }).waitFor();
+    for (const text of ["From before", "A secret"]) assert.equal(await markOf(bob, text).count(), 0, text);
 
-  // The browser loses the keys of bob, and the node hides those of ann.
-  await bob.goto(`${visit.url}/client/kinds.js`);
-  await bob.evaluate((name) => new Promise((resolve) => {
-    indexedDB.deleteDatabase(`rookery ${location.host} ${name} seal`).onsuccess = () => resolve(0);
-  }), bobId);
-  await hideKeys(bob, annId);
-  await sendClear({ body: "Before the code" });
-  await openSlowly(bob, `${visit.url}/chat/#u:${annId}`, "Before the code");
-  await bob.getByRole("dialog", { name: "Approve this device" }).getByRole("button", { name: "Later" }).click();
-  await markOf(bob, "Before the code").waitFor();
-  await say(bob, "My answer");
-  await bob.getByRole("button", { name: "Send unencrypted" }).click();
-  const question = bob.getByRole("dialog", { name: "Send without encryption?" });
-  await question.waitFor();
-  assert.deepEqual(await kindsWith(ann, bobId), ["text", "mls", "text", "text"]);
-  await question.getByRole("button", { name: "Send unencrypted" }).click();
-  for (const page of [ann, bob]) await markOf(page, "My answer").waitFor();
-  await say(bob, "The next one");
-  await messages(bob).filter({ hasText: "The next one" }).getByRole("button", { name: "Send unencrypted" }).waitFor();
-}, { allowed: /favicon/ });
+    // The browser loses the keys of bob, and the node hides those of ann.
+    await bob.goto(`${visit.url}/client/kinds.js`);
+    await bob.evaluate(
+      (name) =>
+        new Promise((resolve) => {
+          indexedDB.deleteDatabase(`rookery ${location.host} ${name} seal`).onsuccess = () => resolve(0);
+        }),
+      bobId,
+    );
+    await hideKeys(bob, annId);
+    await sendClear({ body: "Before the code" });
+    await openSlowly(bob, `${visit.url}/chat/#u:${annId}`, "Before the code");
+    await bob.getByRole("dialog", { name: "Approve this device" }).getByRole("button", { name: "Later" }).click();
+    await markOf(bob, "Before the code").waitFor();
+    await say(bob, "My answer");
+    await bob.getByRole("button", { name: "Send unencrypted" }).click();
+    const question = bob.getByRole("dialog", { name: "Send without encryption?" });
+    await question.waitFor();
+    assert.deepEqual(await kindsWith(ann, bobId), ["text", "mls", "text", "text"]);
+    await question.getByRole("button", { name: "Send unencrypted" }).click();
+    for (const page of [ann, bob]) await markOf(page, "My answer").waitFor();
+    await say(bob, "The next one");
+    await messages(bob).filter({ hasText: "The next one" }).getByRole("button", { name: "Send unencrypted" }).waitFor();
+  },
+  { allowed: /favicon/ },
+);
 
-browserTest("clear text in the outbox is encrypted at the next start, if the contact has keys by then", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob", { options })]);
-  const bobId = visit.user("bob");
-  await hideKeys(ann, bobId);
-  let isLost = true;
-  await ann.routeWebSocket(/./, (socket) => {
-    const server = socket.connectToServer();
-    socket.onMessage((frame) => { if (!isLost || !frame.includes("Still here")) server.send(frame); });
-  });
-  await ann.reload();
-  await ready(ann);
-  await talkTo(ann, bobId);
-  await say(ann, "Still here");
-  await eventually(() => ann.evaluate(() =>
-    [.../** @type {any} */ (document.querySelector("talk-list")).chat.tables.outbox.values()].some(({ sealed }) => sealed?.kind === "text")));
-  await ann.goto(`${visit.url}/client/kinds.js`);
-  await keeps(ann, "outbox", 1);
-  await ann.unrouteAll();
-  isLost = false;
-  await ann.goto(`${visit.url}/chat/#u:${bobId}`);
-  await bob.getByRole("link", { name: /Ann.*Still here/ }).waitFor();
-  await messages(ann).getByRole("img", { name: TICK }).waitFor();
-  assert.deepEqual(await kindsWith(ann, bobId), ["mls"]);
-}, { allowed: /favicon/ });
+browserTest(
+  "clear text in the outbox is encrypted at the next start, if the contact has keys by then",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob", { options })]);
+    const bobId = visit.user("bob");
+    await hideKeys(ann, bobId);
+    let isLost = true;
+    await ann.routeWebSocket(/./, (socket) => {
+      const server = socket.connectToServer();
+      socket.onMessage((frame) => {
+        if (!isLost || !frame.includes("Still here")) server.send(frame);
+      });
+    });
+    await ann.reload();
+    await ready(ann);
+    await talkTo(ann, bobId);
+    await say(ann, "Still here");
+    await eventually(() =>
+      ann.evaluate(() =>
+        [.../** @type {any} */ (document.querySelector("talk-list")).chat.tables.outbox.values()].some(
+          ({ sealed }) => sealed?.kind === "text",
+        ),
+      ),
+    );
+    await ann.goto(`${visit.url}/client/kinds.js`);
+    await keeps(ann, "outbox", 1);
+    await ann.unrouteAll();
+    isLost = false;
+    await ann.goto(`${visit.url}/chat/#u:${bobId}`);
+    await bob.getByRole("link", { name: /Ann.*Still here/ }).waitFor();
+    await messages(ann).getByRole("img", { name: TICK }).waitFor();
+    assert.deepEqual(await kindsWith(ann, bobId), ["mls"]);
+  },
+  { allowed: /favicon/ },
+);
 
 browserTest("a browser that cannot encrypt shows one notice before the sign-in", async (visit) => {
   /** Opens the chat, and checks its notice. @param {string} url @param {RegExp} notice @param {(page: Page) => Promise<unknown>} prepare */
@@ -114,19 +139,28 @@ browserTest("a browser that cannot encrypt shows one notice before the sign-in",
 
   // A browser without modules, and without a newer feature.
   const old = await open(visit.url, /too old[^]*Firefox 130/, async (page) => {
-    await page.route(/\/(app|first-paint)-\w+\.js/, (route) => route.fulfill({ contentType: "text/javascript", body: "" }));
+    await page.route(/\/(app|first-paint)-\w+\.js/, (route) =>
+      route.fulfill({ contentType: "text/javascript", body: "" }),
+    );
     await page.addInitScript(() => Reflect.deleteProperty(AbortSignal, "any"));
   });
   assert.equal(await goOn(old).count(), 0);
 
-  await open(visit.url, /cannot encrypt[^]*Chrome or Edge 137/, (page) => page.addInitScript(() => {
-    Object.assign(crypto.subtle, { generateKey: () => Promise.reject(new DOMException("Unrecognized name", "NotSupportedError")) });
-  }));
+  await open(visit.url, /cannot encrypt[^]*Chrome or Edge 137/, (page) =>
+    page.addInitScript(() => {
+      Object.assign(crypto.subtle, {
+        generateKey: () => Promise.reject(new DOMException("Unrecognized name", "NotSupportedError")),
+      });
+    }),
+  );
 
   // The test answers all requests for this name with those of its node.
   const named = "http://chat.test";
-  const insecure = await open(named, /not secure[^]*https:\/\//, (page) => page.route(`${named}/**`, async (route) =>
-    route.fulfill({ response: await route.fetch({ url: route.request().url().replace(named, visit.url) }) })));
+  const insecure = await open(named, /not secure[^]*https:\/\//, (page) =>
+    page.route(`${named}/**`, async (route) =>
+      route.fulfill({ response: await route.fetch({ url: route.request().url().replace(named, visit.url) }) }),
+    ),
+  );
   await goOn(insecure).click();
   await insecure.getByLabel("User name").waitFor();
   await insecure.reload();

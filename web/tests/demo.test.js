@@ -32,79 +32,113 @@ async function lookAround(visit, name, accounts) {
 }
 
 /** Waits until the browser has decoded a picture, and returns its width. @param {import("playwright-core").Locator} picture */
-const widthOf = (picture) => eventually(() => picture.evaluate((/** @type {HTMLImageElement} */ { naturalWidth }) => naturalWidth));
+const widthOf = (picture) =>
+  eventually(() => picture.evaluate((/** @type {HTMLImageElement} */ { naturalWidth }) => naturalWidth));
 
 /** @param {Page} page */
-const storyOfAna = (page) => page.getByRole("list", { name: "Stories" }).getByRole("button", { name: /^Ana.*new story/ });
+const storyOfAna = (page) =>
+  page.getByRole("list", { name: "Stories" }).getByRole("button", { name: /^Ana.*new story/ });
 
-browserTest("a visitor finds a photo, a voice message and a story", async (visit) => {
-  const mia = await lookAround(visit, "Mia");
-  await mia.getByRole("link", { name: /Lake weekend/ }).click();
-  const photo = messages(mia).filter({ hasText: "Our hut" });
-  await photo.scrollIntoViewIfNeeded();
-  await photo.locator(".sender", { hasText: "Ana Ruiz" }).waitFor();
-  assert.equal(await widthOf(photo.locator("media-picture.loaded img").last()), 960);
-  await messages(mia).getByRole("button", { name: /^Play, 0:0[89]/ }).click();
-  const position = messages(mia).getByRole("slider", { name: "Position" });
-  await eventually(() => position.evaluate((/** @type {HTMLInputElement} */ slider) => slider.valueAsNumber > 100));
-  await storyOfAna(mia).click();
-  assert.equal(await widthOf(mia.getByRole("dialog", { name: /^Ana/ }).getByRole("img", { name: /Six in the morning/ })), 540);
-}, { settings });
+browserTest(
+  "a visitor finds a photo, a voice message and a story",
+  async (visit) => {
+    const mia = await lookAround(visit, "Mia");
+    await mia.getByRole("link", { name: /Lake weekend/ }).click();
+    const photo = messages(mia).filter({ hasText: "Our hut" });
+    await photo.scrollIntoViewIfNeeded();
+    await photo.locator(".sender", { hasText: "Ana Ruiz" }).waitFor();
+    assert.equal(await widthOf(photo.locator("media-picture.loaded img").last()), 960);
+    await messages(mia)
+      .getByRole("button", { name: /^Play, 0:0[89]/ })
+      .click();
+    const position = messages(mia).getByRole("slider", { name: "Position" });
+    await eventually(() => position.evaluate((/** @type {HTMLInputElement} */ slider) => slider.valueAsNumber > 100));
+    await storyOfAna(mia).click();
+    assert.equal(
+      await widthOf(mia.getByRole("dialog", { name: /^Ana/ }).getByRole("img", { name: /Six in the morning/ })),
+      540,
+    );
+  },
+  { settings },
+);
 
-browserTest("a second visitor needs no approval, also when the first one has left", async (visit) => {
-  const [first, leo] = await Promise.all([lookAround(visit, "Mia"), lookAround(visit, "Leo")]);
-  await first.getByRole("link", { name: /^Leo Brandt/ }).click();
-  await say(first, "From the first visitor");
-  await leo.getByRole("link", { name: /^Mia Keller.*From the first visitor/ }).click();
-  await first.context().close();
+browserTest(
+  "a second visitor needs no approval, also when the first one has left",
+  async (visit) => {
+    const [first, leo] = await Promise.all([lookAround(visit, "Mia"), lookAround(visit, "Leo")]);
+    await first.getByRole("link", { name: /^Leo Brandt/ }).click();
+    await say(first, "From the first visitor");
+    await leo.getByRole("link", { name: /^Mia Keller.*From the first visitor/ }).click();
+    await first.context().close();
 
-  const second = await lookAround(visit, "Mia");
-  await storyOfAna(second).waitFor();
-  await second.getByRole("link", { name: /^Leo Brandt/ }).click();
-  await messages(second).filter({ hasText: "See you at seven!" }).waitFor();
-  await say(leo, "Welcome back");
-  await messages(second).filter({ hasText: "Welcome back" }).waitFor();
-  await say(second, "From the second visitor");
-  await messages(leo).filter({ hasText: "From the second visitor" }).waitFor();
-  assert.equal(await approval(second).count(), 0);
-  for (const page of [second, leo]) assert.equal(await page.getByText(/new keys|not approved|new device|Open Rookery/i).count(), 0);
+    const second = await lookAround(visit, "Mia");
+    await storyOfAna(second).waitFor();
+    await second.getByRole("link", { name: /^Leo Brandt/ }).click();
+    await messages(second).filter({ hasText: "See you at seven!" }).waitFor();
+    await say(leo, "Welcome back");
+    await messages(second).filter({ hasText: "Welcome back" }).waitFor();
+    await say(second, "From the second visitor");
+    await messages(leo).filter({ hasText: "From the second visitor" }).waitFor();
+    assert.equal(await approval(second).count(), 0);
+    for (const page of [second, leo])
+      assert.equal(await page.getByText(/new keys|not approved|new device|Open Rookery/i).count(), 0);
 
-  const nodes = new Nodes(visit.url);
-  const { token } = await nodes.call("POST /v1/login", { user: "mia-keller", password: PASSWORD });
-  const { messages: stored } = await nodes.call("GET /v1/conversations/{conv}/messages", { conv: "u:leo-brandt" }, token);
-  assert.deepEqual(stored.filter(({ kind = "" }) => kind[0] !== ".").slice(-3).map(({ kind }) => kind), ["mls", "mls", "mls"]);
-}, { settings });
+    const nodes = new Nodes(visit.url);
+    const { token } = await nodes.call("POST /v1/login", { user: "mia-keller", password: PASSWORD });
+    const { messages: stored } = await nodes.call(
+      "GET /v1/conversations/{conv}/messages",
+      { conv: "u:leo-brandt" },
+      token,
+    );
+    assert.deepEqual(
+      stored
+        .filter(({ kind = "" }) => kind[0] !== ".")
+        .slice(-3)
+        .map(({ kind }) => kind),
+      ["mls", "mls", "mls"],
+    );
+  },
+  { settings },
+);
 
-browserTest("a node that offers a real account as an invented one does not switch its approval off", async (visit) => {
-  const user = visit.user("ann");
-  await new Nodes(visit.url).call("POST /v1/register", { user, password: PASSWORD });
-  const accounts = [{ user, name: "Ann", password: PASSWORD }];
-  await lookAround(visit, "Ann", accounts);
-  await approval(await lookAround(visit, "Ann", accounts)).waitFor();
-}, { settings });
+browserTest(
+  "a node that offers a real account as an invented one does not switch its approval off",
+  async (visit) => {
+    const user = visit.user("ann");
+    await new Nodes(visit.url).call("POST /v1/register", { user, password: PASSWORD });
+    const accounts = [{ user, name: "Ann", password: PASSWORD }];
+    await lookAround(visit, "Ann", accounts);
+    await approval(await lookAround(visit, "Ann", accounts)).waitFor();
+  },
+  { settings },
+);
 
-test("`dev` sends another story when it starts days later, and none when it starts again at once", { skip }, async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), "rookery-demo-"));
-  const offset = join(folder, "clock-offset");
-  await writeFile(offset, `${-3 * DAY}`);
-  // The nodes of a debug build add the milliseconds in this file to their clocks.
-  process.env.ROOKERY_CLOCK_OFFSET_FILE = offset;
-  const cluster = await start(1, settings);
-  t.after(async () => {
-    delete process.env.ROOKERY_CLOCK_OFFSET_FILE;
-    await cluster.stop();
-    await rm(folder, { recursive: true });
-  });
-  const nodes = new Nodes(cluster.urls);
-  const storiesAfterRestart = async () => {
-    await cluster.down();
-    await writeFile(offset, "0");
-    await cluster.up();
-    const { token } = await nodes.call("POST /v1/login", { user: "leo-brandt", password: PASSWORD });
-    const { messages: stored } = await nodes.call("GET /v1/messages", { since_ms: Date.now() - DAY }, token);
-    return stored.filter(({ kind }) => kind === ".story").map(({ mid }) => mid);
-  };
-  const stories = await storiesAfterRestart();
-  assert.equal(stories.length, 1);
-  assert.deepEqual(await storiesAfterRestart(), stories);
-});
+test(
+  "`dev` sends another story when it starts days later, and none when it starts again at once",
+  { skip },
+  async (t) => {
+    const folder = await mkdtemp(join(tmpdir(), "rookery-demo-"));
+    const offset = join(folder, "clock-offset");
+    await writeFile(offset, `${-3 * DAY}`);
+    // The nodes of a debug build add the milliseconds in this file to their clocks.
+    process.env.ROOKERY_CLOCK_OFFSET_FILE = offset;
+    const cluster = await start(1, settings);
+    t.after(async () => {
+      delete process.env.ROOKERY_CLOCK_OFFSET_FILE;
+      await cluster.stop();
+      await rm(folder, { recursive: true });
+    });
+    const nodes = new Nodes(cluster.urls);
+    const storiesAfterRestart = async () => {
+      await cluster.down();
+      await writeFile(offset, "0");
+      await cluster.up();
+      const { token } = await nodes.call("POST /v1/login", { user: "leo-brandt", password: PASSWORD });
+      const { messages: stored } = await nodes.call("GET /v1/messages", { since_ms: Date.now() - DAY }, token);
+      return stored.filter(({ kind }) => kind === ".story").map(({ mid }) => mid);
+    };
+    const stories = await storiesAfterRestart();
+    assert.equal(stories.length, 1);
+    assert.deepEqual(await storiesAfterRestart(), stories);
+  },
+);

@@ -32,37 +32,45 @@ async function filesWith(text) {
   for (const cluster of clusters) {
     for (const entry of await readdir(join(folder, cluster), { recursive: true, withFileTypes: true })) {
       // Nodes replace files while they run.
-      const content = entry.isFile() ? await readFile(join(entry.parentPath, entry.name)).catch(() => undefined) : undefined;
+      const content = entry.isFile()
+        ? await readFile(join(entry.parentPath, entry.name)).catch(() => undefined)
+        : undefined;
       if (content?.includes(text)) count++;
     }
   }
   return count;
 }
 
-browserTest("two people chat encrypted, and no node has stored a word", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  const note = await encryptedTalk(ann, visit.user("bob"));
-  await say(ann, "The word is wolpertinger");
-  await bob.getByRole("link", { name: /Ann.*wolpertinger/ }).click();
-  await say(bob, "I like every wolpertinger");
-  await messages(ann).filter({ hasText: "I like every" }).waitFor();
+browserTest(
+  "two people chat encrypted, and no node has stored a word",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    const note = await encryptedTalk(ann, visit.user("bob"));
+    await say(ann, "The word is wolpertinger");
+    await bob.getByRole("link", { name: /Ann.*wolpertinger/ }).click();
+    await say(bob, "I like every wolpertinger");
+    await messages(ann).filter({ hasText: "I like every" }).waitFor();
 
-  // Both see the same safety number.
-  await note.click();
-  await bob.getByRole("button", { name: "Messages are end-to-end encrypted" }).click();
-  const [mine, theirs] = await Promise.all([ann, bob].map((page) => page.getByRole("group", { name: "Safety number" }).innerText()));
-  assert.match(mine?.replace(/\s/g, "") ?? "", /^\d{60}$/);
-  assert.equal(mine, theirs);
-  const compared = ann.getByRole("checkbox", { name: "I have compared it" });
-  await compared.check();
-  await eventually(async () => {
-    await ann.keyboard.press("Escape");
-    await ann.getByRole("button", { name: /^Encryption/ }).click();
-    return compared.isChecked();
-  });
+    // Both see the same safety number.
+    await note.click();
+    await bob.getByRole("button", { name: "Messages are end-to-end encrypted" }).click();
+    const [mine, theirs] = await Promise.all(
+      [ann, bob].map((page) => page.getByRole("group", { name: "Safety number" }).innerText()),
+    );
+    assert.match(mine?.replace(/\s/g, "") ?? "", /^\d{60}$/);
+    assert.equal(mine, theirs);
+    const compared = ann.getByRole("checkbox", { name: "I have compared it" });
+    await compared.check();
+    await eventually(async () => {
+      await ann.keyboard.press("Escape");
+      await ann.getByRole("button", { name: /^Encryption/ }).click();
+      return compared.isChecked();
+    });
 
-  assert.equal(await filesWith("wolpertinger"), 0);
-}, { nodes: 3 });
+    assert.equal(await filesWith("wolpertinger"), 0);
+  },
+  { nodes: 3 },
+);
 
 /** Opens the chat with a further device, which waits for approval. @param {Visit} visit @param {string} user */
 async function newDevice(visit, user) {
@@ -80,136 +88,187 @@ async function newDevice(visit, user) {
  *
  * @param {Page} page @param {string} user @param {string} other @param {number} count
  */
-const remember = (page, user, other, count) => page.evaluate(async ([name, from, number]) => {
-  const opening = indexedDB.open(`rookery ${location.host} ${name}`);
-  await new Promise((resolve) => { opening.onsuccess = resolve; });
-  const transaction = opening.result.transaction("rows", "readwrite");
-  for (let i = 0; i < Number(number); i++) {
-    const conv = `u:${from}`;
-    const time = `01HV${i.toString(32).toUpperCase().padStart(6, "0")}`;
-    const row = { conv, from, mid: `${time}AAAAAAAAAAAAAAAA`, seq: 0, n: 0, at: 1_700_000_000_000 + i, kind: "text", body: `Postcard ${i} from the lake` };
-    transaction.objectStore("rows").put(row, ["messages", conv, `${time}${"0".repeat(16)}`]);
-  }
-  await new Promise((resolve) => { transaction.oncomplete = resolve; });
-  opening.result.close();
-}, [user, other, `${count}`]);
+const remember = (page, user, other, count) =>
+  page.evaluate(
+    async ([name, from, number]) => {
+      const opening = indexedDB.open(`rookery ${location.host} ${name}`);
+      await new Promise((resolve) => {
+        opening.onsuccess = resolve;
+      });
+      const transaction = opening.result.transaction("rows", "readwrite");
+      for (let i = 0; i < Number(number); i++) {
+        const conv = `u:${from}`;
+        const time = `01HV${i.toString(32).toUpperCase().padStart(6, "0")}`;
+        const row = {
+          conv,
+          from,
+          mid: `${time}AAAAAAAAAAAAAAAA`,
+          seq: 0,
+          n: 0,
+          at: 1_700_000_000_000 + i,
+          kind: "text",
+          body: `Postcard ${i} from the lake`,
+        };
+        transaction.objectStore("rows").put(row, ["messages", conv, `${time}${"0".repeat(16)}`]);
+      }
+      await new Promise((resolve) => {
+        transaction.oncomplete = resolve;
+      });
+      opening.result.close();
+    },
+    [user, other, `${count}`],
+  );
 
-browserTest("a new device gets the earlier messages after its approval", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await encryptedTalk(ann, visit.user("bob"));
-  await say(ann, "Before the approval", "A second one");
-  await bob.getByRole("link", { name: /Ann.*A second one/ }).click();
-  await messages(bob).filter({ hasText: "Before the approval" }).click({ button: "right" });
-  await bob.getByRole("menuitemradio", { name: "👍" }).click();
-  await messages(ann).filter({ hasText: "👍" }).waitFor();
+browserTest(
+  "a new device gets the earlier messages after its approval",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    await encryptedTalk(ann, visit.user("bob"));
+    await say(ann, "Before the approval", "A second one");
+    await bob.getByRole("link", { name: /Ann.*A second one/ }).click();
+    await messages(bob).filter({ hasText: "Before the approval" }).click({ button: "right" });
+    await bob.getByRole("menuitemradio", { name: "👍" }).click();
+    await messages(ann).filter({ hasText: "👍" }).waitFor();
 
-  await remember(bob, visit.user("bob"), visit.user("ann"), 2_000);
+    await remember(bob, visit.user("bob"), visit.user("ann"), 2_000);
 
-  const { page: phone, digits } = await newDevice(visit, visit.user("bob"));
-  await phone.getByRole("link", { name: /Ann.*Not readable on this device/ }).click();
-  await messages(phone).filter({ hasText: "2 messages are not readable on this device" }).waitFor();
-  await say(phone, "Too early");
-  await messages(phone).filter({ hasText: "Too early" }).getByText("This device is not approved yet.").waitFor();
+    const { page: phone, digits } = await newDevice(visit, visit.user("bob"));
+    await phone.getByRole("link", { name: /Ann.*Not readable on this device/ }).click();
+    await messages(phone).filter({ hasText: "2 messages are not readable on this device" }).waitFor();
+    await say(phone, "Too early");
+    await messages(phone).filter({ hasText: "Too early" }).getByText("This device is not approved yet.").waitFor();
 
-  await bob.getByRole("status").filter({ hasText: "A new device" }).getByRole("button", { name: "Approve it" }).click();
-  const field = bob.getByRole("textbox", { name: /^Digits of/ });
-  await field.fill("1".repeat(24));
-  await bob.getByRole("button", { name: "Approve", exact: true }).click();
-  await bob.getByRole("alert").filter({ hasText: "not the digits" }).waitFor();
-  await field.fill(digits);
-  // One notice can replace the other between two looks at the page.
-  const shown = await phone.evaluateHandle(() => {
-    /** @type {string[]} */
-    const texts = [];
-    new MutationObserver((changes) => texts.push(...changes.flatMap(({ addedNodes }) => [...addedNodes].map((node) => node.textContent ?? ""))))
-      .observe(document.body, { childList: true, subtree: true });
-    return texts;
-  });
-  await bob.getByRole("button", { name: "Approve", exact: true }).click();
+    await bob
+      .getByRole("status")
+      .filter({ hasText: "A new device" })
+      .getByRole("button", { name: "Approve it" })
+      .click();
+    const field = bob.getByRole("textbox", { name: /^Digits of/ });
+    await field.fill("1".repeat(24));
+    await bob.getByRole("button", { name: "Approve", exact: true }).click();
+    await bob.getByRole("alert").filter({ hasText: "not the digits" }).waitFor();
+    await field.fill(digits);
+    // One notice can replace the other between two looks at the page.
+    const shown = await phone.evaluateHandle(() => {
+      /** @type {string[]} */
+      const texts = [];
+      new MutationObserver((changes) =>
+        texts.push(...changes.flatMap(({ addedNodes }) => [...addedNodes].map((node) => node.textContent ?? ""))),
+      ).observe(document.body, { childList: true, subtree: true });
+      return texts;
+    });
+    await bob.getByRole("button", { name: "Approve", exact: true }).click();
 
-  // The page is not reloaded.
-  for (const notice of ["This device is approved.", "Your earlier messages are here."]) {
-    await eventually(() => shown.evaluate((texts, wanted) => texts.some((text) => text.includes(wanted)), notice));
-  }
-  await messages(phone).filter({ hasText: "Before the approval" }).filter({ hasText: "👍" }).waitFor();
-  await messages(phone).filter({ hasText: "A second one" }).waitFor();
-  await phone.getByRole("button", { name: "Try again" }).click();
-  await messages(ann).filter({ hasText: "Too early" }).waitFor();
-  await say(ann, "After the approval");
-  await messages(phone).filter({ hasText: "After the approval" }).waitFor();
-  await phone.getByRole("searchbox", { name: "Search" }).fill("Postcard 1999");
-  await phone.getByRole("button", { name: /^Search messages for/ }).click();
-  await phone.getByRole("dialog").getByText("Postcard 1999 from the lake").click();
-  await messages(phone).filter({ hasText: "Postcard 1998 from the lake" }).waitFor();
-}, { nodes: 3 });
+    // The page is not reloaded.
+    for (const notice of ["This device is approved.", "Your earlier messages are here."]) {
+      await eventually(() => shown.evaluate((texts, wanted) => texts.some((text) => text.includes(wanted)), notice));
+    }
+    await messages(phone).filter({ hasText: "Before the approval" }).filter({ hasText: "👍" }).waitFor();
+    await messages(phone).filter({ hasText: "A second one" }).waitFor();
+    await phone.getByRole("button", { name: "Try again" }).click();
+    await messages(ann).filter({ hasText: "Too early" }).waitFor();
+    await say(ann, "After the approval");
+    await messages(phone).filter({ hasText: "After the approval" }).waitFor();
+    await phone.getByRole("searchbox", { name: "Search" }).fill("Postcard 1999");
+    await phone.getByRole("button", { name: /^Search messages for/ }).click();
+    await phone.getByRole("dialog").getByText("Postcard 1999 from the lake").click();
+    await messages(phone).filter({ hasText: "Postcard 1998 from the lake" }).waitFor();
+  },
+  { nodes: 3 },
+);
 
-browserTest("a message from a time without any device comes again, once the sender agrees with the new keys", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await encryptedTalk(ann, visit.user("bob"));
-  await say(ann, "Hello Bob");
-  await bob.getByRole("link", { name: /Ann.*Hello Bob/ }).waitFor();
-  await bob.getByRole("button", { name: "Settings" }).click();
-  await bob.getByRole("button", { name: "Log out", exact: true }).click();
-  await bob.getByRole("dialog", { name: "Log out?" }).getByRole("button", { name: "Log out" }).click();
-  await bob.getByLabel("User name").waitFor();
-  await say(ann, "While you were away");
+browserTest(
+  "a message from a time without any device comes again, once the sender agrees with the new keys",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    await encryptedTalk(ann, visit.user("bob"));
+    await say(ann, "Hello Bob");
+    await bob.getByRole("link", { name: /Ann.*Hello Bob/ }).waitFor();
+    await bob.getByRole("button", { name: "Settings" }).click();
+    await bob.getByRole("button", { name: "Log out", exact: true }).click();
+    await bob.getByRole("dialog", { name: "Log out?" }).getByRole("button", { name: "Log out" }).click();
+    await bob.getByLabel("User name").waitFor();
+    await say(ann, "While you were away");
 
-  const phone = await (await visit.profile()).newPage();
-  await phone.goto(visit.url);
-  await signIn(phone, visit.user("bob"));
-  await phone.getByRole("link", { name: /Ann/ }).click();
-  await messages(phone).filter({ hasText: "not readable on this device" }).waitFor();
-  await ann.getByRole("status").filter({ hasText: "Bob has new keys" }).getByRole("button", { name: "OK" }).click();
-  await ann.getByRole("dialog", { name: "Send your messages of the last 30 days again?" }).getByRole("button", { name: "Send again" }).click();
-  await messages(phone).filter({ hasText: "While you were away" }).waitFor();
-}, { nodes: 3 });
+    const phone = await (await visit.profile()).newPage();
+    await phone.goto(visit.url);
+    await signIn(phone, visit.user("bob"));
+    await phone.getByRole("link", { name: /Ann/ }).click();
+    await messages(phone).filter({ hasText: "not readable on this device" }).waitFor();
+    await ann.getByRole("status").filter({ hasText: "Bob has new keys" }).getByRole("button", { name: "OK" }).click();
+    await ann
+      .getByRole("dialog", { name: "Send your messages of the last 30 days again?" })
+      .getByRole("button", { name: "Send again" })
+      .click();
+    await messages(phone).filter({ hasText: "While you were away" }).waitFor();
+  },
+  { nodes: 3 },
+);
 
-browserTest("a user who has lost all devices begins anew, and contacts are told", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await encryptedTalk(ann, visit.user("bob"));
-  await say(ann, "Hello Bob");
-  await bob.getByRole("link", { name: /Ann.*Hello Bob/ }).waitFor();
-  await bob.context().close();
+browserTest(
+  "a user who has lost all devices begins anew, and contacts are told",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    await encryptedTalk(ann, visit.user("bob"));
+    await say(ann, "Hello Bob");
+    await bob.getByRole("link", { name: /Ann.*Hello Bob/ }).waitFor();
+    await bob.context().close();
 
-  const phone = await (await visit.profile()).newPage();
-  await phone.goto(visit.url);
-  await signIn(phone, visit.user("bob"));
-  await phone.getByRole("button", { name: "Show digits" }).click();
-  await phone.getByRole("button", { name: "I have no other device" }).click();
-  await phone.getByRole("dialog", { name: "Have you lost all other devices?" }).getByRole("button", { name: "Begin anew" }).click();
-  await phone.getByText("This device is approved.").waitFor();
-  await phone.getByRole("button", { name: "Back" }).click();
-  await phone.getByRole("button", { name: "Close" }).click();
-  await phone.getByRole("link", { name: /Ann/ }).click();
-  await say(phone, "I have a new phone");
-  await messages(ann).filter({ hasText: "I have a new phone" }).waitFor();
+    const phone = await (await visit.profile()).newPage();
+    await phone.goto(visit.url);
+    await signIn(phone, visit.user("bob"));
+    await phone.getByRole("button", { name: "Show digits" }).click();
+    await phone.getByRole("button", { name: "I have no other device" }).click();
+    await phone
+      .getByRole("dialog", { name: "Have you lost all other devices?" })
+      .getByRole("button", { name: "Begin anew" })
+      .click();
+    await phone.getByText("This device is approved.").waitFor();
+    await phone.getByRole("button", { name: "Back" }).click();
+    await phone.getByRole("button", { name: "Close" }).click();
+    await phone.getByRole("link", { name: /Ann/ }).click();
+    await say(phone, "I have a new phone");
+    await messages(ann).filter({ hasText: "I have a new phone" }).waitFor();
 
-  const notice = ann.getByRole("status").filter({ hasText: "Bob has new keys" });
-  await notice.getByRole("button", { name: "OK" }).click();
-  await ann.getByRole("button", { name: "Do not send" }).click();
-  await notice.waitFor({ state: "detached" });
-  await say(ann, "Congratulations");
-  await messages(phone).filter({ hasText: "Congratulations" }).waitFor();
-}, { nodes: 3 });
+    const notice = ann.getByRole("status").filter({ hasText: "Bob has new keys" });
+    await notice.getByRole("button", { name: "OK" }).click();
+    await ann.getByRole("button", { name: "Do not send" }).click();
+    await notice.waitFor({ state: "detached" });
+    await say(ann, "Congratulations");
+    await messages(phone).filter({ hasText: "Congratulations" }).waitFor();
+  },
+  { nodes: 3 },
+);
 
-browserTest("a conversation with a client without encryption says so, and has messages", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
-  await talkTo(ann, visit.user("bob"));
-  await say(ann, "Hello basilisk");
-  await until(bob.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "Hello basilisk");
-  // The test of an encrypted word would find an unencrypted one.
-  assert.notEqual(await filesWith("basilisk"), 0);
-  await ann.getByRole("button", { name: "Messages are not end-to-end encrypted" }).click();
-  await ann.getByText("cannot receive encrypted messages yet").waitFor();
-}, { nodes: 3 });
+browserTest(
+  "a conversation with a client without encryption says so, and has messages",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+    await talkTo(ann, visit.user("bob"));
+    await say(ann, "Hello basilisk");
+    await until(bob.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "Hello basilisk");
+    // The test of an encrypted word would find an unencrypted one.
+    assert.notEqual(await filesWith("basilisk"), 0);
+    await ann.getByRole("button", { name: "Messages are not end-to-end encrypted" }).click();
+    await ann.getByText("cannot receive encrypted messages yet").waitFor();
+  },
+  { nodes: 3 },
+);
 
-browserTest("a device whose connection breaks before it announces its keys does so at its next start", async (visit) => {
-  const page = await visit.join("Ann");
-  const isAnnounced = () => page.evaluate(() => "keys-announced" in localStorage);
-  await page.evaluate(() => localStorage.removeItem("keys-announced"));
-  await page.route("**/assets/announcement-*.js", (route) => route.abort("connectionreset"), { times: 1 });
-  await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().includes("/announcement-")), page.reload()]);
-  await eventually(async () => !await isAnnounced());
-  await page.reload();
-  await eventually(isAnnounced);
-}, { nodes: 3, allowed: /ERR_CONNECTION_RESET/ });
+browserTest(
+  "a device whose connection breaks before it announces its keys does so at its next start",
+  async (visit) => {
+    const page = await visit.join("Ann");
+    const isAnnounced = () => page.evaluate(() => "keys-announced" in localStorage);
+    await page.evaluate(() => localStorage.removeItem("keys-announced"));
+    await page.route("**/assets/announcement-*.js", (route) => route.abort("connectionreset"), { times: 1 });
+    await Promise.all([
+      page.waitForEvent("requestfailed", (request) => request.url().includes("/announcement-")),
+      page.reload(),
+    ]);
+    await eventually(async () => !(await isAnnounced()));
+    await page.reload();
+    await eventually(isAnnounced);
+  },
+  { nodes: 3, allowed: /ERR_CONNECTION_RESET/ },
+);

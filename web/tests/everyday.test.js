@@ -59,7 +59,10 @@ browserTest("the list names the author of a group's last message", async (visit)
   const bob = await (await visit.profile()).newPage();
   await bob.goto(visit.url);
   await signIn(bob, visit.user("bob"));
-  await bob.getByRole("link", { name: "Lake" }).filter({ hasText: /Ann: (Who comes|Not readable)/ }).waitFor();
+  await bob
+    .getByRole("link", { name: "Lake" })
+    .filter({ hasText: /Ann: (Who comes|Not readable)/ })
+    .waitFor();
 });
 
 browserTest("a message is forwarded to another conversation", async (visit) => {
@@ -70,7 +73,9 @@ browserTest("a message is forwarded to another conversation", async (visit) => {
   await messages(ann).filter({ hasText: "Good morning" }).click({ button: "right" });
   await ann.getByRole("menuitem", { name: "Forward" }).click();
   await ann.getByRole("list", { name: "Forward to" }).getByRole("button", { name: "Bob" }).click();
-  await messages(bob).filter({ hasText: /Forwarded.*Good morning/ }).waitFor();
+  await messages(bob)
+    .filter({ hasText: /Forwarded.*Good morning/ })
+    .waitFor();
 });
 
 browserTest("an archived conversation comes back with one click", async (visit) => {
@@ -95,7 +100,9 @@ browserTest("the user can go on when the browser does not open its storage", asy
   await say(page, "Buy milk");
   await messages(page).getByRole("img", { name: "Read" }).waitFor();
   // Damaged storage gives neither a result nor an error.
-  await page.addInitScript(() => { IDBFactory.prototype.open = () => /** @type {any} */ ({}); });
+  await page.addInitScript(() => {
+    IDBFactory.prototype.open = () => /** @type {any} */ ({});
+  });
   await page.goto(`${visit.url}/chat/`);
   await page.getByRole("alert").filter({ hasText: "does not open" }).waitFor();
   await signIn(page, visit.user("ann"));
@@ -117,7 +124,11 @@ browserTest("the last list is visible before any data is read, but not after log
   await page.route("**/assets/app-*.js", (route) => route.fulfill({ contentType: "text/javascript", body: "" }));
   await page.goto(`${visit.url}/chat/`);
   await row.waitFor();
-  assert.equal(await page.getByRole("heading", { name: "Chats" }).count(), 0, "a screen reader waits for the real list");
+  assert.equal(
+    await page.getByRole("heading", { name: "Chats" }).count(),
+    0,
+    "a screen reader waits for the real list",
+  );
   await page.unrouteAll();
   await page.reload();
   await page.getByRole("button", { name: "Settings" }).click();

@@ -18,9 +18,19 @@ const HIDDEN_FOR = GRACE + 25;
 
 /** Connects to the debugging port of a new browser. @param {string} profile */
 async function launch(profile) {
-  const child = spawn(program, [...QUIET, "--headless=new", "--remote-debugging-port=0", `--user-data-dir=${profile}`,
-    ...(process.getuid?.() === 0 ? ["--no-sandbox"] : []),
-    `--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/${GRACE}`, "about:blank"], { stdio: ["ignore", "ignore", "pipe"] });
+  const child = spawn(
+    program,
+    [
+      ...QUIET,
+      "--headless=new",
+      "--remote-debugging-port=0",
+      `--user-data-dir=${profile}`,
+      ...(process.getuid?.() === 0 ? ["--no-sandbox"] : []),
+      `--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/${GRACE}`,
+      "about:blank",
+    ],
+    { stdio: ["ignore", "ignore", "pipe"] },
+  );
   /** @type {string} */
   const address = await new Promise((resolve, reject) => {
     let text = "";
@@ -72,7 +82,8 @@ test("a hidden tab stays connected", { skip, timeout: 400_000 }, async () => {
   try {
     const [url] = cluster.urls;
     const evaluate = await browser.tab(`${url}/chat/`);
-    while (!await evaluate("location.pathname === '/chat/' && document.readyState === 'complete'").catch(() => false)) await pause(50);
+    while (!(await evaluate("location.pathname === '/chat/' && document.readyState === 'complete'").catch(() => false)))
+      await pause(50);
     // The library of the page, with a record of the states of its connection.
     await evaluate(`new Promise((resolve, reject) => {
       setTimeout(() => reject(new Error('not connected')), 60_000);

@@ -17,7 +17,10 @@ async function register(visit, user) {
   const { token } = await nodes.call("POST /v1/register", { user, password: "correct horse" });
   const { chain, devices } = await enrol(user, DEVICES);
   for (const entry of chain) await nodes.call("POST /v1/devices", { entry }, token);
-  for (const { device, packages: [single, last] } of devices) {
+  for (const {
+    device,
+    packages: [single, last],
+  } of devices) {
     await nodes.call("PUT /v1/devices/{device}/keys", { device, single: [single], last }, token);
   }
   /** @type {import("../client/rookery.js").Chat["call"]} */
@@ -28,7 +31,11 @@ browserTest("a group with more than 64 devices is encrypted, and its invitation 
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   const members = Array.from({ length: MEMBERS }, (_, i) => visit.user(`member${i}`));
   const [call] = await Promise.all(members.map((user) => register(visit, user)));
-  const { group } = await call("POST /v1/groups", { title: "Choir", members: [visit.user("ann"), visit.user("bob"), ...members.slice(1)], cid: "choir" });
+  const { group } = await call("POST /v1/groups", {
+    title: "Choir",
+    members: [visit.user("ann"), visit.user("bob"), ...members.slice(1)],
+    cid: "choir",
+  });
   await ann.getByRole("link", { name: /Choir/ }).click();
   await ann.getByRole("button", { name: "Messages are end-to-end encrypted" }).waitFor();
   await say(ann, "We sing on Friday");
@@ -36,6 +43,9 @@ browserTest("a group with more than 64 devices is encrypted, and its invitation 
   await say(bob, "I have a cold");
   await messages(ann).filter({ hasText: "I have a cold" }).waitFor();
   const { messages: stored } = await call("GET /v1/groups/{group}/messages", { group });
-  assert.deepEqual(stored.map(({ kind }) => kind).filter((kind) => kind?.endsWith("mls")), [".mls", "mls", "mls"]);
+  assert.deepEqual(
+    stored.map(({ kind }) => kind).filter((kind) => kind?.endsWith("mls")),
+    [".mls", "mls", "mls"],
+  );
   assert.match(stored.find(({ kind }) => kind === ".mls")?.body?.slice(0, 50) ?? "", /^file:\w+ /);
 });

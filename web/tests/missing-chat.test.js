@@ -16,7 +16,12 @@ const MISSING = /web chat is missing[^]*npm run bundle/;
 test("dev, check, the log and the first page say that the web chat is missing", { skip }, async (t) => {
   const empty = await mkdtemp(join(tmpdir(), "rookery-no-chat-"));
   t.after(() => rm(empty, { recursive: true }));
-  const { urls: [url = ""], data, output, stop } = await start(1, "", { pages: empty });
+  const {
+    urls: [url = ""],
+    data,
+    output,
+    stop,
+  } = await start(1, "", { pages: empty });
   const chat = open(url, "ann");
   try {
     await isLive(chat);

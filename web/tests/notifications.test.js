@@ -11,13 +11,23 @@ import { eventually } from "./support/eventually.js";
  *
  * @param {Page} page @param {string} conv @param {string} method @param {...unknown} given @returns {Promise<{ mid?: string }>}
  */
-const act = (page, conv, method, ...given) => page.evaluate(async ([name, action, values]) =>
-  ({ mid: (await /** @type {any} */ (document.querySelector("talk-list")).chat.talk(name)[action](...values))?.mid }),
-/** @type {const} */ ([conv, method, given]));
+const act = (page, conv, method, ...given) =>
+  page.evaluate(
+    async ([name, action, values]) => ({
+      mid: (await /** @type {any} */ (document.querySelector("talk-list")).chat.talk(name)[action](...values))?.mid,
+    }),
+    /** @type {const} */ ([conv, method, given]),
+  );
 
 /** Returns the visible notification of a conversation. @param {Page} page @param {string} conv */
-const shown = (page, conv) => page.evaluate(async (tag) => (await (await navigator.serviceWorker.ready).getNotifications({ tag }))
-  .map((/** @type {any} */ { title, body }) => ({ text: `${title} | ${body}` }))[0], conv);
+const shown = (page, conv) =>
+  page.evaluate(
+    async (tag) =>
+      (await (await navigator.serviceWorker.ready).getNotifications({ tag })).map(
+        (/** @type {any} */ { title, body }) => ({ text: `${title} | ${body}` }),
+      )[0],
+    conv,
+  );
 
 /**
  * Returns a function that runs an action, and waits until it has shown a notification. Tests must not poll `shown` for this:
@@ -39,7 +49,7 @@ async function notifiedBy(scope) {
   return async (/** @type {() => Promise<unknown>} */ action) => {
     const before = await count();
     await action();
-    await eventually(async () => await count() > before);
+    await eventually(async () => (await count()) > before);
   };
 }
 
@@ -47,62 +57,79 @@ async function notifiedBy(scope) {
 async function pushesTo(page, user) {
   const session = await page.context().newCDPSession(page);
   let registrationId = "";
-  session.on("ServiceWorker.workerRegistrationUpdated", ({ registrations }) => { registrationId ||= registrations[0]?.registrationId ?? ""; });
+  session.on("ServiceWorker.workerRegistrationUpdated", ({ registrations }) => {
+    registrationId ||= registrations[0]?.registrationId ?? "";
+  });
   await session.send("ServiceWorker.enable");
   await eventually(() => registrationId);
   const notified = await notifiedBy(await eventually(() => page.context().serviceWorkers().at(-1)));
   return async (/** @type {string} */ conv, unread = 1) => {
     const data = JSON.stringify({ user, conv, kind: "message", unread });
-    await notified(() => session.send("ServiceWorker.deliverPushMessage", { origin: new URL(page.url()).origin, registrationId, data }));
+    await notified(() =>
+      session.send("ServiceWorker.deliverPushMessage", { origin: new URL(page.url()).origin, registrationId, data }),
+    );
     return (await eventually(() => shown(page, conv))).text;
   };
 }
 
-browserTest("notifications show the text of encrypted messages without a tab, unless the user hides it", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob", { options: { permissions: ["notifications"] } })]);
-  const [toBob, toAnn] = [`u:${visit.user("bob")}`, `u:${visit.user("ann")}`];
-  const group = await ann.evaluate(async (member) =>
-    (await /** @type {any} */ (document.querySelector("talk-list")).chat.createGroup("Lake", [member])).conv, visit.user("bob"));
-  await act(ann, group, "send", "Welcome");
-  await bob.getByRole("link", { name: /Lake.*Ann: Welcome/ }).waitFor();
-  await installed(bob);
-  await bob.goto(`${visit.url}/chat/icon.svg`);
-  const push = await pushesTo(bob, visit.user("bob"));
+browserTest(
+  "notifications show the text of encrypted messages without a tab, unless the user hides it",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([
+      visit.join("Ann"),
+      visit.join("Bob", { options: { permissions: ["notifications"] } }),
+    ]);
+    const [toBob, toAnn] = [`u:${visit.user("bob")}`, `u:${visit.user("ann")}`];
+    const group = await ann.evaluate(
+      async (member) =>
+        (await /** @type {any} */ (document.querySelector("talk-list")).chat.createGroup("Lake", [member])).conv,
+      visit.user("bob"),
+    );
+    await act(ann, group, "send", "Welcome");
+    await bob.getByRole("link", { name: /Lake.*Ann: Welcome/ }).waitFor();
+    await installed(bob);
+    await bob.goto(`${visit.url}/chat/icon.svg`);
+    const push = await pushesTo(bob, visit.user("bob"));
 
-  await act(ann, toBob, "send", "The first one");
-  assert.equal(await push(toAnn), "Ann | The first one");
-  // The invitation is then on an older page.
-  await Promise.all(Array.from({ length: 20 }, (_, index) => act(ann, toBob, "send", `Number ${index}`)));
-  await act(ann, toBob, "edit", await act(ann, toBob, "send", "At six"), "At seven");
-  await act(ann, toBob, "erase", await act(ann, toBob, "send", "A mistake"));
-  assert.equal(await push(toAnn), "Ann | At seven");
-  await act(ann, toBob, "send", { body: "For an hour", ttl: 3_600 });
-  assert.equal(await push(toAnn), "Ann | Disappearing message");
-  const swimming = await act(ann, group, "send", "Swimming?");
-  assert.equal(await push(group), "Lake | Ann: Swimming?");
+    await act(ann, toBob, "send", "The first one");
+    assert.equal(await push(toAnn), "Ann | The first one");
+    // The invitation is then on an older page.
+    await Promise.all(Array.from({ length: 20 }, (_, index) => act(ann, toBob, "send", `Number ${index}`)));
+    await act(ann, toBob, "edit", await act(ann, toBob, "send", "At six"), "At seven");
+    await act(ann, toBob, "erase", await act(ann, toBob, "send", "A mistake"));
+    assert.equal(await push(toAnn), "Ann | At seven");
+    await act(ann, toBob, "send", { body: "For an hour", ttl: 3_600 });
+    assert.equal(await push(toAnn), "Ann | Disappearing message");
+    const swimming = await act(ann, group, "send", "Swimming?");
+    assert.equal(await push(group), "Lake | Ann: Swimming?");
 
-  // A tab starts while the worker decrypts, and reads all messages with keys that the worker has used before. Ann is offline, so
-  // that she sends no message again.
-  await ann.context().setOffline(true);
-  const tab = await bob.context().newPage();
-  const [racing] = await Promise.all([push(group), tab.goto(visit.url)]);
-  assert.equal(racing, "Lake | Ann: Swimming?");
-  await ready(tab);
-  await talkTo(tab, visit.user("ann"));
-  for (const text of ["For an hour", "At seven", "Number 19"]) await messages(tab).filter({ hasText: text }).waitFor();
-  await tab.getByRole("link", { name: /Lake.*Swimming/ }).waitFor();
-  assert.equal(await push(group), "Lake | Ann: Swimming?");
-  await ann.context().setOffline(false);
-  await act(ann, group, "erase", swimming);
-  await eventually(async () => !await shown(bob, group));
+    // A tab starts while the worker decrypts, and reads all messages with keys that the worker has used before. Ann is offline, so
+    // that she sends no message again.
+    await ann.context().setOffline(true);
+    const tab = await bob.context().newPage();
+    const [racing] = await Promise.all([push(group), tab.goto(visit.url)]);
+    assert.equal(racing, "Lake | Ann: Swimming?");
+    await ready(tab);
+    await talkTo(tab, visit.user("ann"));
+    for (const text of ["For an hour", "At seven", "Number 19"])
+      await messages(tab).filter({ hasText: text }).waitFor();
+    await tab.getByRole("link", { name: /Lake.*Swimming/ }).waitFor();
+    assert.equal(await push(group), "Lake | Ann: Swimming?");
+    await ann.context().setOffline(false);
+    await act(ann, group, "erase", swimming);
+    await eventually(async () => !(await shown(bob, group)));
 
-  await tab.getByRole("button", { name: "Settings" }).click();
-  await tab.getByRole("button", { name: /^Notifications/ }).click();
-  await tab.getByRole("checkbox", { name: /^Show message text/ }).uncheck();
-  await tab.evaluate(() => { document.hasFocus = () => false; });
-  const notified = await notifiedBy(tab);
-  await notified(() => act(ann, group, "send", "Not for the screen"));
-  assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
-  await tab.close();
-  assert.equal(await push(group, 7), "Lake | 7 new messages");
-}, { allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/, hasServiceWorker: true });
+    await tab.getByRole("button", { name: "Settings" }).click();
+    await tab.getByRole("button", { name: /^Notifications/ }).click();
+    await tab.getByRole("checkbox", { name: /^Show message text/ }).uncheck();
+    await tab.evaluate(() => {
+      document.hasFocus = () => false;
+    });
+    const notified = await notifiedBy(tab);
+    await notified(() => act(ann, group, "send", "Not for the screen"));
+    assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
+    await tab.close();
+    assert.equal(await push(group, 7), "Lake | 7 new messages");
+  },
+  { allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/, hasServiceWorker: true },
+);

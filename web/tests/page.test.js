@@ -33,30 +33,39 @@ browserTest("the page of the README works as it is printed", async (visit) => {
   await rm(folder, { recursive: true });
 });
 
-browserTest("the first visit needs at most 12 requests until the sign-in form", async (visit) => {
-  const context = await visit.profile();
-  const page = await context.newPage();
-  // Modules that load after the form wait for a timer.
-  await page.clock.install({ time: 0 });
-  await page.clock.pauseAt(60_000);
-  /** @type {string[]} */
-  const paths = [];
-  context.on("request", (request) => paths.push(new URL(request.url()).pathname));
-  await page.goto(visit.url);
-  await page.getByLabel("User name").waitFor();
-  // The browser asks for these two at a time of its choice.
-  const all = [...paths, ...["/chat/manifest.webmanifest", "/chat/icon.svg"].filter((path) => !paths.includes(path))];
-  assert.ok(all.length <= 12, all.join(" "));
-  // The page names all its scripts, so that the browser asks for them at once.
-  const html = await (await fetch(`${visit.url}/chat/`)).text();
-  assert.deepEqual(paths.filter((path) => path.endsWith(".js") && !html.includes(path.slice("/chat/".length))), []);
-}, { hasServiceWorker: true });
+browserTest(
+  "the first visit needs at most 12 requests until the sign-in form",
+  async (visit) => {
+    const context = await visit.profile();
+    const page = await context.newPage();
+    // Modules that load after the form wait for a timer.
+    await page.clock.install({ time: 0 });
+    await page.clock.pauseAt(60_000);
+    /** @type {string[]} */
+    const paths = [];
+    context.on("request", (request) => paths.push(new URL(request.url()).pathname));
+    await page.goto(visit.url);
+    await page.getByLabel("User name").waitFor();
+    // The browser asks for these two at a time of its choice.
+    const all = [...paths, ...["/chat/manifest.webmanifest", "/chat/icon.svg"].filter((path) => !paths.includes(path))];
+    assert.ok(all.length <= 12, all.join(" "));
+    // The page names all its scripts, so that the browser asks for them at once.
+    const html = await (await fetch(`${visit.url}/chat/`)).text();
+    assert.deepEqual(
+      paths.filter((path) => path.endsWith(".js") && !html.includes(path.slice("/chat/".length))),
+      [],
+    );
+  },
+  { hasServiceWorker: true },
+);
 
 /** Delays some requests of a page. Returns the function that lets them pass. @param {import("playwright-core").Page} page @param {string} pattern */
 async function hold(page, pattern) {
   let release = () => {};
   /** @type {Promise<void>} */
-  const released = new Promise((resolve) => { release = resolve; });
+  const released = new Promise((resolve) => {
+    release = resolve;
+  });
   await page.route(pattern, (route) => released.then(() => route.continue()));
   return release;
 }
@@ -92,23 +101,32 @@ browserTest("a page whose files arrive late shows each step, sends no clear text
   releaseEncryption();
   await bob.getByRole("link", { name: /An early wolpertinger/ }).waitFor();
   assert.ok(frames.some((frame) => frame.includes("mls")));
-  assert.deepEqual(frames.filter((frame) => frame.includes("wolpertinger")), []);
+  assert.deepEqual(
+    frames.filter((frame) => frame.includes("wolpertinger")),
+    [],
+  );
   assert.equal(await isReady(), false);
 
   releaseAnnouncement();
   await ready(page);
-  const profile = await page.locator("talk-list").evaluate((list) => /** @type {any} */ (list).chat.call("GET /v1/profile", {}));
+  const profile = await page
+    .locator("talk-list")
+    .evaluate((list) => /** @type {any} */ (list).chat.call("GET /v1/profile", {}));
   assert.equal(profile.name, "Ann");
   await page.locator("talk-list").evaluate((list) => /** @type {any} */ (list).chat.signOut());
   await page.getByLabel("User name").waitFor();
   assert.equal(await isReady(), false);
 });
 
-browserTest("a tab offers to reload when the nodes no longer have one of its files", async (visit) => {
-  const page = await visit.join("Ann");
-  await page.route("**/assets/settings-sheet-*.js", (route) => route.fulfill({ status: 404 }), { times: 1 });
-  await page.getByRole("button", { name: "Settings" }).click();
-  await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Reload" }).click()]);
-  await page.getByRole("button", { name: "Settings" }).click();
-  await page.getByRole("button", { name: "Log out", exact: true }).waitFor();
-}, { allowed: /status of 404 .*settings-sheet/ });
+browserTest(
+  "a tab offers to reload when the nodes no longer have one of its files",
+  async (visit) => {
+    const page = await visit.join("Ann");
+    await page.route("**/assets/settings-sheet-*.js", (route) => route.fulfill({ status: 404 }), { times: 1 });
+    await page.getByRole("button", { name: "Settings" }).click();
+    await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Reload" }).click()]);
+    await page.getByRole("button", { name: "Settings" }).click();
+    await page.getByRole("button", { name: "Log out", exact: true }).waitFor();
+  },
+  { allowed: /status of 404 .*settings-sheet/ },
+);

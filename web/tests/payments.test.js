@@ -39,13 +39,20 @@ browserTest("a payment request shows its amount and its way, and a damaged one i
   const link = messages(bob).last().getByRole("link", { name: "Open payment page" });
   await link.waitFor();
   await messages(bob).last().getByText("pay.example.org", { exact: true }).waitFor();
-  assert.deepEqual(await link.evaluate((/** @type {HTMLAnchorElement} */ { href, rel, target }) => ({ href, rel, target })),
-    { href: "https://pay.example.org/ann", rel: "noopener noreferrer", target: "_blank" });
+  assert.deepEqual(
+    await link.evaluate((/** @type {HTMLAnchorElement} */ { href, rel, target }) => ({ href, rel, target })),
+    { href: "https://pay.example.org/ann", rel: "noopener noreferrer", target: "_blank" },
+  );
 
   // Another program sends a link that is no web page.
   await ann.evaluate(async (to) => {
     const { openChat } = await import(/** @type {string} */ ("/client/rookery.js"));
-    const body = JSON.stringify({ amount: "5", currency: "EUR", link: "javascript:alert(1)", note: "<img src=x onerror=alert(1)>" });
+    const body = JSON.stringify({
+      amount: "5",
+      currency: "EUR",
+      link: "javascript:alert(1)",
+      note: "<img src=x onerror=alert(1)>",
+    });
     await openChat({ url: location.origin }).talk(`u:${to}`).send({ kind: "payment-request", body });
   }, visit.user("bob"));
   await messages(bob).last().getByText("javascript:alert(1)").waitFor();

@@ -2,7 +2,17 @@
 // must have been built with the encryption.
 
 import assert from "node:assert/strict";
-import { browserTest, enterPassword, installed, keeps, messages, ready, say, talkTo, UNREACHABLE } from "./support/browser.js";
+import {
+  browserTest,
+  enterPassword,
+  installed,
+  keeps,
+  messages,
+  ready,
+  say,
+  talkTo,
+  UNREACHABLE,
+} from "./support/browser.js";
 import { filesWith } from "./support/disks.js";
 import { eventually } from "./support/eventually.js";
 
@@ -18,10 +28,12 @@ async function joinPrevious(visit, name) {
   await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
   await page.getByLabel("Your name").fill(name);
   await enterPassword(page, visit.user(name.toLowerCase()));
-  await eventually(() => page.evaluate(async () => {
-    const { chat } = /** @type {any} */ (document.querySelector("talk-list") ?? {});
-    return "keys-announced" in localStorage && (await chat.call("GET /v1/profile", {})).name;
-  }));
+  await eventually(() =>
+    page.evaluate(async () => {
+      const { chat } = /** @type {any} */ (document.querySelector("talk-list") ?? {});
+      return "keys-announced" in localStorage && (await chat.call("GET /v1/profile", {})).name;
+    }),
+  );
   await installed(page);
   return page;
 }
@@ -35,10 +47,11 @@ async function changeVersion(page, url) {
 }
 
 /** Returns the token of a connected page. Ends the pause of another one. @param {Page} page @returns {Promise<string | undefined>} */
-const liveToken = (page) => page.evaluate(() => {
-  const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
-  return chat.link.value.state === "live" ? chat.session.token : chat.reconnect();
-});
+const liveToken = (page) =>
+  page.evaluate(() => {
+    const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
+    return chat.link.value.state === "live" ? chat.session.token : chat.reconnect();
+  });
 
 /** Returns the safety number of the open conversation. @param {Page} page */
 async function safetyNumber(page) {
@@ -52,55 +65,70 @@ async function safetyNumber(page) {
 /** Returns the content of a received file. @param {Page} page @param {string} name */
 async function download(page, name) {
   const [saved] = await Promise.all([
-    page.waitForEvent("download"), messages(page).filter({ hasText: name }).getByRole("button", { name: "Save" }).click(),
+    page.waitForEvent("download"),
+    messages(page).filter({ hasText: name }).getByRole("button", { name: "Save" }).click(),
   ]);
   return Buffer.concat(await (await saved.createReadStream()).toArray()).toString();
 }
 
-browserTest("profiles of the previous release keep their keys, history and files, and write with new accounts", async (visit) => {
-  const [ann, bob] = await Promise.all([joinPrevious(visit, "Ann"), joinPrevious(visit, "Bob")]);
-  await talkTo(ann, visit.user("bob"));
-  await say(ann, "An old wolpertinger");
-  await ann.evaluate(async (conv) => {
-    const file = new File(["The plan of the wolpertinger"], "plan.txt", { type: "text/plain" });
-    await /** @type {any} */ (document.querySelector("talk-list")).chat.talk(conv).sendFile(file);
-  }, `u:${visit.user("bob")}`);
-  await bob.getByRole("link", { name: /Ann.*plan\.txt/ }).click();
-  await messages(bob).filter({ hasText: "An old wolpertinger" }).waitFor();
-  const number = await safetyNumber(bob);
-  const [ofAnn, ofBob] = [ann.url(), bob.url()];
-  await bob.goto("about:blank");
-  await say(ann, "A waiting wolpertinger");
-  await messages(ann).filter({ hasText: "A waiting" }).waitFor();
-  await keeps(ann, "outbox", 0);
+browserTest(
+  "profiles of the previous release keep their keys, history and files, and write with new accounts",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([joinPrevious(visit, "Ann"), joinPrevious(visit, "Bob")]);
+    await talkTo(ann, visit.user("bob"));
+    await say(ann, "An old wolpertinger");
+    await ann.evaluate(
+      async (conv) => {
+        const file = new File(["The plan of the wolpertinger"], "plan.txt", { type: "text/plain" });
+        await /** @type {any} */ (document.querySelector("talk-list")).chat.talk(conv).sendFile(file);
+      },
+      `u:${visit.user("bob")}`,
+    );
+    await bob.getByRole("link", { name: /Ann.*plan\.txt/ }).click();
+    await messages(bob).filter({ hasText: "An old wolpertinger" }).waitFor();
+    const number = await safetyNumber(bob);
+    const [ofAnn, ofBob] = [ann.url(), bob.url()];
+    await bob.goto("about:blank");
+    await say(ann, "A waiting wolpertinger");
+    await messages(ann).filter({ hasText: "A waiting" }).waitFor();
+    await keeps(ann, "outbox", 0);
 
-  await visit.cluster.upgrade();
-  // The open tab of the previous release goes on, also after its token is revoked. It still has its password.
-  const token = await eventually(() => liveToken(ann));
-  await visit.cluster.command("user", "logout", visit.user("ann"));
-  await eventually(async () => (await liveToken(ann) ?? token) !== token);
-  await say(ann, "A wolpertinger of the old tab");
-  await changeVersion(bob, ofBob);
-  for (const text of ["An old", "A waiting", "of the old tab"]) await messages(bob).filter({ hasText: text }).waitFor();
-  assert.equal(await download(bob, "plan.txt"), "The plan of the wolpertinger");
-  assert.equal(await safetyNumber(bob), number);
-  assert.equal(await bob.evaluate(async () => (await caches.keys()).length), 1);
+    await visit.cluster.upgrade();
+    // The open tab of the previous release goes on, also after its token is revoked. It still has its password.
+    const token = await eventually(() => liveToken(ann));
+    await visit.cluster.command("user", "logout", visit.user("ann"));
+    await eventually(async () => ((await liveToken(ann)) ?? token) !== token);
+    await say(ann, "A wolpertinger of the old tab");
+    await changeVersion(bob, ofBob);
+    for (const text of ["An old", "A waiting", "of the old tab"])
+      await messages(bob).filter({ hasText: text }).waitFor();
+    assert.equal(await download(bob, "plan.txt"), "The plan of the wolpertinger");
+    assert.equal(await safetyNumber(bob), number);
+    assert.equal(await bob.evaluate(async () => (await caches.keys()).length), 1);
 
-  // No service worker serves the tab of a first visit, and the nodes no longer have its modules.
-  await ann.getByRole("button", { name: "Settings" }).click();
-  await ann.getByText("Rookery was updated.").waitFor();
-  await ann.goto("about:blank");
-  await changeVersion(ann, ofAnn);
-  await say(bob, "A new wolpertinger");
-  for (const text of ["An old", "plan.txt", "A new"]) await messages(ann).filter({ hasText: text }).waitFor();
-  for (const page of [ann, bob]) assert.equal(await page.getByRole("img", { name: "Not encrypted" }).count(), 0);
+    // No service worker serves the tab of a first visit, and the nodes no longer have its modules.
+    await ann.getByRole("button", { name: "Settings" }).click();
+    await ann.getByText("Rookery was updated.").waitFor();
+    await ann.goto("about:blank");
+    await changeVersion(ann, ofAnn);
+    await say(bob, "A new wolpertinger");
+    for (const text of ["An old", "plan.txt", "A new"]) await messages(ann).filter({ hasText: text }).waitFor();
+    for (const page of [ann, bob]) assert.equal(await page.getByRole("img", { name: "Not encrypted" }).count(), 0);
 
-  const cleo = await visit.join("Cleo");
-  await talkTo(cleo, visit.user("ann"));
-  await say(cleo, "Is that a wolpertinger?");
-  await ann.getByRole("link", { name: /Cleo.*Is that/ }).click();
-  await say(ann, "Yes, a wolpertinger");
-  await messages(cleo).filter({ hasText: "Yes, a" }).waitFor();
-  assert.notEqual(await filesWith(visit.cluster.data, visit.user("cleo")), 0);
-  assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
-}, { isDefault: true, previous, allowed: UNREACHABLE, skip: !previous && "no previous release: set ROOKERY_PREVIOUS to the path of its program", hasServiceWorker: true });
+    const cleo = await visit.join("Cleo");
+    await talkTo(cleo, visit.user("ann"));
+    await say(cleo, "Is that a wolpertinger?");
+    await ann.getByRole("link", { name: /Cleo.*Is that/ }).click();
+    await say(ann, "Yes, a wolpertinger");
+    await messages(cleo).filter({ hasText: "Yes, a" }).waitFor();
+    assert.notEqual(await filesWith(visit.cluster.data, visit.user("cleo")), 0);
+    assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
+  },
+  {
+    isDefault: true,
+    previous,
+    allowed: UNREACHABLE,
+    skip: !previous && "no previous release: set ROOKERY_PREVIOUS to the path of its program",
+    hasServiceWorker: true,
+  },
+);

@@ -1,7 +1,17 @@
 // Tests of what a browser keeps: with a full storage, after an eviction, and when the page is updated.
 
 import assert from "node:assert/strict";
-import { browserTest, enterPassword, installed, isStored, messages, ready, say, talkTo, TICK } from "./support/browser.js";
+import {
+  browserTest,
+  enterPassword,
+  installed,
+  isStored,
+  messages,
+  ready,
+  say,
+  talkTo,
+  TICK,
+} from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -48,10 +58,13 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   await row(ann, "Received while full").waitFor();
   await row(bob, "Written while full").waitFor();
   await full.waitFor({ state: "detached" });
-  for (const text of ["Received while full", "Written while full"]) await eventually(() => isStored(ann, text, "messages"));
+  for (const text of ["Received while full", "Written while full"])
+    await eventually(() => isStored(ann, text, "messages"));
   await eventually(() => ann.evaluate(() => !JSON.stringify(localStorage).includes("side row")));
 
-  await (await context.newCDPSession(ann)).send("Storage.clearDataForOrigin", { origin: visit.url, storageTypes: "indexeddb" });
+  await (
+    await context.newCDPSession(ann)
+  ).send("Storage.clearDataForOrigin", { origin: visit.url, storageTypes: "indexeddb" });
   const evicted = ann.getByRole("alert").filter({ hasText: "This browser has deleted the messages and keys" });
   await evicted.waitFor();
   await ann.reload();
@@ -64,46 +77,60 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   await row(bob, "With new keys").waitFor();
 });
 
-browserTest("an update waits for a recording and its upload in another tab, and keeps unsent texts", async (visit) => {
-  // The policy of the page allows only one address for the worker. Another address plays the next version.
-  const ann = await visit.join("Ann", { options: { bypassCSP: true } });
-  await installed(ann);
-  await ann.goto("about:blank");
-  await ann.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
-  await ready(ann);
-  await ann.getByRole("button", { name: "Record a voice message" }).click();
-  await ann.getByRole("group", { name: "Voice message" }).getByText(/0:0[1-9]/).waitFor();
-  await ann.evaluate(() => {
-    // The upload waits until the test lets it go on.
-    const { send } = XMLHttpRequest.prototype, { fetch } = window;
-    const allowed = new Promise((allow) => Object.assign(window, { allow }));
-    XMLHttpRequest.prototype.send = function (body) { void allowed.then(() => send.call(this, body)); };
-    window.fetch = async (...given) => {
-      if (String(given[0]).includes("/v1/uploads")) await allowed;
-      return fetch(...given);
-    };
-    return navigator.serviceWorker.register("sw.js?next").then(() => {});
-  });
-  await eventually(() => ann.evaluate(async () => !!(await navigator.serviceWorker.getRegistration())?.waiting));
-
-  const second = await ann.context().newPage();
-  await second.goto(ann.url());
-  await ready(second);
-  const askForUpdate = async () => {
-    await eventually(async () => {
-      await second.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
-      return second.getByRole("button", { name: "Reload" }).isVisible();
+browserTest(
+  "an update waits for a recording and its upload in another tab, and keeps unsent texts",
+  async (visit) => {
+    // The policy of the page allows only one address for the worker. Another address plays the next version.
+    const ann = await visit.join("Ann", { options: { bypassCSP: true } });
+    await installed(ann);
+    await ann.goto("about:blank");
+    await ann.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
+    await ready(ann);
+    await ann.getByRole("button", { name: "Record a voice message" }).click();
+    await ann
+      .getByRole("group", { name: "Voice message" })
+      .getByText(/0:0[1-9]/)
+      .waitFor();
+    await ann.evaluate(() => {
+      // The upload waits until the test lets it go on.
+      const { send } = XMLHttpRequest.prototype,
+        { fetch } = window;
+      const allowed = new Promise((allow) => Object.assign(window, { allow }));
+      XMLHttpRequest.prototype.send = function (body) {
+        void allowed.then(() => send.call(this, body));
+      };
+      window.fetch = async (...given) => {
+        if (String(given[0]).includes("/v1/uploads")) await allowed;
+        return fetch(...given);
+      };
+      return navigator.serviceWorker.register("sw.js?next").then(() => {});
     });
-    await second.getByRole("button", { name: "Reload" }).dispatchEvent("click");
-    await second.getByText("Rookery reloads when your call, recording or upload is over.").waitFor({ state: "attached" });
-  };
-  await askForUpdate();
-  await ann.getByRole("button", { name: "Send", exact: true }).click();
-  await messages(second).first().waitFor();
-  await askForUpdate();
+    await eventually(() => ann.evaluate(async () => !!(await navigator.serviceWorker.getRegistration())?.waiting));
 
-  await ann.getByRole("textbox", { name: "Message" }).fill("Half a sentence");
-  await Promise.all([ann.waitForEvent("load"), ann.evaluate(() => /** @type {any} */ (window).allow())]);
-  await messages(ann).getByRole("img", { name: TICK }).waitFor();
-  await eventually(async () => await ann.getByRole("textbox", { name: "Message" }).inputValue() === "Half a sentence");
-}, { hasServiceWorker: true });
+    const second = await ann.context().newPage();
+    await second.goto(ann.url());
+    await ready(second);
+    const askForUpdate = async () => {
+      await eventually(async () => {
+        await second.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+        return second.getByRole("button", { name: "Reload" }).isVisible();
+      });
+      await second.getByRole("button", { name: "Reload" }).dispatchEvent("click");
+      await second
+        .getByText("Rookery reloads when your call, recording or upload is over.")
+        .waitFor({ state: "attached" });
+    };
+    await askForUpdate();
+    await ann.getByRole("button", { name: "Send", exact: true }).click();
+    await messages(second).first().waitFor();
+    await askForUpdate();
+
+    await ann.getByRole("textbox", { name: "Message" }).fill("Half a sentence");
+    await Promise.all([ann.waitForEvent("load"), ann.evaluate(() => /** @type {any} */ (window).allow())]);
+    await messages(ann).getByRole("img", { name: TICK }).waitFor();
+    await eventually(
+      async () => (await ann.getByRole("textbox", { name: "Message" }).inputValue()) === "Half a sentence",
+    );
+  },
+  { hasServiceWorker: true },
+);

@@ -29,7 +29,10 @@ const storyOf = (page, name) => page.getByRole("list", { name: "Stories" }).getB
 /** Three people of whom Ann has written to both others. @param {import("./support/browser.js").Visit} visit */
 async function friends(visit) {
   const [ann, bob, cem] = await Promise.all([visit.join("Ann"), visit.join("Bob"), visit.join("Cem")]);
-  for (const [name, page] of /** @type {const} */ ([["bob", bob], ["cem", cem]])) {
+  for (const [name, page] of /** @type {const} */ ([
+    ["bob", bob],
+    ["cem", cem],
+  ])) {
     await talkTo(ann, visit.user(name));
     await say(ann, "Hello");
     await page.getByRole("link", { name: /Ann/ }).waitFor();
@@ -49,7 +52,10 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
   await storyOf(bob, "Ann, seen story").waitFor();
 
   await ann.getByRole("link", { name: /Is it warm/ }).click();
-  await messages(ann).filter({ hasText: "Is it warm?" }).getByRole("button", { name: /Your story.*At the lake/ }).waitFor();
+  await messages(ann)
+    .filter({ hasText: "Is it warm?" })
+    .getByRole("button", { name: /Your story.*At the lake/ })
+    .waitFor();
   await storyOf(ann, "Your story").click();
   const own = ann.getByRole("dialog", { name: /^Your story/ });
   await own.getByRole("button", { name: "Seen by 1 of 1" }).click();
@@ -69,62 +75,69 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
   await ann.getByRole("dialog", { name: "Delete this story?" }).getByRole("button", { name: "Delete" }).click();
   await storyOf(bob, /Ann/).waitFor({ state: "detached" });
   await storyOf(ann, "Your story").waitFor({ state: "detached" });
-  await eventually(async () => !await isStored(bob, "At the lake"));
+  await eventually(async () => !(await isStored(bob, "At the lake")));
   // A story leaves no trace in the conversation.
   await bob.getByRole("link", { name: /Ann/ }).click();
-  await messages(bob).filter({ hasText: "Is it warm?" }).getByRole("button", { name: /Story.*Not available/ }).waitFor();
+  await messages(bob)
+    .filter({ hasText: "Is it warm?" })
+    .getByRole("button", { name: /Story.*Not available/ })
+    .waitFor();
   assert.equal(await messages(bob).count(), 2);
 });
 
-browserTest("a photo in a story can be seen for a day, and then leaves the device", async (visit) => {
-  const { ann, bob } = await friends(visit);
-  // From here on, the test moves the clock of this page. It is two days ahead of the cluster's.
-  await bob.clock.install({ time: Date.now() + 48 * 3_600_000 });
-  await bob.reload();
-  await bob.getByRole("heading", { name: "Chats" }).waitFor();
-  // From the second visit on, the page needs no connection.
-  await installed(ann);
-  await ann.reload();
-  await ann.getByRole("button", { name: "New conversation" }).click();
-  await ann.getByRole("button", { name: "New story" }).click();
-  const editor = ann.getByRole("dialog", { name: "New story" });
-  const chooser = ann.waitForEvent("filechooser");
-  await editor.getByRole("button", { name: "Photo or video" }).click();
-  const png = await ann.evaluate(() => {
-    const canvas = document.createElement("canvas");
-    [canvas.width, canvas.height] = [600, 900];
-    const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
-    context.fillStyle = "#167672";
-    context.fillRect(0, 0, 600, 900);
-    return canvas.toDataURL().split(",")[1] ?? "";
-  });
-  await (await chooser).setFiles({ name: "lake.png", mimeType: "image/png", buffer: Buffer.from(png, "base64") });
-  await editor.getByRole("textbox", { name: "Caption" }).fill("Swimming season");
-  await ann.context().setOffline(true);
-  await editor.getByRole("button", { name: "Send the story" }).click();
-  await storyOf(ann, "Your story").click();
-  const own = ann.getByRole("dialog", { name: /^Your story/ });
-  await own.getByRole("img", { name: "Swimming season" }).waitFor();
-  await own.getByRole("button", { name: "Seen by 0 of 2" }).click();
-  await own.getByText("Waiting for the connection").first().waitFor();
-  await ann.context().setOffline(false);
-  await own.getByText("Not seen yet").first().waitFor();
+browserTest(
+  "a photo in a story can be seen for a day, and then leaves the device",
+  async (visit) => {
+    const { ann, bob } = await friends(visit);
+    // From here on, the test moves the clock of this page. It is two days ahead of the cluster's.
+    await bob.clock.install({ time: Date.now() + 48 * 3_600_000 });
+    await bob.reload();
+    await bob.getByRole("heading", { name: "Chats" }).waitFor();
+    // From the second visit on, the page needs no connection.
+    await installed(ann);
+    await ann.reload();
+    await ann.getByRole("button", { name: "New conversation" }).click();
+    await ann.getByRole("button", { name: "New story" }).click();
+    const editor = ann.getByRole("dialog", { name: "New story" });
+    const chooser = ann.waitForEvent("filechooser");
+    await editor.getByRole("button", { name: "Photo or video" }).click();
+    const png = await ann.evaluate(() => {
+      const canvas = document.createElement("canvas");
+      [canvas.width, canvas.height] = [600, 900];
+      const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
+      context.fillStyle = "#167672";
+      context.fillRect(0, 0, 600, 900);
+      return canvas.toDataURL().split(",")[1] ?? "";
+    });
+    await (await chooser).setFiles({ name: "lake.png", mimeType: "image/png", buffer: Buffer.from(png, "base64") });
+    await editor.getByRole("textbox", { name: "Caption" }).fill("Swimming season");
+    await ann.context().setOffline(true);
+    await editor.getByRole("button", { name: "Send the story" }).click();
+    await storyOf(ann, "Your story").click();
+    const own = ann.getByRole("dialog", { name: /^Your story/ });
+    await own.getByRole("img", { name: "Swimming season" }).waitFor();
+    await own.getByRole("button", { name: "Seen by 0 of 2" }).click();
+    await own.getByText("Waiting for the connection").first().waitFor();
+    await ann.context().setOffline(false);
+    await own.getByText("Not seen yet").first().waitFor();
 
-  await storyOf(bob, "Ann, new story").click();
-  const viewer = bob.getByRole("dialog", { name: /^Ann/ });
-  await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
-  await viewer.getByRole("button", { name: "Pause" }).click();
-  assert.equal(await isStored(bob, "Swimming season"), true);
-  // A new connection would take the jumps for a wrong clock.
-  await bob.evaluate(() => /** @type {any} */ (document.querySelector("talk-list")).chat.lead(false));
-  await bob.clock.fastForward("23:50:00");
-  await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
-  await bob.clock.fastForward("11:00");
-  await viewer.waitFor({ state: "detached" });
-  assert.equal(await bob.getByRole("list", { name: "Stories" }).count(), 0);
-  await eventually(async () => !await isStored(bob, "Swimming season"));
-  await keeps(bob, "opened", 0);
-}, { allowed: UNREACHABLE, hasServiceWorker: true });
+    await storyOf(bob, "Ann, new story").click();
+    const viewer = bob.getByRole("dialog", { name: /^Ann/ });
+    await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
+    await viewer.getByRole("button", { name: "Pause" }).click();
+    assert.equal(await isStored(bob, "Swimming season"), true);
+    // A new connection would take the jumps for a wrong clock.
+    await bob.evaluate(() => /** @type {any} */ (document.querySelector("talk-list")).chat.lead(false));
+    await bob.clock.fastForward("23:50:00");
+    await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
+    await bob.clock.fastForward("11:00");
+    await viewer.waitFor({ state: "detached" });
+    assert.equal(await bob.getByRole("list", { name: "Stories" }).count(), 0);
+    await eventually(async () => !(await isStored(bob, "Swimming season")));
+    await keeps(bob, "opened", 0);
+  },
+  { allowed: UNREACHABLE, hasServiceWorker: true },
+);
 
 browserTest("a story that ended while its reader was away leaves no trace", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
@@ -140,7 +153,10 @@ browserTest("a story that ended while its reader was away leaves no trace", asyn
     const { openChat } = await import(/** @type {string} */ ("/client/rookery.js"));
     const chat = openChat({ url: location.origin });
     const { mid } = await chat.talk(`u:${user}`).send({ kind: ".story", body: "Too late", ttl: 5 });
-    while (!(await chat.call("GET /v1/messages/{mid}", { mid })).erased) await new Promise((resolve) => { setTimeout(resolve, 500); });
+    while (!(await chat.call("GET /v1/messages/{mid}", { mid })).erased)
+      await new Promise((resolve) => {
+        setTimeout(resolve, 500);
+      });
     await chat.close();
   }, visit.user("bob"));
   const later = await context.newPage();

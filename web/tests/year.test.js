@@ -5,7 +5,17 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
-import { browserTest, enterPassword, installed, messages, ready, say, talkTo, TICK, UNREACHABLE } from "./support/browser.js";
+import {
+  browserTest,
+  enterPassword,
+  installed,
+  messages,
+  ready,
+  say,
+  talkTo,
+  TICK,
+  UNREACHABLE,
+} from "./support/browser.js";
 import { filesWith } from "./support/disks.js";
 import { eventually } from "./support/eventually.js";
 
@@ -15,7 +25,7 @@ import { eventually } from "./support/eventually.js";
 const DAY = 86_400_000;
 
 const folder = await mkdtemp(join(tmpdir(), "rookery-year-"));
-const offsetFile = process.env.ROOKERY_CLOCK_OFFSET_FILE = join(folder, "offset");
+const offsetFile = (process.env.ROOKERY_CLOCK_OFFSET_FILE = join(folder, "offset"));
 after(() => rm(folder, { recursive: true }));
 
 /** Lets the clock of a page be ahead by the time in its storage. */
@@ -53,15 +63,21 @@ class Year {
 
   /** Lets both write and read a message, and checks that Ann has all earlier ones. @param {string} subject */
   async goesOn(subject) {
-    for (const [from, to] of [[this.ann, this.bob], [this.bob, this.ann]]) {
-      await messages(to).filter({ hasText: await this.write(from, subject) }).waitFor();
+    for (const [from, to] of [
+      [this.ann, this.bob],
+      [this.bob, this.ann],
+    ]) {
+      await messages(to)
+        .filter({ hasText: await this.write(from, subject) })
+        .waitFor();
     }
     await this.hasAll(this.ann);
   }
 
   /** @param {Page} page */
   async hasAll(page) {
-    const shown = async () => (await messages(page).allInnerTexts()).flatMap((text) => /Wolpertinger.*\.|ot readable/.exec(text) ?? []);
+    const shown = async () =>
+      (await messages(page).allInnerTexts()).flatMap((text) => /Wolpertinger.*\.|ot readable/.exec(text) ?? []);
     await eventually(async () => (await shown()).length >= this.texts.length);
     assert.deepEqual(await shown(), this.texts);
   }
@@ -82,14 +98,20 @@ class Year {
 
   /** Calls the API with another device of Ann. @param {string} path @param {object} [body] */
   async elsewhere(path, body = {}) {
-    const { token } = await (await this.post("/v1/login", { user: this.user, password: "correct horse", device: "tablet" })).json();
+    const { token } = await (
+      await this.post("/v1/login", { user: this.user, password: "correct horse", device: "tablet" })
+    ).json();
     assert.equal((await this.post(path, body, token)).status, 204);
   }
 
   /** Chooses an entry of Ann's list of devices, and confirms it. @param {string} entry @param {string} confirmation */
   async logOut(entry, confirmation) {
     for (const name of ["Settings", "Devices", entry]) await this.ann.getByRole("button", { name }).click();
-    await this.ann.getByRole("dialog").filter({ hasText: "They keep their messages" }).getByRole("button", { name: confirmation }).click();
+    await this.ann
+      .getByRole("dialog")
+      .filter({ hasText: "They keep their messages" })
+      .getByRole("button", { name: confirmation })
+      .click();
   }
 
   /** Sets the clock of a device, for its next page. @param {Page} page @param {number} ahead In milliseconds. */
@@ -108,7 +130,11 @@ class Year {
 
 /** @param {Year} year */
 async function revocations(year) {
-  const { ann, user, visit: { cluster } } = year;
+  const {
+    ann,
+    user,
+    visit: { cluster },
+  } = year;
   await year.elsewhere("/v1/password", { old: "correct horse", new: "correct horse" });
   await year.signInAgain(ann);
   await year.goesOn("new password");
@@ -133,13 +159,19 @@ async function revocations(year) {
 
 /** @param {Year} year @param {string} archive Backup from the first day. */
 async function restore(year, archive) {
-  const { ann, bob, visit: { cluster } } = year;
+  const {
+    ann,
+    bob,
+    visit: { cluster },
+  } = year;
   await year.closed([bob], () => cluster.restore(archive));
-  await eventually(() => ann.evaluate(() => {
-    const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
-    if (chat.link.value.state === "connecting") chat.reconnect();
-    return chat.link.value.state === "live";
-  }));
+  await eventually(() =>
+    ann.evaluate(() => {
+      const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
+      if (chat.link.value.state === "connecting") chat.reconnect();
+      return chat.link.value.state === "live";
+    }),
+  );
   await year.goesOn("restored");
 }
 
@@ -151,10 +183,14 @@ async function upgrade(year) {
     const { serviceWorker } = navigator;
     if (serviceWorker) serviceWorker.register = () => serviceWorker.ready;
   });
-  const activate = () => ann.evaluate(async () => {
-    const { installing } = await navigator.serviceWorker.register("sw.js?next");
-    installing?.addEventListener("statechange", () => installing.state === "installed" && installing.postMessage("activate"));
-  });
+  const activate = () =>
+    ann.evaluate(async () => {
+      const { installing } = await navigator.serviceWorker.register("sw.js?next");
+      installing?.addEventListener(
+        "statechange",
+        () => installing.state === "installed" && installing.postMessage("activate"),
+      );
+    });
   await Promise.all([ann.waitForEvent("load"), activate()]);
   assert.match(await ann.evaluate(() => navigator.serviceWorker.controller?.scriptURL ?? ""), /\?next$/);
   await ready(ann);
@@ -163,7 +199,11 @@ async function upgrade(year) {
 
 /** Bob writes at the end of Ann's absence. Both tokens have ended by then. @param {Year} year @param {number} time */
 async function absence(year, time) {
-  const { ann, bob, visit: { cluster } } = year;
+  const {
+    ann,
+    bob,
+    visit: { cluster },
+  } = year;
   for (const page of [ann, bob]) await year.setClock(page, time);
   await year.closed([ann], async () => {
     await year.closed([bob], async () => {
@@ -185,23 +225,30 @@ async function wrongClock(year, ahead) {
   await year.goesOn("wrong clock");
 }
 
-browserTest("a year of ordinary acts costs no message and no key", async (visit) => {
-  const [ann, bob] = await Promise.all([
-    visit.join("Ann", { options: { bypassCSP: true } }), visit.join("Bob", { options: { serviceWorkers: "block" } }),
-  ]);
-  await installed(ann);
-  for (const page of [ann, bob]) await page.addInitScript(shiftClock);
-  const year = new Year(visit, ann, bob);
-  await talkTo(ann, visit.user("bob"));
-  await talkTo(bob, visit.user("ann"));
-  await year.goesOn("in the backup");
-  let archive = "";
-  await year.closed([ann, bob], async () => { archive = await visit.cluster.backup(); });
-  await revocations(year);
-  await restore(year, archive);
-  await upgrade(year);
-  await absence(year, 100 * DAY);
-  for (const days of [103, 97]) await wrongClock(year, days * DAY);
-  await year.hasAll(bob);
-  assert.equal(await filesWith(visit.cluster.data, "Wolpertinger"), 0);
-}, { allowed: UNREACHABLE, hasServiceWorker: true });
+browserTest(
+  "a year of ordinary acts costs no message and no key",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([
+      visit.join("Ann", { options: { bypassCSP: true } }),
+      visit.join("Bob", { options: { serviceWorkers: "block" } }),
+    ]);
+    await installed(ann);
+    for (const page of [ann, bob]) await page.addInitScript(shiftClock);
+    const year = new Year(visit, ann, bob);
+    await talkTo(ann, visit.user("bob"));
+    await talkTo(bob, visit.user("ann"));
+    await year.goesOn("in the backup");
+    let archive = "";
+    await year.closed([ann, bob], async () => {
+      archive = await visit.cluster.backup();
+    });
+    await revocations(year);
+    await restore(year, archive);
+    await upgrade(year);
+    await absence(year, 100 * DAY);
+    for (const days of [103, 97]) await wrongClock(year, days * DAY);
+    await year.hasAll(bob);
+    assert.equal(await filesWith(visit.cluster.data, "Wolpertinger"), 0);
+  },
+  { allowed: UNREACHABLE, hasServiceWorker: true },
+);

@@ -25,8 +25,9 @@ function figures() {
   const timeOf = (/** @type {string} */ name) => performance.getEntriesByName(name)[0]?.startTime ?? NaN;
   const form = timeOf("form");
   const [page] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
-  const files = /** @type {PerformanceResourceTiming[]} */ ([page, ...performance.getEntriesByType("resource")])
-    .filter(({ startTime }) => startTime <= form);
+  const files = /** @type {PerformanceResourceTiming[]} */ ([page, ...performance.getEntriesByType("resource")]).filter(
+    ({ startTime }) => startTime <= form,
+  );
   return {
     requests: files.length + (page?.redirectCount ?? 0),
     KiB: Math.round(files.reduce((sum, { transferSize }) => sum + transferSize, 0) / 1_024),

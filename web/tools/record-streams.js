@@ -18,10 +18,19 @@ async function keysOf(device) {
   const vault = new Vault(device.store);
   const { device: name, publicKey, privateKey } = await vault.get("self", "keys");
   const packages = (await vault.all("packages")).map(({ value, init, leaf, isLast }) => ({
-    package: value, init_key: init, encryption_key: leaf, last_resort: isLast,
+    package: value,
+    init_key: init,
+    encryption_key: leaf,
+    last_resort: isLast,
   }));
   // The last 32 bytes of PKCS #8 are the key itself.
-  return { user: device.user, device: name, signature_key: toBase64(fromBase64(privateKey).subarray(-32)), public_key: publicKey, packages };
+  return {
+    user: device.user,
+    device: name,
+    signature_key: toBase64(fromBase64(privateKey).subarray(-32)),
+    public_key: publicKey,
+    packages,
+  };
 }
 
 /** Adds a device, which `old` approves. @param {Device} old @param {string} name */
@@ -45,15 +54,24 @@ async function write(name, about, stream) {
 async function messagesFor(reader, texts) {
   const vault = new Vault(reader.store);
   await reader.receive();
-  const messages = await Promise.all(reader.messages.filter(({ kind }) => kind !== ".device").map(async ({ conv, from, mid, at, kind, body }) => {
-    const isInvitation = body.includes(" ");
-    const text = texts.get(mid);
-    // Questions for missing messages, and the answers.
-    const { kind: type, body: told } = await vault.get("contents", await hashOf(body)) ?? {};
-    const content = isInvitation ? { kind: ".welcome", body: "" } : text !== undefined ? { kind: "text", body: text }
-      : type === MISSING || type === EARLIER ? { kind: type, body: told } : null;
-    return { conv, from, mid, at, kind, body, content };
-  }));
+  const messages = await Promise.all(
+    reader.messages
+      .filter(({ kind }) => kind !== ".device")
+      .map(async ({ conv, from, mid, at, kind, body }) => {
+        const isInvitation = body.includes(" ");
+        const text = texts.get(mid);
+        // Questions for missing messages, and the answers.
+        const { kind: type, body: told } = (await vault.get("contents", await hashOf(body))) ?? {};
+        const content = isInvitation
+          ? { kind: ".welcome", body: "" }
+          : text !== undefined
+            ? { kind: "text", body: text }
+            : type === MISSING || type === EARLIER
+              ? { kind: type, body: told }
+              : null;
+        return { conv, from, mid, at, kind, body, content };
+      }),
+  );
   // No device can decrypt what it has sent itself.
   return messages.filter(({ from, content }) => from !== reader.user || content?.kind !== EARLIER);
 }
@@ -84,9 +102,16 @@ async function oneToOne() {
   const messages = await messagesFor(bob, texts);
   const first = messages.findIndex(({ content }) => content?.kind === "text");
   // The same message again, a copy with another id, and a copy under another name.
-  messages.push(messages[first], { ...messages[first], mid: "copy", content: null }, { ...messages[first], conv: "u:eve", from: "eve", content: null });
-  await write("one-to-one", "ann and bob have two devices each. The reader is bob's phone.",
-    { chains: Object.fromEntries(node.chains), reader, messages });
+  messages.push(
+    messages[first],
+    { ...messages[first], mid: "copy", content: null },
+    { ...messages[first], conv: "u:eve", from: "eve", content: null },
+  );
+  await write("one-to-one", "ann and bob have two devices each. The reader is bob's phone.", {
+    chains: Object.fromEntries(node.chains),
+    reader,
+    messages,
+  });
   for (const device of [ann, bob, eve, laptop, tablet]) device.stop();
   node.stop();
 }
@@ -94,12 +119,18 @@ async function oneToOne() {
 /** Group with a member who leaves. The reader is that member. */
 async function group() {
   const node = await new Node().start();
-  const [ann, bob, eve] = await Promise.all(["ann", "bob", "eve"].map((name) => new Device(node, name, "phone").is("active")));
+  const [ann, bob, eve] = await Promise.all(
+    ["ann", "bob", "eve"].map((name) => new Device(node, name, "phone").is("active")),
+  );
   const reader = await keysOf(eve);
   /** @type {Map<string, string | undefined>} */
   const texts = new Map();
   node.groups.set("g:club", ["ann", "bob", "eve"]);
-  for (const [from, text] of /** @type {const} */ ([[ann, "Welcome"], [bob, "Hello"], [ann, "Hello bob"]])) {
+  for (const [from, text] of /** @type {const} */ ([
+    [ann, "Welcome"],
+    [bob, "Hello"],
+    [ann, "Hello bob"],
+  ])) {
     await from.receive();
     await from.send("g:club", text);
     texts.set(node.messages[node.messages.length - 1].mid, text);
@@ -111,8 +142,11 @@ async function group() {
   const messages = await messagesFor(eve, texts);
   // The invitation after the removal is not for eve either.
   for (const message of messages.slice(-2)) message.content = null;
-  await write("group", "eve is removed from a group, and the node still sends her its messages. The reader is eve's phone.",
-    { chains: Object.fromEntries(node.chains), reader, messages });
+  await write(
+    "group",
+    "eve is removed from a group, and the node still sends her its messages. The reader is eve's phone.",
+    { chains: Object.fromEntries(node.chains), reader, messages },
+  );
   for (const device of [ann, bob, eve]) device.stop();
   node.stop();
 }
@@ -127,14 +161,22 @@ async function largeGroup() {
   for (const user of members) {
     const { chain, devices } = await enrol(user, 8);
     node.chains.set(user, chain);
-    for (const { device, packages: [single, last] } of devices) node.packages.set(`${user}/${device}`, { single: [single], last });
+    for (const {
+      device,
+      packages: [single, last],
+    } of devices)
+      node.packages.set(`${user}/${device}`, { single: [single], last });
   }
   node.groups.set("g:choir", ["ann", "bob", ...members]);
   await ann.send("g:choir", "We sing on Friday");
   const texts = new Map([[node.messages[node.messages.length - 1].mid, "We sing on Friday"]]);
   const files = Object.fromEntries([...node.files].map(([id, bytes]) => [id, toBase64(bytes)]));
-  await write("large-group", "ann invites 73 other devices to a group. The reader is bob's phone.",
-    { chains, reader, files, messages: await messagesFor(bob, texts) });
+  await write("large-group", "ann invites 73 other devices to a group. The reader is bob's phone.", {
+    chains,
+    reader,
+    files,
+    messages: await messagesFor(bob, texts),
+  });
   for (const device of [ann, bob]) device.stop();
   node.stop();
 }
@@ -157,8 +199,11 @@ async function missing() {
   // The phone has not kept the text.
   const answer = messages.find(({ content }) => content?.kind === EARLIER)?.content;
   if (answer) answer.body = JSON.stringify({ messages: [{ mid, kind: "text", body: "The lake at seven?" }] });
-  await write("missing", "bob's tablet asks for a message, and ann sends it again. The reader is bob's phone.",
-    { chains: Object.fromEntries(node.chains), reader, messages });
+  await write("missing", "bob's tablet asks for a message, and ann sends it again. The reader is bob's phone.", {
+    chains: Object.fromEntries(node.chains),
+    reader,
+    messages,
+  });
   for (const each of [ann, bob, tablet]) each.stop();
   node.stop();
 }
@@ -187,9 +232,15 @@ async function chains() {
   };
   const first = (/** @type {string} */ user) => ({ user, first: node.chains.get(user)?.[0] ?? "" });
   await write("chains", "Device chains of ann: a correct one with its active devices, and some that clients refuse.", {
-    user: "ann", chain, devices: { phone: key }, refused: Object.entries(refused).map(([reason, entries]) => ({ reason, chain: entries })),
+    user: "ann",
+    chain,
+    devices: { phone: key },
+    refused: Object.entries(refused).map(([reason, entries]) => ({ reason, chain: entries })),
     digits: { device: "phone", key, digits: await digitsOf("ann", "phone", key) },
-    safety: { users: { ann: first("ann").first, bob: first("bob").first }, number: await safetyNumber([first("bob"), first("ann")]) },
+    safety: {
+      users: { ann: first("ann").first, bob: first("bob").first },
+      number: await safetyNumber([first("bob"), first("ann")]),
+    },
   });
   for (const device of [ann, bob, laptop]) device.stop();
   node.stop();

@@ -8,7 +8,9 @@ import { openSeal } from "../e2ee/seal.js";
 const users = new Map();
 /** Durations of the tasks that have blocked the page since the last measurement, in milliseconds. @type {number[]} */
 let tasks = [];
-new PerformanceObserver((list) => tasks.push(...list.getEntries().map(({ duration }) => duration))).observe({ type: "longtask" });
+new PerformanceObserver((list) => tasks.push(...list.getEntries().map(({ duration }) => duration))).observe({
+  type: "longtask",
+});
 
 /** @param {() => Promise<any>} task */
 async function measure(task) {
@@ -29,8 +31,15 @@ Object.assign(self, {
       const token = `${user}/page`;
       /** @type {any} */
       const chat = {
-        me: live({ user, device: "page" }), link: live({ state: "live" }), name: "speed", options: {}, ready: Promise.resolve(),
-        nodes, session: { get: async () => token }, on: () => () => {}, talk: () => ({ changes: 0 }),
+        me: live({ user, device: "page" }),
+        link: live({ state: "live" }),
+        name: "speed",
+        options: {},
+        ready: Promise.resolve(),
+        nodes,
+        session: { get: async () => token },
+        on: () => () => {},
+        talk: () => ({ changes: 0 }),
         call: (/** @type {any} */ call, /** @type {any} */ given) => nodes.call(call, given, token),
       };
       const seal = openSeal(chat);
@@ -43,7 +52,10 @@ Object.assign(self, {
   write: (user) => measure(async () => users.get(user)?.close("g:club", { kind: "text", body: "The lake at seven?" })),
 
   /** Decrypts a message of the group. @param {string} user @param {string} from @param {string} body @param {string} mid */
-  read: (user, from, body, mid) => measure(async () => {
-    await users.get(user)?.open(/** @type {any} */ ({ conv: "g:club", from, kind: "mls", body, mid, at: Date.now() }));
-  }),
+  read: (user, from, body, mid) =>
+    measure(async () => {
+      await users
+        .get(user)
+        ?.open(/** @type {any} */ ({ conv: "g:club", from, kind: "mls", body, mid, at: Date.now() }));
+    }),
 });

@@ -10,9 +10,16 @@ import { program, QUIET } from "../tests/support/chromium.js";
 /** Measured messages in each direction. */
 const MESSAGES = 100;
 
-const { outputFiles: [code] } = await build({
+const {
+  outputFiles: [code],
+} = await build({
   entryPoints: [fileURLToPath(new URL("seal-speed-page.js", import.meta.url))],
-  bundle: true, minify: true, format: "esm", target: "es2022", external: ["@noble/*"], write: false,
+  bundle: true,
+  minify: true,
+  format: "esm",
+  target: "es2022",
+  external: ["@noble/*"],
+  write: false,
 });
 const sizes = process.argv.slice(2).map(Number);
 const node = await new Node().start();
@@ -23,7 +30,15 @@ for (const devices of sizes.length ? sizes : [2, 64, 500]) {
   const others = Array.from({ length: devices - 2 }, (_, i) => `member-${i}`);
   for (const user of others) {
     if (node.chains.has(user)) continue;
-    const { chain, devices: [{ device, packages: [single, last] }] } = await enrol(user, 1);
+    const {
+      chain,
+      devices: [
+        {
+          device,
+          packages: [single, last],
+        },
+      ],
+    } = await enrol(user, 1);
     node.chains.set(user, chain);
     node.packages.set(`${user}/${device}`, { single: [single], last });
   }
@@ -31,8 +46,12 @@ for (const devices of sizes.length ? sizes : [2, 64, 500]) {
   node.groups.set("g:club", [ann, bob, ...others]);
   for (const user of [ann, bob]) node.devices.add(`${user}/page`);
   const page = await (await browser.newContext()).newPage();
-  await page.route(`${node.url}/`, (route) => route.fulfill({ contentType: "text/html", body: "<script type=module src=page.js></script>" }));
-  await page.route(`${node.url}/page.js`, (route) => route.fulfill({ contentType: "text/javascript", body: code.text }));
+  await page.route(`${node.url}/`, (route) =>
+    route.fulfill({ contentType: "text/html", body: "<script type=module src=page.js></script>" }),
+  );
+  await page.route(`${node.url}/page.js`, (route) =>
+    route.fulfill({ contentType: "text/javascript", body: code.text }),
+  );
   await page.goto(node.url);
   await page.waitForFunction("self.enter");
   // Otherwise, each request takes a detour.
@@ -49,8 +68,11 @@ for (const devices of sizes.length ? sizes : [2, 64, 500]) {
   /** Lets a user of the page write or read. @param {"write" | "read"} name @param {string[]} given */
   const run = async (name, ...given) => {
     const before = await used();
-    const result = await page.evaluate(([task, input]) => /** @type {any} */ (self)[task](...input), /** @type {const} */ ([name, given]));
-    return { ...result, work: await used() - before };
+    const result = await page.evaluate(
+      ([task, input]) => /** @type {any} */ (self)[task](...input),
+      /** @type {const} */ ([name, given]),
+    );
+    return { ...result, work: (await used()) - before };
   };
   const create = await run("write", ann);
   const [{ body, mid }] = node.messages.filter(({ kind }) => kind === ".mls");
@@ -64,7 +86,9 @@ for (const devices of sizes.length ? sizes : [2, 64, 500]) {
   const median = (/** @type {number[]} */ values) => values.sort((x, y) => x - y)[values.length >> 1];
   console.log(`${devices} devices: duration, processor time of the page, and its longest task, in milliseconds`);
   for (const [name, results] of Object.entries({ create: [create], join: [join], encrypt, decrypt })) {
-    const [time, work, longest] = ["time", "work", "blocked"].map((field) => median(results.map((result) => result[field])).toFixed(1));
+    const [time, work, longest] = ["time", "work", "blocked"].map((field) =>
+      median(results.map((result) => result[field])).toFixed(1),
+    );
     console.log(`  ${name} ${time}, ${work}, ${longest}`);
   }
   await page.context().close();

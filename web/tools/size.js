@@ -11,8 +11,16 @@ const folder = fileURLToPath(new URL("../client/", import.meta.url));
 /** Returns the size of a module and its imports in bytes, without what `import()` loads. @param {string} name */
 export async function sizeOf(name) {
   const { outputFiles, metafile } = await build({
-    entryPoints: [name], absWorkingDir: folder, outdir: "built", splitting: true, metafile: true,
-    bundle: true, minify: true, format: "esm", target: "es2022", write: false,
+    entryPoints: [name],
+    absWorkingDir: folder,
+    outdir: "built",
+    splitting: true,
+    metafile: true,
+    bundle: true,
+    minify: true,
+    format: "esm",
+    target: "es2022",
+    write: false,
   });
   const loaded = new Set([`built/${name}`]);
   // The set grows while it is read.

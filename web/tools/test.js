@@ -15,8 +15,19 @@ const web = fileURLToPath(new URL("../", import.meta.url));
 /** Folders with tests. Those with a browser come first, because they take longest. */
 const FOLDERS = ["tests", "tests/calls", "e2ee/tests", "client/tests", "chat/tests", "operator/tests", "tools/tests"];
 /** Files that take longest, in this order. They start first, so that both processes end at about the same time. */
-const LONGEST = ["encryption", "year", "stories", "everyday", "nodes", "media", "hidden", "attachments", "clear-text", "demo", "archive"]
-  .map((name) => `tests/${name}.test.js`);
+const LONGEST = [
+  "encryption",
+  "year",
+  "stories",
+  "everyday",
+  "nodes",
+  "media",
+  "hidden",
+  "attachments",
+  "clear-text",
+  "demo",
+  "archive",
+].map((name) => `tests/${name}.test.js`);
 /** Files that run alone: calls encode video in real time, and uploads measure the memory of nodes. */
 const ALONE = /(^|[/-])(calls?|uploads)[.-][^/]*$/;
 /** Number of other files that run at the same time. */
@@ -26,8 +37,11 @@ const FILE_TIMEOUT = 25 * 60_000;
 
 /** Returns all test files, relative to `web`, the longest first. */
 function findFiles() {
-  const found = FOLDERS.flatMap((folder) => readdirSync(join(web, folder)).sort().map((name) => `${folder}/${name}`))
-    .filter((file) => file.endsWith(".test.js"));
+  const found = FOLDERS.flatMap((folder) =>
+    readdirSync(join(web, folder))
+      .sort()
+      .map((name) => `${folder}/${name}`),
+  ).filter((file) => file.endsWith(".test.js"));
   return [...new Set([...LONGEST.filter((file) => found.includes(file)), ...found])];
 }
 
@@ -47,16 +61,29 @@ function locate(given) {
  */
 async function runFile(file, options) {
   const started = performance.now();
-  const reporters = ["spec", new URL("skip-reporter.js", import.meta.url).href]
-    .flatMap((reporter) => [`--test-reporter=${reporter}`, "--test-reporter-destination=stdout"]);
-  const child = spawn(process.execPath, [...reporters, ...options, file],
-    { cwd: web, stdio: ["ignore", "pipe", "pipe"], timeout: FILE_TIMEOUT, killSignal: "SIGKILL" });
+  const reporters = ["spec", new URL("skip-reporter.js", import.meta.url).href].flatMap((reporter) => [
+    `--test-reporter=${reporter}`,
+    "--test-reporter-destination=stdout",
+  ]);
+  const child = spawn(process.execPath, [...reporters, ...options, file], {
+    cwd: web,
+    stdio: ["ignore", "pipe", "pipe"],
+    timeout: FILE_TIMEOUT,
+    killSignal: "SIGKILL",
+  });
   let output = "";
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding("utf8").on("data", (text) => { output += text; });
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding("utf8").on("data", (text) => {
+      output += text;
+    });
   // A program that the file has left behind can hold the pipes open.
-  child.once("exit", () => setTimeout(() => [child.stdout, child.stderr].forEach((stream) => stream.destroy()), 5_000).unref());
+  child.once("exit", () =>
+    setTimeout(() => [child.stdout, child.stderr].forEach((stream) => stream.destroy()), 5_000).unref(),
+  );
   /** @type {number | string} */
-  const status = await new Promise((done, fail) => { child.once("error", fail).once("close", (code, signal) => done(code ?? `${signal}`)); });
+  const status = await new Promise((done, fail) => {
+    child.once("error", fail).once("close", (code, signal) => done(code ?? `${signal}`));
+  });
   const seconds = (performance.now() - started) / 1_000;
   const lines = output.trimEnd().split("\n");
   const skipped = lines.filter((line) => line.startsWith("SKIPPED "));
@@ -70,20 +97,25 @@ async function runFiles(files, concurrency, options) {
   /** @type {Result[]} */
   const results = [];
   const queue = files.values();
-  await Promise.all(Array.from({ length: concurrency }, async () => {
-    for (const file of queue) results.push(await runFile(file, options));
-  }));
+  await Promise.all(
+    Array.from({ length: concurrency }, async () => {
+      for (const file of queue) results.push(await runFile(file, options));
+    }),
+  );
   return results;
 }
 
 /** Prints the times, the skipped tests and the failed files. @param {Result[]} results */
 function printSummary(results) {
   console.log("\n== seconds of each file");
-  for (const { file, seconds } of results.toSorted((a, b) => b.seconds - a.seconds)) console.log(`${seconds.toFixed(1).padStart(7)}  ${file}`);
+  for (const { file, seconds } of results.toSorted((a, b) => b.seconds - a.seconds))
+    console.log(`${seconds.toFixed(1).padStart(7)}  ${file}`);
   for (const line of results.flatMap(({ skipped }) => skipped)) console.log(line);
   const failed = results.filter(({ isPassed }) => !isPassed);
   for (const { file } of failed) console.log(`FAILED ${file}`);
-  console.log(`${results.length - failed.length} of ${results.length} files passed in ${Math.round(process.uptime())} s`);
+  console.log(
+    `${results.length - failed.length} of ${results.length} files passed in ${Math.round(process.uptime())} s`,
+  );
 }
 
 const { values, positionals } = parseArgs({
@@ -94,8 +126,16 @@ const excluded = (values.exclude ?? []).map((given) => relative(web, resolve(web
 const files = (positionals.length ? positionals.map(locate) : findFiles()).filter((file) => !excluded.includes(file));
 const options = (values["test-name-pattern"] ?? []).map((pattern) => `--test-name-pattern=${pattern}`);
 const results = [
-  ...await runFiles(files.filter((file) => !ALONE.test(file)), CONCURRENCY, options),
-  ...await runFiles(files.filter((file) => ALONE.test(file)), 1, options),
+  ...(await runFiles(
+    files.filter((file) => !ALONE.test(file)),
+    CONCURRENCY,
+    options,
+  )),
+  ...(await runFiles(
+    files.filter((file) => ALONE.test(file)),
+    1,
+    options,
+  )),
 ];
 printSummary(results);
 process.exitCode = results.every(({ isPassed }) => isPassed) ? 0 : 1;

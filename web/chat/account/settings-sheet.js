@@ -55,20 +55,37 @@ export class SettingsSheet extends LiveElement {
     const user = chat.me.value?.user ?? "";
     const { name, about, avatar: image } = chat.person(user).value;
     const blocked = chat.blocked.value.size;
-    refill(this.#body,
-      el("button", { type: "button", class: "item own-profile", "data-for": "profile", onclick: () => this.#profile() },
+    refill(
+      this.#body,
+      el(
+        "button",
+        { type: "button", class: "item own-profile", "data-for": "profile", onclick: () => this.#profile() },
         avatar({ title: name || user, id: user, avatar: image, size: 68 }),
-        el("span", { class: "item-text" }, el("b", { text: name || user, dir: "auto" }),
+        el(
+          "span",
+          { class: "item-text" },
+          el("b", { text: name || user, dir: "auto" }),
           el("small", { text: `@${user}` }),
-          about ? el("small", { text: about, dir: "auto" }) : null), icon("edit")),
-      el("section", { class: "card" },
+          about ? el("small", { text: about, dir: "auto" }) : null,
+        ),
+        icon("edit"),
+      ),
+      el(
+        "section",
+        { class: "card" },
         entry("bell", "Notifications", soundIsOn() ? "" : "Sound is off", () => this.#notifications()),
         entry("lock", "Privacy", blocked ? `${blocked} blocked` : "", () => void this.#privacy()),
         entry("device", "Devices", "", () => this.#devices()),
-        entry("key", "Account", "", () => this.#account())),
+        entry("key", "Account", "", () => this.#account()),
+      ),
       el("section", { class: "card" }, el("h3", { text: "Appearance" }), this.#appearance()),
-      el("section", { class: "card" }, entry("person", "Another account", "in this window",
-        () => this.#anotherAccount()), leaving("Log out", () => void this.#signOut())));
+      el(
+        "section",
+        { class: "card" },
+        entry("person", "Another account", "in this window", () => this.#anotherAccount()),
+        leaving("Log out", () => void this.#signOut()),
+      ),
+    );
   }
 
   /**
@@ -76,10 +93,15 @@ export class SettingsSheet extends LiveElement {
    * @param {(Node | false | undefined)[]} content
    */
   #page(title, ...content) {
-    return showPage(this, title, () => {
-      this.#home();
-      this.#show();
-    }, ...content);
+    return showPage(
+      this,
+      title,
+      () => {
+        this.#home();
+        this.#show();
+      },
+      ...content,
+    );
   }
 
   #profile() {
@@ -87,37 +109,77 @@ export class SettingsSheet extends LiveElement {
     const user = chat.me.value?.user ?? "";
     const now = chat.person(user).value;
     const name = el("input", { value: now.name ?? "", autocomplete: "name", maxLength: 60, required: true });
-    const about = el("textarea", { value: now.about ?? "", rows: 2, maxLength: 140,
-      placeholder: "At work, On holiday …" });
-    const back = this.#page("Your profile",
-      profileHead({ title: now.name || user, id: user, lines: [`@${user}`], picture: pictureButton({ chat,
-        title: now.name || user, id: user, avatar: now.avatar, save: (picture) => chat.profile({ avatar: picture }) }) }),
-      el("form", { onsubmit: async (/** @type {Event} */ event) => {
-        event.preventDefault();
-        if (isFilled(name) && await attempt(() => chat.profile({ name: name.value, about: about.value.trim() }))) back();
-      } },
-      el("label", { class: "field" }, el("span", { text: "Name" }), name),
-      el("label", { class: "field" }, el("span", { text: "About" }), about),
-      el("button", { class: "button primary wide", text: "Save" })));
+    const about = el("textarea", {
+      value: now.about ?? "",
+      rows: 2,
+      maxLength: 140,
+      placeholder: "At work, On holiday …",
+    });
+    const back = this.#page(
+      "Your profile",
+      profileHead({
+        title: now.name || user,
+        id: user,
+        lines: [`@${user}`],
+        picture: pictureButton({
+          chat,
+          title: now.name || user,
+          id: user,
+          avatar: now.avatar,
+          save: (picture) => chat.profile({ avatar: picture }),
+        }),
+      }),
+      el(
+        "form",
+        {
+          onsubmit: async (/** @type {Event} */ event) => {
+            event.preventDefault();
+            if (isFilled(name) && (await attempt(() => chat.profile({ name: name.value, about: about.value.trim() }))))
+              back();
+          },
+        },
+        el("label", { class: "field" }, el("span", { text: "Name" }), name),
+        el("label", { class: "field" }, el("span", { text: "About" }), about),
+        el("button", { class: "button primary wide", text: "Save" }),
+      ),
+    );
   }
 
   #notifications() {
     const page = el("div", {});
     const show = () => {
       const state = "Notification" in window ? Notification.permission : "denied";
-      const texts = { granted: "On for this browser. Its settings turn them off.",
+      const texts = {
+        granted: "On for this browser. Its settings turn them off.",
         denied: "This browser does not allow them. Change this in its settings for this page.",
-        default: "Messages show up while Rookery is in the background." };
-      const allowed = toggle("bell", "Notifications", texts[state], state === "granted",
-        () => void Notification.requestPermission().then(show, show));
+        default: "Messages show up while Rookery is in the background.",
+      };
+      const allowed = toggle(
+        "bell",
+        "Notifications",
+        texts[state],
+        state === "granted",
+        () => void Notification.requestPermission().then(show, show),
+      );
       const box = /** @type {HTMLInputElement} */ (allowed.querySelector("input"));
       box.disabled = state !== "default";
-      const text = toggle("eye", "Show message text", "When off, notifications show only the name of the conversation.",
-        textIsShown(this.chat), (on) => void setTextShown(this.chat, on));
-      refill(page, allowed, text, toggle("sound", "Sound", "", soundIsOn(), (on) => {
-        setSound(on);
-        if (on) void ring();
-      }), el("p", { class: "note padded", text: "To mute one conversation, open its menu." }));
+      const text = toggle(
+        "eye",
+        "Show message text",
+        "When off, notifications show only the name of the conversation.",
+        textIsShown(this.chat),
+        (on) => void setTextShown(this.chat, on),
+      );
+      refill(
+        page,
+        allowed,
+        text,
+        toggle("sound", "Sound", "", soundIsOn(), (on) => {
+          setSound(on);
+          if (on) void ring();
+        }),
+        el("p", { class: "note padded", text: "To mute one conversation, open its menu." }),
+      );
     };
     show();
     this.#page("Notifications", page);
@@ -128,46 +190,91 @@ export class SettingsSheet extends LiveElement {
     const page = el("div", {});
     this.#page("Privacy", page);
     let { lastSeen } = await chat.settings().catch(() => ({ lastSeen: undefined }));
-    const show = () => refill(page,
-      el("h3", { class: "heading", text: "Who can see when you are online" }),
-      lastSeen ? el("div", { role: "radiogroup", "aria-label": "Who can see when you are online" },
-        ...AUDIENCES.map(([value, label, text]) =>
-        choice("last-seen", value, label, text, value === lastSeen, () => attempt(async () => {
-          ({ lastSeen } = await chat.settings({ lastSeen: value }));
-        }).then(show)))) : el("p", { class: "note padded", text: "This setting needs a connection." }),
-      el("h3", { class: "heading", text: "Blocked people" }),
-      ...blockedRows());
-    const blockedRows = () => chat.blocked.value.size ? [...chat.blocked.value].map((user) => {
-      const title = chat.person(user).value.name || user;
-      return el("div", { class: "item" }, avatar({ title, id: user, size: 40 }),
-        el("span", { class: "item-text" }, el("b", { text: title }), el("small", { text: `@${user}` })),
-        el("button", { type: "button", class: "button small", text: "Unblock", "aria-label": `Unblock ${title}`,
-          onclick: () => void attempt(() => chat.block(user, false)) }));
-    }) : [el("p", { class: "note padded", text: "Nobody. To block somebody, open their profile." })];
+    const show = () =>
+      refill(
+        page,
+        el("h3", { class: "heading", text: "Who can see when you are online" }),
+        lastSeen
+          ? el(
+              "div",
+              { role: "radiogroup", "aria-label": "Who can see when you are online" },
+              ...AUDIENCES.map(([value, label, text]) =>
+                choice("last-seen", value, label, text, value === lastSeen, () =>
+                  attempt(async () => {
+                    ({ lastSeen } = await chat.settings({ lastSeen: value }));
+                  }).then(show),
+                ),
+              ),
+            )
+          : el("p", { class: "note padded", text: "This setting needs a connection." }),
+        el("h3", { class: "heading", text: "Blocked people" }),
+        ...blockedRows(),
+      );
+    const blockedRows = () =>
+      chat.blocked.value.size
+        ? [...chat.blocked.value].map((user) => {
+            const title = chat.person(user).value.name || user;
+            return el(
+              "div",
+              { class: "item" },
+              avatar({ title, id: user, size: 40 }),
+              el("span", { class: "item-text" }, el("b", { text: title }), el("small", { text: `@${user}` })),
+              el("button", {
+                type: "button",
+                class: "button small",
+                text: "Unblock",
+                "aria-label": `Unblock ${title}`,
+                onclick: () => void attempt(() => chat.block(user, false)),
+              }),
+            );
+          })
+        : [el("p", { class: "note padded", text: "Nobody. To block somebody, open their profile." })];
     this.watch(chat.blocked, show);
   }
 
   #devices() {
     const page = el("div", {}, el("p", { class: "note padded", text: "Loading …" }));
     const show = async () => {
-      const devices = [...await this.chat.devices().catch(() => [])];
-      if (!devices.length) return refill(page, el("p", { class: "note padded", text: "This list needs a connection." }));
+      const devices = [...(await this.chat.devices().catch(() => []))];
+      if (!devices.length)
+        return refill(page, el("p", { class: "note padded", text: "This list needs a connection." }));
       devices.sort((a, b) => Number(b.current) - Number(a.current) || b.lastSeen - a.lastSeen);
-      refill(page, ...devices.map((device) => el("div", { class: "item" },
-        el("span", { class: "round-icon" }, icon("device")),
-        el("span", { class: "item-text" }, el("b", { text: device.label || device.device }),
-          el("small", { class: device.current ? "online" : "",
-            text: device.current ? "This device" : presence({ ...device, online: device.connected }) })),
-        device.current ? null : el("button", {
-          type: "button", class: "button small danger", text: "Log out",
-            "aria-label": `Log out ${device.label || device.device}`,
-          onclick: () => void this.#remove(device).then(show),
-        }))),
-      // A login of a program may be missing in the list.
-      el("section", { class: "card" },
-        leaving("Log out all other devices", () => void this.#signOutOthers().then(show)),
-        leaving("Log out on all devices", () => void this.#signOutEverywhere())),
-      el("p", { class: "note padded", text: "You can use up to 8 devices." }));
+      refill(
+        page,
+        ...devices.map((device) =>
+          el(
+            "div",
+            { class: "item" },
+            el("span", { class: "round-icon" }, icon("device")),
+            el(
+              "span",
+              { class: "item-text" },
+              el("b", { text: device.label || device.device }),
+              el("small", {
+                class: device.current ? "online" : "",
+                text: device.current ? "This device" : presence({ ...device, online: device.connected }),
+              }),
+            ),
+            device.current
+              ? null
+              : el("button", {
+                  type: "button",
+                  class: "button small danger",
+                  text: "Log out",
+                  "aria-label": `Log out ${device.label || device.device}`,
+                  onclick: () => void this.#remove(device).then(show),
+                }),
+          ),
+        ),
+        // A login of a program may be missing in the list.
+        el(
+          "section",
+          { class: "card" },
+          leaving("Log out all other devices", () => void this.#signOutOthers().then(show)),
+          leaving("Log out on all devices", () => void this.#signOutEverywhere()),
+        ),
+        el("p", { class: "note padded", text: "You can use up to 8 devices." }),
+      );
     };
     this.#page("Devices", Object.assign(new DeviceApproval(), { chat: this.chat }), page);
     void show();
@@ -183,10 +290,11 @@ export class SettingsSheet extends LiveElement {
 
   /** Removes another device, after a warning. @param {import("../../client/rookery.js").Device} device */
   async #remove({ device, label }) {
-    const text = "If it is online, it deletes its messages and keys. Messages that only it has are then lost. "
-      + "It needs your password and your approval to read new ones.";
+    const text =
+      "If it is online, it deletes its messages and keys. Messages that only it has are then lost. " +
+      "It needs your password and your approval to read new ones.";
     const choices = [{ value: "out", label: "Log out", danger: true }];
-    if (!await ask({ title: `Log out ${label || device}?`, text, choices })) return;
+    if (!(await ask({ title: `Log out ${label || device}?`, text, choices }))) return;
     await attempt(async () => {
       await this.chat.removeDevice(device);
       await encryption.value?.remove(device);
@@ -197,34 +305,63 @@ export class SettingsSheet extends LiveElement {
 
   #account() {
     const field = (/** @type {string} */ label, /** @type {"current-password" | "new-password"} */ autocomplete) => {
-      const input = el("input", { type: "password", autocomplete, required: true,
-        minLength: autocomplete === "new-password" ? 8 : 1 });
+      const input = el("input", {
+        type: "password",
+        autocomplete,
+        required: true,
+        minLength: autocomplete === "new-password" ? 8 : 1,
+      });
       return { input, row: el("label", { class: "field" }, el("span", { text: label }), input) };
     };
     const old = field("Current password", "current-password");
     const next = field("New password", "new-password");
     const error = el("p", { class: "error", role: "alert" });
     const user = this.chat.me.value?.user ?? "";
-    const back = this.#page("Account", el("form", { onsubmit: async (/** @type {Event} */ event) => {
-      event.preventDefault();
-      error.textContent = "";
-      try {
-        await this.chat.changePassword(old.input.value, next.input.value);
-        toast("Password changed. Other devices must sign in again.");
-        back();
-      } catch (problem) {
-        const { code, message } = /** @type {Refusal} */ (problem);
-        error.textContent = code === "forbidden" ? "The current password is wrong." : message;
-        old.input.select();
-      }
-    } },
-    // Password managers need the name of the account.
-    el("input", { type: "text", name: "user", autocomplete: "username", value: user, readOnly: true, hidden: true }),
-    old.row, next.row, el("p", { class: "note", text: "At least 8 characters." }), error,
-    el("button", { class: "button primary wide", text: "Change password" })),
-    el("section", { class: "card" }, el("button", { type: "button", class: "item danger",
-      onclick: () => void this.#deleteAccount(user) },
-      icon("trash"), el("span", { class: "item-text" }, el("b", { text: "Delete account" })))));
+    const back = this.#page(
+      "Account",
+      el(
+        "form",
+        {
+          onsubmit: async (/** @type {Event} */ event) => {
+            event.preventDefault();
+            error.textContent = "";
+            try {
+              await this.chat.changePassword(old.input.value, next.input.value);
+              toast("Password changed. Other devices must sign in again.");
+              back();
+            } catch (problem) {
+              const { code, message } = /** @type {Refusal} */ (problem);
+              error.textContent = code === "forbidden" ? "The current password is wrong." : message;
+              old.input.select();
+            }
+          },
+        },
+        // Password managers need the name of the account.
+        el("input", {
+          type: "text",
+          name: "user",
+          autocomplete: "username",
+          value: user,
+          readOnly: true,
+          hidden: true,
+        }),
+        old.row,
+        next.row,
+        el("p", { class: "note", text: "At least 8 characters." }),
+        error,
+        el("button", { class: "button primary wide", text: "Change password" }),
+      ),
+      el(
+        "section",
+        { class: "card" },
+        el(
+          "button",
+          { type: "button", class: "item danger", onclick: () => void this.#deleteAccount(user) },
+          icon("trash"),
+          el("span", { class: "item-text" }, el("b", { text: "Delete account" })),
+        ),
+      ),
+    );
     old.input.focus();
   }
 
@@ -233,14 +370,15 @@ export class SettingsSheet extends LiveElement {
     const name = el("input", { autocomplete: "off", autocapitalize: "none", "aria-label": "Your user name" });
     const answer = await ask({
       title: "Delete your account?",
-      text: "Your messages are deleted from the server and from your connected devices. A device that is offline or logged out "
-        + "may keep its copy. You leave all groups, and nobody can write to you "
-        + `any more. This cannot be undone. Enter “${user}” to go on.`,
+      text:
+        "Your messages are deleted from the server and from your connected devices. A device that is offline or logged out " +
+        "may keep its copy. You leave all groups, and nobody can write to you " +
+        `any more. This cannot be undone. Enter “${user}” to go on.`,
       content: el("div", { class: "field" }, name),
       ready: () => name.value.trim() === user,
       choices: [{ value: "delete", label: "Delete for ever", danger: true }],
     });
-    if (!answer || !await attempt(() => this.chat.call("DELETE /v1/account", { confirm: user }))) return;
+    if (!answer || !(await attempt(() => this.chat.call("DELETE /v1/account", { confirm: user })))) return;
     await attempt(() => this.chat.signOut({ evenUnsent: true }));
     forgetInvites();
     closeSheet(this);
@@ -248,14 +386,30 @@ export class SettingsSheet extends LiveElement {
 
   #appearance() {
     const now = theme();
-    return el("div", { class: "inset" }, el("div", { class: "segments", role: "group", "aria-label": "Appearance" },
-      .../** @type {const} */ ([["", "Automatic"], ["light", "Light"], ["dark", "Dark"]]).map(([value, text]) => el("button", {
-        type: "button", text, "data-for": `theme-${value}`, "aria-pressed": String(value === now),
-        onclick: () => {
-          setTheme(value);
-          this.#show();
-        },
-      }))));
+    return el(
+      "div",
+      { class: "inset" },
+      el(
+        "div",
+        { class: "segments", role: "group", "aria-label": "Appearance" },
+        .../** @type {const} */ ([
+          ["", "Automatic"],
+          ["light", "Light"],
+          ["dark", "Dark"],
+        ]).map(([value, text]) =>
+          el("button", {
+            type: "button",
+            text,
+            "data-for": `theme-${value}`,
+            "aria-pressed": String(value === now),
+            onclick: () => {
+              setTheme(value);
+              this.#show();
+            },
+          }),
+        ),
+      ),
+    );
   }
 
   /** Other windows stay signed in as this user, so that one browser can have several. */
@@ -270,19 +424,21 @@ export class SettingsSheet extends LiveElement {
 
   async #signOut() {
     const choices = [{ value: "out", label: "Log out", danger: true }];
-    const isLast = encryption.value?.device.value.state === "active" && (await this.chat.devices().catch(() => [])).length === 1;
+    const isLast =
+      encryption.value?.device.value.state === "active" && (await this.chat.devices().catch(() => [])).length === 1;
     // A device in the list can be lost, or lack messages.
-    const loss = isLast ? "This is your only device, so you lose your encrypted messages."
+    const loss = isLast
+      ? "This is your only device, so you lose your encrypted messages."
       : "You lose each encrypted message that no other device of yours has.";
     const text = `Your messages and keys are deleted from this device. ${loss} To keep a chat, export it first.`;
-    if (!await ask({ title: "Log out?", text, choices })) return;
+    if (!(await ask({ title: "Log out?", text, choices }))) return;
     try {
       await this.chat.signOut();
     } catch {
       // Refused while messages wait for a connection.
       const question = { title: "Some messages were not sent yet", text: "They are lost if you log out now.", choices };
-      if (!await ask(question)) return;
-      if (!await attempt(() => this.chat.signOut({ evenUnsent: true }))) return;
+      if (!(await ask(question))) return;
+      if (!(await attempt(() => this.chat.signOut({ evenUnsent: true })))) return;
     }
     forgetInvites();
     closeSheet(this);
@@ -291,15 +447,15 @@ export class SettingsSheet extends LiveElement {
   async #signOutOthers() {
     const choices = [{ value: "out", label: "Log out others", danger: true }];
     const text = `All other devices must sign in again with your password. ${KEPT}`;
-    if (!await ask({ title: "Log out all other devices?", text, choices })) return;
+    if (!(await ask({ title: "Log out all other devices?", text, choices }))) return;
     if (await attempt(() => this.chat.logoutOthers())) toast("All other devices are logged out.");
   }
 
   async #signOutEverywhere() {
     const choices = [{ value: "out", label: "Log out everywhere", danger: true }];
     const text = `All devices, also this one, must sign in again with your password. ${KEPT}`;
-    if (!await ask({ title: "Log out on all devices?", text, choices })) return;
-    if (!await attempt(() => this.chat.logoutEverywhere({ keepData: true }))) return;
+    if (!(await ask({ title: "Log out on all devices?", text, choices }))) return;
+    if (!(await attempt(() => this.chat.logoutEverywhere({ keepData: true })))) return;
     closeSheet(this);
   }
 }
@@ -327,15 +483,24 @@ async function attempt(change) {
  * @param {() => void} run
  */
 function entry(image, label, text, run) {
-  return el("button", { type: "button", class: "item", "data-for": label, onclick: run }, icon(image),
-    el("span", { class: "item-text" }, el("b", { text: label })), el("small", { class: "value", text }),
-      icon("forward"));
+  return el(
+    "button",
+    { type: "button", class: "item", "data-for": label, onclick: run },
+    icon(image),
+    el("span", { class: "item-text" }, el("b", { text: label })),
+    el("small", { class: "value", text }),
+    icon("forward"),
+  );
 }
 
 /** Returns an entry that logs out. @param {string} label @param {() => void} run */
 function leaving(label, run) {
-  return el("button", { type: "button", class: "item danger", "data-for": label, onclick: run }, icon("leave"),
-    el("span", { class: "item-text" }, el("b", { text: label })));
+  return el(
+    "button",
+    { type: "button", class: "item danger", "data-for": label, onclick: run },
+    icon("leave"),
+    el("span", { class: "item-text" }, el("b", { text: label })),
+  );
 }
 
 /**
@@ -348,8 +513,13 @@ function leaving(label, run) {
 function toggle(image, label, text, checked, change) {
   const box = el("input", { type: "checkbox", class: "switch", checked, "data-for": label });
   box.addEventListener("change", () => change(box.checked));
-  return el("label", { class: "item" }, icon(image),
-    el("span", { class: "item-text wrap" }, el("b", { text: label }), text ? el("small", { text }) : null), box);
+  return el(
+    "label",
+    { class: "item" },
+    icon(image),
+    el("span", { class: "item-text wrap" }, el("b", { text: label }), text ? el("small", { text }) : null),
+    box,
+  );
 }
 
 /**
@@ -363,6 +533,10 @@ function toggle(image, label, text, checked, change) {
 function choice(name, value, label, text, checked, choose) {
   const box = el("input", { type: "radio", class: "pick", name, value, checked, "data-for": value });
   box.addEventListener("change", choose);
-  return el("label", { class: "item" }, box,
-    el("span", { class: "item-text" }, el("b", { text: label }), text ? el("small", { text }) : null));
+  return el(
+    "label",
+    { class: "item" },
+    box,
+    el("span", { class: "item-text" }, el("b", { text: label }), text ? el("small", { text }) : null),
+  );
 }

@@ -12,11 +12,13 @@ const USER = "[a-z0-9._\\-]{1,64}";
 /** Latin letters that Unicode does not divide into a letter and its mark. @type {Record<string, string>} */
 const LETTERS = { ı: "i", ß: "ss", æ: "ae", œ: "oe", ø: "o", ð: "d", đ: "d", ł: "l", þ: "th" };
 
-const EVICTED = "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. "
-  + "Another device of yours can then bring your messages back.";
+const EVICTED =
+  "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. " +
+  "Another device of yours can then bring your messages back.";
 
-const LOGGED_OUT = "You were logged out, for example because of a new password. Sign in again: "
-  + "the messages that are stored on this device are kept.";
+const LOGGED_OUT =
+  "You were logged out, for example because of a new password. Sign in again: " +
+  "the messages that are stored on this device are kept.";
 
 /** Fires `shown` when the form is there, and `signed-in` after a success. */
 export class SignIn extends HTMLElement {
@@ -33,23 +35,35 @@ export class SignIn extends HTMLElement {
     // Accounts that appear later would move the form below the mouse.
     const accounts = await demoAccounts();
     if (!this.isConnected) return;
-    this.replaceChildren(el("main", { class: "welcome-card" },
-      el("span", { class: "logo" }),
-      el("h1", { text: "Welcome to Rookery" }),
-      this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
-      this.chat.link.value.refusal?.code === "unauthenticated" && el("p", { class: "note", role: "status", text: LOGGED_OUT }),
-      accounts.length > 0 && this.#demo(accounts),
-      el("div", { class: "segments", role: "group", "aria-label": "Account" },
-        ...[false, true].map((creates) => el("button", {
-          type: "button",
-          text: creates ? "Create account" : "Sign in",
-          onclick: () => this.#show(creates),
-        }))),
-      this.#form));
+    this.replaceChildren(
+      el(
+        "main",
+        { class: "welcome-card" },
+        el("span", { class: "logo" }),
+        el("h1", { text: "Welcome to Rookery" }),
+        this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
+        this.chat.link.value.refusal?.code === "unauthenticated" &&
+          el("p", { class: "note", role: "status", text: LOGGED_OUT }),
+        accounts.length > 0 && this.#demo(accounts),
+        el(
+          "div",
+          { class: "segments", role: "group", "aria-label": "Account" },
+          ...[false, true].map((creates) =>
+            el("button", {
+              type: "button",
+              text: creates ? "Create account" : "Sign in",
+              onclick: () => this.#show(creates),
+            }),
+          ),
+        ),
+        this.#form,
+      ),
+    );
     this.#show(false);
     emit(this, "shown");
     if (/storage/.test(this.chat.link.value.refusal?.message ?? "")) {
-      this.#error.textContent = "Your browser does not open the messages that it has stored. You can sign in without them.";
+      this.#error.textContent =
+        "Your browser does not open the messages that it has stored. You can sign in without them.";
     }
   }
 
@@ -66,24 +80,50 @@ export class SignIn extends HTMLElement {
       button.setAttribute("aria-pressed", String(creates === (index === 1)));
     }
     const user = el("input", {
-      name: "user", autocomplete: "username", autocapitalize: "none", spellcheck: false, required: true,
-      pattern: USER, title: "Letters a to z, digits, dots and dashes", value: before.get("user") ?? "",
+      name: "user",
+      autocomplete: "username",
+      autocapitalize: "none",
+      spellcheck: false,
+      required: true,
+      pattern: USER,
+      title: "Letters a to z, digits, dots and dashes",
+      value: before.get("user") ?? "",
     });
-    user.addEventListener("change", () => { user.value = userFrom(user.value, "@._-"); });
-    const name = creates && el("input", {
-      name: "name", autocomplete: "name", maxLength: 60, required: true, value: before.get("name") ?? "",
+    user.addEventListener("change", () => {
+      user.value = userFrom(user.value, "@._-");
     });
+    const name =
+      creates &&
+      el("input", {
+        name: "name",
+        autocomplete: "name",
+        maxLength: 60,
+        required: true,
+        value: before.get("name") ?? "",
+      });
     if (name) suggest(name, user);
-    const form = el("form", { class: "welcome-form", noValidate: true, onsubmit: (/** @type {Event} */ event) => {
-      event.preventDefault();
-      this.#submit();
-    } },
-    name && el("label", { class: "field" }, el("span", { text: "Your name" }), name),
-    el("label", { class: "field" }, el("span", { text: "User name" }), user,
-      creates && el("p", { class: "note", text: "Others find you by this name." })),
-    this.#passwordField(creates),
-    this.#error,
-    el("button", { class: "button primary wide", text: creates ? "Create account" : "Sign in" }));
+    const form = el(
+      "form",
+      {
+        class: "welcome-form",
+        noValidate: true,
+        onsubmit: (/** @type {Event} */ event) => {
+          event.preventDefault();
+          this.#submit();
+        },
+      },
+      name && el("label", { class: "field" }, el("span", { text: "Your name" }), name),
+      el(
+        "label",
+        { class: "field" },
+        el("span", { text: "User name" }),
+        user,
+        creates && el("p", { class: "note", text: "Others find you by this name." }),
+      ),
+      this.#passwordField(creates),
+      this.#error,
+      el("button", { class: "button primary wide", text: creates ? "Create account" : "Sign in" }),
+    );
     this.#error.textContent = "";
     this.#form.replaceWith(form);
     this.#form = form;
@@ -93,8 +133,12 @@ export class SignIn extends HTMLElement {
   /** @param {boolean} creates */
   #passwordField(creates) {
     const input = el("input", {
-      type: "password", name: "password", required: true, minLength: creates ? 8 : 1,
-      autocomplete: creates ? "new-password" : "current-password", id: "password",
+      type: "password",
+      name: "password",
+      required: true,
+      minLength: creates ? 8 : 1,
+      autocomplete: creates ? "new-password" : "current-password",
+      id: "password",
     });
     const show = el("button", { type: "button", text: "Show", "aria-pressed": "false", "aria-label": "Show password" });
     show.addEventListener("click", () => {
@@ -104,10 +148,13 @@ export class SignIn extends HTMLElement {
       show.setAttribute("aria-pressed", String(shown));
       input.focus();
     });
-    return el("div", { class: "field" },
+    return el(
+      "div",
+      { class: "field" },
       el("label", { for: "password", text: "Password" }),
       el("div", { class: "with-button" }, input, show),
-      creates && el("p", { class: "note", text: "At least 8 characters." }));
+      creates && el("p", { class: "note", text: "At least 8 characters." }),
+    );
   }
 
   async #submit() {
@@ -116,12 +163,16 @@ export class SignIn extends HTMLElement {
     const user = userFrom(String(fields.get("user")), "@._-");
     const name = String(fields.get("name") ?? "").trim();
     const password = String(fields.get("password"));
-    const wrong = this.#creates && !name ? ["name", "Enter your name."]
-      : !new RegExp(`^${USER}$`).test(user) ? ["user", user ? "Use only letters a to z, digits, dots and dashes."
-        : "Enter your user name."]
-      : !password ? ["password", "Enter your password."]
-      : this.#creates && password.length < 8 ? ["password", "This password is too short. Use at least 8 characters."]
-      : undefined;
+    const wrong =
+      this.#creates && !name
+        ? ["name", "Enter your name."]
+        : !new RegExp(`^${USER}$`).test(user)
+          ? ["user", user ? "Use only letters a to z, digits, dots and dashes." : "Enter your user name."]
+          : !password
+            ? ["password", "Enter your password."]
+            : this.#creates && password.length < 8
+              ? ["password", "This password is too short. Use at least 8 characters."]
+              : undefined;
     if (wrong) return this.#refuse(wrong[1] ?? "", wrong[0]);
     await this.#signIn({ user, password, name });
   }
@@ -179,18 +230,27 @@ export class SignIn extends HTMLElement {
 
   /** @param {readonly Account[]} accounts */
   #demo(accounts) {
-    return el("div", { class: "welcome-demo" },
+    return el(
+      "div",
+      { class: "welcome-demo" },
       el("p", { text: "This is a demonstration with invented people." }),
-      ...accounts.map((account) => el("button", {
-        type: "button",
-        class: "demo-account",
-        onclick: async () => {
-          this.#show(false);
-          if (await this.#signIn(account)) void offerOther(account.user);
-        },
-      }, avatar({ title: account.name, id: account.user, size: 44 }),
-      el("span", {}, "Look around as ", el("b", { text: account.name.split(" ")[0] ?? account.name })))),
-      el("p", { class: "divider", text: "or use your own account" }));
+      ...accounts.map((account) =>
+        el(
+          "button",
+          {
+            type: "button",
+            class: "demo-account",
+            onclick: async () => {
+              this.#show(false);
+              if (await this.#signIn(account)) void offerOther(account.user);
+            },
+          },
+          avatar({ title: account.name, id: account.user, size: 44 }),
+          el("span", {}, "Look around as ", el("b", { text: account.name.split(" ")[0] ?? account.name })),
+        ),
+      ),
+      el("p", { class: "divider", text: "or use your own account" }),
+    );
   }
 }
 customElements.define("sign-in", SignIn);
@@ -210,7 +270,8 @@ function reason(error, user, creates) {
     case "conflict":
       return [`The user name “${user}” is taken. Choose another one.`, "user"];
     case "unauthenticated":
-      return creates ? [`The user name “${user}” is taken. Choose another one.`, "user"]
+      return creates
+        ? [`The user name “${user}” is taken. Choose another one.`, "user"]
         : ["Wrong user name or password.", "password"];
     case "forbidden":
       return [creates ? "This server does not accept new accounts. Ask its operator for one." : message];
@@ -232,7 +293,11 @@ function reason(error, user, creates) {
  * @param {string} [keep] Further characters that stay as they are. A leading `@` is always removed.
  */
 function userFrom(text, keep = "") {
-  const plain = text.normalize("NFD").replace(/\p{M}/gu, "").trim().toLowerCase()
+  const plain = text
+    .normalize("NFD")
+    .replace(/\p{M}/gu, "")
+    .trim()
+    .toLowerCase()
     .replace(/[ıßæœøðđłþ]/g, (letter) => LETTERS[letter] ?? "");
   if (keep) return plain.replace(/^@/, "").replace(/\s+/g, ".");
   return plain.replace(/[^a-z0-9]+/g, ".").replace(/^\.|\.$/g, "");

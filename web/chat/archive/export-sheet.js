@@ -44,22 +44,49 @@ export class ExportSheet extends HTMLElement {
 
   /** @param {HTMLElement} image @param {string} text @param {(Node | false | undefined)[]} more */
   #page(image, text, ...more) {
-    this.#body.replaceChildren(el("div", { class: "transfer" }, image, el("h3", { text: this.#title, dir: "auto" }),
-      el("p", { role: "status", text }), ...more));
+    this.#body.replaceChildren(
+      el(
+        "div",
+        { class: "transfer" },
+        image,
+        el("h3", { text: this.#title, dir: "auto" }),
+        el("p", { role: "status", text }),
+        ...more,
+      ),
+    );
   }
 
   /** @param {unknown} [problem] */
   #start(problem) {
     const { conv } = this.detail;
     const withFiles = el("input", { type: "checkbox", class: "switch", checked: true });
-    this.#page(avatar({ title: this.#title, id: conv.slice(2), size: 88, group: conv.startsWith("g:") }),
+    this.#page(
+      avatar({ title: this.#title, id: conv.slice(2), size: 88, group: conv.startsWith("g:") }),
       "One ZIP file with a page that opens in any browser. You can also import it again, here or on another server.",
-      problem ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: reasonOf(problem) })) : undefined,
-      el("label", { class: "item switched" }, el("span", { class: "item-text wrap" }, el("b", { text: "With photos and files" }),
-        el("small", { text: "Without them, the export is small." })), withFiles),
-      el("p", { class: "note", text: "The export is not encrypted: everyone who gets the file can read it." }));
-    this.#foot.replaceChildren(el("button", { type: "button", class: "button primary wide", text: "Export",
-      onclick: () => void this.#export(withFiles.checked) }));
+      problem
+        ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: reasonOf(problem) }))
+        : undefined,
+      el(
+        "label",
+        { class: "item switched" },
+        el(
+          "span",
+          { class: "item-text wrap" },
+          el("b", { text: "With photos and files" }),
+          el("small", { text: "Without them, the export is small." }),
+        ),
+        withFiles,
+      ),
+      el("p", { class: "note", text: "The export is not encrypted: everyone who gets the file can read it." }),
+    );
+    this.#foot.replaceChildren(
+      el("button", {
+        type: "button",
+        class: "button primary wide",
+        text: "Export",
+        onclick: () => void this.#export(withFiles.checked),
+      }),
+    );
   }
 
   /** @param {boolean} withFiles */
@@ -72,17 +99,25 @@ export class ExportSheet extends HTMLElement {
     const { signal } = this.#stop;
     const bar = el("progress", { "aria-label": "Progress" });
     const amount = el("small");
-    this.#page(avatar({ title, id: this.detail.conv.slice(2), size: 88, group: this.detail.conv.startsWith("g:") }),
-      "Exporting …", bar, amount, el("p", { class: "note", text: "Keep this open until the export is complete." }));
-    this.#foot.replaceChildren(el("button", { type: "button", class: "button plain wide", text: "Cancel",
-      onclick: () => this.#stop.abort() }));
+    this.#page(
+      avatar({ title, id: this.detail.conv.slice(2), size: 88, group: this.detail.conv.startsWith("g:") }),
+      "Exporting …",
+      bar,
+      amount,
+      el("p", { class: "note", text: "Keep this open until the export is complete." }),
+    );
+    this.#foot.replaceChildren(
+      el("button", { type: "button", class: "button plain wide", text: "Cancel", onclick: () => this.#stop.abort() }),
+    );
     const onProgress = (/** @type {Progress} */ { step, done, total }) => {
       if (total) Object.assign(bar, { max: total, value: done });
-      amount.textContent = step === "messages" ? count(done, "message")
-        : total ? `${number.format(done)} of ${count(total, "file")}` : "";
+      amount.textContent =
+        step === "messages" ? count(done, "message") : total ? `${number.format(done)} of ${count(total, "file")}` : "";
     };
     try {
-      const result = await busyWith(exportChat(this.chat, this.detail.conv, target, { title, withFiles, signal, onProgress }));
+      const result = await busyWith(
+        exportChat(this.chat, this.detail.conv, target, { title, withFiles, signal, onProgress }),
+      );
       await target.end();
       this.#done(result);
     } catch (problem) {
@@ -93,11 +128,23 @@ export class ExportSheet extends HTMLElement {
 
   /** @param {Awaited<ReturnType<typeof exportChat>>} result */
   #done({ messages, files, missing }) {
-    this.#page(el("span", { class: "round-icon large" }, icon("check")),
+    this.#page(
+      el("span", { class: "round-icon large" }, icon("check")),
       `${count(messages, "message")}${files ? ` and ${count(files, "file")}` : ""} exported.`,
-      missing ? el("p", { class: "note", text: `${count(missing, "file")} ${missing === 1 ? "is" : "are"} missing: damaged, or deleted by the server.` }) : undefined,
-      el("p", { class: "note", text: "To read the export, unpack the ZIP file and open “chat.html”." }));
-    const close = el("button", { type: "button", class: "button primary wide", text: "Done", onclick: () => closeSheet(this) });
+      missing
+        ? el("p", {
+            class: "note",
+            text: `${count(missing, "file")} ${missing === 1 ? "is" : "are"} missing: damaged, or deleted by the server.`,
+          })
+        : undefined,
+      el("p", { class: "note", text: "To read the export, unpack the ZIP file and open “chat.html”." }),
+    );
+    const close = el("button", {
+      type: "button",
+      class: "button primary wide",
+      text: "Done",
+      onclick: () => closeSheet(this),
+    });
     this.#foot.replaceChildren(close);
     close.focus();
   }

@@ -48,7 +48,7 @@ export async function exportChat(chat, conv, sink, { title, withFiles, signal, o
   for (const message of found) {
     const media = fileOf(message);
     if (media && withFiles) onProgress({ step: "files", done: done++, total });
-    const file = media && { ...about(media), ...withFiles && await files.add(message, media) };
+    const file = media && { ...about(media), ...(withFiles && (await files.add(message, media))) };
     messages.push(exported(message, nameOf, file));
   }
   onProgress({ step: "page", done: total, total });
@@ -56,10 +56,17 @@ export async function exportChat(chat, conv, sink, { title, withFiles, signal, o
   const page = pageOf({ title, me, isGroup: conv.startsWith("g:"), at, nameOf, messages });
   await zip.add("chat.html", blobOf(page, signal), { at, pack: true });
   const people = [...names].map(([user, name]) => ({ user, name }));
-  const data = jsonOf({ format: FORMAT, version: VERSION, exported_at: at, exported_by: me, conversation: { id: conv, title }, people }, messages);
+  const data = jsonOf(
+    { format: FORMAT, version: VERSION, exported_at: at, exported_by: me, conversation: { id: conv, title }, people },
+    messages,
+  );
   await zip.add("messages.json", blobOf(data, signal), { at, pack: true });
   await zip.end();
-  return { messages: messages.filter(({ kind }) => kind !== "note").length, files: files.count, missing: files.missing };
+  return {
+    messages: messages.filter(({ kind }) => kind !== "note").length,
+    files: files.count,
+    missing: files.missing,
+  };
 }
 
 /**
@@ -85,7 +92,13 @@ async function read(chat, conv, { signal, onProgress }) {
 async function namesOf(chat, conv, messages) {
   const users = new Set([chat.me.value?.user ?? "", ...(conv.startsWith("u:") ? [conv.slice(2)] : [])]);
   for (const { from, change, mentions, reactions, poll } of messages) {
-    for (const user of [from, ...mentions, ...reactions.flatMap((each) => each.users), ...poll?.options.flatMap((each) => each.users) ?? []]) users.add(user);
+    for (const user of [
+      from,
+      ...mentions,
+      ...reactions.flatMap((each) => each.users),
+      ...(poll?.options.flatMap((each) => each.users) ?? []),
+    ])
+      users.add(user);
     for (const user of Object(change).users ?? [Object(change).user ?? from]) users.add(user);
   }
   /** @type {Map<string, string>} */
@@ -108,13 +121,37 @@ async function namesOf(chat, conv, messages) {
 
 /** @param {Message} message @param {(user: string) => string} nameOf @param {ExportedFile | undefined} file @returns {ExportedMessage} */
 function exported(message, nameOf, file) {
-  const { key, mid = key, from, at, kind, body, change, replyTo, edited, expiresAt, reactions, mentions, poll, client } = message;
+  const {
+    key,
+    mid = key,
+    from,
+    at,
+    kind,
+    body,
+    change,
+    replyTo,
+    edited,
+    expiresAt,
+    reactions,
+    mentions,
+    poll,
+    client,
+  } = message;
   // Nobody is `You` for the readers of an export.
   if (change) return { id: mid, from, at, kind: "note", text: changeText(change, nameOf, "") };
-  if (isUnreadable(message)) return { id: mid, from, at, kind: "note", text: `${UNREADABLE}: a message from ${nameOf(from)}` };
+  if (isUnreadable(message))
+    return { id: mid, from, at, kind: "note", text: `${UNREADABLE}: a message from ${nameOf(from)}` };
   const isForwarded = /** @type {{ forwarded?: boolean } | undefined} */ (client)?.forwarded === true;
   return {
-    id: mid, from, at, kind, text: file ? fileOf(message)?.text : poll ? undefined : callOf(message)?.text ?? (kind === "payment-request" ? requestLines(body) : undefined) ?? body,
+    id: mid,
+    from,
+    at,
+    kind,
+    text: file
+      ? fileOf(message)?.text
+      : poll
+        ? undefined
+        : (callOf(message)?.text ?? (kind === "payment-request" ? requestLines(body) : undefined) ?? body),
     ...(mentions.length && { mentions }),
     ...(replyTo && { reply_to: replyTo }),
     ...(edited && { edited }),
@@ -176,7 +213,13 @@ class Files {
 /** Name of a photo or voice message, by its time: `photo 2026-12-24 14.05`. @param {number} at @param {string} type */
 function nameFor(at, type) {
   const local = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString();
-  const kind = type.startsWith("image/") ? "photo" : type.startsWith("video/") ? "video" : type.startsWith("audio/") ? "voice" : "file";
+  const kind = type.startsWith("image/")
+    ? "photo"
+    : type.startsWith("video/")
+      ? "video"
+      : type.startsWith("audio/")
+        ? "voice"
+        : "file";
   return `${kind} ${local.slice(0, 10)} ${local.slice(11, 16).replace(":", ".")}`;
 }
 

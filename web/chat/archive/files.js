@@ -2,12 +2,35 @@
 
 /** Types by the end of the name. Exports of WhatsApp have no other information. */
 const TYPES = /** @type {Record<string, string>} */ ({
-  aac: "audio/aac", amr: "audio/amr", avi: "video/x-msvideo", bmp: "image/bmp", csv: "text/csv",
-  doc: "application/msword", gif: "image/gif", heic: "image/heic", jpeg: "image/jpeg", jpg: "image/jpeg",
-  m4a: "audio/mp4", mkv: "video/x-matroska", mov: "video/quicktime", mp3: "audio/mpeg", mp4: "video/mp4",
-  oga: "audio/ogg", ogg: "audio/ogg", opus: "audio/ogg", pdf: "application/pdf", png: "image/png", svg: "image/svg+xml",
-  txt: "text/plain", vcf: "text/vcard", wav: "audio/wav", weba: "audio/webm", webm: "video/webm", webp: "image/webp",
-  zip: "application/zip", "3gp": "video/3gpp",
+  aac: "audio/aac",
+  amr: "audio/amr",
+  avi: "video/x-msvideo",
+  bmp: "image/bmp",
+  csv: "text/csv",
+  doc: "application/msword",
+  gif: "image/gif",
+  heic: "image/heic",
+  jpeg: "image/jpeg",
+  jpg: "image/jpeg",
+  m4a: "audio/mp4",
+  mkv: "video/x-matroska",
+  mov: "video/quicktime",
+  mp3: "audio/mpeg",
+  mp4: "video/mp4",
+  oga: "audio/ogg",
+  ogg: "audio/ogg",
+  opus: "audio/ogg",
+  pdf: "application/pdf",
+  png: "image/png",
+  svg: "image/svg+xml",
+  txt: "text/plain",
+  vcf: "text/vcard",
+  wav: "audio/wav",
+  weba: "audio/webm",
+  webm: "video/webm",
+  webp: "image/webp",
+  zip: "application/zip",
+  "3gp": "video/3gpp",
 });
 /** Names that Windows reserves for devices. */
 const RESERVED = /^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i;
@@ -39,7 +62,10 @@ export class SafeNames {
    */
   next(wanted, type = "") {
     // Characters with a meaning in paths, and invisible ones: the end of `gpj.exe` could look like its start.
-    let name = wanted.normalize("NFC").replace(/[\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Cs}]/gu, "").replace(/[<>:"/\\|?*%#]+/g, "_")
+    let name = wanted
+      .normalize("NFC")
+      .replace(/[\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Cs}]/gu, "")
+      .replace(/[<>:"/\\|?*%#]+/g, "_")
       .replace(/^[.\s]+|[.\s]+$/g, "");
     if (RESERVED.test(name)) name = `_${name}`;
     const dot = name.lastIndexOf(".");

@@ -59,20 +59,36 @@ export class ImportSheet extends HTMLElement {
 
   /** @param {string} [problem] Reason why the last file cannot be imported. */
   #choose(problem) {
-    const input = el("input", { type: "file", multiple: true, class: "unseen", onchange: () =>
-      input.files?.length && void this.#read([...input.files]) });
+    const input = el("input", {
+      type: "file",
+      multiple: true,
+      class: "unseen",
+      onchange: () => input.files?.length && void this.#read([...input.files]),
+    });
     const step = (/** @type {string} */ system, /** @type {string} */ text) =>
       el("li", {}, el("b", { text: system }), el("span", { text }));
-    this.#page([el("div", { class: "transfer" },
-      el("span", { class: "round-icon large" }, icon("import")),
-      el("h3", { text: "Bring your chats with you" }),
-      el("p", { text: "Messages, photos and voice messages from WhatsApp, or from an export of this app." }),
-      problem ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: problem })) : undefined,
-      el("ol", { class: "steps" },
-        step("WhatsApp on iPhone", "Open the chat, tap its name, then “Export chat”."),
-        step("WhatsApp on Android", "Open the chat, then ⋮, “More”, “Export chat”."),
-        step("This app", "Open the menu of the chat, then “Export chat”."))),
-    ], [el("label", { class: "button primary wide" }, "Choose the file", input)]);
+    this.#page(
+      [
+        el(
+          "div",
+          { class: "transfer" },
+          el("span", { class: "round-icon large" }, icon("import")),
+          el("h3", { text: "Bring your chats with you" }),
+          el("p", { text: "Messages, photos and voice messages from WhatsApp, or from an export of this app." }),
+          problem
+            ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: problem }))
+            : undefined,
+          el(
+            "ol",
+            { class: "steps" },
+            step("WhatsApp on iPhone", "Open the chat, tap its name, then “Export chat”."),
+            step("WhatsApp on Android", "Open the chat, then ⋮, “More”, “Export chat”."),
+            step("This app", "Open the menu of the chat, then “Export chat”."),
+          ),
+        ),
+      ],
+      [el("label", { class: "button primary wide" }, "Choose the file", input)],
+    );
   }
 
   /** @param {readonly File[]} files @param {DateOrder} [order] */
@@ -81,8 +97,20 @@ export class ImportSheet extends HTMLElement {
     this.#reading = new AbortController();
     const { signal } = this.#reading;
     // Small files are read before anybody could read this line.
-    const late = setTimeout(() => this.#page([el("div", { class: "transfer", role: "status" },
-      el("p", { class: "dots", text: `Reading ${files[0]?.name}` }))], []), 200);
+    const late = setTimeout(
+      () =>
+        this.#page(
+          [
+            el(
+              "div",
+              { class: "transfer", role: "status" },
+              el("p", { class: "dots", text: `Reading ${files[0]?.name}` }),
+            ),
+          ],
+          [],
+        ),
+      200,
+    );
     try {
       const archive = await openArchive(files, { order, signal });
       if (!signal.aborted) this.#preview(archive, files);
@@ -103,44 +131,103 @@ export class ImportSheet extends HTMLElement {
     const last = messages.reduce((most, { at }) => Math.max(most, at), 0);
     const size = [...archive.files.values()].reduce((sum, file) => sum + file.size, 0);
     // Without a title, the chat is named after the others.
-    const titleFor = (/** @type {string | undefined} */ self) => title
-      || people.filter(({ id }) => id !== self).slice(0, 3).map((each) => each.name).join(", ").slice(0, 80) || "Imported chat";
-    const name = el("input", { name: "title", required: true, maxLength: 80, autocomplete: "off", value: titleFor(known?.id) });
+    const titleFor = (/** @type {string | undefined} */ self) =>
+      title ||
+      people
+        .filter(({ id }) => id !== self)
+        .slice(0, 3)
+        .map((each) => each.name)
+        .join(", ")
+        .slice(0, 80) ||
+      "Imported chat";
+    const name = el("input", {
+      name: "title",
+      required: true,
+      maxLength: 80,
+      autocomplete: "off",
+      value: titleFor(known?.id),
+    });
     let isOwnTitle = false;
-    name.addEventListener("input", () => { isOwnTitle = true; });
+    name.addEventListener("input", () => {
+      isOwnTitle = true;
+    });
     const start = el("button", { type: "button", class: "button primary wide", text: "Import", disabled: !known });
     const fact = (/** @type {string} */ image, /** @type {string} */ text, /** @type {string} */ detail = "") =>
-      el("li", {}, icon(image), el("span", { class: "item-text wrap" }, el("b", { text }), detail && el("small", { text: detail })));
+      el(
+        "li",
+        {},
+        icon(image),
+        el("span", { class: "item-text wrap" }, el("b", { text }), detail && el("small", { text: detail })),
+      );
     const person = (/** @type {string} */ id, /** @type {string} */ label, /** @type {string} */ detail) =>
-      el("label", { class: "item" }, id ? avatar({ title: label, id: `~${label}`, size: 40 })
-        : el("span", { class: "round-icon small" }, icon("block")),
-      el("span", { class: "item-text" }, el("b", { text: label, dir: "auto" }), el("small", { text: detail })),
-      el("input", { type: "radio", name: "me", class: "pick", value: id, checked: id !== "" && id === known?.id,
-        onchange: () => {
-          start.disabled = false;
-          if (!isOwnTitle) name.value = titleFor(id);
-        } }));
+      el(
+        "label",
+        { class: "item" },
+        id
+          ? avatar({ title: label, id: `~${label}`, size: 40 })
+          : el("span", { class: "round-icon small" }, icon("block")),
+        el("span", { class: "item-text" }, el("b", { text: label, dir: "auto" }), el("small", { text: detail })),
+        el("input", {
+          type: "radio",
+          name: "me",
+          class: "pick",
+          value: id,
+          checked: id !== "" && id === known?.id,
+          onchange: () => {
+            start.disabled = false;
+            if (!isOwnTitle) name.value = titleFor(id);
+          },
+        }),
+      );
     start.addEventListener("click", () => {
       if (!isFilled(name)) return;
       const chosen = /** @type {HTMLInputElement | null} */ (this.querySelector("[name=me]:checked"))?.value;
       this.#follow(new Import(this.chat, archive, { title: name.value, me: chosen || undefined }));
       void this.#running?.start();
     });
-    this.#page([
-      el("ul", { class: "facts" },
-        fact("message", count(messages.length, "message"),
-          day.format(first) === day.format(last) ? day.format(first) : `${day.format(first)} to ${day.format(last)}`),
-        archive.files.size ? fact("copy", count(archive.files.size, "file"), sizeText(size)) : "",
-        missing ? fact("info", `${count(missing, "file")} missing`, source === "WhatsApp"
-          ? "WhatsApp exports them only if you choose “Attach media” or “Include media”." : "They are not in this export.") : "",
-        notes ? fact("info", `${count(notes, "line")} left out`, "Deleted messages, and notes such as “Ann joined”.") : ""),
-      dates && this.#dates(archive, files),
-      el("fieldset", { class: "card plain" }, el("legend", { text: "Which of these are you?" }),
-        ...people.slice(0, 200).map(({ id, name: label, count: amount }) => person(id, label, count(amount, "message"))),
-        person("", "None of them", "All messages keep their authors.")),
-      el("div", { class: "inset" }, el("label", { class: "field" }, el("span", { text: "Name of the chat" }), name),
-        el("p", { class: "note", text: "Only you see the imported chat. You can invite others to it later." })),
-    ], [start]);
+    this.#page(
+      [
+        el(
+          "ul",
+          { class: "facts" },
+          fact(
+            "message",
+            count(messages.length, "message"),
+            day.format(first) === day.format(last) ? day.format(first) : `${day.format(first)} to ${day.format(last)}`,
+          ),
+          archive.files.size ? fact("copy", count(archive.files.size, "file"), sizeText(size)) : "",
+          missing
+            ? fact(
+                "info",
+                `${count(missing, "file")} missing`,
+                source === "WhatsApp"
+                  ? "WhatsApp exports them only if you choose “Attach media” or “Include media”."
+                  : "They are not in this export.",
+              )
+            : "",
+          notes
+            ? fact("info", `${count(notes, "line")} left out`, "Deleted messages, and notes such as “Ann joined”.")
+            : "",
+        ),
+        dates && this.#dates(archive, files),
+        el(
+          "fieldset",
+          { class: "card plain" },
+          el("legend", { text: "Which of these are you?" }),
+          ...people
+            .slice(0, 200)
+            .map(({ id, name: label, count: amount }) => person(id, label, count(amount, "message"))),
+          person("", "None of them", "All messages keep their authors."),
+        ),
+        el(
+          "div",
+          { class: "inset" },
+          el("label", { class: "field" }, el("span", { text: "Name of the chat" }), name),
+          el("p", { class: "note", text: "Only you see the imported chat. You can invite others to it later." }),
+        ),
+      ],
+      [start],
+    );
   }
 
   /** Asks for the order of day and month. @param {Archive} archive @param {readonly File[]} files */
@@ -148,12 +235,22 @@ export class ImportSheet extends HTMLElement {
     const times = messages.map(({ at }) => new Date(at));
     const date = times.find((each) => each.getDate() !== each.getMonth() + 1) ?? new Date();
     const other = new Date(date.getFullYear(), date.getDate() - 1, date.getMonth() + 1);
-    return el("div", { class: "inset", role: "group", "aria-label": "Order of day and month" },
+    return el(
+      "div",
+      { class: "inset", role: "group", "aria-label": "Order of day and month" },
       el("p", { text: "Which date is right? The export does not say which number is the month." }),
-      el("div", { class: "segments" },
+      el(
+        "div",
+        { class: "segments" },
         el("button", { type: "button", "aria-pressed": true, text: day.format(date) }),
-        el("button", { type: "button", "aria-pressed": false, text: day.format(other),
-          onclick: () => void this.#read(files, dates?.[1]) })));
+        el("button", {
+          type: "button",
+          "aria-pressed": false,
+          text: day.format(other),
+          onclick: () => void this.#read(files, dates?.[1]),
+        }),
+      ),
+    );
   }
 
   /** @param {Import} running */
@@ -163,8 +260,14 @@ export class ImportSheet extends HTMLElement {
     // After this sheet has closed, a notice tells of the end.
     running.addEventListener("change", () => {
       if (this.isConnected || running.state === "running" || running !== current) return;
-      toast(running.state === "done" ? `“${running.title}” is imported.` : `The import of “${running.title}” has stopped.`,
-        { label: "Show", run: () => running.state === "done" ? this.#open(running) : emit(document.body, "open-sheet", { name: "import" }) });
+      toast(
+        running.state === "done" ? `“${running.title}” is imported.` : `The import of “${running.title}” has stopped.`,
+        {
+          label: "Show",
+          run: () =>
+            running.state === "done" ? this.#open(running) : emit(document.body, "open-sheet", { name: "import" }),
+        },
+      );
     });
     this.#progress();
   }
@@ -181,26 +284,55 @@ export class ImportSheet extends HTMLElement {
     const focused = this.contains(document.activeElement);
     const button = (/** @type {string} */ text, /** @type {string} */ kind, /** @type {() => void} */ run) =>
       el("button", { type: "button", class: `button wide ${kind}`, text, onclick: run });
-    this.#page([el("div", { class: "transfer" },
-      isOver ? el("span", { class: "round-icon large" }, icon("check")) : avatar({ title, id: talk?.conv.slice(2) ?? title, size: 88, group: true }),
-      el("h3", { text: title, dir: "auto" }),
-      el("p", { role: "status", text: isOver ? `${count(total, "message")} imported.`
-        : state === "running" ? "Importing …" : "The import has stopped." }),
-      isOver ? undefined : this.#bar,
-      isOver ? undefined : this.#amount,
-      problem ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: reasonOf(problem) })) : undefined,
-      lost ? el("p", { class: "note", text: `${count(lost, "file")} could not be imported: damaged, or larger than this server accepts.` }) : undefined,
-      state === "running" ? el("p", { class: "note", text: "You can go on chatting. If this page closes, choose the same file again: the import goes on where it has stopped." }) : undefined),
-    ], [
-      isOver && button("Open the chat", "primary", () => this.#open(running)),
-      isOver && talk && button("Invite people", "plain", () => {
-        this.#open(running);
-        emit(document.body, "open-sheet", { name: "group", conv: talk.conv });
-      }),
-      state === "running" && button("Stop", "plain", () => running.stop()),
-      (state === "stopped" || state === "failed") && button("Continue", "primary", () => void running.start()),
-      (state === "stopped" || state === "failed") && button("Choose another file", "plain", () => this.#leave()),
-    ]);
+    this.#page(
+      [
+        el(
+          "div",
+          { class: "transfer" },
+          isOver
+            ? el("span", { class: "round-icon large" }, icon("check"))
+            : avatar({ title, id: talk?.conv.slice(2) ?? title, size: 88, group: true }),
+          el("h3", { text: title, dir: "auto" }),
+          el("p", {
+            role: "status",
+            text: isOver
+              ? `${count(total, "message")} imported.`
+              : state === "running"
+                ? "Importing …"
+                : "The import has stopped.",
+          }),
+          isOver ? undefined : this.#bar,
+          isOver ? undefined : this.#amount,
+          problem
+            ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: reasonOf(problem) }))
+            : undefined,
+          lost
+            ? el("p", {
+                class: "note",
+                text: `${count(lost, "file")} could not be imported: damaged, or larger than this server accepts.`,
+              })
+            : undefined,
+          state === "running"
+            ? el("p", {
+                class: "note",
+                text: "You can go on chatting. If this page closes, choose the same file again: the import goes on where it has stopped.",
+              })
+            : undefined,
+        ),
+      ],
+      [
+        isOver && button("Open the chat", "primary", () => this.#open(running)),
+        isOver &&
+          talk &&
+          button("Invite people", "plain", () => {
+            this.#open(running);
+            emit(document.body, "open-sheet", { name: "group", conv: talk.conv });
+          }),
+        state === "running" && button("Stop", "plain", () => running.stop()),
+        (state === "stopped" || state === "failed") && button("Continue", "primary", () => void running.start()),
+        (state === "stopped" || state === "failed") && button("Choose another file", "plain", () => this.#leave()),
+      ],
+    );
     if (focused) this.#foot.querySelector("button")?.focus();
   }
 
@@ -223,5 +355,9 @@ customElements.define("import-sheet", ImportSheet);
 /** @param {number} bytes */
 function sizeText(bytes) {
   const size = bytes / 1_048_576;
-  return size < 1 ? `${Math.ceil(bytes / 1_024)} KB` : size < 1_000 ? `${Math.round(size)} MB` : `${(size / 1_024).toFixed(1)} GB`;
+  return size < 1
+    ? `${Math.ceil(bytes / 1_024)} KB`
+    : size < 1_000
+      ? `${Math.round(size)} MB`
+      : `${(size / 1_024).toFixed(1)} GB`;
 }

@@ -125,8 +125,11 @@ export class Import extends EventTarget {
       this.#uploadAhead();
       if (!this.#known.has(message.id)) {
         const draft = letterFor(message, {
-          people: this.#archive.people, me: this.#me, now: Date.now(),
-          file: await this.#fileOf(message), replyTo: await this.#target(message),
+          people: this.#archive.people,
+          me: this.#me,
+          now: Date.now(),
+          file: await this.#fileOf(message),
+          replyTo: await this.#target(message),
         });
         // The file of this message alone was lost.
         if (draft.body === "") draft.body = `${message.about?.name ?? "File"} (not imported)`;
@@ -140,7 +143,7 @@ export class Import extends EventTarget {
         unanswered.push(answer);
         if (unanswered.length >= WINDOW) await unanswered.shift();
         count++;
-        const early = started + count / MESSAGES_PER_SECOND * 1_000 - Date.now();
+        const early = started + (count / MESSAGES_PER_SECOND) * 1_000 - Date.now();
         if (early > 50) await pause(early);
       }
       this.#change({ done: this.done + 1 });
@@ -217,7 +220,14 @@ export class Import extends EventTarget {
       const content = new File([/** @type {Blob} */ (await source?.open(signal))], name, { type });
       const { file: _smaller, ...preview } = await prepareFile(content);
       // The people have this file already as it is. Its copy stays the same.
-      return await storeFile(this.#chat, content, { ...preview, name, type, quality: "original", ...voiceOf(about), signal });
+      return await storeFile(this.#chat, content, {
+        ...preview,
+        name,
+        type,
+        quality: "original",
+        ...voiceOf(about),
+        signal,
+      });
     } catch (error) {
       const { code = "" } = /** @type {{ code?: string }} */ (error);
       if (signal.aborted || !(error instanceof ArchiveError || FILE_REFUSED.includes(code))) throw error;

@@ -22,7 +22,10 @@ export function divided(messages) {
     if (message.text.length <= TEXT_MAX / 3 || sizeOf(message.text) <= TEXT_MAX) return [message];
     const { id, from, at } = message;
     const [first = "", ...others] = partsOf(message.text);
-    return [{ ...message, text: first }, ...others.map((text, index) => ({ id: `${id}-part${index + 2}`, from, at, text }))];
+    return [
+      { ...message, text: first },
+      ...others.map((text, index) => ({ id: `${id}-part${index + 2}`, from, at, text })),
+    ];
   });
 }
 
@@ -53,22 +56,40 @@ function partsOf(text) {
 export function letterFor(message, { people, me, file, replyTo, now }) {
   const { id, from, at, text, edited, forwarded, expiresAt, reactions = [], poll } = message;
   // A name without visible letters would be taken for the user's own.
-  const nameOf = (/** @type {string} */ person) => person === me ? ""
-    : (people.find((each) => each.id === person)?.name ?? person).slice(0, 100) || "?";
+  const nameOf = (/** @type {string} */ person) =>
+    person === me ? "" : (people.find((each) => each.id === person)?.name ?? person).slice(0, 100) || "?";
   /** @type {Import} */
   const data = {
-    id, at: Math.min(at, now), ...(from !== me && { from: nameOf(from) }), ...(edited && { edited }),
-    ...(reactions.length && { reactions: reactions.map(({ emoji, people: users }) => /** @type {[string, string[]]} */ ([emoji, users.map(nameOf)])) }),
+    id,
+    at: Math.min(at, now),
+    ...(from !== me && { from: nameOf(from) }),
+    ...(edited && { edited }),
+    ...(reactions.length && {
+      reactions: reactions.map(
+        ({ emoji, people: users }) => /** @type {[string, string[]]} */ ([emoji, users.map(nameOf)]),
+      ),
+    }),
     ...(poll && { votes: poll.options.map((option) => option.people.map(nameOf)) }),
   };
   for (const name of /** @type {const} */ (["votes", "reactions"])) {
     if (sizeOf(JSON.stringify(data)) > DATA_MAX) delete data[name];
   }
-  const content = file ? { kind: "media", body: JSON.stringify({ ...file, ...(text && { text }) }) }
-    : poll ? { kind: "poll", body: JSON.stringify({ question: poll.question, options: poll.options.map((option) => option.text), many: poll.many }) }
-    : { body: text };
+  const content = file
+    ? { kind: "media", body: JSON.stringify({ ...file, ...(text && { text }) }) }
+    : poll
+      ? {
+          kind: "poll",
+          body: JSON.stringify({
+            question: poll.question,
+            options: poll.options.map((option) => option.text),
+            many: poll.many,
+          }),
+        }
+      : { body: text };
   return {
-    ...content, client: { import: data, ...(forwarded && { forwarded }) }, ...(replyTo && { replyTo }),
+    ...content,
+    client: { import: data, ...(forwarded && { forwarded }) },
+    ...(replyTo && { replyTo }),
     // The timer of the conversation is not for earlier messages.
     ttl: expiresAt ? Math.min(Math.max(Math.round((expiresAt - now) / 1_000), 5), 2_592_000) : 0,
   };

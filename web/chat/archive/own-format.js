@@ -38,17 +38,27 @@ export function readOwnFormat(json, { files = new Map(), now = Date.now() } = {}
     if (source) used.set(path, source);
     else if (each.file) missing++;
     counts.set(message.from, (counts.get(message.from) ?? 0) + 1);
-    read.push({ ...message, text: message.text || (each.file && !source ? `${text(each.file.name) || "File"} (not in the export)` : ""),
-      ...(source && { file: path, about: aboutOf(each.file) }) });
+    read.push({
+      ...message,
+      text: message.text || (each.file && !source ? `${text(each.file.name) || "File"} (not in the export)` : ""),
+      ...(source && { file: path, about: aboutOf(each.file) }),
+    });
   }
   if (!read.length) return undefined;
   const { id, title } = Object(conversation);
   // Both sides of a conversation name the other one.
   const sides = text(id).startsWith("u:") ? [text(id).slice(2), text(exporter)].sort().join(" ") : text(id);
   return {
-    source: "Rookery", id: nameFor(`Rookery\n${sides}`), title: text(title),
-    people: [...counts].sort((a, b) => b[1] - a[1]).map(([user, count]) => ({ id: user, name: names.get(user) || user, count })),
-    messages: read, files: used, notes, missing,
+    source: "Rookery",
+    id: nameFor(`Rookery\n${sides}`),
+    title: text(title),
+    people: [...counts]
+      .sort((a, b) => b[1] - a[1])
+      .map(([user, count]) => ({ id: user, name: names.get(user) || user, count })),
+    messages: read,
+    files: used,
+    notes,
+    missing,
   };
 }
 
@@ -58,10 +68,16 @@ function messageOf(given) {
   const isKnown = ["text", "poll", "media"].includes(kind);
   if (!isKnown || typeof id !== "string" || !text(from) || !(at > 0) || !(at < 8e15)) return undefined;
   const body = text(given.text);
-  const options = list(Object(poll).options).map((option) => ({ text: text(option.text), people: texts(option.users) }));
+  const options = list(Object(poll).options).map((option) => ({
+    text: text(option.text),
+    people: texts(option.users),
+  }));
   if (!body && !given.file && !options.length) return undefined;
   return {
-    id: /^[\w-]{1,26}$/.test(id) ? id : nameFor(id), from: text(from), at, text: body,
+    id: /^[\w-]{1,26}$/.test(id) ? id : nameFor(id),
+    from: text(from),
+    at,
+    text: body,
     ...(typeof replyTo === "string" && { replyTo }),
     ...(edited === true && { edited }),
     ...(forwarded === true && { forwarded }),
@@ -88,10 +104,10 @@ function parse(json) {
 }
 
 /** @param {unknown} value */
-const text = (value) => typeof value === "string" ? value : "";
+const text = (value) => (typeof value === "string" ? value : "");
 
 /** @param {unknown} value @returns {Record<string, any>[]} */
-const list = (value) => Array.isArray(value) ? value.filter((item) => item && typeof item === "object") : [];
+const list = (value) => (Array.isArray(value) ? value.filter((item) => item && typeof item === "object") : []);
 
 /** @param {unknown} value @returns {string[]} */
-const texts = (value) => Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
+const texts = (value) => (Array.isArray(value) ? value.filter((item) => typeof item === "string") : []);

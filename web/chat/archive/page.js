@@ -42,7 +42,13 @@ import { STYLE } from "./page-style.js";
 const POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src 'self' file:; media-src 'self' file:";
 /** Messages of one person in this time are one block. */
 const BLOCK_MS = 5 * 60_000;
-const ENTITIES = /** @type {Record<string, string>} */ ({ "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#39;" });
+const ENTITIES = /** @type {Record<string, string>} */ ({
+  "&": "&amp;",
+  "<": "&lt;",
+  ">": "&gt;",
+  '"': "&quot;",
+  "'": "&#39;",
+});
 
 const day = new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", year: "numeric" });
 const date = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "long", year: "numeric" });
@@ -66,11 +72,17 @@ class Html {
  */
 function html(strings, ...values) {
   /** @param {unknown} value @returns {string} */
-  const write = (value) => (value instanceof Html ? value.text
-    : Array.isArray(value) ? value.map(write).join("")
-    : value === false || value === undefined ? ""
-    // These characters are not allowed in HTML at all.
-    : String(value).replace(/(?![\t\n\r])\p{Cc}|[\ufffe\uffff]/gu, "").replace(/[&<>"']/g, (letter) => ENTITIES[letter] ?? ""));
+  const write = (value) =>
+    value instanceof Html
+      ? value.text
+      : Array.isArray(value)
+        ? value.map(write).join("")
+        : value === false || value === undefined
+          ? ""
+          : // These characters are not allowed in HTML at all.
+            String(value)
+              .replace(/(?![\t\n\r])\p{Cc}|[\ufffe\uffff]/gu, "")
+              .replace(/[&<>"']/g, (letter) => ENTITIES[letter] ?? "");
   return new Html(strings.map((string, index) => string + write(values[index])).join(""));
 }
 
@@ -85,17 +97,33 @@ export function* pageOf(chat) {
   const days = daysOf(messages);
   const written = messages.filter(({ kind }) => kind !== "note").length;
   const [first, last] = [days[0]?.at ?? at, days.at(-1)?.at ?? at];
-  const period = date.format(first) === date.format(last) ? date.format(first) : `${date.format(first)} to ${date.format(last)}`;
+  const period =
+    date.format(first) === date.format(last) ? date.format(first) : `${date.format(first)} to ${date.format(last)}`;
   yield html`<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><title>${title}</title>
-<meta http-equiv="Content-Security-Policy" content="${POLICY}"><meta name="referrer" content="no-referrer">
-<meta name="viewport" content="width=device-width, initial-scale=1"><style>${new Html(STYLE)}</style></head><body>
-<header><h1 dir="auto">${title}</h1><p>${number.format(written)} ${written === 1 ? "message" : "messages"} · ${period}</p>
-<p><small>Exported by ${nameOf(me)} on ${date.format(at)}</small></p>${calendar(days)}</header>
-<main>`.text;
+    <html lang="en">
+      <head>
+        <meta charset="utf-8" />
+        <title>${title}</title>
+        <meta http-equiv="Content-Security-Policy" content="${POLICY}" />
+        <meta name="referrer" content="no-referrer" />
+        <meta name="viewport" content="width=device-width, initial-scale=1" />
+        <style>
+          ${new Html(STYLE)}
+        </style>
+      </head>
+      <body>
+        <header>
+          <h1 dir="auto">${title}</h1>
+          <p>${number.format(written)} ${written === 1 ? "message" : "messages"} · ${period}</p>
+          <p><small>Exported by ${nameOf(me)} on ${date.format(at)}</small></p>
+          ${calendar(days)}
+        </header>
+        <main></main>
+      </body>
+    </html>`.text;
   const byId = new Map(messages.map((message) => [message.id, message]));
   for (const { id, at: start, messages: list } of days) {
-    yield html`<section id="${id}"><h2>${day.format(start)}</h2>\n`.text;
+    yield html`<section id="${id}"><h2>${day.format(start)}</h2></section> `.text;
     for (const [index, message] of list.entries()) yield row(message, list[index - 1], byId, chat).text;
     yield "</section>\n";
   }
@@ -127,8 +155,16 @@ function calendar(days) {
     if (!months.has(month.format(at))) months.set(month.format(at), id);
   }
   const count = [...years.values()].reduce((sum, { size }) => sum + size, 0);
-  return count > 2 && html`<nav aria-label="Months">${[...years].map(([year, months]) =>
-    html`<b>${year}</b><div>${[...months].map(([name, id]) => html`<a href="#${id}">${name}</a>`)}</div>`)}</nav>`;
+  return (
+    count > 2 &&
+    html`<nav aria-label="Months">
+      ${[...years].map(
+        ([year, months]) =>
+          html`<b>${year}</b>
+            <div>${[...months].map(([name, id]) => html`<a href="#${id}">${name}</a>`)}</div>`,
+      )}
+    </nav>`
+  );
 }
 
 /**
@@ -139,24 +175,61 @@ function calendar(days) {
  */
 function row(message, before, byId, { me, isGroup, nameOf }) {
   const { id, from, at, kind, text = "", mentions = [], reactions = [], poll, file } = message;
-  if (kind === "note") return html`<p class="note">${text} · ${clock.format(at)}</p>\n`;
+  if (kind === "note") return html`<p class="note">${text} · ${clock.format(at)}</p> `;
   const isOwn = from === me;
   const isNext = before?.from === from && before.kind !== "note" && at - before.at < BLOCK_MS;
   const isLarge = !file && !message.reply_to && isFewEmoji(text);
   const quoted = message.reply_to === undefined ? undefined : byId.get(message.reply_to);
-  const marks = [message.forwarded && "forwarded", message.edited && "edited", clock.format(at)].filter(Boolean).join(" · ");
+  const marks = [message.forwarded && "forwarded", message.edited && "edited", clock.format(at)]
+    .filter(Boolean)
+    .join(" · ");
   const names = (/** @type {readonly string[]} */ users) => users.map(nameOf).join(", ");
-  return html`<article id="m-${id}" class="${[isOwn && "own", isNext && "next", isLarge && "large"].filter(Boolean).join(" ")}">${
-    isGroup && !isOwn && !isNext && html`<b dir="auto" style="--hue:${hueOf(from)}">${nameOf(from)}</b>`}${
-    quoted && html`<a class="quote" href="#m-${quoted.id}"><b dir="auto">${nameOf(quoted.from)}</b><span dir="auto">${
-      (quoted.text || quoted.poll?.question || quoted.file?.name || "").slice(0, 200)}</span></a>`}${
-    file && fileNode(file)}${
-    text && html`<p dir="auto">${partsOf(text, mentions).map((part) => part.link
-      ? html`<a href="${part.text}" rel="noreferrer">${part.text}</a>` : part.user ? html`<b>@${nameOf(part.user)}</b>` : part.text)}</p>`}${
-    poll && html`<b dir="auto">${poll.question}</b><ul>${poll.options.map((option) => html`<li dir="auto">${option.text} <small>${names(option.users)}</small><meter value="${option.users.length}" max="${
-      Math.max(1, ...poll.options.map(({ users }) => users.length))}"></meter></li>`)}</ul>`}${
-    reactions.length > 0 && html`<div class="reactions">${reactions.map(({ emoji, users }) =>
-      html`<span title="${names(users)}">${emoji}${users.length > 1 && ` ${users.length}`}</span>`)}</div>`}<small>${marks}</small></article>\n`;
+  return html`<article
+    id="m-${id}"
+    class="${[isOwn && "own", isNext && "next", isLarge && "large"].filter(Boolean).join(" ")}"
+  >
+    ${isGroup && !isOwn && !isNext && html`<b dir="auto" style="--hue:${hueOf(from)}">${nameOf(from)}</b>`}${
+      quoted &&
+      html`<a class="quote" href="#m-${quoted.id}"
+        ><b dir="auto">${nameOf(quoted.from)}</b
+        ><span dir="auto">${(quoted.text || quoted.poll?.question || quoted.file?.name || "").slice(0, 200)}</span></a
+      >`
+    }${file && fileNode(file)}${
+      text &&
+      html`<p dir="auto">
+        ${partsOf(text, mentions).map((part) =>
+          part.link
+            ? html`<a href="${part.text}" rel="noreferrer">${part.text}</a>`
+            : part.user
+              ? html`<b>@${nameOf(part.user)}</b>`
+              : part.text,
+        )}
+      </p>`
+    }${
+      poll &&
+      html`<b dir="auto">${poll.question}</b>
+        <ul>
+          ${poll.options.map(
+            (option) =>
+              html`<li dir="auto">
+                ${option.text} <small>${names(option.users)}</small
+                ><meter
+                  value="${option.users.length}"
+                  max="${Math.max(1, ...poll.options.map(({ users }) => users.length))}"
+                ></meter>
+              </li>`,
+          )}
+        </ul>`
+    }${
+      reactions.length > 0 &&
+      html`<div class="reactions">
+        ${reactions.map(
+          ({ emoji, users }) =>
+            html`<span title="${names(users)}">${emoji}${users.length > 1 && ` ${users.length}`}</span>`,
+        )}
+      </div>`
+    }<small>${marks}</small>
+  </article> `;
 }
 
 /** @param {ExportedFile} file */
@@ -166,18 +239,28 @@ function fileNode({ path, name, type, size, w, h }) {
   const address = path.split("/").map(encodeURIComponent).join("/");
   const isActive = path.endsWith(".txt");
   if (type.startsWith("image/") && !isActive) {
-    return html`<a href="${address}"><img src="${address}" alt="${name || "Photo"}" loading="lazy"${w && h ? html` width="${w}" height="${h}"` : ""}></a>`;
+    return html`<a href="${address}"
+      ><img src="${address}" alt="${name || "Photo"}" loading="lazy" ${w && h ? html` width="${w}" height="${h}"` : ""}
+    /></a>`;
   }
   if (type.startsWith("video/")) return html`<video src="${address}" controls preload="metadata"></video>`;
   if (type.startsWith("audio/")) return html`<audio src="${address}" controls preload="none"></audio>`;
-  const ending = name.slice(name.lastIndexOf(".") + 1).slice(0, 4).toUpperCase();
-  return html`<a class="file" data-type="${ending || "FILE"}" href="${address}"><span>${name}<small>${
-    size < 1_048_576 ? `${Math.ceil(size / 1_024)} KB` : `${(size / 1_048_576).toFixed(1)} MB`}</small></span></a>`;
+  const ending = name
+    .slice(name.lastIndexOf(".") + 1)
+    .slice(0, 4)
+    .toUpperCase();
+  return html`<a class="file" data-type="${ending || "FILE"}" href="${address}"
+    ><span
+      >${name}<small
+        >${size < 1_048_576 ? `${Math.ceil(size / 1_024)} KB` : `${(size / 1_048_576).toFixed(1)} MB`}</small
+      ></span
+    ></a
+  >`;
 }
 
 /** Colour of a name, the same in the whole page. @param {string} user */
 function hueOf(user) {
   let sum = 7;
   for (const letter of user) sum = (sum * 31 + (letter.codePointAt(0) ?? 0)) % 65_521;
-  return sum % 12 * 30;
+  return (sum % 12) * 30;
 }

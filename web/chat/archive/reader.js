@@ -22,26 +22,34 @@ const SYSTEM_FILE = /(^|\/)(__MACOSX\/|\._|\.DS_Store$|Thumbs\.db$|desktop\.ini$
 export async function openArchive(chosen, { order, signal } = {}) {
   const [first] = chosen;
   const isZip = chosen.length === 1 && first && !/\.(txt|json)$/i.test(first.name);
-  const sources = isZip ? await sourcesOf(first) : chosen.map((file) => ({
-    name: file.name.normalize("NFC"), size: file.size, open: async () => file,
-  }));
+  const sources = isZip
+    ? await sourcesOf(first)
+    : chosen.map((file) => ({
+        name: file.name.normalize("NFC"),
+        size: file.size,
+        open: async () => file,
+      }));
   const all = sources.filter(({ name }) => !SYSTEM_FILE.test(name));
   /** @type {Archive[]} */
   const found = [];
   const texts = textsIn(all);
   const same = texts.filter((source) => rankOf(source) === rankOf(texts[0]) && rankOf(source) < 3);
-  if (same.length > 1) throw new ArchiveError(`Here are ${same.length} chats. Unpack the ZIP file, and choose the files of one chat.`);
+  if (same.length > 1)
+    throw new ArchiveError(`Here are ${same.length} chats. Unpack the ZIP file, and choose the files of one chat.`);
   for (const source of texts) {
     signal?.throwIfAborted();
     const isOnly = all.length === 1 || /messages\.json$|(^|\/)_chat\.txt$|whatsapp[^/]*\.txt$/i.test(source.name);
     // A large file among others is probably an attachment.
     if (source.size > TEXT_MAX && !isOnly) continue;
     if (source.size > TEXT_MAX) {
-      throw new ArchiveError(`The text of this chat has ${Math.round(source.size / 1_048_576)} MB. At most ${TEXT_MAX / 1_048_576} MB are possible: divide it into several files.`);
+      throw new ArchiveError(
+        `The text of this chat has ${Math.round(source.size / 1_048_576)} MB. At most ${TEXT_MAX / 1_048_576} MB are possible: divide it into several files.`,
+      );
     }
     const text = decodeText(new Uint8Array(await (await source.open(signal)).arrayBuffer()));
     const files = filesFor(source, all);
-    const archive = /json$/i.test(source.name) ? readOwnFormat(text, { files })
+    const archive = /json$/i.test(source.name)
+      ? readOwnFormat(text, { files })
       : readWhatsApp(text, { name: nameFor(source, first), files, order });
     if (archive) found.push(archive);
     // The texts after it are attachments of this chat.
@@ -55,7 +63,9 @@ export async function openArchive(chosen, { order, signal } = {}) {
 /** @param {File} file @returns {Promise<Source[]>} */
 async function sourcesOf(file) {
   return (await listZip(file)).map((entry) => ({
-    name: entry.name, size: entry.size, open: (signal) => unzip(file, entry, { signal }),
+    name: entry.name,
+    size: entry.size,
+    open: (signal) => unzip(file, entry, { signal }),
   }));
 }
 
@@ -67,7 +77,10 @@ const rankOf = (source) => NAMES.findIndex((pattern) => pattern.test(source?.nam
 
 /** Texts that can be a chat, the most probable first. @param {readonly Source[]} all */
 function textsIn(all) {
-  return all.filter((source) => rankOf(source) >= 0).sort((a, b) => rankOf(a) - rankOf(b)).slice(0, TEXTS_MAX);
+  return all
+    .filter((source) => rankOf(source) >= 0)
+    .sort((a, b) => rankOf(a) - rankOf(b))
+    .slice(0, TEXTS_MAX);
 }
 
 /**
@@ -92,7 +105,7 @@ function filesFor(chat, all) {
 /** Name that has the title of the chat. @param {Source} source @param {File | undefined} chosen */
 function nameFor({ name }, chosen) {
   const own = name.slice(name.lastIndexOf("/") + 1);
-  return /whatsapp/i.test(own) ? own : chosen?.name ?? own;
+  return /whatsapp/i.test(own) ? own : (chosen?.name ?? own);
 }
 
 /** Reason why no chat was found. @param {readonly Source[]} all */

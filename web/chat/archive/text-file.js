@@ -45,7 +45,7 @@ export function nameFor(text) {
     b = Math.imul(b ^ code, 0x5bd1_e995);
     b ^= b >>> 15;
   }
-  a = Math.imul(a ^ a >>> 16, 0x7feb_352d);
-  b = Math.imul(b ^ b >>> 13, 0xc2b2_ae35);
-  return ((a ^ a >>> 15) >>> 0).toString(36) + ((b ^ b >>> 16) >>> 0).toString(36).padStart(7, "0");
+  a = Math.imul(a ^ (a >>> 16), 0x7feb_352d);
+  b = Math.imul(b ^ (b >>> 13), 0xc2b2_ae35);
+  return ((a ^ (a >>> 15)) >>> 0).toString(36) + ((b ^ (b >>> 16)) >>> 0).toString(36).padStart(7, "0");
 }

@@ -36,18 +36,26 @@ const MORNING = /^(a|pg|π|ص|ق|上午|凌晨|清晨|早上|午前|오전|öö|
  * @returns {Head | undefined}
  */
 export function headOf(line, isBracketed) {
-  const plain = line.slice(0, 80).replace(MARKS, "").replace(/[\u00a0\u2009\u202f]/g, " ")
+  const plain = line
+    .slice(0, 80)
+    .replace(MARKS, "")
+    .replace(/[\u00a0\u2009\u202f]/g, " ")
     .replace(/[\u0660-\u0669\u06f0-\u06f9]/g, (digit) => String(digit.charCodeAt(0) % 16));
   const found = (isBracketed !== false && IN_BRACKETS.exec(plain)) || (isBracketed !== true && WITH_DASH.exec(plain));
   if (!found) return undefined;
-  const [start, first = "", separator = "", second, third, before = "", hour, minute, seconds = "0", after = ""] = found;
+  const [start, first = "", separator = "", second, third, before = "", hour, minute, seconds = "0", after = ""] =
+    found;
   const half = before.trim() || after.trim();
   const end = endOf(line, start.length);
   const time = /** @type {const} */ ([hourOf(Number(hour), half), Number(minute), Number(seconds)]);
   if (time[0] > 23 || time[1] > 59 || time[2] > 60) return undefined;
   return {
-    text: start, rest: line.slice(end), separator, time,
-    date: [Number(first), Number(second), Number(third)], isYearFirst: first.length === 4,
+    text: start,
+    rest: line.slice(end),
+    separator,
+    time,
+    date: [Number(first), Number(second), Number(third)],
+    isYearFirst: first.length === 4,
   };
 }
 

@@ -12,16 +12,31 @@ const ATTACHED = /[\u200e\u200f]*<[^<>:\n]{2,40}: ?([^<>/\\\n]+\.\w{1,8})>/;
 const FILE_FIRST = /^[\u200e\u200f]*([^<>/\\\n]+\.\w{1,8}) \([^()\n]{3,60}\)(?:\n|$)/;
 /** Names that WhatsApp gives to photos, films, voice messages and stickers. */
 const OWN_NAME = /^(?:(?:IMG|VID|AUD|PTT|STK|DOC)-\d{8}-WA\d+|\d{8}-[A-Z]+-\d{4}-)/;
-const OMITTED = /omi[st]|omess|omesso|weggelassen|ausgeschlossen|weggelaten|ocult|пропущ|отсутств|pomini|edilmedi|省略|略去|생략|除外|محذوف|excluid/i;
-const EDITED = /[\s\u200e]+<[^<>:\n]*(?:edit|bearbeitet|modifi|bewerkt|изменен|düzenlendi|编辑|編輯|edytowa)[^<>\n]*>$/i;
-const DELETED = new RegExp(`^(?:${[
-  "this message was deleted", "you deleted this message", "diese nachricht wurde gelöscht",
-  "du hast diese nachricht gelöscht", "se eliminó este mensaje", "eliminaste este mensaje",
-  "este mensaje fue eliminado", "ce message a été supprimé", "vous avez supprimé ce message",
-  "(?:essa |esta )?mensagem (?:foi )?apagada", "você apagou esta mensagem", "apagaste esta mensagem",
-  "questo messaggio è stato eliminato", "hai eliminato questo messaggio", "dit bericht is verwijderd",
-  "(?:je|u) hebt dit bericht verwijderd",
-].join("|")})\\.?$`, "i");
+const OMITTED =
+  /omi[st]|omess|omesso|weggelassen|ausgeschlossen|weggelaten|ocult|пропущ|отсутств|pomini|edilmedi|省略|略去|생략|除外|محذوف|excluid/i;
+const EDITED =
+  /[\s\u200e]+<[^<>:\n]*(?:edit|bearbeitet|modifi|bewerkt|изменен|düzenlendi|编辑|編輯|edytowa)[^<>\n]*>$/i;
+const DELETED = new RegExp(
+  `^(?:${[
+    "this message was deleted",
+    "you deleted this message",
+    "diese nachricht wurde gelöscht",
+    "du hast diese nachricht gelöscht",
+    "se eliminó este mensaje",
+    "eliminaste este mensaje",
+    "este mensaje fue eliminado",
+    "ce message a été supprimé",
+    "vous avez supprimé ce message",
+    "(?:essa |esta )?mensagem (?:foi )?apagada",
+    "você apagou esta mensagem",
+    "apagaste esta mensagem",
+    "questo messaggio è stato eliminato",
+    "hai eliminato questo messaggio",
+    "dit bericht is verwijderd",
+    "(?:je|u) hebt dit bericht verwijderd",
+  ].join("|")})\\.?$`,
+  "i",
+);
 /** Invisible mark before a text that WhatsApp itself has written, on iPhones. */
 const BY_PROGRAM = /^\u200e/;
 /** Polls and places have such a text, too: `POLL:`, `Location: https://…`. */
@@ -68,16 +83,34 @@ export function readWhatsApp(text, { name = "", files = new Map(), order, now = 
     const count = (seen.get(id) ?? 0) + 1;
     seen.set(id, count);
     counts.set(from, (counts.get(from) ?? 0) + 1);
-    messages.push({ id: count > 1 ? `${id}-${count}` : id, from, at, text: content, ...(source && { file }), ...others });
+    messages.push({
+      id: count > 1 ? `${id}-${count}` : id,
+      from,
+      at,
+      text: content,
+      ...(source && { file }),
+      ...others,
+    });
   }
   if (!messages.length) return undefined;
   const people = [...counts].sort((a, b) => b[1] - a[1]).map(([id, count]) => ({ id, name: id, count }));
   return {
     source: "WhatsApp",
-    id: nameFor(`WhatsApp\n${messages.slice(0, 3).map(({ id }) => id).join("\n")}`),
+    id: nameFor(
+      `WhatsApp\n${messages
+        .slice(0, 3)
+        .map(({ id }) => id)
+        .join("\n")}`,
+    ),
     title: titleOf(name),
-    people, messages, files: used, notes, missing,
-    ...(orders.length > 1 && { dates: /** @type {[DateOrder, DateOrder]} */ (chosen === orders[0] ? orders : orders.reverse()) }),
+    people,
+    messages,
+    files: used,
+    notes,
+    missing,
+    ...(orders.length > 1 && {
+      dates: /** @type {[DateOrder, DateOrder]} */ (chosen === orders[0] ? orders : orders.reverse()),
+    }),
   };
 }
 
@@ -113,7 +146,10 @@ function messageOf(text, files) {
   if (!name || name.length > 100 || /["“”„«»\n]/.test(name)) return undefined;
   // People who are not in the address book have a `~` before the name that they chose.
   const from = name.replace(MARKS, "").replace(/^~\s*/u, "").trim();
-  const body = text.slice(colon + 1).replace(/^ /, "").trimEnd();
+  const body = text
+    .slice(colon + 1)
+    .replace(/^ /, "")
+    .trimEnd();
   const found = ATTACHED.exec(body) ?? FILE_FIRST.exec(body);
   const file = found?.[1]?.normalize("NFC");
   if (found && file !== undefined && (files.has(file) || OWN_NAME.test(file) || found[0].includes("<"))) {
@@ -122,7 +158,13 @@ function messageOf(text, files) {
     const own = file.replace(/^\d{8}-/, "");
     // The name of a document stands before it a second time, sometimes with its number of pages.
     const caption = rest.startsWith(own) ? "" : rest;
-    return { from, content: isMissing ? body.replace(MARKS, "").trim() : caption, file, isMissing, about: { name: own } };
+    return {
+      from,
+      content: isMissing ? body.replace(MARKS, "").trim() : caption,
+      file,
+      isMissing,
+      about: { name: own },
+    };
   }
   const plain = body.replace(/^[\u200e\u200f]+/, "");
   const isMissing = OMITTED.test(plain) && (BY_PROGRAM.test(body) || /^<[^<>\n]+>$/.test(plain));
@@ -135,6 +177,10 @@ function messageOf(text, files) {
 
 /** Title of the chat in the name of its file: `WhatsApp Chat with Ann.txt`. @param {string} name */
 function titleOf(name) {
-  const plain = name.replace(MARKS, "").replace(/\.(txt|zip)$/i, "").replace(/ ?\(\d+\)$/, "").replace(/_/g, " ");
+  const plain = name
+    .replace(MARKS, "")
+    .replace(/\.(txt|zip)$/i, "")
+    .replace(/ ?\(\d+\)$/, "")
+    .replace(/_/g, " ");
   return /whatsapp.*?(?: - | (?:with|mit|con|com|avec|met|med|ile|с|z|do) )(.+)$/iu.exec(plain)?.[1]?.trim() ?? "";
 }

@@ -40,7 +40,8 @@ const OPTIONS = {
 
 const DAMAGED = "This ZIP file is damaged or incomplete. Copy or download it again, or export the chat again.";
 const LOCKED = "This ZIP file needs a password. Unpack it with its password, and choose the files in it.";
-const SPLIT = "This is one part of a ZIP file in several parts. Unpack all parts together, and choose the files in them.";
+const SPLIT =
+  "This is one part of a ZIP file in several parts. Unpack all parts together, and choose the files in them.";
 const TOO_MANY = `This ZIP file contains more than ${ENTRIES_MAX.toLocaleString("en")} files. Unpack it, and choose only the files of the chat.`;
 const BOMB = "This ZIP file claims to contain far more than it can. It is damaged or harmful, so it was not opened.";
 
@@ -68,7 +69,9 @@ class EntryReader extends zip.BlobReader {
     const { directory, start, end } = this.#entry;
     // The search for the end of the archive can begin at the same offset.
     const isDirectory = offset === directory && offset + length < this.size;
-    return isDirectory ? super.readUint8Array(directory + start, Math.min(length, end - start)) : super.readUint8Array(offset, length);
+    return isDirectory
+      ? super.readUint8Array(directory + start, Math.min(length, end - start))
+      : super.readUint8Array(offset, length);
   }
 }
 
@@ -128,7 +131,9 @@ export async function unzip(blob, entry, { signal } = {}) {
   const file = await fileOf(blob, entry);
   if (file.encrypted) throw new ArchiveError(LOCKED);
   if (file.compressionMethod !== STORED && file.compressionMethod !== DEFLATED) {
-    throw new ArchiveError(`“${name.split("/").pop()}” is compressed in a way that browsers cannot read. Unpack the ZIP file, and choose the files in it.`);
+    throw new ArchiveError(
+      `“${name.split("/").pop()}” is compressed in a way that browsers cannot read. Unpack the ZIP file, and choose the files in it.`,
+    );
   }
   try {
     if (file.compressionMethod === DEFLATED) return await file.getData(new zip.BlobWriter(), { signal });

@@ -16,7 +16,7 @@ export class ZipWriter {
 
   /** @param {Sink} sink @param {AbortSignal} [signal] Ends the work between two pieces. */
   constructor(sink, signal) {
-    const stream = new WritableStream({ write: async (piece) => void await sink.write(piece) });
+    const stream = new WritableStream({ write: async (piece) => void (await sink.write(piece)) });
     // The content security policy of the page forbids the workers of zip.js.
     this.#writer = new Writer(stream, { signal, useWebWorkers: false });
   }
@@ -30,7 +30,10 @@ export class ZipWriter {
    *   do not become smaller.
    */
   async add(name, blob, { at = Date.now(), pack = false } = {}) {
-    await this.#writer.add(name, blob.size ? new BlobReader(blob) : undefined, { lastModDate: new Date(at), level: pack ? LEVEL : 0 });
+    await this.#writer.add(name, blob.size ? new BlobReader(blob) : undefined, {
+      lastModDate: new Date(at),
+      level: pack ? LEVEL : 0,
+    });
   }
 
   /** Writes the central directory. No file can be added after it. */

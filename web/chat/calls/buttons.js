@@ -11,15 +11,40 @@ export class CallButtons extends LiveElement {
   connectedCallback() {
     const { conv } = this;
     const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {boolean} */ video) =>
-      el("button", { type: "button", class: `icon-button ${name}`, title: label, "aria-label": label,
-        onclick: () => emit(this, "start-call", { conv, video }) }, icon(name));
+      el(
+        "button",
+        {
+          type: "button",
+          class: `icon-button ${name}`,
+          title: label,
+          "aria-label": label,
+          onclick: () => emit(this, "start-call", { conv, video }),
+        },
+        icon(name),
+      );
     const start = [tool("phone", "Voice call", false), tool("video", "Video call", true)];
     if (conv.startsWith("u:")) return this.replaceChildren(...start);
     this.watch(running, (calls) => {
       const call = calls.get(conv);
       const count = Object.keys(call?.people ?? {}).length;
-      this.replaceChildren(...call ? [el("button", { type: "button", class: "button join-call", "aria-label": `Join the call: ${count} people`,
-        onclick: () => emit(this, "start-call", { conv, video: call.video }) }, icon(call.video ? "video" : "phone"), "Join", el("b", { text: `${count}` }))] : start);
+      this.replaceChildren(
+        ...(call
+          ? [
+              el(
+                "button",
+                {
+                  type: "button",
+                  class: "button join-call",
+                  "aria-label": `Join the call: ${count} people`,
+                  onclick: () => emit(this, "start-call", { conv, video: call.video }),
+                },
+                icon(call.video ? "video" : "phone"),
+                "Join",
+                el("b", { text: `${count}` }),
+              ),
+            ]
+          : start),
+      );
     });
   }
 }

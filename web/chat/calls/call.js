@@ -95,8 +95,16 @@ export class Call {
     this.isGroup = conv.startsWith("g:");
     this.id = id ?? crypto.randomUUID();
     this.keys = new CallKeys(chat, conv, this.id, this.leg);
-    this.shown = live(/** @type {Shown} */ ({ phase: this.isCaller ? "calling" : "incoming", isRinging: false, since: 0,
-      camera: false, muted: false, others: [] }));
+    this.shown = live(
+      /** @type {Shown} */ ({
+        phase: this.isCaller ? "calling" : "incoming",
+        isRinging: false,
+        since: 0,
+        camera: false,
+        muted: false,
+        others: [],
+      }),
+    );
     this.servers = this.#findServers();
   }
 
@@ -163,12 +171,24 @@ export class Call {
   }
 
   showOthers() {
-    const others = [...this.pairs.values()].map(({ leg, user, state, stream, media }) => ({ leg, user, state, stream, ...media }));
+    const others = [...this.pairs.values()].map(({ leg, user, state, stream, media }) => ({
+      leg,
+      user,
+      state,
+      stream,
+      ...media,
+    }));
     const isConnected = others.some(({ state }) => state === "connected");
     const isLost = !isConnected && others.some(({ state }) => state === "reconnecting");
     const since = this.shown.peek().since || (isConnected ? Date.now() : 0);
     const isEncrypted = since ? this.keys.isUsed : undefined;
-    this.update({ others, since, isEncrypted, ...isConnected && { phase: "talking" }, ...isLost && { phase: "reconnecting" } });
+    this.update({
+      others,
+      since,
+      isEncrypted,
+      ...(isConnected && { phase: "talking" }),
+      ...(isLost && { phase: "reconnecting" }),
+    });
   }
 
   /** @param {number} ms @param {Outcome} outcome */
@@ -200,8 +220,12 @@ export class Call {
     } catch (error) {
       this.finish("refused", true);
       const { name } = /** @type {Error} */ (error);
-      throw new Error(name === "NotAllowedError" ? "To call, allow the microphone for this page in the browser."
-        : "No microphone was found.", { cause: error });
+      throw new Error(
+        name === "NotAllowedError"
+          ? "To call, allow the microphone for this page in the browser."
+          : "No microphone was found.",
+        { cause: error },
+      );
     }
   }
 
@@ -233,6 +257,9 @@ export class Call {
 
   /** Writes the line about the call in the conversation. @param {{ outcome: string, ms: number, video?: boolean }} line */
   write({ outcome, ms, video = this.video }) {
-    this.chat.talk(this.conv).send({ kind: "call", body: JSON.stringify({ outcome, video, ms }) }).catch(() => {});
+    this.chat
+      .talk(this.conv)
+      .send({ kind: "call", body: JSON.stringify({ outcome, video, ms }) })
+      .catch(() => {});
   }
 }

@@ -27,9 +27,13 @@ export class CallControl {
   /** @param {Chat} chat */
   constructor(chat) {
     this.#chat = chat;
-    const leave = () => { if (this.#call?.phase !== "incoming") this.#call?.hangUp(); };
+    const leave = () => {
+      if (this.#call?.phase !== "incoming") this.#call?.hangUp();
+    };
     window.addEventListener("pagehide", leave);
-    chat.link.subscribe(({ state }) => { if (state === "signed-out") leave(); });
+    chat.link.subscribe(({ state }) => {
+      if (state === "signed-out") leave();
+    });
   }
 
   /** Calls a user or a group, or joins the call of the group. @param {Conv} conv @param {boolean} video */
@@ -39,9 +43,13 @@ export class CallControl {
     if (present) return toast("You are in a call.");
     const known = running.value.get(conv);
     if (known) {
-      return this.#open(new GroupCall(this.#chat, conv, { video: known.video, id: known.call, people: known.people })).accept();
+      return this.#open(
+        new GroupCall(this.#chat, conv, { video: known.video, id: known.call, people: known.people }),
+      ).accept();
     }
-    await this.#open(conv.startsWith("g:") ? new GroupCall(this.#chat, conv, { video }) : new CallSession(this.#chat, conv, { video })).call();
+    await this.#open(
+      conv.startsWith("g:") ? new GroupCall(this.#chat, conv, { video }) : new CallSession(this.#chat, conv, { video }),
+    ).call();
   }
 
   /** @template {CallSession | GroupCall} T @param {T} call */
@@ -78,16 +86,17 @@ export class CallControl {
     const current = this.#call;
     if (current?.id === id) {
       // Only the people of a conversation can change its call. Members of a group also write to each other.
-      if (isOwn || conv === current.conv || current.isGroup && !isGroup) current.hear(signal, from);
+      if (isOwn || conv === current.conv || (current.isGroup && !isGroup)) current.hear(signal, from);
       return;
     }
-    if (type !== "ring" || isOwn || !isGroup && conv.slice(2) !== from || this.#ended.has(id)) return;
+    if (type !== "ring" || isOwn || (!isGroup && conv.slice(2) !== from) || this.#ended.has(id)) return;
     // Both call each other at the same moment: both keep the call with the smaller id.
     const isMutual = current?.phase === "calling" && current.conv === conv;
     if (isMutual && current.id < id) return;
     // A user in another call can still join the one of a group later.
     if (current && isGroup && !isMutual) return;
-    const call = isGroup ? new GroupCall(this.#chat, conv, { video: video === true, id, from, people })
+    const call = isGroup
+      ? new GroupCall(this.#chat, conv, { video: video === true, id, from, people })
       : new CallSession(this.#chat, conv, { video: video === true, id, leg });
     if (!current) return void this.#open(call);
     if (!isMutual) {
@@ -102,22 +111,34 @@ export class CallControl {
   #announce({ conv, video, isGroup }) {
     const isMuted = (this.#chat.conversations.value.find((each) => each.conv === conv)?.mutedUntil ?? 0) > Date.now();
     const quiet = soundIsOn() && !(isGroup && isMuted) ? ring() : () => {};
-    const registering = document.hasFocus() || !("Notification" in window) || Notification.permission !== "granted" ? undefined
-      : navigator.serviceWorker?.getRegistration();
-    const title = isGroup ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
+    const registering =
+      document.hasFocus() || !("Notification" in window) || Notification.permission !== "granted"
+        ? undefined
+        : navigator.serviceWorker?.getRegistration();
+    const title = isGroup
+      ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
       : this.#chat.person(conv.slice(2)).value.name || conv.slice(2);
-    const showing = registering?.then(async (registration) => {
-      await registration?.showNotification(title, { body: video ? "Incoming video call" : "Incoming voice call", tag: conv,
-        silent: true, requireInteraction: true, data: { conv }, icon: "icon-192.png", badge: "badge.png" });
-      return registration;
-    }).catch(console.warn);
+    const showing = registering
+      ?.then(async (registration) => {
+        await registration?.showNotification(title, {
+          body: video ? "Incoming video call" : "Incoming voice call",
+          tag: conv,
+          silent: true,
+          requireInteraction: true,
+          data: { conv },
+          icon: "icon-192.png",
+          badge: "badge.png",
+        });
+        return registration;
+      })
+      .catch(console.warn);
     let isOver = false;
     return () => {
       if (isOver) return;
       isOver = true;
       quiet();
       void showing?.then(async (registration) => {
-        for (const shown of await registration?.getNotifications({ tag: conv }) ?? []) shown.close();
+        for (const shown of (await registration?.getNotifications({ tag: conv })) ?? []) shown.close();
       });
     };
   }

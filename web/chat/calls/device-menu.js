@@ -19,17 +19,28 @@ export async function chooseDevice(at, media, changed) {
   const all = (await navigator.mediaDevices.enumerateDevices()).filter(({ deviceId }) => deviceId);
   const entries = /** @type {const} */ (["audioinput", "videoinput", "audiooutput"]).flatMap((kind) => {
     // Not all browsers can change the loudspeaker.
-    const devices = kind === "audiooutput" && !("setSinkId" in HTMLMediaElement.prototype) ? [] : all.filter((device) => device.kind === kind);
-    const isUsed = (/** @type {MediaDeviceInfo} */ { deviceId }) => kind !== "audiooutput" ? used.includes(deviceId)
-      : media.speaker ? media.speaker === deviceId : deviceId === "default";
+    const devices =
+      kind === "audiooutput" && !("setSinkId" in HTMLMediaElement.prototype)
+        ? []
+        : all.filter((device) => device.kind === kind);
+    const isUsed = (/** @type {MediaDeviceInfo} */ { deviceId }) =>
+      kind !== "audiooutput"
+        ? used.includes(deviceId)
+        : media.speaker
+          ? media.speaker === deviceId
+          : deviceId === "default";
     const choose = async (/** @type {MediaDeviceInfo} */ device) => {
       if (kind !== "audiooutput") return media.choose(device);
       media.speaker = device.deviceId;
       changed();
     };
     const rows = devices.map((device, index) => ({
-      label: device.label || `${{ audioinput: "Microphone", videoinput: "Camera", audiooutput: "Loudspeaker" }[kind]} ${index + 1}`,
-      icon: ICONS[kind], checked: isUsed(device), run: () => void choose(device).catch(toastError),
+      label:
+        device.label ||
+        `${{ audioinput: "Microphone", videoinput: "Camera", audiooutput: "Loudspeaker" }[kind]} ${index + 1}`,
+      icon: ICONS[kind],
+      checked: isUsed(device),
+      run: () => void choose(device).catch(toastError),
     }));
     return rows.length ? [/** @type {const} */ ("-"), ...rows] : [];
   });

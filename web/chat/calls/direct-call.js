@@ -104,7 +104,11 @@ export class CallSession extends Call {
     // The caller has chosen the device that answered first.
     if (to && to !== this.leg) return this.finish("elsewhere", false);
     if (type === "ring" && phase === "incoming") this.#rung();
-    else if (type === "end") this.finish(phase === "incoming" ? "missed" : outcome === "lost" || outcome === "insecure" ? outcome : "answered", false);
+    else if (type === "end")
+      this.finish(
+        phase === "incoming" ? "missed" : outcome === "lost" || outcome === "insecure" ? outcome : "answered",
+        false,
+      );
     else {
       if (type === "setup") clearTimeout(this.#repeat);
       this.pairs.get(leg)?.hear(signal);
@@ -147,7 +151,7 @@ export class CallSession extends Call {
     const { phase, since } = this.shown.peek();
     if (phase === "ended") return;
     clearTimeout(this.#repeat);
-    super.finish(outcome, tells, { ...this.#other && { to: this.#other }, outcome });
+    super.finish(outcome, tells, { ...(this.#other && { to: this.#other }), outcome });
     if (!this.isCaller || outcome === "elsewhere" || outcome === "refused") return;
     const shown = outcome === "insecure" ? "lost" : outcome === "answered" && !since ? "missed" : outcome;
     this.write({ outcome: shown, video: this.#hadVideo, ms: since && Date.now() - since });

@@ -40,10 +40,13 @@ export class GroupCall extends Call {
     super(chat, conv, options);
     this.#people = options.people ?? {};
     this.media.height = HEIGHT;
-    this.#ends.push(this.#group.subscribe(({ myRole }) => {
-      if (myRole === "gone") this.finish("answered", false);
-      for (const pair of this.pairs.values()) if (!this.#isMember(pair.user)) this.#part(pair);
-    }), chat.conversations.subscribe(() => this.#readLine()));
+    this.#ends.push(
+      this.#group.subscribe(({ myRole }) => {
+        if (myRole === "gone") this.finish("answered", false);
+        for (const pair of this.pairs.values()) if (!this.#isMember(pair.user)) this.#part(pair);
+      }),
+      chat.conversations.subscribe(() => this.#readLine()),
+    );
     if (!this.isCaller) this.#rung();
   }
 
@@ -155,7 +158,8 @@ export class GroupCall extends Call {
   #present() {
     /** @type {Record<string, string>} */
     const people = {};
-    for (const { state, leg, user } of this.pairs.values()) if (state === "connected" || state === "reconnecting") people[leg] = user;
+    for (const { state, leg, user } of this.pairs.values())
+      if (state === "connected" || state === "reconnecting") people[leg] = user;
     return people;
   }
 
@@ -175,8 +179,12 @@ export class GroupCall extends Call {
     const isFirst = Object.keys(others).every((leg) => this.leg < leg) && Date.now() > this.#heardRing + 2 * RING_EVERY;
     if (!isRinging && !(isFirst && this.shown.peek().since)) return;
     const people = { ...others, [this.leg]: this.#me };
-    this.signal(isRinging ? "ring" : "running", { video: this.video, people }, { urgent })
-      .then((told) => { if (told && isRinging) this.update({ isRinging: true }); }, (error) => console.warn("call: not announced:", error));
+    this.signal(isRinging ? "ring" : "running", { video: this.video, people }, { urgent }).then(
+      (told) => {
+        if (told && isRinging) this.update({ isRinging: true });
+      },
+      (error) => console.warn("call: not announced:", error),
+    );
   }
 
   // Signals
@@ -185,7 +193,7 @@ export class GroupCall extends Call {
   hear(signal, from) {
     const { type, leg, to, people } = signal;
     const isIncoming = this.phase === "incoming";
-    if (this.phase === "ended" || to && to !== this.leg) return;
+    if (this.phase === "ended" || (to && to !== this.leg)) return;
     if (from === this.#me) {
       if (isIncoming && /^(accept|decline)$/.test(type)) this.finish("elsewhere", false);
       return;
@@ -194,7 +202,8 @@ export class GroupCall extends Call {
     if (type === "ring") this.#heardRing = Date.now();
     if (isIncoming) {
       if (type === "ring") this.#rung();
-      else if (type === "running" || type === "end" && !Object.keys(people ?? {}).length) this.finish("missed", false);
+      else if (type === "running" || (type === "end" && !Object.keys(people ?? {}).length))
+        this.finish("missed", false);
       return;
     }
     const known = this.pairs.get(leg);
@@ -231,7 +240,9 @@ export class GroupCall extends Call {
     clearTimeout(this.#timer);
     for (const end of this.#ends.splice(0)) end();
     // Also those whom this device has not reached.
-    const others = Object.entries({ ...this.#people, ...this.#present() }).filter(([leg]) => leg !== this.leg && !this.#left.has(leg));
+    const others = Object.entries({ ...this.#people, ...this.#present() }).filter(
+      ([leg]) => leg !== this.leg && !this.#left.has(leg),
+    );
     super.finish(outcome, tells, { people: Object.fromEntries(others) });
     if (outcome !== "refused") this.#writeOnce("missed");
   }

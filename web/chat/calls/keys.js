@@ -20,13 +20,14 @@ const RETRY_AFTER = 300;
 export class InsecureError extends Error {}
 
 /** Whether messages of a conversation are encrypted. @param {Conv} conv @returns {Promise<boolean>} */
-const isEncrypted = (conv) => new Promise((resolve) => {
-  const end = encryptionOf(conv).subscribe(({ state }) => {
-    if (state === "checking") return;
-    resolve(state === "encrypted");
-    queueMicrotask(() => end());
+const isEncrypted = (conv) =>
+  new Promise((resolve) => {
+    const end = encryptionOf(conv).subscribe(({ state }) => {
+      if (state === "checking") return;
+      resolve(state === "encrypted");
+      queueMicrotask(() => end());
+    });
   });
-});
 
 /** Text that binds a description to its two devices and its number. @param {string} from @param {string} to @param {number} n */
 const aboutOf = (from, to, n) => new TextEncoder().encode(`${from} ${to} ${n}`);
@@ -84,7 +85,7 @@ export class CallKeys {
         const message = /** @type {Events["message"]} */ (await this.#chat.call("GET /v1/messages/{mid}", { mid }));
         // Nodes can invent messages that are not encrypted, and name others.
         const isRight = message.kind === ".mls" && message.conv === this.#conv && message.from === from;
-        const { kind, body = "" } = isRight && await encryption.value?.open(message) || {};
+        const { kind, body = "" } = (isRight && (await encryption.value?.open(message))) || {};
         const content = JSON.parse(kind === KIND ? body : "{}");
         if (content.call === this.#call && content.leg === leg) return await importKey(toBytes(content.key));
         throw new Error("the message has no key of this device");
@@ -108,14 +109,19 @@ export class CallKeys {
     if (!own) return { setup };
     const iv = crypto.getRandomValues(new Uint8Array(NONCE));
     const text = new TextEncoder().encode(JSON.stringify(setup));
-    const closed = await crypto.subtle.encrypt({ name: "AES-GCM", iv, additionalData: aboutOf(this.#leg, to, n) }, own.key, text);
+    const closed = await crypto.subtle.encrypt(
+      { name: "AES-GCM", iv, additionalData: aboutOf(this.#leg, to, n) },
+      own.key,
+      text,
+    );
     return { key: own.mid, setup: toText(new Uint8Array([...iv, ...new Uint8Array(closed)])) };
   }
 
   /** Decrypts a session description. Rejects if another device has written it. @param {CallSignal} signal @param {string} from */
   async open({ setup, key: mid, leg, n }, from) {
     if (typeof mid !== "string") {
-      if (await this.#own || await isEncrypted(this.#conv)) throw new InsecureError("a description is not encrypted");
+      if ((await this.#own) || (await isEncrypted(this.#conv)))
+        throw new InsecureError("a description is not encrypted");
       return setup;
     }
     const key = await this.#keyOf(mid, from, leg);

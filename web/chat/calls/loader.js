@@ -16,12 +16,16 @@ export function receiveCalls(chat) {
   let loading;
   const load = () => {
     loading ??= import("./control.js").then(({ CallControl }) => new CallControl(chat));
-    loading.catch(() => { loading = undefined; });
+    loading.catch(() => {
+      loading = undefined;
+    });
     return loading;
   };
   document.addEventListener("start-call", (event) => {
     const { conv, video } = /** @type {CustomEvent} */ (event).detail;
-    load().then((control) => control.start(conv, video)).catch(toastError);
+    load()
+      .then((control) => control.start(conv, video))
+      .catch(toastError);
   });
   chat.on("signal", ({ conv: name, from, body }) => {
     const conv = /** @type {Conv} */ (name);
@@ -29,7 +33,10 @@ export function receiveCalls(chat) {
     if (!signal) return;
     if (conv.startsWith("g:")) follow(conv, signal);
     // The first call or ring needs the rest.
-    if (loading || signal.type === "ring") load().then((control) => control.hear(conv, from, signal)).catch(console.warn);
+    if (loading || signal.type === "ring")
+      load()
+        .then((control) => control.hear(conv, from, signal))
+        .catch(console.warn);
   });
 }
 
@@ -38,7 +45,9 @@ function read(body) {
   try {
     const signal = Object(JSON.parse(body));
     const { call, leg, type, people = {} } = signal;
-    const isCall = [call, leg, type].every((text) => typeof text === "string") && Object.values(Object(people)).every((user) => typeof user === "string");
+    const isCall =
+      [call, leg, type].every((text) => typeof text === "string") &&
+      Object.values(Object(people)).every((user) => typeof user === "string");
     return isCall ? signal : undefined;
   } catch {
     return undefined;

@@ -22,16 +22,18 @@ export class CallMedia {
   }
 
   get #camera() {
-    return { facingMode: "user", width: { ideal: this.height * 16 / 9 }, height: { ideal: this.height } };
+    return { facingMode: "user", width: { ideal: (this.height * 16) / 9 }, height: { ideal: this.height } };
   }
 
   /** Opens the microphone, and the camera if there is one. @param {boolean} video */
   async open(video) {
-    const stream = await navigator.mediaDevices.getUserMedia({ audio: true, video: video && this.#camera }).catch((error) => {
-      // A computer without a free camera can take part with its microphone.
-      if (!video || error.name === "NotAllowedError") throw error;
-      return navigator.mediaDevices.getUserMedia({ audio: true });
-    });
+    const stream = await navigator.mediaDevices
+      .getUserMedia({ audio: true, video: video && this.#camera })
+      .catch((error) => {
+        // A computer without a free camera can take part with its microphone.
+        if (!video || error.name === "NotAllowedError") throw error;
+        return navigator.mediaDevices.getUserMedia({ audio: true });
+      });
     for (const track of stream.getTracks()) this.#use(/** @type {Kind} */ (track.kind), track);
   }
 
@@ -66,13 +68,16 @@ export class CallMedia {
     this.isSharing = true;
     this.#use("video", track);
     // The browser has a button of its own that ends the sharing.
-    track.addEventListener("ended", () => { if (this.tracks.video === track) void this.film(false); });
+    track.addEventListener("ended", () => {
+      if (this.tracks.video === track) void this.film(false);
+    });
   }
 
   /** Uses another microphone or camera. @param {MediaDeviceInfo} device */
   async choose({ kind, deviceId }) {
     const exact = { deviceId: { exact: deviceId } };
-    const wanted = kind === "audioinput" ? { audio: exact } : { video: { ...this.#camera, facingMode: undefined, ...exact } };
+    const wanted =
+      kind === "audioinput" ? { audio: exact } : { video: { ...this.#camera, facingMode: undefined, ...exact } };
     const [track] = (await navigator.mediaDevices.getUserMedia(wanted)).getTracks();
     if (kind === "videoinput") this.isSharing = false;
     this.#use(kind === "audioinput" ? "audio" : "video", track);

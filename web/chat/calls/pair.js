@@ -46,7 +46,9 @@ export class CallPair {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #retell;
   #repeat;
-  #back = () => { if (this.state === "reconnecting") this.#peer?.restart(); };
+  #back = () => {
+    if (this.state === "reconnecting") this.#peer?.restart();
+  };
 
   /**
    * @param {Call} call
@@ -147,7 +149,9 @@ export class CallPair {
     if (!this.#hasConnected || this.state === "failed") return;
     const { media } = this.#call;
     const state = { camera: Boolean(media.tracks.video), screen: media.isSharing, muted: media.isMuted };
-    const told = await this.#call.signal("media", { ...state, to: this.leg }, { conv: `u:${this.user}` }).catch(() => 0);
+    const told = await this.#call
+      .signal("media", { ...state, to: this.leg }, { conv: `u:${this.user}` })
+      .catch(() => 0);
     clearTimeout(this.#retell);
     this.#retell = setTimeout(() => void this.tellMedia(), told ? MEDIA_EVERY : RETELL_AFTER);
   }

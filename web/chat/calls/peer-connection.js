@@ -29,7 +29,7 @@ export class CallPeer {
    * @param {(state: RTCPeerConnectionState) => void} options.changed
    */
   constructor({ servers, isCaller, tracks, send, changed }) {
-    const connection = this.#connection = new RTCPeerConnection({ iceServers: servers, bundlePolicy: "max-bundle" });
+    const connection = (this.#connection = new RTCPeerConnection({ iceServers: servers, bundlePolicy: "max-bundle" }));
     this.#isCaller = isCaller;
     this.#tracks = { ...tracks };
     this.#send = send;
@@ -72,7 +72,7 @@ export class CallPeer {
   /** Handles a description or a candidate of the other device. @param {Setup} setup */
   hear(setup) {
     this.#queue = this.#queue
-      .then(() => "candidate" in setup ? this.#add(setup.candidate) : this.#answer(setup.description))
+      .then(() => ("candidate" in setup ? this.#add(setup.candidate) : this.#answer(setup.description)))
       .catch((error) => console.warn("call: signal ignored:", error));
   }
 
@@ -83,7 +83,7 @@ export class CallPeer {
     // A repeated offer gets another answer.
     if (!isOffer && connection.signalingState !== "have-local-offer") return;
     const collides = isOffer && (this.#isOffering || connection.signalingState !== "stable");
-    if (connection.signalingState === "closed" || collides && this.#isCaller) return;
+    if (connection.signalingState === "closed" || (collides && this.#isCaller)) return;
     // If both have made an offer, this takes the own one back.
     await connection.setRemoteDescription(description);
     if (isOffer) {
@@ -101,7 +101,9 @@ export class CallPeer {
       if (transceiver.direction === "sendrecv") continue;
       transceiver.direction = "sendrecv";
       transceiver.sender.setStreams(streams);
-      await transceiver.sender.replaceTrack(this.#tracks[/** @type {Kind} */ (transceiver.receiver.track.kind)] ?? null);
+      await transceiver.sender.replaceTrack(
+        this.#tracks[/** @type {Kind} */ (transceiver.receiver.track.kind)] ?? null,
+      );
     }
   }
 

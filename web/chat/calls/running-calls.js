@@ -42,5 +42,9 @@ export function follow(conv, { call, type, people, video }) {
   clearTimeout(timers.get(conv));
   const isOver = !Object.keys(people).length;
   set(conv, isOver ? undefined : { call, people, video: type === "end" ? known?.video === true : video === true });
-  if (!isOver) timers.set(conv, setTimeout(() => set(conv), OVER_AFTER));
+  if (!isOver)
+    timers.set(
+      conv,
+      setTimeout(() => set(conv), OVER_AFTER),
+    );
 }

@@ -8,9 +8,34 @@
 
 /** @type {Record<"ring" | "calling" | "end", Melody>} */
 const MELODIES = {
-  ring: { every: 3, volume: .14, notes: [[659, 0, .5], [784, .2, .5], [988, .4, .9], [784, .9, .5], [988, 1.1, .5], [1_175, 1.3, 1.1]] },
-  calling: { every: 4, volume: .05, notes: [[440, 0, 1.2], [554, 0, 1.2]] },
-  end: { every: 0, volume: .08, notes: [[587, 0, .25], [440, .16, .4]] },
+  ring: {
+    every: 3,
+    volume: 0.14,
+    notes: [
+      [659, 0, 0.5],
+      [784, 0.2, 0.5],
+      [988, 0.4, 0.9],
+      [784, 0.9, 0.5],
+      [988, 1.1, 0.5],
+      [1_175, 1.3, 1.1],
+    ],
+  },
+  calling: {
+    every: 4,
+    volume: 0.05,
+    notes: [
+      [440, 0, 1.2],
+      [554, 0, 1.2],
+    ],
+  },
+  end: {
+    every: 0,
+    volume: 0.08,
+    notes: [
+      [587, 0, 0.25],
+      [440, 0.16, 0.4],
+    ],
+  },
 };
 
 /**
@@ -26,11 +51,11 @@ export function play(name) {
   const audio = new AudioContext();
   const once = () => {
     for (const [pitch, start, length] of notes) {
-      const at = audio.currentTime + .03 + start;
+      const at = audio.currentTime + 0.03 + start;
       const gain = new GainNode(audio, { gain: 0 });
       gain.gain.setValueAtTime(0, at);
-      gain.gain.linearRampToValueAtTime(volume, at + .02);
-      gain.gain.exponentialRampToValueAtTime(.0005, at + length);
+      gain.gain.linearRampToValueAtTime(volume, at + 0.02);
+      gain.gain.exponentialRampToValueAtTime(0.0005, at + length);
       const tone = new OscillatorNode(audio, { frequency: pitch });
       tone.connect(gain).connect(audio.destination);
       tone.start(at);
@@ -59,7 +84,8 @@ export function ring() {
     await end;
     quiet();
   };
-  if (navigator.locks) void navigator.locks.request("rookery ring", { ifAvailable: true }, (lock) => lock ? sound() : undefined);
+  if (navigator.locks)
+    void navigator.locks.request("rookery ring", { ifAvailable: true }, (lock) => (lock ? sound() : undefined));
   else void sound();
   return stop;
 }

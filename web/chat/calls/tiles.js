@@ -8,7 +8,13 @@ import { icon } from "../ui/icon.js";
 /** @import { Call, Other, Shown } from "./call.js" */
 
 /** @type {Record<Other["state"], string>} */
-const STATES = { connecting: "Connecting…", connected: "", reconnecting: "Reconnecting…", failed: "No connection", insecure: "Not secure: not connected" };
+const STATES = {
+  connecting: "Connecting…",
+  connected: "",
+  reconnecting: "Reconnecting…",
+  failed: "No connection",
+  insecure: "Not secure: not connected",
+};
 
 /** Sets the source of a video only if it is another one. A new source interrupts the sound. @param {HTMLVideoElement} video @param {MediaStream | null} [stream] */
 export function play(video, stream = null) {
@@ -21,7 +27,14 @@ class Tile {
   #name = el("b", { dir: "auto" });
   #state = el("small", { role: "status" });
   #muted = icon("mic-off");
-  element = el("li", { class: "tile" }, this.video, this.#face, el("div", { class: "tile-name" }, this.#muted, this.#name), this.#state);
+  element = el(
+    "li",
+    { class: "tile" },
+    this.video,
+    this.#face,
+    el("div", { class: "tile-name" }, this.#muted, this.#name),
+    this.#state,
+  );
 
   /** @param {Call} call @param {string} user @param {boolean} [isOwn] */
   constructor(call, user, isOwn) {
@@ -87,9 +100,19 @@ export class CallTiles {
     const { video } = media.tracks;
     const [shown] = this.#ownStream.getTracks();
     if (shown !== video) this.#ownStream = new MediaStream(video ? [video] : []);
-    this.#own.update({ state: "connected", stream: this.#ownStream, camera, muted, screen: media.isSharing, isMirrored: !media.isSharing });
+    this.#own.update({
+      state: "connected",
+      stream: this.#ownStream,
+      camera,
+      muted,
+      screen: media.isSharing,
+      isMirrored: !media.isSharing,
+    });
     this.element.dataset.count = `${others.length + 1}`;
-    this.element.classList.toggle("sharing", others.some(({ screen }) => screen));
+    this.element.classList.toggle(
+      "sharing",
+      others.some(({ screen }) => screen),
+    );
   }
 
   remove() {

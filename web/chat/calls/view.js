@@ -21,8 +21,14 @@ const FAULT_SHOWN = 8_000;
 
 /** @type {Record<Outcome, string>} */
 const ENDS = {
-  answered: "Call ended", missed: "No answer", declined: "Declined", busy: "In another call", lost: "Connection lost",
-  elsewhere: "Answered on another device", refused: "Call not possible", full: "This call is full",
+  answered: "Call ended",
+  missed: "No answer",
+  declined: "Declined",
+  busy: "In another call",
+  lost: "Connection lost",
+  elsewhere: "Answered on another device",
+  refused: "Call not possible",
+  full: "This call is full",
   insecure: "The call was not secure and has ended. Its encryption was changed on the way",
 };
 
@@ -31,14 +37,25 @@ let styles;
 
 function loadStyles() {
   styles ??= new Promise((resolve) => {
-    document.head.append(el("link", { rel: "stylesheet", href: new URL("call.css", import.meta.url).href, onload: resolve, onerror: resolve }));
+    document.head.append(
+      el("link", {
+        rel: "stylesheet",
+        href: new URL("call.css", import.meta.url).href,
+        onload: resolve,
+        onerror: resolve,
+      }),
+    );
   });
   return styles;
 }
 
 /** @param {string} name @param {string} label @param {() => unknown} run */
 function button(name, label, run, style = "") {
-  return el("button", { type: "button", class: `call-button ${style}`, title: label, "aria-label": label, onclick: run }, icon(name));
+  return el(
+    "button",
+    { type: "button", class: `call-button ${style}`, title: label, "aria-label": label, onclick: run },
+    icon(name),
+  );
 }
 
 export class CallView {
@@ -69,19 +86,47 @@ export class CallView {
   constructor(call) {
     this.#call = call;
     const canShare = "getDisplayMedia" in navigator.mediaDevices;
-    this.#controls.append(this.#mute, this.#camera, ...canShare ? [this.#screen] : [],
+    this.#controls.append(
+      this.#mute,
+      this.#camera,
+      ...(canShare ? [this.#screen] : []),
       button("settings", "Microphone, camera and loudspeaker", () => void this.#choose().catch(toastError)),
-      button("phone", "Hang up", () => call.hangUp(), "end"));
-    const accept = button(call.video ? "video" : "phone", "Accept", () => void call.accept().catch(toastError), "accept");
-    this.#ring.append(button("phone", "Decline", () => call.hangUp(), "end"), accept);
+      button("phone", "Hang up", () => call.hangUp(), "end"),
+    );
+    const accept = button(
+      call.video ? "video" : "phone",
+      "Accept",
+      () => void call.accept().catch(toastError),
+      "accept",
+    );
+    this.#ring.append(
+      button("phone", "Decline", () => call.hangUp(), "end"),
+      accept,
+    );
     if (call.isGroup) this.#tiles = new CallTiles(call);
-    this.#dialog = el("dialog", { class: call.isGroup ? "call group" : "call", tabIndex: -1 },
-      this.#theirs, el("div", { class: "call-head" }, this.#face,
-        el("div", { class: "call-names" }, this.#name, el("small", {}, this.#status, this.#time), this.#lock)),
-      this.#tiles?.element, this.#own, this.#resize, this.#controls, this.#ring);
+    this.#dialog = el(
+      "dialog",
+      { class: call.isGroup ? "call group" : "call", tabIndex: -1 },
+      this.#theirs,
+      el(
+        "div",
+        { class: "call-head" },
+        this.#face,
+        el("div", { class: "call-names" }, this.#name, el("small", {}, this.#status, this.#time), this.#lock),
+      ),
+      this.#tiles?.element,
+      this.#own,
+      this.#resize,
+      this.#controls,
+      this.#ring,
+    );
     // Escape, and a change of the conversation, leave the call running.
-    this.#dialog.addEventListener("close", () => { if (!this.#dialog.open && this.#dialog.isConnected) this.#place(true); });
-    this.#theirs.addEventListener("click", () => { if (this.#isSmall) this.#place(false); });
+    this.#dialog.addEventListener("close", () => {
+      if (!this.#dialog.open && this.#dialog.isConnected) this.#place(true);
+    });
+    this.#theirs.addEventListener("click", () => {
+      if (this.#isSmall) this.#place(false);
+    });
     void loadStyles().then(() => this.#show());
   }
 
@@ -93,8 +138,13 @@ export class CallView {
     const timer = setInterval(() => this.#tick(), 1_000);
     this.#ends.push(
       () => clearInterval(timer),
-      isGroup ? /** @type {GroupTalk} */ (chat.talk(conv)).group.subscribe(({ title, icon: picture }) => this.#identify(title, picture))
-        : chat.person(conv.slice(2)).subscribe(({ user, name, avatar: picture }) => this.#identify(name || user, picture)),
+      isGroup
+        ? /** @type {GroupTalk} */ (chat.talk(conv)).group.subscribe(({ title, icon: picture }) =>
+            this.#identify(title, picture),
+          )
+        : chat
+            .person(conv.slice(2))
+            .subscribe(({ user, name, avatar: picture }) => this.#identify(name || user, picture)),
       shown.subscribe((next) => this.#update(next)),
     );
     if (shown.peek().phase === "incoming") this.#attract();
@@ -180,8 +230,14 @@ export class CallView {
 
   /** @param {Shown} shown */
   #showLock({ phase, isEncrypted }) {
-    const text = isEncrypted === undefined || phase === "ended" ? "" : isEncrypted ? "End-to-end encrypted" : "Not end-to-end encrypted";
-    if (this.#lock.textContent !== text) this.#lock.replaceChildren(...text ? [icon(isEncrypted ? "lock" : "lock-open"), text] : []);
+    const text =
+      isEncrypted === undefined || phase === "ended"
+        ? ""
+        : isEncrypted
+          ? "End-to-end encrypted"
+          : "Not end-to-end encrypted";
+    if (this.#lock.textContent !== text)
+      this.#lock.replaceChildren(...(text ? [icon(isEncrypted ? "lock" : "lock-open"), text] : []));
   }
 
   /** @param {Shown} shown */
@@ -246,7 +302,9 @@ export class CallView {
 
   #film() {
     const { shown, media } = this.#call;
-    media.film(!shown.peek().camera || media.isSharing).catch(() => toastError(new Error("The browser does not allow the camera.")));
+    media
+      .film(!shown.peek().camera || media.isSharing)
+      .catch(() => toastError(new Error("The browser does not allow the camera.")));
   }
 
   #share() {

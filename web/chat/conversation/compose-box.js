@@ -44,10 +44,19 @@ export class ComposeBox extends LiveElement {
     const { talk } = this.context;
     const group = groupOf(talk);
     const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {(at: Element) => void} */ run) =>
-      el("button", { type: "button", class: "icon-button", title: label, "aria-label": label,
-        onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
-    this.#mentions = group && new MentionList(this.#input, () =>
-      group.value.members.filter(({ user }) => user !== this.context.me));
+      el(
+        "button",
+        {
+          type: "button",
+          class: "icon-button",
+          title: label,
+          "aria-label": label,
+          onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)),
+        },
+        icon(name),
+      );
+    this.#mentions =
+      group && new MentionList(this.#input, () => group.value.members.filter(({ user }) => user !== this.context.me));
     const form = this.#form;
     form.addEventListener("submit", (event) => {
       event.preventDefault();
@@ -55,11 +64,27 @@ export class ComposeBox extends LiveElement {
       else if (this.#isVoice) void this.#record(false);
       else this.#submit();
     });
-    form.replaceChildren(tool("add", "Add", (at) => void import("./compose-menu.js").then(({ openComposeMenu }) =>
-      openComposeMenu(this, talk, at))),
-    el("div", { class: "input" }, this.#input, tool("smile", "Emoji", (at) =>
-      void import("../ui/emoji-picker.js").then(({ emojiPicker }) => emojiPicker(at, (emoji) => this.#insert(emoji))))),
-    this.#send);
+    form.replaceChildren(
+      tool(
+        "add",
+        "Add",
+        (at) => void import("./compose-menu.js").then(({ openComposeMenu }) => openComposeMenu(this, talk, at)),
+      ),
+      el(
+        "div",
+        { class: "input" },
+        this.#input,
+        tool(
+          "smile",
+          "Emoji",
+          (at) =>
+            void import("../ui/emoji-picker.js").then(({ emojiPicker }) =>
+              emojiPicker(at, (emoji) => this.#insert(emoji)),
+            ),
+        ),
+      ),
+      this.#send,
+    );
     // A touch on the button must not close the keyboard of a phone.
     this.#send.addEventListener("pointerdown", (event) => {
       event.preventDefault();
@@ -83,22 +108,36 @@ export class ComposeBox extends LiveElement {
     };
     if (group) {
       this.watch(group, ({ myRole, post }) => {
-        refuse(myRole === "gone" ? "You are not a member of this group any more."
-          : post === "admins" && myRole !== "admin" ? "Only admins can write in this group." : "");
+        refuse(
+          myRole === "gone"
+            ? "You are not a member of this group any more."
+            : post === "admins" && myRole !== "admin"
+              ? "Only admins can write in this group."
+              : "",
+        );
         // The members can arrive after the user has begun a name.
         this.#mentions?.update();
       });
     } else {
       const user = talk.conv.slice(2);
-      this.watch(this.chat.blocked, (blocked) => blocked.has(user)
-        ? refuse("You have blocked this contact. ", el("button", { type: "button", class: "link", text: "Unblock",
-          onclick: () => void this.chat.block(user, false).catch(toastError) }))
-        : refuse(""));
+      this.watch(this.chat.blocked, (blocked) =>
+        blocked.has(user)
+          ? refuse(
+              "You have blocked this contact. ",
+              el("button", {
+                type: "button",
+                class: "link",
+                text: "Unblock",
+                onclick: () => void this.chat.block(user, false).catch(toastError),
+              }),
+            )
+          : refuse(""),
+      );
     }
     this.watch(this.chat.conversations, (list) => {
       const draft = list.find(({ conv }) => conv === talk.conv)?.draft ?? "";
       // Another tab can change the draft. While the user types here, this input is right.
-      if (document.activeElement === this.#input && this.#typed || this.#about?.edit) return;
+      if ((document.activeElement === this.#input && this.#typed) || this.#about?.edit) return;
       if (draft === this.#input.value) return;
       this.#input.value = draft;
       this.#resize();
@@ -143,8 +182,14 @@ export class ComposeBox extends LiveElement {
     if (!files.length || !this.isOpen) return;
     const { openSendFiles } = await import("../media/send-dialog.js");
     const about = this.#about?.edit ? undefined : this.#about;
-    openSendFiles(this, { context: this.context, files, original, text: about || !this.#about ? this.#input.value : "",
-      replyTo: about?.message, done: () => this.#clear() });
+    openSendFiles(this, {
+      context: this.context,
+      files,
+      original,
+      text: about || !this.#about ? this.#input.value : "",
+      replyTo: about?.message,
+      done: () => this.#clear(),
+    });
   }
 
   /** Whether the button records, because there is no text to send. */
@@ -163,15 +208,22 @@ export class ComposeBox extends LiveElement {
       button.addEventListener("click", (event) => event.preventDefault(), { signal: click.signal });
     }, HOLD_MS);
     button.setPointerCapture(down.pointerId);
-    button.addEventListener("pointermove", ({ clientX, clientY }) =>
-      this.#recorder?.move(clientX - down.clientX, clientY - down.clientY), { signal: end.signal });
+    button.addEventListener(
+      "pointermove",
+      ({ clientX, clientY }) => this.#recorder?.move(clientX - down.clientX, clientY - down.clientY),
+      { signal: end.signal },
+    );
     for (const event of ["pointerup", "pointercancel"]) {
-      button.addEventListener(event, () => {
-        clearTimeout(begin);
-        end.abort();
-        setTimeout(() => click.abort(), CLICK_MS);
-        this.#recorder?.release();
-      }, { signal: end.signal });
+      button.addEventListener(
+        event,
+        () => {
+          clearTimeout(begin);
+          end.abort();
+          setTimeout(() => click.abort(), CLICK_MS);
+          this.#recorder?.release();
+        },
+        { signal: end.signal },
+      );
     }
   }
 
@@ -193,8 +245,11 @@ export class ComposeBox extends LiveElement {
   }
 
   #showButton() {
-    const [name, label] = this.#about?.edit ? ["check", "Save"]
-      : this.#recorder || !this.#isVoice ? ["send", "Send"] : ["mic", "Record a voice message"];
+    const [name, label] = this.#about?.edit
+      ? ["check", "Save"]
+      : this.#recorder || !this.#isVoice
+        ? ["send", "Send"]
+        : ["mic", "Record a voice message"];
     if (this.#send.ariaLabel === label) return;
     this.#send.replaceChildren(icon(name));
     this.#send.ariaLabel = this.#send.title = label;
@@ -220,13 +275,28 @@ export class ComposeBox extends LiveElement {
     this.#about = { message, edit };
     const name = edit ? "Edit message" : `Reply to ${message.from === me ? "yourself" : nameOf(message.from)}`;
     this.#banner.className = `banner tint-${tintOf(message.from)}`;
-    this.#banner.replaceChildren(icon(edit ? "edit" : "reply"),
-      el("span", { class: "quote" },
-        el("b", { text: name }), el("span", { dir: "auto" }, ...previewNodes(message, nameOf, me))),
-      el("button", { type: "button", class: "icon-button", "aria-label": "Cancel", onclick: () => {
-        this.#end();
-        this.focus();
-      } }, icon("close")));
+    this.#banner.replaceChildren(
+      icon(edit ? "edit" : "reply"),
+      el(
+        "span",
+        { class: "quote" },
+        el("b", { text: name }),
+        el("span", { dir: "auto" }, ...previewNodes(message, nameOf, me)),
+      ),
+      el(
+        "button",
+        {
+          type: "button",
+          class: "icon-button",
+          "aria-label": "Cancel",
+          onclick: () => {
+            this.#end();
+            this.focus();
+          },
+        },
+        icon("close"),
+      ),
+    );
     this.#banner.hidden = false;
     this.#resize();
     this.focus();
@@ -256,9 +326,9 @@ export class ComposeBox extends LiveElement {
     const ttl = disappearing(talk);
     void talk.send({
       body,
-      ...about && { replyTo: about.message },
-      ...mentions.length && { mentions },
-      ...ttl && { ttl },
+      ...(about && { replyTo: about.message }),
+      ...(mentions.length && { mentions }),
+      ...(ttl && { ttl }),
     });
     this.#clear();
     emit(this, "message-sent");

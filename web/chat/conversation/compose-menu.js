@@ -25,7 +25,11 @@ export function openComposeMenu(input, talk, at) {
     { label: "File", icon: "file", run: () => choose("file") },
     "-",
     { label: "Poll", icon: "poll", run: () => void sendPoll(input, talk) },
-    { label: "Payment request", icon: "money", run: () => emit(input, "open-sheet", { name: "payment", conv: talk.conv }) },
+    {
+      label: "Payment request",
+      icon: "money",
+      run: () => emit(input, "open-sheet", { name: "payment", conv: talk.conv }),
+    },
     { label: "Disappearing messages", icon: "timer", run: () => void askDisappearing(talk) },
   ]);
 }
@@ -55,19 +59,43 @@ async function askPoll() {
     const last = inputs().at(-1);
     if ((!last || last.value) && inputs().length < MOST_OPTIONS) {
       const number = inputs().length + 1;
-      list.append(el("input", { maxLength: 200, autocomplete: "off", "aria-label": `Option ${number}`,
-        placeholder: number < 3 ? `Option ${number}` : "Add an option", oninput: grow }));
+      list.append(
+        el("input", {
+          maxLength: 200,
+          autocomplete: "off",
+          "aria-label": `Option ${number}`,
+          placeholder: number < 3 ? `Option ${number}` : "Add an option",
+          oninput: grow,
+        }),
+      );
     }
   };
   grow();
-  list.append(el("input", { maxLength: 200, autocomplete: "off", "aria-label": "Option 2", placeholder: "Option 2",
-    oninput: grow }));
-  const form = el("form", { onsubmit: (/** @type {Event} */ event) => event.preventDefault() },
-    el("label", { class: "field" }, el("span", { text: "Question" }), question), list,
-    el("label", { class: "switch-line" }, "Several answers", many));
-  const answer = await ask({ title: "New poll", content: form, choices: [{ value: "send", label: "Send" }],
-    ready: () => question.value.trim() !== "" && inputs().filter(({ value }) => value.trim()).length > 1 });
+  list.append(
+    el("input", {
+      maxLength: 200,
+      autocomplete: "off",
+      "aria-label": "Option 2",
+      placeholder: "Option 2",
+      oninput: grow,
+    }),
+  );
+  const form = el(
+    "form",
+    { onsubmit: (/** @type {Event} */ event) => event.preventDefault() },
+    el("label", { class: "field" }, el("span", { text: "Question" }), question),
+    list,
+    el("label", { class: "switch-line" }, "Several answers", many),
+  );
+  const answer = await ask({
+    title: "New poll",
+    content: form,
+    choices: [{ value: "send", label: "Send" }],
+    ready: () => question.value.trim() !== "" && inputs().filter(({ value }) => value.trim()).length > 1,
+  });
   if (!answer) return undefined;
-  const options = inputs().map(({ value }) => value.trim()).filter(Boolean);
+  const options = inputs()
+    .map(({ value }) => value.trim())
+    .filter(Boolean);
   return { question: question.value.trim(), options, many: many.checked };
 }

@@ -17,24 +17,37 @@ export class ForwardSheet extends HTMLElement {
   chat = /** @type {any} */ (undefined);
   /** @type {{ messages: readonly import("../../client/rookery.js").Message[] }} */
   detail = /** @type {any} */ (undefined);
-  #search = el("input", { type: "search", placeholder: "Search", "aria-label": "Search", autocomplete: "off",
-    autofocus: matchMedia("(hover: hover)").matches });
+  #search = el("input", {
+    type: "search",
+    placeholder: "Search",
+    "aria-label": "Search",
+    autocomplete: "off",
+    autofocus: matchMedia("(hover: hover)").matches,
+  });
   #list = el("ul", { class: "list", "aria-label": "Forward to" });
 
   connectedCallback() {
     this.#search.addEventListener("input", () => this.#show());
-    this.addEventListener("keydown", (event) => moveInList(event, this.#search, [...this.#list.querySelectorAll("button")]));
-    this.replaceChildren(sheetBar("Forward to"),
+    this.addEventListener("keydown", (event) =>
+      moveInList(event, this.#search, [...this.#list.querySelectorAll("button")]),
+    );
+    this.replaceChildren(
+      sheetBar("Forward to"),
       el("label", { class: "search-field search-top" }, icon("search"), this.#search),
-      el("div", { class: "sheet-body" }, this.#list));
+      el("div", { class: "sheet-body" }, this.#list),
+    );
     this.#show();
   }
 
   /** Conversations, the newest first, and then people without one. @returns {Place[]} */
   #places() {
     const me = `u:${this.chat.me.value?.user ?? ""}`;
-    const places = new Map(this.chat.conversations.value.map(({ conv, title, avatar: image }) =>
-      [conv, { conv, title: conv === me ? "Notes to yourself" : title, avatar: image }]));
+    const places = new Map(
+      this.chat.conversations.value.map(({ conv, title, avatar: image }) => [
+        conv,
+        { conv, title: conv === me ? "Notes to yourself" : title, avatar: image },
+      ]),
+    );
     for (const { user, title, avatar: image } of knownPeople(this.chat).values()) {
       const conv = /** @type {Conv} */ (`u:${user}`);
       if (!places.has(conv)) places.set(conv, { conv, title, avatar: image });
@@ -45,15 +58,29 @@ export class ForwardSheet extends HTMLElement {
   #show() {
     const words = this.#search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const found = this.#places().filter(({ conv, title }) =>
-      words.every((word) => `${title} ${conv.slice(2)}`.toLowerCase().includes(word)));
-    this.#list.replaceChildren(...found.map((place) => {
-      const { conv, title, avatar: image } = place;
-      const group = conv.startsWith("g:");
-      return el("li", {}, el("button", { type: "button", class: "item", onclick: () => this.#send(place) },
-        avatar({ title, id: conv.slice(2), avatar: image, size: 44, group }),
-        el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }),
-          el("small", { text: group ? "Group" : `@${conv.slice(2)}` }))));
-    }));
+      words.every((word) => `${title} ${conv.slice(2)}`.toLowerCase().includes(word)),
+    );
+    this.#list.replaceChildren(
+      ...found.map((place) => {
+        const { conv, title, avatar: image } = place;
+        const group = conv.startsWith("g:");
+        return el(
+          "li",
+          {},
+          el(
+            "button",
+            { type: "button", class: "item", onclick: () => this.#send(place) },
+            avatar({ title, id: conv.slice(2), avatar: image, size: 44, group }),
+            el(
+              "span",
+              { class: "item-text" },
+              el("b", { text: title, dir: "auto" }),
+              el("small", { text: group ? "Group" : `@${conv.slice(2)}` }),
+            ),
+          ),
+        );
+      }),
+    );
   }
 
   /** @param {Place} place */
@@ -62,7 +89,7 @@ export class ForwardSheet extends HTMLElement {
     for (const message of inOrder(this.detail.messages)) {
       // The pictures of an album stay together.
       const { album, place } = placeOf(message);
-      const client = { forwarded: true, ...album && { album, place } };
+      const client = { forwarded: true, ...(album && { album, place }) };
       if (mediaOf(message)) void talk.sendFile(message, { client }).catch(toastError);
       else void talk.send({ body: message.body, client });
     }

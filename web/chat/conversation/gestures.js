@@ -37,7 +37,7 @@ export function gestures(list, actions) {
   list.addEventListener("dblclick", (event) => {
     const row = rowOf(event);
     // A double click on text selects a word.
-    if (row && !/** @type {Element} */ (event.target).closest(".bubble, button")) actions.reply(row);
+    if (row && !(/** @type {Element} */ (event.target).closest(".bubble, button"))) actions.reply(row);
   });
 }
 
@@ -67,14 +67,30 @@ function rowOf({ target }) {
 function hoverTools(list, actions) {
   /** @param {string} name @param {string} label @param {"react" | "reply" | "menu"} run */
   const button = (name, label, run) =>
-    el("button", { type: "button", class: "icon-button", title: label, "aria-label": label, tabIndex: -1,
-      onclick: (/** @type {MouseEvent} */ event) => {
-        const row = rowOf(event);
-        if (row) actions[run](row, /** @type {Element} */ (event.currentTarget));
-      } }, icon(name));
+    el(
+      "button",
+      {
+        type: "button",
+        class: "icon-button",
+        title: label,
+        "aria-label": label,
+        tabIndex: -1,
+        onclick: (/** @type {MouseEvent} */ event) => {
+          const row = rowOf(event);
+          if (row) actions[run](row, /** @type {Element} */ (event.currentTarget));
+        },
+      },
+      icon(name),
+    );
   const time = el("time");
-  const tools = el("div", { class: "tools" }, time, button("smile", "React", "react"), button("reply", "Reply", "reply"),
-    button("more", "More", "menu"));
+  const tools = el(
+    "div",
+    { class: "tools" },
+    time,
+    button("smile", "React", "react"),
+    button("reply", "Reply", "reply"),
+    button("more", "More", "menu"),
+  );
   list.addEventListener("pointerover", (event) => {
     if (event.pointerType !== "mouse") return;
     const row = rowOf(event);
@@ -117,12 +133,16 @@ export function onLongPress(area, run) {
   });
   area.addEventListener("pointerup", end);
   area.addEventListener("pointercancel", end);
-  area.addEventListener("click", (event) => {
-    if (!done) return;
-    done = false;
-    event.preventDefault();
-    event.stopPropagation();
-  }, true);
+  area.addEventListener(
+    "click",
+    (event) => {
+      if (!done) return;
+      done = false;
+      event.preventDefault();
+      event.stopPropagation();
+    },
+    true,
+  );
 }
 
 /**

@@ -82,7 +82,13 @@ export class MessageList extends LiveElement {
     this.#down.addEventListener("click", () => this.#goDown());
     this.#scroll.addEventListener("scroll", () => this.#scrolled(), { passive: true });
     for (const event of ["wheel", "touchstart", "keydown"]) {
-      this.#scroll.addEventListener(event, () => { this.#touched = true; }, { passive: true });
+      this.#scroll.addEventListener(
+        event,
+        () => {
+          this.#touched = true;
+        },
+        { passive: true },
+      );
     }
     this.addEventListener("keydown", (event) => this.#key(event));
     this.addEventListener("open-message", (event) => {
@@ -92,8 +98,8 @@ export class MessageList extends LiveElement {
     });
     gestures(this.#list, {
       menu: (row, at) => void this.#menu(row, at),
-      react: (row, at) => void import("./message-menu.js").then(({ openReactions }) =>
-        openReactions(row, this.#context, at)),
+      react: (row, at) =>
+        void import("./message-menu.js").then(({ openReactions }) => openReactions(row, this.#context, at)),
       reply: (row) => emit(row, "reply-to", row.message),
     });
     this.watch(talk.messages, (list) => this.#changed(list));
@@ -149,7 +155,9 @@ export class MessageList extends LiveElement {
 
   /** The newest message that can be answered. */
   get answerable() {
-    return this.#window.list.findLast((message) => !message.change && !message.erased && !isUnreadable(message) && message.mid);
+    return this.#window.list.findLast(
+      (message) => !message.change && !message.erased && !isUnreadable(message) && message.mid,
+    );
   }
 
   /** @param {number} index */
@@ -200,9 +208,12 @@ export class MessageList extends LiveElement {
     if (!first || this.#touched || this.#line) return;
     const index = indexOf(this.#window.list, first.key);
     if (index < 0) {
-      void this.#context.talk.around(first).then(() => {
-        if (!this.#line && indexOf(this.#window.list, first.key) >= 0) this.#open(first);
-      }, () => {});
+      void this.#context.talk.around(first).then(
+        () => {
+          if (!this.#line && indexOf(this.#window.list, first.key) >= 0) this.#open(first);
+        },
+        () => {},
+      );
       return;
     }
     const { list } = this.#window;
@@ -245,9 +256,10 @@ export class MessageList extends LiveElement {
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
     if (arrived && isReceived(newest) && !isWatched()) {
-      this.#line = this.#line && !this.#isSeen(this.#line.key)
-        ? { key: this.#line.key, count: this.#line.count + 1 }
-        : { key: newest.key, count: 1 };
+      this.#line =
+        this.#line && !this.#isSeen(this.#line.key)
+          ? { key: this.#line.key, count: this.#line.count + 1 }
+          : { key: newest.key, count: 1 };
     }
     const following = this.#following && this.#window.atEnd;
     this.#place.keep(() => {
@@ -330,8 +342,11 @@ export class MessageList extends LiveElement {
     this.#down.hidden = this.#following || (below < 240 && this.#window.atEnd && !this.#returns.length);
     this.#count.textContent = unseen ? String(unseen) : "";
     this.#count.hidden = !unseen;
-    this.#down.ariaLabel = this.#returns.length ? "Back to the reply"
-      : unseen ? `Go to the newest message, ${unseen} unread` : "Go to the newest message";
+    this.#down.ariaLabel = this.#returns.length
+      ? "Back to the reply"
+      : unseen
+        ? `Go to the newest message, ${unseen} unread`
+        : "Go to the newest message";
     if (this.#following) this.#returns = [];
   }
 
@@ -352,16 +367,21 @@ export class MessageList extends LiveElement {
     if (direction === "up" && this.#complete) return;
     this.#loading = true;
     const load = direction === "up" ? talk.earlier(100) : edge ? talk.around(edge) : Promise.resolve();
-    load.then((found) => {
-      this.#loading = false;
-      if (found === false) {
-        this.#complete = true;
-        this.#place.keep(() => this.#render());
-      } else if (this.isConnected) this.#scrolled();
-    }, () => {
-      // Without a connection there are no older messages. The next scrolling tries again.
-      setTimeout(() => { this.#loading = false; }, 2_000);
-    });
+    load.then(
+      (found) => {
+        this.#loading = false;
+        if (found === false) {
+          this.#complete = true;
+          this.#place.keep(() => this.#render());
+        } else if (this.isConnected) this.#scrolled();
+      },
+      () => {
+        // Without a connection there are no older messages. The next scrolling tries again.
+        setTimeout(() => {
+          this.#loading = false;
+        }, 2_000);
+      },
+    );
   }
 
   /** Changes the rows without a report of screen readers. @param {() => void} change */
@@ -369,7 +389,9 @@ export class MessageList extends LiveElement {
     const busy = this.#log.ariaBusy;
     this.#log.ariaBusy = "true";
     change();
-    setTimeout(() => { this.#log.ariaBusy = busy; }, 100);
+    setTimeout(() => {
+      this.#log.ariaBusy = busy;
+    }, 100);
   }
 
   /** Scrolls to the newest message, but never past a line that the user has not seen. */
@@ -438,9 +460,16 @@ export class MessageList extends LiveElement {
     const rows = /** @type {MessageRow[]} */ ([...this.#list.querySelectorAll(":scope > :not(.inside)")]);
     const focused = rows.indexOf(/** @type {MessageRow} */ (document.activeElement));
     const inRow = focused >= 0;
-    const target = event.key === "ArrowUp" ? (inRow ? focused - 1 : rows.length - 1)
-      : event.key === "ArrowDown" && inRow ? focused + 1
-      : event.key === "End" ? rows.length - 1 : undefined;
+    const target =
+      event.key === "ArrowUp"
+        ? inRow
+          ? focused - 1
+          : rows.length - 1
+        : event.key === "ArrowDown" && inRow
+          ? focused + 1
+          : event.key === "End"
+            ? rows.length - 1
+            : undefined;
     if (document.activeElement !== this.#scroll && !inRow) return;
     if (event.altKey || event.ctrlKey || event.metaKey) return;
     if (target !== undefined && rows[target]) {

@@ -44,14 +44,29 @@ export function openMessageMenu(row, context, at) {
   const menu = openMenu(at, [
     quickReactions(row, context, at),
     { label: "Reply", icon: "reply", run: () => emit(row, "reply-to", message) },
-    media && { label: "Save", icon: "save", run: () =>
-      void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)) },
+    media && {
+      label: "Save",
+      icon: "save",
+      run: () => void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)),
+    },
     text !== "" && { label: media ? "Copy caption" : "Copy", icon: "copy", run: () => void copy(text) },
-    isKnown && { label: "Forward", icon: "share", run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }) },
-    own && isKnown && !media?.wave && { label: !media ? "Edit" : text ? "Edit caption" : "Add a caption", icon: "edit",
-      run: () => emit(row, "edit-message", message) },
-    { label: message.starred ? "Remove star" : "Star", icon: "star",
-      run: () => void talk.star(message, !message.starred).catch(toastError) },
+    isKnown && {
+      label: "Forward",
+      icon: "share",
+      run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
+    },
+    own &&
+      isKnown &&
+      !media?.wave && {
+        label: !media ? "Edit" : text ? "Edit caption" : "Add a caption",
+        icon: "edit",
+        run: () => emit(row, "edit-message", message),
+      },
+    {
+      label: message.starred ? "Remove star" : "Star",
+      icon: "star",
+      run: () => void talk.star(message, !message.starred).catch(toastError),
+    },
     erasable && "-",
     erasable && { label: "Delete for everyone", icon: "trash", danger: true, run: () => void erase(row, context) },
     el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),
@@ -81,12 +96,27 @@ function quickReactions(row, { talk, me }, at) {
   const react = (/** @type {string} */ emoji) =>
     void talk.react(message, emoji === mine ? "" : emoji).catch(toastError);
   const choices = mine && !QUICK.includes(mine) ? [mine, ...QUICK.slice(0, 5)] : QUICK;
-  return el("div", { class: "quick", role: "group", "aria-label": "React" },
-    ...choices.map((emoji) => el("button", {
-      type: "button", role: "menuitemradio", "aria-checked": emoji === mine, text: emoji, onclick: () => react(emoji),
-    })),
-    el("button", { type: "button", role: "menuitem", class: "more-emoji", "aria-label": "Other emoji", text: "+",
-      onclick: () => emojiPicker(at, react) }));
+  return el(
+    "div",
+    { class: "quick", role: "group", "aria-label": "React" },
+    ...choices.map((emoji) =>
+      el("button", {
+        type: "button",
+        role: "menuitemradio",
+        "aria-checked": emoji === mine,
+        text: emoji,
+        onclick: () => react(emoji),
+      }),
+    ),
+    el("button", {
+      type: "button",
+      role: "menuitem",
+      class: "more-emoji",
+      "aria-label": "Other emoji",
+      text: "+",
+      onclick: () => emojiPicker(at, react),
+    }),
+  );
 }
 
 /**
@@ -100,7 +130,8 @@ async function erase({ message, album }, { talk }) {
     text: "It is deleted on all devices. The others see that a message was deleted.",
     choices: album.length > 1 ? [{ value: "all", label: `Delete all ${album.length}`, danger: true }, one] : [one],
   });
-  if (answer) await Promise.all((answer === "all" ? album : [message]).map((each) => talk.erase(each))).catch(toastError);
+  if (answer)
+    await Promise.all((answer === "all" ? album : [message]).map((each) => talk.erase(each))).catch(toastError);
 }
 
 /**
@@ -108,7 +139,7 @@ async function erase({ message, album }, { talk }) {
  * @param {Context} context
  */
 async function discard({ message }, { talk }) {
-  if (!await talk.discard(message)) toast("The message has already been sent.");
+  if (!(await talk.discard(message))) toast("The message has already been sent.");
 }
 
 /** @param {import("../../client/rookery.js").Talk} talk */

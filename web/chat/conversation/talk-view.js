@@ -41,20 +41,37 @@ export class TalkView extends LiveElement {
     const about = user === undefined ? { name: "group", conv } : { name: "person", user };
     const open = () => emit(this, "open-sheet", about);
     const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {(at: Element) => void} */ run) =>
-      el("button", { type: "button", class: `icon-button ${name}`, title: label, "aria-label": label,
-        onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
+      el(
+        "button",
+        {
+          type: "button",
+          class: `icon-button ${name}`,
+          title: label,
+          "aria-label": label,
+          onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)),
+        },
+        icon(name),
+      );
 
-    const bar = el("header", { class: "bar" },
+    const bar = el(
+      "header",
+      { class: "bar" },
       tool("back", "Back to the list", () => emit(this, "close-talk")),
-      el("button", { type: "button", class: "identity", onclick: open }, this.#face,
-        el("span", { class: "item-text" }, this.#title, this.#status)),
+      el(
+        "button",
+        { type: "button", class: "identity", onclick: open },
+        this.#face,
+        el("span", { class: "item-text" }, this.#title, this.#status),
+      ),
       Object.assign(new TimerButton(), { talk }),
-      ...user === me || !navigator.mediaDevices ? [] : [Object.assign(new CallButtons(), { conv })],
+      ...(user === me || !navigator.mediaDevices ? [] : [Object.assign(new CallButtons(), { conv })]),
       tool("search", "Search in this conversation", () => emit(this, "open-sheet", { name: "search", conv })),
-      tool("more", "Actions", (at) => void this.#menu(at, open)));
+      tool("more", "Actions", (at) => void this.#menu(at, open)),
+    );
 
     const members = new Map();
-    const nameOf = (/** @type {string} */ each) => each.startsWith("~") ? each.slice(1) : members.get(each) || chat.person(each).value?.name || each;
+    const nameOf = (/** @type {string} */ each) =>
+      each.startsWith("~") ? each.slice(1) : members.get(each) || chat.person(each).value?.name || each;
     /** Shown pictures of authors. Their profiles can arrive later. @type {Map<string, string | undefined>} */
     const faces = new Map();
     const faceOf = (/** @type {string} */ each) => {
@@ -94,7 +111,9 @@ export class TalkView extends LiveElement {
       });
     }
     this.watch(talk.typing, () => this.#showStatus());
-    this.watch(chat.link, ({ state }) => { this.#list.busy = state === "opening" || state === "catching-up"; });
+    this.watch(chat.link, ({ state }) => {
+      this.#list.busy = state === "opening" || state === "catching-up";
+    });
     this.repeat(60_000, () => this.#showStatus());
 
     this.addEventListener("reply-to", (event) => this.#compose.reply(/** @type {CustomEvent} */ (event).detail));
@@ -104,8 +123,10 @@ export class TalkView extends LiveElement {
       if (last) this.#compose.reply(last);
     });
     this.addEventListener("message-sent", () => this.#list.newest());
-    this.#endDrop = onDrop(this, { canDrop: () => this.#compose.isOpen,
-      run: (files) => void this.#compose.attach(files) });
+    this.#endDrop = onDrop(this, {
+      canDrop: () => this.#compose.isOpen,
+      run: (files) => void this.#compose.attach(files),
+    });
   }
 
   /** @override */
@@ -142,12 +163,20 @@ export class TalkView extends LiveElement {
     this.#list.beginning = [
       avatar({ title, id, avatar: picture, size: 88, group }),
       el("b", { text: title, dir: "auto" }),
-      el("span", { text: own ? "Only you see the messages that you write here."
-        : `This is the beginning of ${group ? "the group" : "your conversation"}.` }),
+      el("span", {
+        text: own
+          ? "Only you see the messages that you write here."
+          : `This is the beginning of ${group ? "the group" : "your conversation"}.`,
+      }),
       Object.assign(new EncryptionNote(), { conv: this.conv }),
       // Shown while there is no message.
-      !own && el("button", { type: "button", class: "button hello", text: "👋 Say hello",
-        onclick: () => void this.chat.talk(this.conv).send("👋") }),
+      !own &&
+        el("button", {
+          type: "button",
+          class: "button hello",
+          text: "👋 Say hello",
+          onclick: () => void this.chat.talk(this.conv).send("👋"),
+        }),
     ].filter((node) => node !== false);
   }
 
@@ -163,7 +192,7 @@ export class TalkView extends LiveElement {
         (members.find((member) => member.user === user)?.name || user).split(" ")[0] ?? user;
       text = typing.length
         ? `${new Intl.ListFormat("en").format(typing.map(nameOf))} ${typing.length > 1 ? "are" : "is"} typing`
-        : members.map(({ user }) => user === me ? "you" : nameOf(user)).join(", ");
+        : members.map(({ user }) => (user === me ? "you" : nameOf(user))).join(", ");
     } else text = typing.length ? "typing" : conv === `u:${me}` ? "" : presence(chat.person(conv.slice(2)).value);
     this.#status.classList.toggle("typing", typing.length > 0);
     if (this.#status.textContent !== text) this.#status.textContent = text;

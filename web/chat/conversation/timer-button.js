@@ -22,8 +22,14 @@ export class TimerButton extends LiveElement {
     if (!seconds) return this.replaceChildren();
     const label = `Messages disappear after ${duration(seconds)}`;
     const open = () => import("../messages/talk-menu.js").then(({ askDisappearing }) => askDisappearing(this.talk));
-    this.replaceChildren(el("button", { type: "button", class: "icon-button", title: label, "aria-label": label, onclick: open },
-      icon("timer"), el("small", { text: duration(seconds).replace(/ (min|.).*/, " $1") })));
+    this.replaceChildren(
+      el(
+        "button",
+        { type: "button", class: "icon-button", title: label, "aria-label": label, onclick: open },
+        icon("timer"),
+        el("small", { text: duration(seconds).replace(/ (min|.).*/, " $1") }),
+      ),
+    );
   }
 }
 customElements.define("timer-button", TimerButton);

@@ -20,7 +20,8 @@ export function recordLogin({ user, password }) {
 }
 
 /** Whether this browser has signed in to the account as a visitor. Its device then needs no approval. @param {string} user */
-export const isPublicAccount = (user) => PUBLIC.users.includes(user) && localStorage.getItem(storageKeyOf(user)) !== null;
+export const isPublicAccount = (user) =>
+  PUBLIC.users.includes(user) && localStorage.getItem(storageKeyOf(user)) !== null;
 
 /** @returns {Promise<readonly Account[]>} Empty where there is no demonstration. */
 export async function demoAccounts() {
@@ -51,7 +52,10 @@ export async function offerOther(user) {
   const other = (await demoAccounts()).find((account) => account.user !== user);
   if (!other) return;
   const name = other.name.split(" ")[0];
-  toast(`Open ${name} in a second window, and chat with yourself.`, { label: "Open", run: () => {
-    window.open(`#demo/${other.user}`, "_blank", `popup,width=440,height=${Math.min(820, screen.availHeight)}`);
-  } });
+  toast(`Open ${name} in a second window, and chat with yourself.`, {
+    label: "Open",
+    run: () => {
+      window.open(`#demo/${other.user}`, "_blank", `popup,width=440,height=${Math.min(820, screen.availHeight)}`);
+    },
+  });
 }

@@ -17,7 +17,8 @@ const SAME_MS = 60_000;
 export async function announce(chat, running) {
   // A device that needs no approval can be active before it has the list of conversations. The list arrives before the
   // first attempt to connect ends.
-  for await (const { state, retryAt } of chat.link) if (retryAt || (state !== "opening" && state !== "connecting")) break;
+  for await (const { state, retryAt } of chat.link)
+    if (retryAt || (state !== "opening" && state !== "connecting")) break;
   const { user, device } = chat.me.value ?? {};
   const others = chat.conversations.value.map(({ conv }) => conv).filter((conv) => conv !== `u:${user}`);
   // All tabs do this. Messages with the same id are sent once.
@@ -25,7 +26,8 @@ export async function announce(chat, running) {
   for (const [index, conv] of others.slice(0, CONVERSATIONS).entries()) {
     for await (const { state } of running.state(conv)) {
       if (state === "checking") continue;
-      if (state === "encrypted") await sendOnce(chat.talk(conv), { kind: ".welcome", body: "" }, `${id}-${index}`).catch(() => {});
+      if (state === "encrypted")
+        await sendOnce(chat.talk(conv), { kind: ".welcome", body: "" }, `${id}-${index}`).catch(() => {});
       break;
     }
   }

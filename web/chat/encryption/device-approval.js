@@ -33,9 +33,16 @@ export class DeviceApproval extends LiveElement {
     const shown = JSON.stringify([state, digits, reason, asking]);
     if (shown === this.#shown) return;
     this.#shown = shown;
-    refill(this, ...state === "waiting" ? digits ? this.#waiting(running, digits) : this.#replaced(running)
-      : state === "failed" ? [el("p", { class: "hint" }, icon("lock-open"), el("span", { text: reasonOf(new Error(reason)) }))]
-      : asking.map(({ device, name }) => this.#request(running, device, name)));
+    refill(
+      this,
+      ...(state === "waiting"
+        ? digits
+          ? this.#waiting(running, digits)
+          : this.#replaced(running)
+        : state === "failed"
+          ? [el("p", { class: "hint" }, icon("lock-open"), el("span", { text: reasonOf(new Error(reason)) }))]
+          : asking.map(({ device, name }) => this.#request(running, device, name))),
+    );
   }
 
   /** @param {Encryption} running @param {string} digits */
@@ -45,9 +52,17 @@ export class DeviceApproval extends LiveElement {
       el("p", { text: "Open Rookery on a device that you already use. It asks for these digits." }),
       digitBlocks(digits, "Digits of this device"),
       el("p", { class: "note", text: "Until then, this device cannot read your messages." }),
-      el("p", { class: "note", text: "If you have used Rookery in this browser before, the browser has deleted its messages and keys." }),
-      el("button", { type: "button", class: "button plain small", "data-for": "anew", text: "I have no other device",
-        onclick: () => void beginAnew(running) }),
+      el("p", {
+        class: "note",
+        text: "If you have used Rookery in this browser before, the browser has deleted its messages and keys.",
+      }),
+      el("button", {
+        type: "button",
+        class: "button plain small",
+        "data-for": "anew",
+        text: "I have no other device",
+        onclick: () => void beginAnew(running),
+      }),
     ];
   }
 
@@ -56,18 +71,38 @@ export class DeviceApproval extends LiveElement {
     const user = this.chat.me.value?.user ?? "";
     return [
       el("h3", { text: "Another device has replaced your keys" }),
-      el("p", { text: "If that was not you, somebody knows your password. Change it, log out that device, and begin anew." }),
-      el("div", { class: "pair" },
-        el("button", { type: "button", class: "button danger", text: "Begin anew", onclick: () => void beginAnew(running) }),
-        el("button", { type: "button", class: "button", text: "That was me",
-          onclick: () => void running.verify(user, false).catch(toastError) })),
+      el("p", {
+        text: "If that was not you, somebody knows your password. Change it, log out that device, and begin anew.",
+      }),
+      el(
+        "div",
+        { class: "pair" },
+        el("button", {
+          type: "button",
+          class: "button danger",
+          text: "Begin anew",
+          onclick: () => void beginAnew(running),
+        }),
+        el("button", {
+          type: "button",
+          class: "button",
+          text: "That was me",
+          onclick: () => void running.verify(user, false).catch(toastError),
+        }),
+      ),
     ];
   }
 
   /** @param {Encryption} running @param {string} device @param {string} name */
   #request(running, device, name) {
-    const input = el("input", { inputMode: "numeric", autocomplete: "off", placeholder: "0000 0000 0000 0000 0000 0000",
-      "aria-label": `Digits of ${name}`, "data-for": `digits ${device}`, class: "digits-input" });
+    const input = el("input", {
+      inputMode: "numeric",
+      autocomplete: "off",
+      placeholder: "0000 0000 0000 0000 0000 0000",
+      "aria-label": `Digits of ${name}`,
+      "data-for": `digits ${device}`,
+      class: "digits-input",
+    });
     const error = el("p", { class: "error", role: "alert" });
     const approve = el("button", { class: "button primary", text: "Approve", disabled: true });
     input.addEventListener("input", () => {
@@ -75,31 +110,49 @@ export class DeviceApproval extends LiveElement {
       approve.disabled = plain(input.value).length !== DIGITS;
       error.textContent = "";
     });
-    return el("form", { onsubmit: async (/** @type {Event} */ event) => {
-      event.preventDefault();
-      approve.disabled = true;
-      try {
-        await running.approve(device, plain(input.value));
-        toast(`${name} is approved. Keep this page open until your earlier messages are there.`);
-      } catch (problem) {
-        error.textContent = reasonOf(problem);
-        input.select();
-      }
-    } },
-    el("h3", { text: `Is ${name} your new device?` }),
-    el("p", { text: "Enter the digits that it shows. It can then read your messages." }),
-    el("div", { class: "field" }, input), error,
-    el("div", { class: "pair" }, el("button", { type: "button", class: "button danger", text: "Not my device",
-      onclick: () => void this.#refuse(device, name) }), approve));
+    return el(
+      "form",
+      {
+        onsubmit: async (/** @type {Event} */ event) => {
+          event.preventDefault();
+          approve.disabled = true;
+          try {
+            await running.approve(device, plain(input.value));
+            toast(`${name} is approved. Keep this page open until your earlier messages are there.`);
+          } catch (problem) {
+            error.textContent = reasonOf(problem);
+            input.select();
+          }
+        },
+      },
+      el("h3", { text: `Is ${name} your new device?` }),
+      el("p", { text: "Enter the digits that it shows. It can then read your messages." }),
+      el("div", { class: "field" }, input),
+      error,
+      el(
+        "div",
+        { class: "pair" },
+        el("button", {
+          type: "button",
+          class: "button danger",
+          text: "Not my device",
+          onclick: () => void this.#refuse(device, name),
+        }),
+        approve,
+      ),
+    );
   }
 
   /** @param {string} device @param {string} name */
   async #refuse(device, name) {
-    if (!await ask({
-      title: `Log out ${name}?`,
-      text: "If that device is online, it deletes its messages. Somebody else may know your password. Change it under Settings, Account.",
-      choices: [{ value: "out", label: "Log out", danger: true }],
-    })) return;
+    if (
+      !(await ask({
+        title: `Log out ${name}?`,
+        text: "If that device is online, it deletes its messages. Somebody else may know your password. Change it under Settings, Account.",
+        choices: [{ value: "out", label: "Log out", danger: true }],
+      }))
+    )
+      return;
     try {
       await this.chat.removeDevice(device);
       await checkRequests(this.chat);
@@ -117,7 +170,9 @@ function plain(text) {
 
 /** Divides entered digits into blocks of four. @param {string} text */
 export function inBlocks(text) {
-  return plain(text).slice(0, DIGITS).replace(/(\d{4})(?=\d)/g, "$1 ");
+  return plain(text)
+    .slice(0, DIGITS)
+    .replace(/(\d{4})(?=\d)/g, "$1 ");
 }
 
 /**
@@ -128,20 +183,27 @@ export function inBlocks(text) {
  */
 export function digitBlocks(digits, label) {
   const blocks = digits.split(" ");
-  return el("div", { class: `digits${blocks.length > 6 ? " long" : ""}`, role: "group", "aria-label": label },
-    ...blocks.map((block) => el("span", { text: block })));
+  return el(
+    "div",
+    { class: `digits${blocks.length > 6 ? " long" : ""}`, role: "group", "aria-label": label },
+    ...blocks.map((block) => el("span", { text: block })),
+  );
 }
 
 /** Goes on without the other devices, after a warning. @param {Encryption} running */
 async function beginAnew(running) {
-  if (!await ask({
-    title: "Have you lost all other devices?",
-    text: "Do this only if you cannot open Rookery on any other device. "
-      + "Encrypted messages that you wrote on your other devices stay unreadable here. "
-      + "Your contacts can send theirs of the last 30 days again. "
-      + "Your contacts see that your keys are new. Your other devices must be approved again.",
-    choices: [{ value: "anew", label: "Begin anew", danger: true }],
-  })) return;
+  if (
+    !(await ask({
+      title: "Have you lost all other devices?",
+      text:
+        "Do this only if you cannot open Rookery on any other device. " +
+        "Encrypted messages that you wrote on your other devices stay unreadable here. " +
+        "Your contacts can send theirs of the last 30 days again. " +
+        "Your contacts see that your keys are new. Your other devices must be approved again.",
+      choices: [{ value: "anew", label: "Begin anew", danger: true }],
+    }))
+  )
+    return;
   try {
     await running.beginAnew();
   } catch (error) {

@@ -53,11 +53,20 @@ export class DeviceLine extends LiveElement {
   #show(state, isAsked, earlier) {
     const open = () => emit(this, "open-sheet", { name: "settings", page: "devices" });
     /** @type {[text?: string, label?: string, run?: () => void]} */
-    const [text, label, run] = state === "waiting" ? ["This device is not approved yet.", "Show digits", open]
-      : state !== "active" ? [] : isAsked ? ["A new device wants to read your messages.", "Approve it", open] : this.#waiting(earlier);
+    const [text, label, run] =
+      state === "waiting"
+        ? ["This device is not approved yet.", "Show digits", open]
+        : state !== "active"
+          ? []
+          : isAsked
+            ? ["A new device wants to read your messages.", "Approve it", open]
+            : this.#waiting(earlier);
     this.classList.toggle("shown", text !== undefined);
     if (this.firstChild?.textContent !== text) {
-      this.replaceChildren(...text ? [el("span", { text })] : [], ...label ? [el("button", { type: "button", text: label, onclick: run })] : []);
+      this.replaceChildren(
+        ...(text ? [el("span", { text })] : []),
+        ...(label ? [el("button", { type: "button", text: label, onclick: run })] : []),
+      );
     }
     if (state === "waiting") this.#explain();
     else this.#explanation?.close();
@@ -85,19 +94,35 @@ export class DeviceLine extends LiveElement {
       this.#timer = setTimeout(() => this.#refresh(), left);
       return ["Your earlier messages are on their way."];
     }
-    return ["Open Rookery on another device of yours to get your earlier messages.", "Hide", () => {
-      localStorage.setItem(HIDDEN, device);
-      this.#refresh();
-    }];
+    return [
+      "Open Rookery on another device of yours to get your earlier messages.",
+      "Hide",
+      () => {
+        localStorage.setItem(HIDDEN, device);
+        this.#refresh();
+      },
+    ];
   }
 
   #explain() {
     const device = this.chat.me.value?.device ?? "";
     if (localStorage.getItem(EXPLAINED) === device || this.#explanation) return;
-    const dialog = el("dialog", { class: "ask", "aria-label": "Approve this device" },
+    const dialog = el(
+      "dialog",
+      { class: "ask", "aria-label": "Approve this device" },
       Object.assign(new DeviceApproval(), { chat: this.chat }),
-      el("div", { class: "ask-buttons" }, el("button", { type: "button", class: "button primary", text: "Later", autofocus: true,
-        onclick: () => dialog.close() })));
+      el(
+        "div",
+        { class: "ask-buttons" },
+        el("button", {
+          type: "button",
+          class: "button primary",
+          text: "Later",
+          autofocus: true,
+          onclick: () => dialog.close(),
+        }),
+      ),
+    );
     dialog.addEventListener("close", () => {
       localStorage.setItem(EXPLAINED, device);
       this.#explanation = undefined;

@@ -21,8 +21,19 @@ export class EncryptionNote extends LiveElement {
   connectedCallback() {
     this.watch(encryptionOf(this.conv), ({ state }) => {
       const text = isOpen(state) ? "Messages are not end-to-end encrypted" : "Messages are end-to-end encrypted";
-      this.replaceChildren(state === "checking" ? "" : el("button", { type: "button", onclick: () =>
-        emit(this, "open-sheet", { ...sheetOf(this.conv), page: "encryption" }) }, icon(isOpen(state) ? "lock-open" : "lock"), text));
+      this.replaceChildren(
+        state === "checking"
+          ? ""
+          : el(
+              "button",
+              {
+                type: "button",
+                onclick: () => emit(this, "open-sheet", { ...sheetOf(this.conv), page: "encryption" }),
+              },
+              icon(isOpen(state) ? "lock-open" : "lock"),
+              text,
+            ),
+      );
     });
   }
 }
@@ -42,7 +53,10 @@ async function accept(user, name, isCompared) {
   const answer = await ask({
     title: "Send your messages of the last 30 days again?",
     text: `The new device of ${name} cannot read what you wrote before. Send it again only if you are sure that this device belongs to ${name}.`,
-    choices: [{ value: "keep", label: "Do not send" }, { value: "send", label: "Send again" }],
+    choices: [
+      { value: "keep", label: "Do not send" },
+      { value: "send", label: "Send again" },
+    ],
   });
   if (answer) await encryption.value?.verify(user, isCompared, { resend: answer === "send" });
   return !!answer;
@@ -64,15 +78,25 @@ export class KeyNotice extends LiveElement {
       this.#user = user;
       if (!user) this.replaceChildren();
       // The name can arrive later.
-      else this.watch(this.chat.person(user), ({ name }) => { if (user === this.#user) this.#show(user, name || user); });
+      else
+        this.watch(this.chat.person(user), ({ name }) => {
+          if (user === this.#user) this.#show(user, name || user);
+        });
     });
   }
 
   /** @param {string} user @param {string} name */
   #show(user, name) {
-    this.replaceChildren(icon("key"), el("span", { text: `${name} has new keys, for example because of a new phone.` }),
-      el("button", { type: "button", text: "Compare", onclick: () => emit(this, "open-sheet", { name: "person", user, page: "encryption" }) }),
-      el("button", { type: "button", text: "OK", onclick: () => void accept(user, name, false).catch(toastError) }));
+    this.replaceChildren(
+      icon("key"),
+      el("span", { text: `${name} has new keys, for example because of a new phone.` }),
+      el("button", {
+        type: "button",
+        text: "Compare",
+        onclick: () => emit(this, "open-sheet", { name: "person", user, page: "encryption" }),
+      }),
+      el("button", { type: "button", text: "OK", onclick: () => void accept(user, name, false).catch(toastError) }),
+    );
   }
 }
 customElements.define("key-notice", KeyNotice);
@@ -89,11 +113,24 @@ export class EncryptionCard extends LiveElement {
   connectedCallback() {
     this.className = "card";
     this.watch(encryptionOf(this.conv), ({ state }) => {
-      const text = state === "checking" ? "" : isOpen(state) ? "Messages are not end-to-end encrypted."
-        : this.contact ? "Messages are end-to-end encrypted. Compare the safety number." : "Messages are end-to-end encrypted.";
-      refill(this, el("button", { type: "button", class: "item", "data-for": "encryption", onclick: () => this.open() },
-        icon(isOpen(state) ? "lock-open" : "lock"),
-        el("span", { class: "item-text wrap" }, el("b", { text: "Encryption" }), el("small", { text })), icon("forward")));
+      const text =
+        state === "checking"
+          ? ""
+          : isOpen(state)
+            ? "Messages are not end-to-end encrypted."
+            : this.contact
+              ? "Messages are end-to-end encrypted. Compare the safety number."
+              : "Messages are end-to-end encrypted.";
+      refill(
+        this,
+        el(
+          "button",
+          { type: "button", class: "item", "data-for": "encryption", onclick: () => this.open() },
+          icon(isOpen(state) ? "lock-open" : "lock"),
+          el("span", { class: "item-text wrap" }, el("b", { text: "Encryption" }), el("small", { text })),
+          icon("forward"),
+        ),
+      );
     });
   }
 
@@ -118,14 +155,24 @@ class EncryptionPage extends LiveElement {
 
   /** @param {import("../../e2ee/seal.js").ConversationState} state */
   async #show({ state, reason, newKeys }) {
-    const keys = this.contact && await encryption.value?.contact(this.conv.slice(2)).catch(() => undefined);
+    const keys = this.contact && (await encryption.value?.contact(this.conv.slice(2)).catch(() => undefined));
     if (!this.isConnected) return;
     const isLocked = state === "encrypted";
-    refill(this, el("span", { class: "round-icon large" }, icon(isLocked ? "lock" : "lock-open")),
-      el("h3", { text: isLocked ? "End-to-end encrypted" : state === "checking" ? "Checking …" : "Not end-to-end encrypted" }),
-      el("p", { text: reason ? reasonOf(new Error(reason))
-        : isLocked ? "Only the devices of the people in this conversation can read its messages. The server cannot." : "" }),
-      ...keys ? this.#number(keys, newKeys.length > 0) : []);
+    refill(
+      this,
+      el("span", { class: "round-icon large" }, icon(isLocked ? "lock" : "lock-open")),
+      el("h3", {
+        text: isLocked ? "End-to-end encrypted" : state === "checking" ? "Checking …" : "Not end-to-end encrypted",
+      }),
+      el("p", {
+        text: reason
+          ? reasonOf(new Error(reason))
+          : isLocked
+            ? "Only the devices of the people in this conversation can read its messages. The server cannot."
+            : "",
+      }),
+      ...(keys ? this.#number(keys, newKeys.length > 0) : []),
+    );
   }
 
   /** @param {import("../../e2ee/seal.js").Contact} keys @param {boolean} areNew */
@@ -134,19 +181,33 @@ class EncryptionPage extends LiveElement {
     const user = this.conv.slice(2);
     const verify = async () => {
       if (!areNew) await encryption.value?.verify(user, box.checked);
-      else if (!await accept(user, this.contact ?? user, box.checked)) box.checked = verified;
+      else if (!(await accept(user, this.contact ?? user, box.checked))) box.checked = verified;
     };
-    box.addEventListener("change", () => verify().catch((error) => {
-      box.checked = !box.checked;
-      toastError(error);
-    }));
+    box.addEventListener("change", () =>
+      verify().catch((error) => {
+        box.checked = !box.checked;
+        toastError(error);
+      }),
+    );
     return [
       el("h4", { text: "Safety number" }),
       digitBlocks(number, "Safety number"),
-      el("p", { class: "note", text: `Meet or call ${this.contact}, and compare this number with the one on their device. `
-        + "If both are the same, nobody reads along." }),
-      el("label", { class: "item switched" }, el("span", { class: "item-text wrap" }, el("b", { text: "I have compared it" })), box),
-      el("p", { class: "note", text: `${this.contact} uses ${devices.length === 1 ? "1 device" : `${devices.length} devices`}.` }),
+      el("p", {
+        class: "note",
+        text:
+          `Meet or call ${this.contact}, and compare this number with the one on their device. ` +
+          "If both are the same, nobody reads along.",
+      }),
+      el(
+        "label",
+        { class: "item switched" },
+        el("span", { class: "item-text wrap" }, el("b", { text: "I have compared it" })),
+        box,
+      ),
+      el("p", {
+        class: "note",
+        text: `${this.contact} uses ${devices.length === 1 ? "1 device" : `${devices.length} devices`}.`,
+      }),
     ];
   }
 }

@@ -63,11 +63,14 @@ async function start(chat) {
     const device = chat.me.value?.device ?? "";
     if (state === "active" && localStorage.getItem(ANNOUNCED) !== device) {
       localStorage.setItem(ANNOUNCED, device);
-      announcing = import("./announcement.js").then(({ announce }) => announce(chat, running).then(() => true), () => {
-        // Without the module, the next start of the page tries again.
-        localStorage.removeItem(ANNOUNCED);
-        return false;
-      });
+      announcing = import("./announcement.js").then(
+        ({ announce }) => announce(chat, running).then(() => true),
+        () => {
+          // Without the module, the next start of the page tries again.
+          localStorage.removeItem(ANNOUNCED);
+          return false;
+        },
+      );
     }
   });
   return running;
@@ -76,7 +79,8 @@ async function start(chat) {
 /** Resolves when this device waits for approval, or has active keys and has announced them. False after a failure. */
 export async function keysSetUp() {
   for await (const running of encryption) {
-    for await (const { state } of running?.device ?? []) if (state !== "starting") return state !== "failed" && announcing;
+    for await (const { state } of running?.device ?? [])
+      if (state !== "starting") return state !== "failed" && announcing;
   }
   return false;
 }
@@ -123,7 +127,8 @@ export async function checkRequests(chat) {
   for (const ms of PAUSES_MS) {
     const asking = encryption.value?.requests.value ?? [];
     const devices = asking.length ? await chat.devices().catch(() => []) : [];
-    const present = asking.flatMap(({ device }) => devices.filter((each) => each.device === device))
+    const present = asking
+      .flatMap(({ device }) => devices.filter((each) => each.device === device))
       .map(({ device, label }) => ({ device, name: label || device }));
     if (JSON.stringify(present) !== JSON.stringify(requests.value)) requests.set(present);
     if (present.length === asking.length) return;
@@ -139,17 +144,19 @@ export async function checkRequests(chat) {
  * @returns {{ subscribe(hear: (state: State) => void): () => void }}
  */
 export function encryptionOf(conv) {
-  return { subscribe(hear) {
-    let end = () => {};
-    const endAll = encryption.subscribe((running) => {
-      end();
-      end = () => {};
-      if (running) end = running.state(conv).subscribe(hear);
-      else hear({ state: "checking", newKeys: [] });
-    });
-    return () => {
-      endAll();
-      end();
-    };
-  } };
+  return {
+    subscribe(hear) {
+      let end = () => {};
+      const endAll = encryption.subscribe((running) => {
+        end();
+        end = () => {};
+        if (running) end = running.state(conv).subscribe(hear);
+        else hear({ state: "checking", newKeys: [] });
+      });
+      return () => {
+        endAll();
+        end();
+      };
+    },
+  };
 }

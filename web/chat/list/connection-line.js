@@ -31,11 +31,18 @@ export class LinkLine extends LiveElement {
     const button = (/** @type {string} */ text, /** @type {() => void} */ run) =>
       el("button", { type: "button", text, onclick: run });
     const isLater = link.retryAt && link.retryAt - Date.now() > 3_000;
-    this.replaceChildren(...link.state === "elsewhere"
-      ? [el("span", { text: "Rookery is open in another window." }), button("Use it here", () => chat.takeOver())]
-      : link.refusal?.code === "forbidden" ? this.#refused(link.refusal, button)
-      : navigator.onLine && !isLater ? [el("span", { class: "dots", text: "Connecting" })]
-      : [el("span", { text: "No connection. Your messages are sent later." }), button("Try now", () => chat.reconnect())]);
+    this.replaceChildren(
+      ...(link.state === "elsewhere"
+        ? [el("span", { text: "Rookery is open in another window." }), button("Use it here", () => chat.takeOver())]
+        : link.refusal?.code === "forbidden"
+          ? this.#refused(link.refusal, button)
+          : navigator.onLine && !isLater
+            ? [el("span", { class: "dots", text: "Connecting" })]
+            : [
+                el("span", { text: "No connection. Your messages are sent later." }),
+                button("Try now", () => chat.reconnect()),
+              ]),
+    );
     this.classList.add("shown");
   }
 
@@ -47,8 +54,10 @@ export class LinkLine extends LiveElement {
    */
   #refused({ message }, button) {
     if (!/devices/.test(message)) return [el("span", { text: message })];
-    return [el("span", { text: "You are signed in on 8 other devices." }),
-      button("Log one out", () => emit(this, "open-sheet", { name: "settings", page: "devices" }))];
+    return [
+      el("span", { text: "You are signed in on 8 other devices." }),
+      button("Log one out", () => emit(this, "open-sheet", { name: "settings", page: "devices" })),
+    ];
   }
 
   #hide() {

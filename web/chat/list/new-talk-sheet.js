@@ -12,21 +12,27 @@ export class NewTalkSheet extends HTMLElement {
 
   connectedCallback() {
     const { chat } = this;
-    const picker = Object.assign(new PeoplePicker(), { chat, lead: el("ul", { class: "list" },
-      entry("group", "New group", () => {
-        closeSheet(this);
-        emit(document.body, "open-sheet", { name: "new-group" });
-      }),
-      entry("story", "New story", () => {
-        closeSheet(this);
-        emit(document.body, "new-story");
-      }),
-      entry("link", "Invite by link", () => void shareOwnLink(chat)),
-      entry("star", "Notes to yourself", () => this.#open(chat.me.value?.user ?? "")),
-      entry("import", "Import a chat", () => {
-        closeSheet(this);
-        emit(document.body, "open-sheet", { name: "import" });
-      })) });
+    const picker = Object.assign(new PeoplePicker(), {
+      chat,
+      lead: el(
+        "ul",
+        { class: "list" },
+        entry("group", "New group", () => {
+          closeSheet(this);
+          emit(document.body, "open-sheet", { name: "new-group" });
+        }),
+        entry("story", "New story", () => {
+          closeSheet(this);
+          emit(document.body, "new-story");
+        }),
+        entry("link", "Invite by link", () => void shareOwnLink(chat)),
+        entry("star", "Notes to yourself", () => this.#open(chat.me.value?.user ?? "")),
+        entry("import", "Import a chat", () => {
+          closeSheet(this);
+          emit(document.body, "open-sheet", { name: "import" });
+        }),
+      ),
+    });
     picker.addEventListener("choose", (event) => this.#open(/** @type {CustomEvent} */ (event).detail.user));
     this.replaceChildren(sheetBar("New conversation"), el("div", { class: "sheet-body" }, picker));
   }
@@ -45,6 +51,14 @@ customElements.define("new-talk-sheet", NewTalkSheet);
  * @param {() => void} run
  */
 function entry(image, label, run) {
-  return el("li", {}, el("button", { type: "button", class: "item", onclick: run },
-    el("span", { class: "round-icon" }, icon(image)), el("span", { class: "item-text" }, el("b", { text: label }))));
+  return el(
+    "li",
+    {},
+    el(
+      "button",
+      { type: "button", class: "item", onclick: run },
+      el("span", { class: "round-icon" }, icon(image)),
+      el("span", { class: "item-text" }, el("b", { text: label })),
+    ),
+  );
 }

@@ -38,7 +38,7 @@ export class OlderMessages {
   async *search(text) {
     const words = plain(text).split(/\s+/);
     for (let index = 0; ; index++) {
-      if (index === this.#read.length && !await this.#readPage()) return;
+      if (index === this.#read.length && !(await this.#readPage())) return;
       const message = this.#read[index];
       if (message && words.every((word) => plain(message.body).includes(word))) yield message;
     }
@@ -48,14 +48,14 @@ export class OlderMessages {
   async #readPage() {
     const known = this.#read.length;
     while (this.#more && this.#read.length === known && known < READ_MAX) {
-      const range = { limit: PAGE, ...this.#before !== undefined && { before: this.#before } };
+      const range = { limit: PAGE, ...(this.#before !== undefined && { before: this.#before }) };
       const page = await (this.#conv
         ? this.#chat.call("GET /v1/conversations/{conv}/messages", { conv: this.#conv, ...range })
         : this.#chat.call("GET /v1/messages", range));
       for (const { mid, conv: name, from, at, body = "", kind, client } of page.messages.reverse()) {
         const place = { conv: /** @type {Conv} */ (name), from, at, client: client ?? undefined };
         const file = fileOf({ kind: kind ?? "", body });
-        const text = kind === "text" ? body : file?.text ?? file?.name;
+        const text = kind === "text" ? body : (file?.text ?? file?.name);
         if (text) {
           this.#read.push({ mid, conv: place.conv, from: authorOf(place), at: importOf(place)?.at ?? at, body: text });
         }

@@ -26,8 +26,13 @@ export class SearchSheet extends HTMLElement {
   chat = /** @type {any} */ (undefined);
   /** `conv`: searches only there. `words`: entered at the beginning. @type {{ conv?: Conv, words?: string }} */
   detail = {};
-  #input = el("input", { type: "search", placeholder: "Search", "aria-label": "Search", autocomplete: "off",
-    autofocus: true });
+  #input = el("input", {
+    type: "search",
+    placeholder: "Search",
+    "aria-label": "Search",
+    autocomplete: "off",
+    autofocus: true,
+  });
   #places = el("div");
   #messages = el("div");
   #status = el("p", { class: "note padded", role: "status" });
@@ -49,9 +54,11 @@ export class SearchSheet extends HTMLElement {
       const rows = this.querySelectorAll(".sheet-body button");
       moveInList(event, this.#input, [...rows]);
     });
-    this.replaceChildren(sheetBar(title), el("label", { class: "search-field search-top" }, icon("search"),
-      this.#input),
-      el("div", { class: "sheet-body" }, this.#places, this.#messages, this.#status));
+    this.replaceChildren(
+      sheetBar(title),
+      el("label", { class: "search-field search-top" }, icon("search"), this.#input),
+      el("div", { class: "sheet-body" }, this.#places, this.#messages, this.#status),
+    );
     this.#search();
   }
 
@@ -69,7 +76,7 @@ export class SearchSheet extends HTMLElement {
     const text = this.#input.value.trim();
     const turn = ++this.#turn;
     clearTimeout(this.#timer);
-    this.#places.replaceChildren(...this.detail.conv ? [] : this.#findPlaces(text.toLowerCase()));
+    this.#places.replaceChildren(...(this.detail.conv ? [] : this.#findPlaces(text.toLowerCase())));
     this.#status.textContent = "";
     if (text.length < 2) {
       this.#messages.replaceChildren();
@@ -84,15 +91,23 @@ export class SearchSheet extends HTMLElement {
     const { chat } = this;
     const fits = (/** @type {string} */ name) => words.every((word) => ` ${name}`.toLowerCase().includes(` ${word}`));
     const conversations = chat.conversations.value.filter(({ title, conv }) => fits(`${title} ${conv.slice(2)}`));
-    const rows = conversations.slice(0, words.length ? 20 : 8).map(({ conv, title, avatar: image }) =>
-      this.#row(conv, title, image, conv.startsWith("g:") ? "Group" : `@${conv.slice(2)}`));
+    const rows = conversations
+      .slice(0, words.length ? 20 : 8)
+      .map(({ conv, title, avatar: image }) =>
+        this.#row(conv, title, image, conv.startsWith("g:") ? "Group" : `@${conv.slice(2)}`),
+      );
     const known = new Set(conversations.map(({ conv }) => conv));
-    const people = words.length ? [...knownPeople(chat).values()].filter(({ user, title }) =>
-      !known.has(`u:${user}`) && fits(`${title} ${user}`)).slice(0, 10) : [];
+    const people = words.length
+      ? [...knownPeople(chat).values()]
+          .filter(({ user, title }) => !known.has(`u:${user}`) && fits(`${title} ${user}`))
+          .slice(0, 10)
+      : [];
     return [
       ...section(words.length ? "Conversations" : "Recent", rows),
-      ...section("People", people.map(({ user, title, avatar: image }) => this.#row(`u:${user}`, title, image,
-        `@${user}`))),
+      ...section(
+        "People",
+        people.map(({ user, title, avatar: image }) => this.#row(`u:${user}`, title, image, `@${user}`)),
+      ),
     ];
   }
 
@@ -103,9 +118,12 @@ export class SearchSheet extends HTMLElement {
    * @param {string} text
    */
   #row(conv, title, image, text) {
-    return el("button", { type: "button", class: "item", onclick: () => this.#open({ conv }) },
+    return el(
+      "button",
+      { type: "button", class: "item", onclick: () => this.#open({ conv }) },
       avatar({ title, id: conv.slice(2), avatar: image, size: 44, group: conv.startsWith("g:") }),
-      el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }), el("small", { text })));
+      el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }), el("small", { text })),
+    );
   }
 
   /**
@@ -142,8 +160,13 @@ export class SearchSheet extends HTMLElement {
       missing = "Without a connection, only messages on this device are found.";
     }
     if (isOver()) return;
-    this.#status.textContent = missing || (hits.size >= PAGE ? `The newest ${PAGE} messages are shown.`
-      : hits.size || this.#places.firstChild ? "" : `Nothing found for “${text}”.`);
+    this.#status.textContent =
+      missing ||
+      (hits.size >= PAGE
+        ? `The newest ${PAGE} messages are shown.`
+        : hits.size || this.#places.firstChild
+          ? ""
+          : `Nothing found for “${text}”.`);
   }
 
   /** @param {string} user */
@@ -158,7 +181,12 @@ export class SearchSheet extends HTMLElement {
   #showHits(hits, text) {
     const words = text.toLowerCase().split(/\s+/);
     const sorted = [...hits.values()].sort((a, b) => b.at - a.at);
-    this.#messages.replaceChildren(...section("Messages", sorted.map((hit) => this.#found(hit, words))));
+    this.#messages.replaceChildren(
+      ...section(
+        "Messages",
+        sorted.map((hit) => this.#found(hit, words)),
+      ),
+    );
   }
 
   /**
@@ -168,13 +196,22 @@ export class SearchSheet extends HTMLElement {
   #found({ conv, from, at, mid, text }, words) {
     const author = from === this.chat.me.value?.user ? "You" : this.#nameOf(from);
     const title = this.detail.conv ? author : this.#title(conv);
-    return el("button", { type: "button", class: "item found", onclick: () => this.#open({ conv, mid }) },
-      avatar({ title, id: this.detail.conv ? from : conv.slice(2), size: 44,
-        group: !this.detail.conv && conv.startsWith("g:") }),
-      el("span", { class: "item-text" },
+    return el(
+      "button",
+      { type: "button", class: "item found", onclick: () => this.#open({ conv, mid }) },
+      avatar({
+        title,
+        id: this.detail.conv ? from : conv.slice(2),
+        size: 44,
+        group: !this.detail.conv && conv.startsWith("g:"),
+      }),
+      el(
+        "span",
+        { class: "item-text" },
         el("span", { class: "top" }, el("b", { text: title, dir: "auto" }), el("time", { text: shortTime(at) })),
-        el("small", { dir: "auto" }, this.detail.conv || author === title ? "" : `${author}: `,
-          ...marked(text, words))));
+        el("small", { dir: "auto" }, this.detail.conv || author === title ? "" : `${author}: `, ...marked(text, words)),
+      ),
+    );
   }
 
   /** @param {{ conv: Conv, mid?: string }} place */
@@ -190,8 +227,12 @@ customElements.define("search-sheet", SearchSheet);
  * @param {readonly Node[]} rows
  */
 function section(title, rows) {
-  return rows.length ? [el("h3", { class: "heading", text: title }),
-    el("ul", { class: "list" }, ...rows.map((row) => el("li", {}, row)))] : [];
+  return rows.length
+    ? [
+        el("h3", { class: "heading", text: title }),
+        el("ul", { class: "list" }, ...rows.map((row) => el("li", {}, row))),
+      ]
+    : [];
 }
 
 /**
@@ -207,5 +248,5 @@ function marked(text, words) {
   const start = first > 40 ? text.lastIndexOf(" ", first - 20) + 1 : 0;
   const pattern = new RegExp(`(${words.map((word) => word.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|")})`, "giu");
   const parts = text.slice(start).split(pattern);
-  return [start ? "… " : "", ...parts.map((part, index) => index % 2 ? el("mark", { text: part }) : part)];
+  return [start ? "… " : "", ...parts.map((part, index) => (index % 2 ? el("mark", { text: part }) : part))];
 }

@@ -44,13 +44,19 @@ export class StorageLine extends LiveElement {
     const text = failure ?? this.#advice;
     this.classList.toggle("shown", !!text);
     this.classList.toggle("advice", !failure);
-    this.replaceChildren(...text ? [el("span", { text })] : []);
+    this.replaceChildren(...(text ? [el("span", { text })] : []));
     if (failure || !text) return;
-    this.append(el("button", { type: "button", text: "Got it", onclick: () => {
-      this.#advice = "";
-      this.#show();
-      localStorage.setItem(ADVISED, "yes");
-    } }));
+    this.append(
+      el("button", {
+        type: "button",
+        text: "Got it",
+        onclick: () => {
+          this.#advice = "";
+          this.#show();
+          localStorage.setItem(ADVISED, "yes");
+        },
+      }),
+    );
   }
 }
 customElements.define("storage-line", StorageLine);
@@ -64,6 +70,7 @@ function adviceFor(isKept) {
     return "This browser may delete your chats after a week without a visit. Install Rookery: tap Share, then Add to Home Screen.";
   }
   if (isKept) return "";
-  return /Firefox/.test(userAgent) ? "This browser may delete your chats. To keep them, allow persistent storage for this page."
+  return /Firefox/.test(userAgent)
+    ? "This browser may delete your chats. To keep them, allow persistent storage for this page."
     : "This browser may delete your chats. To keep them, install Rookery from the browser’s menu.";
 }

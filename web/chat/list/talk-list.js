@@ -40,14 +40,22 @@ export class TalkList extends LiveElement {
     const sheet = (/** @type {string} */ name) => () => emit(this, "open-sheet", { name });
     this.#face.addEventListener("click", sheet("settings"));
     this.#back.addEventListener("click", () => this.#showArchive(false));
-    const add = el("button", {
-      type: "button", class: "icon-button", "aria-label": "New conversation", title: "New conversation",
-      onclick: sheet("new-talk"),
-    }, icon("pen"));
+    const add = el(
+      "button",
+      {
+        type: "button",
+        class: "icon-button",
+        "aria-label": "New conversation",
+        title: "New conversation",
+        onclick: sheet("new-talk"),
+      },
+      icon("pen"),
+    );
     this.replaceChildren(
       el("header", { class: "bar" }, this.#face, this.#back, this.#title, add),
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search)),
-      el("nav", { "aria-label": "Conversations" }, this.#stories, this.#list, this.#more));
+      el("nav", { "aria-label": "Conversations" }, this.#stories, this.#list, this.#more),
+    );
     this.#list.addEventListener("click", (event) => {
       const target = /** @type {Element} */ (event.target);
       const row = target.closest(".avatar.story") && target.closest("talk-row");
@@ -69,7 +77,10 @@ export class TalkList extends LiveElement {
       if (!document.querySelector(".menu")) this.#menu(/** @type {Element} */ (event.target), at);
     });
     // The first touch comes later than this part.
-    import("../conversation/gestures.js").then(({ onLongPress }) => onLongPress(this.#list, (target, at) => this.#menu(target, at)), () => {});
+    import("../conversation/gestures.js").then(
+      ({ onLongPress }) => onLongPress(this.#list, (target, at) => this.#menu(target, at)),
+      () => {},
+    );
     this.#list.addEventListener("keydown", (event) => this.#key(event));
     this.watch(chat.conversations, () => this.#show());
     this.watch(chat.link, () => this.#show());
@@ -77,7 +88,8 @@ export class TalkList extends LiveElement {
     this.watch(chat.me, (me) => {
       if (!me) return;
       this.watch(chat.person(me.user), ({ user, name, avatar: picture }) =>
-        this.#face.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 36 })));
+        this.#face.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 36 })),
+      );
     });
     // `14:05` becomes `Yesterday` at midnight.
     this.repeat(600_000, () => this.#rows.forEach((row) => row.showTime()));
@@ -123,9 +135,9 @@ export class TalkList extends LiveElement {
 
   #visible() {
     const words = this.#filter;
-    return this.chat.conversations.value.filter(({ title, conv, archived }) => words
-      ? title.toLowerCase().includes(words) || conv.slice(2).startsWith(words)
-      : archived === this.#archive);
+    return this.chat.conversations.value.filter(({ title, conv, archived }) =>
+      words ? title.toLowerCase().includes(words) || conv.slice(2).startsWith(words) : archived === this.#archive,
+    );
   }
 
   #show() {
@@ -163,24 +175,42 @@ export class TalkList extends LiveElement {
   #searchEntry() {
     const words = this.#search.value.trim();
     const search = () => emit(this, "open-sheet", { name: "search", words });
-    return el("button", { type: "button", class: "item accent", onclick: search }, icon("search"), el("span", { class: "item-text", text: `Search messages for “${words}”` }));
+    return el(
+      "button",
+      { type: "button", class: "item accent", onclick: search },
+      icon("search"),
+      el("span", { class: "item-text", text: `Search messages for “${words}”` }),
+    );
   }
 
   /** @param {readonly Conversation[]} archived */
   #archiveEntry(archived) {
     const unread = archived.reduce((sum, each) => sum + (each.unread ? 1 : 0), 0);
-    return el("button", { type: "button", class: "item archive", onclick: () => this.#showArchive(true) },
-      icon("archive"), el("span", { class: "item-text", text: "Archive" }),
-      el("span", { class: "note", text: unread || archived.length }));
+    return el(
+      "button",
+      { type: "button", class: "item archive", onclick: () => this.#showArchive(true) },
+      icon("archive"),
+      el("span", { class: "item-text", text: "Archive" }),
+      el("span", { class: "note", text: unread || archived.length }),
+    );
   }
 
   #empty() {
     const begin = () => emit(this, "open-sheet", { name: "new-talk" });
-    return el("div", { class: "empty" }, icon("message"), el("b", { text: "No conversations yet" }),
+    return el(
+      "div",
+      { class: "empty" },
+      icon("message"),
+      el("b", { text: "No conversations yet" }),
       el("span", { text: "Write to somebody whose user name you know, or send a friend your link." }),
       el("button", { type: "button", class: "button primary", text: "New chat", onclick: begin }),
-      el("button", { type: "button", class: "button plain", text: "Invite by link", onclick: () =>
-        void import("../people/invite-links.js").then(({ shareOwnLink }) => shareOwnLink(this.chat)) }));
+      el("button", {
+        type: "button",
+        class: "button plain",
+        text: "Invite by link",
+        onclick: () => void import("../people/invite-links.js").then(({ shareOwnLink }) => shareOwnLink(this.chat)),
+      }),
+    );
   }
 
   /** @param {KeyboardEvent} event */
@@ -224,7 +254,9 @@ export class TalkList extends LiveElement {
     const row = target.closest("talk-row");
     if (!(row instanceof TalkRow)) return;
     const at = point ?? row;
-    void import("../messages/talk-menu.js").then(({ openTalkMenu }) => openTalkMenu(this.chat, row.conversation.conv, at));
+    void import("../messages/talk-menu.js").then(({ openTalkMenu }) =>
+      openTalkMenu(this.chat, row.conversation.conv, at),
+    );
   }
 }
 
@@ -318,7 +350,8 @@ class TalkRow extends LiveElement {
     const { conv, title, avatar: picture, last, unread, typing, draft, mutedUntil, pinned } = this.conversation;
     const me = this.#chat.me.value?.user ?? "";
     const group = conv.startsWith("g:");
-    const nameOf = (/** @type {string} */ user) => user.startsWith("~") ? user.slice(1) : (this.#chat.person(user).value?.name || user).split(" ")[0] || user;
+    const nameOf = (/** @type {string} */ user) =>
+      user.startsWith("~") ? user.slice(1) : (this.#chat.person(user).value?.name || user).split(" ")[0] || user;
     const muted = mutedUntil > Date.now();
     const face = avatar({ title, id: conv.slice(2), avatar: picture, group });
     face.classList.toggle("online", this.#online);
@@ -326,7 +359,8 @@ class TalkRow extends LiveElement {
     const text = el("span", { class: "last" });
     if (typing.length) {
       text.append(el("span", { class: "typing", text: group ? `${nameOf(typing[0] ?? "")} is typing` : "typing" }));
-    } else if (draft && !this.#current) text.append(el("span", { class: "draft", text: "Draft: " }), draft.slice(0, 200));
+    } else if (draft && !this.#current)
+      text.append(el("span", { class: "draft", text: "Draft: " }), draft.slice(0, 200));
     else if (last) {
       const author = authorOf(last);
       if (author === me && last.state !== "received" && !last.erased) {
@@ -342,17 +376,35 @@ class TalkRow extends LiveElement {
     if (muted) marks.append(labelled("bell-off", "Muted"));
     if (pinned) marks.append(labelled("pin", "Pinned"));
     if (unread) {
-      marks.append(el("span", { class: muted ? "badge quiet" : "badge" }, unread > 999 ? "999+" : unread,
-        el("span", { class: "unseen", text: " unread" })));
+      marks.append(
+        el(
+          "span",
+          { class: muted ? "badge quiet" : "badge" },
+          unread > 999 ? "999+" : unread,
+          el("span", { class: "unseen", text: " unread" }),
+        ),
+      );
     }
     const focused = this.contains(document.activeElement);
     this.classList.toggle("current", this.#current);
-    this.replaceChildren(el("a", { href: `#${conv}`, class: "item", draggable: false,
-      "aria-current": this.#current ? "page" : undefined }, face,
-      el("span", { class: "item-text" },
-        el("span", { class: "top" },
-          el("b", { text: conv === `u:${me}` ? "Notes to yourself" : title, dir: "auto" }), this.#time),
-        el("span", { class: "bottom" }, text, marks))));
+    this.replaceChildren(
+      el(
+        "a",
+        { href: `#${conv}`, class: "item", draggable: false, "aria-current": this.#current ? "page" : undefined },
+        face,
+        el(
+          "span",
+          { class: "item-text" },
+          el(
+            "span",
+            { class: "top" },
+            el("b", { text: conv === `u:${me}` ? "Notes to yourself" : title, dir: "auto" }),
+            this.#time,
+          ),
+          el("span", { class: "bottom" }, text, marks),
+        ),
+      ),
+    );
     this.showStory();
     if (focused) this.querySelector("a")?.focus();
   }

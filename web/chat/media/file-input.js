@@ -22,7 +22,7 @@ export function chooseFiles(source, run) {
   const input = el("input", { type: "file", hidden: true, ...SOURCES[source] });
   input.addEventListener("change", () => {
     input.remove();
-    run([...input.files ?? []]);
+    run([...(input.files ?? [])]);
   });
   input.addEventListener("cancel", () => input.remove());
   // Safari forgets an input that is not in the page.
@@ -37,7 +37,7 @@ export function chooseFiles(source, run) {
  */
 export function filesOf(data) {
   const isOffice = data?.types.includes("text/plain") && data.types.includes("text/html");
-  return isOffice ? [] : [...data?.files ?? []];
+  return isOffice ? [] : [...(data?.files ?? [])];
 }
 
 /**
@@ -71,7 +71,7 @@ export function onDrop(area, { canDrop, run }) {
     event.preventDefault();
     const isInside = target.isConnected && area.contains(/** @type {Node} */ (event.target));
     hide();
-    if (isInside) run([...event.dataTransfer?.files ?? []].filter(({ size, type }) => size > 0 || type));
+    if (isInside) run([...(event.dataTransfer?.files ?? [])].filter(({ size, type }) => size > 0 || type));
   };
   window.addEventListener("dragover", over, { signal: end.signal });
   window.addEventListener("drop", drop, { signal: end.signal });

@@ -48,9 +48,18 @@ export class GalleryCard extends LiveElement {
         return;
       }
       this.#shown = shown;
-      this.replaceChildren(el("button", { type: "button", class: "item", "data-for": "gallery", onclick: () => this.#open() },
-        icon("photo"), el("span", { class: "item-text" }, el("b", { text: "Media, files and links" })), icon("forward")),
-      newest.length ? el("div", { class: "gallery-first" }, ...newest.map((message) => pictureOf(message, this.context))) : "");
+      this.replaceChildren(
+        el(
+          "button",
+          { type: "button", class: "item", "data-for": "gallery", onclick: () => this.#open() },
+          icon("photo"),
+          el("span", { class: "item-text" }, el("b", { text: "Media, files and links" })),
+          icon("forward"),
+        ),
+        newest.length
+          ? el("div", { class: "gallery-first" }, ...newest.map((message) => pictureOf(message, this.context)))
+          : "",
+      );
     });
   }
 
@@ -78,10 +87,13 @@ class Gallery extends LiveElement {
   connectedCallback() {
     this.replaceChildren(el("div", { class: "gallery-tabs" }, this.#tabs), this.#content, this.#end);
     this.watch(this.context.talk.messages, () => this.#show());
-    const near = new IntersectionObserver((entries) => {
-      this.#isNear = entries.at(-1)?.isIntersecting === true;
-      void this.#more();
-    }, { rootMargin: "600px" });
+    const near = new IntersectionObserver(
+      (entries) => {
+        this.#isNear = entries.at(-1)?.isIntersecting === true;
+        void this.#more();
+      },
+      { rootMargin: "600px" },
+    );
     near.observe(this.#end);
   }
 
@@ -92,7 +104,7 @@ class Gallery extends LiveElement {
     while (this.#isNear && !this.#isComplete && this.isConnected) {
       this.#end.textContent = "Loading older messages …";
       try {
-        this.#isComplete = !await this.context.talk.earlier(PAGE);
+        this.#isComplete = !(await this.context.talk.earlier(PAGE));
       } catch {
         this.#end.textContent = "Without a connection, only messages on this device are shown.";
         break;
@@ -105,13 +117,22 @@ class Gallery extends LiveElement {
   }
 
   #show() {
-    this.#tabs.replaceChildren(...Object.entries(VIEWS).map(([name, { label }]) => el("button", { type: "button", text: label,
-      "aria-pressed": name === this.#view, "data-for": name, onclick: () => {
-        this.#view = /** @type {keyof typeof VIEWS} */ (name);
-        this.#entries.clear();
-        this.#show();
-        /** @type {HTMLElement | null} */ (this.#tabs.querySelector("[aria-pressed=true]"))?.focus();
-      } })));
+    this.#tabs.replaceChildren(
+      ...Object.entries(VIEWS).map(([name, { label }]) =>
+        el("button", {
+          type: "button",
+          text: label,
+          "aria-pressed": name === this.#view,
+          "data-for": name,
+          onclick: () => {
+            this.#view = /** @type {keyof typeof VIEWS} */ (name);
+            this.#entries.clear();
+            this.#show();
+            /** @type {HTMLElement | null} */ (this.#tabs.querySelector("[aria-pressed=true]"))?.focus();
+          },
+        }),
+      ),
+    );
     /** @type {Map<string, HTMLElement[]>} */
     const months = new Map();
     for (const message of this.context.talk.messages.value.map(asWritten).reverse()) {
@@ -121,10 +142,14 @@ class Gallery extends LiveElement {
       if (!entry || message.erased) continue;
       this.#entries.set(message.key, entry);
       const name = month.format(message.at);
-      months.set(name, [...months.get(name) ?? [], entry]);
+      months.set(name, [...(months.get(name) ?? []), entry]);
     }
-    this.#content.replaceChildren(...[...months].flatMap(([name, entries]) => [el("h3", { class: "heading", text: name }),
-      el("div", { class: this.#view === "media" ? "gallery-grid" : "list" }, ...entries)]));
+    this.#content.replaceChildren(
+      ...[...months].flatMap(([name, entries]) => [
+        el("h3", { class: "heading", text: name }),
+        el("div", { class: this.#view === "media" ? "gallery-grid" : "list" }, ...entries),
+      ]),
+    );
     if (this.#isComplete) this.#end.textContent = months.size ? "" : VIEWS[this.#view].empty;
   }
 
@@ -138,10 +163,17 @@ class Gallery extends LiveElement {
   #fileOf(message) {
     const file = mediaOf(message);
     if (!file || isVisual(message) || formOf(file) === "voice") return undefined;
-    return el("button", { type: "button", class: "item", title: "Save", onclick: () => void saveFile(this.context.chat, message) },
+    return el(
+      "button",
+      { type: "button", class: "item", title: "Save", onclick: () => void saveFile(this.context.chat, message) },
       el("span", { class: "round-icon" }, icon(formOf(file) === "audio" ? "music" : "file")),
-      el("span", { class: "item-text" }, el("b", { text: file.name ?? "File", dir: "auto" }),
-        el("small", { text: [factsOf(file), shortTime(message.at)].filter(Boolean).join(" · ") })));
+      el(
+        "span",
+        { class: "item-text" },
+        el("b", { text: file.name ?? "File", dir: "auto" }),
+        el("small", { text: [factsOf(file), shortTime(message.at)].filter(Boolean).join(" · ") }),
+      ),
+    );
   }
 
   /** @param {Message} message */
@@ -150,10 +182,23 @@ class Gallery extends LiveElement {
     if (!links.length) return undefined;
     const { nameOf, me } = this.context;
     const author = message.from === me ? "You" : nameOf(message.from);
-    return el("div", {}, ...links.map(({ text }) => el("a", { class: "item", href: text, target: "_blank",
-      rel: "noopener noreferrer" }, el("span", { class: "round-icon" }, icon("link")),
-    el("span", { class: "item-text" }, el("b", { text: text.replace(/^https?:\/\/(www\.)?/, "") }),
-      el("small", { text: `${author} · ${shortTime(message.at)}` })))));
+    return el(
+      "div",
+      {},
+      ...links.map(({ text }) =>
+        el(
+          "a",
+          { class: "item", href: text, target: "_blank", rel: "noopener noreferrer" },
+          el("span", { class: "round-icon" }, icon("link")),
+          el(
+            "span",
+            { class: "item-text" },
+            el("b", { text: text.replace(/^https?:\/\/(www\.)?/, "") }),
+            el("small", { text: `${author} · ${shortTime(message.at)}` }),
+          ),
+        ),
+      ),
+    );
   }
 }
 customElements.define("chat-gallery", Gallery);

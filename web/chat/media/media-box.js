@@ -17,7 +17,7 @@ const WIDTH = 336;
 const HEIGHT = 420;
 const LEAST = 140;
 /** Proportions of the pictures of an album. Others are cut at their edges. */
-const NARROW = .6;
+const NARROW = 0.6;
 const WIDE = 1.8;
 /** Greatest height of a line of an album. */
 const LINE = 250;
@@ -76,18 +76,20 @@ export class MediaBox extends HTMLElement {
     const shapes = files.map(({ w = 1, h = 1 }) => Math.min(WIDE, Math.max(NARROW, w / h)));
     let next = 0;
     this.style.width = `${WIDTH}px`;
-    this.replaceChildren(...linesOf(shapes).map((count) => {
-      const line = pictures.slice(next, next + count);
-      line.forEach((picture, index) => {
-        picture.style.aspectRatio = "";
-        picture.style.flexGrow = String(shapes[next + index]);
-      });
-      const sum = shapes.slice(next, next + count).reduce((all, shape) => all + shape, 0);
-      next += count;
-      const row = el("div", { class: "album-line" }, ...line);
-      row.style.aspectRatio = `${WIDTH} / ${Math.min(LINE, WIDTH / sum)}`;
-      return row;
-    }));
+    this.replaceChildren(
+      ...linesOf(shapes).map((count) => {
+        const line = pictures.slice(next, next + count);
+        line.forEach((picture, index) => {
+          picture.style.aspectRatio = "";
+          picture.style.flexGrow = String(shapes[next + index]);
+        });
+        const sum = shapes.slice(next, next + count).reduce((all, shape) => all + shape, 0);
+        next += count;
+        const row = el("div", { class: "album-line" }, ...line);
+        row.style.aspectRatio = `${WIDTH} / ${Math.min(LINE, WIDTH / sum)}`;
+        return row;
+      }),
+    );
   }
 
   /**
@@ -103,9 +105,19 @@ export class MediaBox extends HTMLElement {
     });
     if (isSending) setPart(mark, message.progress);
     const name = file.name ?? "File";
-    this.replaceChildren(el("div", { class: "file" }, mark, el("span", { class: "file-text" },
-      el("b", { dir: "auto", title: name, text: name }),
-      el("small", { text: factsOf(file) }))));
+    this.replaceChildren(
+      el(
+        "div",
+        { class: "file" },
+        mark,
+        el(
+          "span",
+          { class: "file-text" },
+          el("b", { dir: "auto", title: name, text: name }),
+          el("small", { text: factsOf(file) }),
+        ),
+      ),
+    );
   }
 
   /**

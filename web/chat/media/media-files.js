@@ -91,7 +91,11 @@ export async function saveFile(chat, message, options) {
 function fileName(file, at) {
   if (file.name) return file.name;
   const day = new Date(at).toISOString().slice(0, 19).replace("T", " ").replaceAll(":", ".");
-  const end = file.type.split("/")[1]?.replace(/[+;].*/, "").replace("jpeg", "jpg") ?? "bin";
+  const end =
+    file.type
+      .split("/")[1]
+      ?.replace(/[+;].*/, "")
+      .replace("jpeg", "jpg") ?? "bin";
   return `Rookery ${formOf(file)} ${day}.${end}`;
 }
 

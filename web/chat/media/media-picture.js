@@ -17,9 +17,12 @@ const LOAD_MAX = 12_000_000;
 /** Time without a picture after which the ring is shown. */
 const PATIENCE_MS = 300;
 
-const visible = new IntersectionObserver((entries) => {
-  for (const { isIntersecting, target } of entries) if (isIntersecting) /** @type {MediaPicture} */ (target).near();
-}, { rootMargin: NEAR });
+const visible = new IntersectionObserver(
+  (entries) => {
+    for (const { isIntersecting, target } of entries) if (isIntersecting) /** @type {MediaPicture} */ (target).near();
+  },
+  { rootMargin: NEAR },
+);
 
 export class MediaPicture extends HTMLElement {
   /** @type {Message} */
@@ -65,8 +68,10 @@ export class MediaPicture extends HTMLElement {
     if (thumb && !this.querySelector(".thumb")) this.prepend(el("img", { class: "thumb", alt: "", src: thumb }));
     if (isVideo) {
       this.querySelectorAll(".play-mark, .length").forEach((old) => old.remove());
-      this.append(el("span", { class: "play-mark", "aria-hidden": "true" }, icon("play")),
-        el("span", { class: "length", "aria-hidden": "true" }, icon("video"), file.ms ? lengthOf(file.ms) : ""));
+      this.append(
+        el("span", { class: "play-mark", "aria-hidden": "true" }, icon("play")),
+        el("span", { class: "length", "aria-hidden": "true" }, icon("video"), file.ms ? lengthOf(file.ms) : ""),
+      );
       this.classList.add("video");
     }
     const kind = isVideo ? "video" : "photo";
@@ -82,8 +87,11 @@ export class MediaPicture extends HTMLElement {
   near() {
     const file = mediaOf(this.message);
     if (!file || formOf(file) === "video") return visible.unobserve(this);
-    const isLarge = file.size > LOAD_MAX || "connection" in navigator
-      && /** @type {{ saveData?: boolean }} */ (navigator.connection).saveData && file.size > 50_000;
+    const isLarge =
+      file.size > LOAD_MAX ||
+      ("connection" in navigator &&
+        /** @type {{ saveData?: boolean }} */ (navigator.connection).saveData &&
+        file.size > 50_000);
     visible.unobserve(this);
     if (this.#picture.src || this.#loading) return;
     if (isLarge) this.#offer("save", `Load photo, ${sizeOf(file.size)}`, "stopped");
@@ -91,7 +99,7 @@ export class MediaPicture extends HTMLElement {
   }
 
   async load() {
-    const loading = this.#loading = new AbortController();
+    const loading = (this.#loading = new AbortController());
     this.classList.remove("failed", "stopped");
     let part = 0;
     const timer = setTimeout(() => {
@@ -99,11 +107,13 @@ export class MediaPicture extends HTMLElement {
       this.#setPart(part);
     }, PATIENCE_MS);
     try {
-      const address = await loadAddress(this.#context.chat, this.message, { signal: loading.signal,
+      const address = await loadAddress(this.#context.chat, this.message, {
+        signal: loading.signal,
         onProgress: (now) => {
           part = now;
           this.#setPart(now);
-        } });
+        },
+      });
       await this.#fill(address);
     } catch (error) {
       if (loading.signal.aborted) this.#offer("save", "Load photo", "stopped");

@@ -28,7 +28,8 @@ export class Recording {
 
   /** Asks for the microphone. Rejects if the user or the browser refuses it. */
   static async begin() {
-    if (!navigator.mediaDevices?.getUserMedia || !("MediaRecorder" in window)) throw new DOMException("", "InsecureError");
+    if (!navigator.mediaDevices?.getUserMedia || !("MediaRecorder" in window))
+      throw new DOMException("", "InsecureError");
     return new Recording(await navigator.mediaDevices.getUserMedia({ audio: true }));
   }
 
@@ -108,7 +109,7 @@ export class Recording {
     this.#meter.getFloatTimeDomainData(samples);
     const power = samples.reduce((sum, sample) => sum + sample * sample, 0) / samples.length;
     // The fourth root of the power is close to the loudness that people hear.
-    this.levels.push(Math.min(255, Math.round(power ** .25 * 420)));
+    this.levels.push(Math.min(255, Math.round(power ** 0.25 * 420)));
   }
 }
 
@@ -121,7 +122,10 @@ export class Recording {
 export function shorten(levels, parts) {
   const count = Math.min(parts, levels.length);
   return Array.from({ length: count }, (_, index) => {
-    const part = levels.slice(Math.floor(index / count * levels.length), Math.floor((index + 1) / count * levels.length));
+    const part = levels.slice(
+      Math.floor((index / count) * levels.length),
+      Math.floor(((index + 1) / count) * levels.length),
+    );
     return Math.round(part.reduce((sum, level) => sum + level, 0) / part.length);
   });
 }
@@ -133,10 +137,15 @@ export function shorten(levels, parts) {
  */
 export function microphoneHelp(error) {
   switch (/** @type {DOMException} */ (error).name) {
-    case "NotAllowedError": return "Rookery may not use the microphone. Allow it in the browser's settings for this page.";
-    case "NotFoundError": return "No microphone was found. Connect one and try again.";
-    case "NotReadableError": return "Another program uses the microphone. Close it and try again.";
-    case "InsecureError": return "This browser records only on pages with a secure address (https).";
-    default: return `The microphone does not work: ${/** @type {Error} */ (error).message}`;
+    case "NotAllowedError":
+      return "Rookery may not use the microphone. Allow it in the browser's settings for this page.";
+    case "NotFoundError":
+      return "No microphone was found. Connect one and try again.";
+    case "NotReadableError":
+      return "Another program uses the microphone. Close it and try again.";
+    case "InsecureError":
+      return "This browser records only on pages with a secure address (https).";
+    default:
+      return `The microphone does not work: ${/** @type {Error} */ (error).message}`;
   }
 }

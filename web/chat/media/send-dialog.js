@@ -36,23 +36,68 @@ export function openSendFiles(from, { context, files, original = false, text = "
   const title = el("h2");
   const stage = el("div", { class: "send-stage" });
   const strip = el("ul", { class: "send-strip", "aria-label": "Files" });
-  const caption = el("textarea", { rows: 1, placeholder: "Add a caption", "aria-label": "Caption", dir: "auto", value: text });
-  const quality = el("button", { type: "button", class: "quality", "aria-pressed": false, text: "HD",
-    title: "Best quality", "aria-label": "Best quality", onclick: () => {
+  const caption = el("textarea", {
+    rows: 1,
+    placeholder: "Add a caption",
+    "aria-label": "Caption",
+    dir: "auto",
+    value: text,
+  });
+  const quality = el("button", {
+    type: "button",
+    class: "quality",
+    "aria-pressed": false,
+    text: "HD",
+    title: "Best quality",
+    "aria-label": "Best quality",
+    onclick: () => {
       best = !best;
       quality.ariaPressed = String(best);
       toast(best ? "Photos are sent in best quality." : "Photos are sent in standard quality.");
       for (const item of items) prepare(item);
-    } });
-  const more = el("button", { type: "button", class: "add", "aria-label": "Add files", title: "Add files",
-    onclick: () => chooseFiles(original ? "file" : "media", add) }, icon("add"));
-  const form = el("form", { class: "send-foot", onsubmit: (/** @type {Event} */ event) => {
-    event.preventDefault();
-    void busyWith(send());
-  } }, el("div", { class: "input" }, caption), el("button", { class: "send", "aria-label": "Send" }, icon("send")));
-  const dialog = el("dialog", { class: "send-files", "aria-label": "Send files" },
-    el("header", { class: "bar" }, el("button", { type: "button", class: "icon-button", "aria-label": "Close",
-      onclick: () => dialog.close() }, icon("close")), title, quality), stage, strip, form);
+    },
+  });
+  const more = el(
+    "button",
+    {
+      type: "button",
+      class: "add",
+      "aria-label": "Add files",
+      title: "Add files",
+      onclick: () => chooseFiles(original ? "file" : "media", add),
+    },
+    icon("add"),
+  );
+  const form = el(
+    "form",
+    {
+      class: "send-foot",
+      onsubmit: (/** @type {Event} */ event) => {
+        event.preventDefault();
+        void busyWith(send());
+      },
+    },
+    el("div", { class: "input" }, caption),
+    el("button", { class: "send", "aria-label": "Send" }, icon("send")),
+  );
+  const dialog = el(
+    "dialog",
+    { class: "send-files", "aria-label": "Send files" },
+    el(
+      "header",
+      { class: "bar" },
+      el(
+        "button",
+        { type: "button", class: "icon-button", "aria-label": "Close", onclick: () => dialog.close() },
+        icon("close"),
+      ),
+      title,
+      quality,
+    ),
+    stage,
+    strip,
+    form,
+  );
 
   caption.addEventListener("input", () => {
     if (chosen) chosen.caption = caption.value;
@@ -71,7 +116,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
   dialog.addEventListener("dragover", (event) => event.preventDefault());
   dialog.addEventListener("drop", (event) => {
     event.preventDefault();
-    add([...event.dataTransfer?.files ?? []]);
+    add([...(event.dataTransfer?.files ?? [])]);
   });
   dialog.addEventListener("close", () => {
     for (const { address } of items) URL.revokeObjectURL(address);
@@ -94,7 +139,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
   /** Makes a picture ready while the user writes the caption. @param {Item} item */
   function prepare(item) {
     if (!/^(image|video)\//.test(item.file.type)) return;
-    item.prepared = import("../../client/rookery.js").then(({ prepareFile }) => prepareFile(item.file, { best }))
+    item.prepared = import("../../client/rookery.js")
+      .then(({ prepareFile }) => prepareFile(item.file, { best }))
       // A picture that the browser cannot read is sent as it is.
       .catch(() => undefined);
   }
@@ -112,21 +158,45 @@ export function openSendFiles(from, { context, files, original = false, text = "
   function show() {
     const photos = items.filter(({ file }) => file.type.startsWith("image/")).length;
     const videos = items.filter(({ file }) => file.type.startsWith("video/")).length;
-    const [name, names] = photos === items.length ? ["photo", "photos"] : videos === items.length ? ["video", "videos"]
-      : ["file", "files"];
+    const [name, names] =
+      photos === items.length ? ["photo", "photos"] : videos === items.length ? ["video", "videos"] : ["file", "files"];
     title.textContent = items.length === 1 ? `Send ${name}` : `Send ${items.length} ${names}`;
     quality.hidden = !photos || original;
     stage.replaceChildren(chosen ? large(chosen) : "");
     caption.value = chosen?.caption ?? "";
-    strip.replaceChildren(...items.map((item, index) => el("li", { class: item === chosen ? "chosen" : "" },
-      el("button", { type: "button", "aria-label": `${item.file.name || `File ${index + 1}`}`,
-        "aria-current": item === chosen ? "true" : undefined, onclick: () => {
-          chosen = item;
-          show();
-          caption.focus();
-        } }, small(item)),
-      el("button", { type: "button", class: "remove", "aria-label": `Remove ${item.file.name || `file ${index + 1}`}`,
-        onclick: () => remove(item) }, icon("close")))), el("li", {}, more));
+    strip.replaceChildren(
+      ...items.map((item, index) =>
+        el(
+          "li",
+          { class: item === chosen ? "chosen" : "" },
+          el(
+            "button",
+            {
+              type: "button",
+              "aria-label": `${item.file.name || `File ${index + 1}`}`,
+              "aria-current": item === chosen ? "true" : undefined,
+              onclick: () => {
+                chosen = item;
+                show();
+                caption.focus();
+              },
+            },
+            small(item),
+          ),
+          el(
+            "button",
+            {
+              type: "button",
+              class: "remove",
+              "aria-label": `Remove ${item.file.name || `file ${index + 1}`}`,
+              onclick: () => remove(item),
+            },
+            icon("close"),
+          ),
+        ),
+      ),
+      el("li", {}, more),
+    );
   }
 
   async function send() {
@@ -145,16 +215,18 @@ export function openSendFiles(from, { context, files, original = false, text = "
       const ready = await (original ? prepared : Promise.race([prepared, late]));
       const wanted = original || !prepared ? "original" : best ? "best" : "standard";
       const { file: smaller, ...about } = ready ?? /** @type {PreparedFile} */ ({ file });
-      talk.sendFile(original ? file : smaller, {
-        ...about,
-        name: original ? file.name : about.name ?? file.name,
-        ...words && { caption: words },
-        ...original || !ready ? { quality: wanted } : {},
-        ...album && { client: { album: `${album}-${Math.floor(index / ALBUM)}`, place: index } },
-        ...index === 0 && replyTo && { replyTo },
-        ...mentions.length && { mentions },
-        ...ttl && { ttl },
-      }).catch(() => {});
+      talk
+        .sendFile(original ? file : smaller, {
+          ...about,
+          name: original ? file.name : (about.name ?? file.name),
+          ...(words && { caption: words }),
+          ...(original || !ready ? { quality: wanted } : {}),
+          ...(album && { client: { album: `${album}-${Math.floor(index / ALBUM)}`, place: index } }),
+          ...(index === 0 && replyTo && { replyTo }),
+          ...(mentions.length && { mentions }),
+          ...(ttl && { ttl }),
+        })
+        .catch(() => {});
       emit(from, "message-sent");
     }
   }
@@ -169,8 +241,14 @@ export function openSendFiles(from, { context, files, original = false, text = "
 
 /** @param {Item} item */
 function large({ file, address }) {
-  const card = () => el("div", { class: "file-card" }, icon("file"), el("b", { text: file.name || "File", dir: "auto" }),
-    el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }));
+  const card = () =>
+    el(
+      "div",
+      { class: "file-card" },
+      icon("file"),
+      el("b", { text: file.name || "File", dir: "auto" }),
+      el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }),
+    );
   if (file.type.startsWith("video/")) return el("video", { src: address, controls: true, playsInline: true });
   if (!file.type.startsWith("image/")) return card();
   const picture = el("img", { src: address, alt: file.name || "Photo" });
@@ -181,7 +259,8 @@ function large({ file, address }) {
 /** @param {Item} item */
 function small({ file, address }) {
   const type = el("span", { text: extensionOf(file) });
-  if (file.type.startsWith("video/")) return el("video", { src: `${address}#t=0.1`, muted: true, preload: "metadata", tabIndex: -1 });
+  if (file.type.startsWith("video/"))
+    return el("video", { src: `${address}#t=0.1`, muted: true, preload: "metadata", tabIndex: -1 });
   if (!file.type.startsWith("image/")) return type;
   const picture = el("img", { src: address, alt: "" });
   picture.addEventListener("error", () => picture.replaceWith(type));

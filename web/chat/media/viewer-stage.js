@@ -25,8 +25,11 @@ export function stage(area, actions) {
     const picture = actions.picture();
     if (!picture) return;
     if (view.scale > 1) {
-      view = inside(view, { width: picture.offsetWidth, height: picture.offsetHeight },
-        { width: area.clientWidth, height: area.clientHeight });
+      view = inside(
+        view,
+        { width: picture.offsetWidth, height: picture.offsetHeight },
+        { width: area.clientWidth, height: area.clientHeight },
+      );
     }
     picture.style.transform = view === WHOLE ? "" : `translate(${view.x}px, ${view.y}px) scale(${view.scale})`;
     area.classList.toggle("zoomed", view.scale > 1);
@@ -52,11 +55,15 @@ export function stage(area, actions) {
     setTimeout(() => area.classList.remove("smooth"), 200);
   };
 
-  area.addEventListener("wheel", (event) => {
-    if (!actions.picture()?.matches("img")) return;
-    event.preventDefault();
-    zoom(Math.exp(-event.deltaY * (event.ctrlKey ? .01 : .002)), event);
-  }, { passive: false });
+  area.addEventListener(
+    "wheel",
+    (event) => {
+      if (!actions.picture()?.matches("img")) return;
+      event.preventDefault();
+      zoom(Math.exp(-event.deltaY * (event.ctrlKey ? 0.01 : 0.002)), event);
+    },
+    { passive: false },
+  );
 
   area.addEventListener("pointerdown", (event) => {
     if (event.button || /** @type {Element} */ (event.target).closest("button, video")) return;

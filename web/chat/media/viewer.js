@@ -33,22 +33,38 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
   const time = el("small");
   const caption = el("p", { class: "viewer-caption", dir: "auto" });
   const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {() => void} */ run, more = "") =>
-    el("button", { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label, onclick: run }, icon(name));
+    el(
+      "button",
+      { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label, onclick: run },
+      icon(name),
+    );
   const previous = tool("back", "Previous", () => void step(-1), "step previous");
   const next = tool("forward", "Next", () => void step(1), "step next");
-  const dialog = el("dialog", { class: "viewer", "aria-label": "Photos and videos" },
-    el("header", {}, tool("close", "Close", () => dialog.close()),
+  const dialog = el(
+    "dialog",
+    { class: "viewer", "aria-label": "Photos and videos" },
+    el(
+      "header",
+      {},
+      tool("close", "Close", () => dialog.close()),
       el("span", { class: "item-text" }, title, time),
-      from ? tool("reply", "Reply", () => {
-        dialog.close();
-        emit(from, "reply-to", now);
-      }) : tool("message", "Show in conversation", () => {
-        document.querySelectorAll("dialog").forEach((each) => each.close());
-        emit(document.body, "open-talk", { conv: talk.conv, mid: now.mid });
-      }),
+      from
+        ? tool("reply", "Reply", () => {
+            dialog.close();
+            emit(from, "reply-to", now);
+          })
+        : tool("message", "Show in conversation", () => {
+            document.querySelectorAll("dialog").forEach((each) => each.close());
+            emit(document.body, "open-talk", { conv: talk.conv, mid: now.mid });
+          }),
       tool("share", "Forward", () => emit(document.body, "open-sheet", { name: "forward", messages: [now] })),
-      tool("save", "Save", () => void saveFile(chat, now))),
-    area, previous, next, caption);
+      tool("save", "Save", () => void saveFile(chat, now)),
+    ),
+    area,
+    previous,
+    next,
+    caption,
+  );
 
   const list = () => rowsOf(talk.messages.value.filter(isVisual).map(asWritten)).flatMap(inOrder);
   const place = () => list().findIndex(({ key }) => key === now.key);
@@ -63,7 +79,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
   async function step(by) {
     let target = list()[place() + by];
     for (let page = 0; !target && by < 0 && page < PAGES; page += 1) {
-      if (!await talk.earlier(100).catch(() => false)) break;
+      if (!(await talk.earlier(100).catch(() => false))) break;
       target = list()[place() + by];
     }
     if (target && dialog.open) show(target);
@@ -103,9 +119,15 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     const thumb = thumbAddress(file);
     const placeholder = el("img", { class: "thumb", alt: "", src: thumb });
     placeholder.style.aspectRatio = `${file.w ?? 4} / ${file.h ?? 3}`;
-    const waiting = setTimeout(() => {
-      area.replaceChildren(...thumb ? [placeholder] : [], el("span", { class: "spinner", role: "status", "aria-label": "Loading" }));
-    }, area.childElementCount ? PATIENCE_MS : 0);
+    const waiting = setTimeout(
+      () => {
+        area.replaceChildren(
+          ...(thumb ? [placeholder] : []),
+          el("span", { class: "spinner", role: "status", "aria-label": "Loading" }),
+        );
+      },
+      area.childElementCount ? PATIENCE_MS : 0,
+    );
     try {
       const isVideo = formOf(file) === "video";
       const address = isVideo ? await chat.fileUrl(shown) : await loadAddress(chat, shown);
@@ -125,8 +147,14 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
   }
 
   dialog.addEventListener("keydown", (event) => {
-    const run = { ArrowLeft: () => void step(-1), ArrowRight: () => void step(1), "+": () => zoom(1.4), "=": () => zoom(1.4),
-      "-": () => zoom(1 / 1.4), 0: reset }[event.key];
+    const run = {
+      ArrowLeft: () => void step(-1),
+      ArrowRight: () => void step(1),
+      "+": () => zoom(1.4),
+      "=": () => zoom(1.4),
+      "-": () => zoom(1 / 1.4),
+      0: reset,
+    }[event.key];
     // These keys move the position of a video.
     if (!run || event.ctrlKey || event.metaKey || event.target instanceof HTMLVideoElement) return;
     event.preventDefault();

@@ -42,11 +42,23 @@ export class VoiceMessage extends LiveElement {
     const file = mediaOf(message);
     if (!file) return;
     if (isNew) {
-      this.#place.addEventListener("input", () => void player.play(this.#message, this.#context, this.#place.valueAsNumber));
+      this.#place.addEventListener(
+        "input",
+        () => void player.play(this.#message, this.#context, this.#place.valueAsNumber),
+      );
       this.#wave.append(waveform(bytesOf(file.wave ?? ""), BARS), this.#place);
       const name = formOf(file) === "audio" && file.name;
-      this.replaceChildren(this.#play, el("span", { class: "voice-text" },
-        name ? el("b", { dir: "auto", text: name }) : null, this.#wave, this.#clock), this.#rate);
+      this.replaceChildren(
+        this.#play,
+        el(
+          "span",
+          { class: "voice-text" },
+          name ? el("b", { dir: "auto", text: name }) : null,
+          this.#wave,
+          this.#clock,
+        ),
+        this.#rate,
+      );
     }
     this.#update();
   }
@@ -89,7 +101,7 @@ export class VoiceMessage extends LiveElement {
   #move() {
     const ms = this.#length;
     const at = player.isAt(this.#message) && !player.isLoading ? Math.min(player.at, ms) : 0;
-    this.#wave.style.setProperty("--played", `${ms ? at / ms * 100 : 0}%`);
+    this.#wave.style.setProperty("--played", `${ms ? (at / ms) * 100 : 0}%`);
     this.#place.max = String(ms);
     this.#place.value = String(at);
     const text = at || ms ? lengthOf(at || ms) : "";

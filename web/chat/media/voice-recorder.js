@@ -46,10 +46,14 @@ export class VoiceRecorder extends HTMLElement {
     this.#listen.hidden = true;
     this.replaceChildren(
       this.#button("trash", "Delete recording", () => this.cancel(), "discard"),
-      this.#listen, el("span", { class: "dot" }), this.#clock, this.#wave,
+      this.#listen,
+      el("span", { class: "dot" }),
+      this.#clock,
+      this.#wave,
       el("span", { class: "slide", "aria-hidden": "true" }, icon("back"), "Slide to cancel"),
       el("span", { class: "lock", "aria-hidden": "true" }, icon("lock")),
-      this.#pause);
+      this.#pause,
+    );
     this.classList.toggle("held", this.held);
     this.#preview.addEventListener("ended", () => this.#showListening());
     this.#preview.addEventListener("pause", () => this.#showListening());
@@ -128,7 +132,10 @@ export class VoiceRecorder extends HTMLElement {
       const { file, ...voice } = await recording.finish();
       const { talk } = this.context;
       const ttl = disappearing(talk);
-      await untilQueued(talk, talk.sendFile(file, { voice, ...this.replyTo && { replyTo: this.replyTo }, ...ttl && { ttl } }));
+      await untilQueued(
+        talk,
+        talk.sendFile(file, { voice, ...(this.replyTo && { replyTo: this.replyTo }), ...(ttl && { ttl }) }),
+      );
     } catch (error) {
       toastError(error);
     } finally {
@@ -186,7 +193,7 @@ export class VoiceRecorder extends HTMLElement {
     const levels = recording.isPaused ? recording.levels : recent(recording.levels, bars);
     this.#wave.querySelector("svg")?.setAttribute("viewBox", boxOf(bars));
     for (const path of this.#wave.querySelectorAll("path")) path.setAttribute("d", barsOf(levels, bars));
-    const played = isListening ? this.#preview.currentTime * 1_000 / recording.ms * 100 : 0;
+    const played = isListening ? ((this.#preview.currentTime * 1_000) / recording.ms) * 100 : 0;
     this.#wave.style.setProperty("--played", `${played}%`);
   }
 
@@ -196,8 +203,11 @@ export class VoiceRecorder extends HTMLElement {
    * @param {() => void} run
    */
   #button(name, label, run, more = "") {
-    return el("button", { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label, onclick: run },
-      icon(name));
+    return el(
+      "button",
+      { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label, onclick: run },
+      icon(name),
+    );
   }
 }
 customElements.define("voice-recorder", VoiceRecorder);

@@ -46,10 +46,10 @@ export function barsOf(levels, bars) {
   // A quiet recording has visible bars, too.
   const loudest = Math.max(40, ...levels);
   return Array.from({ length: bars }, (_, index) => {
-    const from = Math.floor(index / bars * levels.length);
-    const to = Math.max(from + 1, Math.floor((index + 1) / bars * levels.length));
+    const from = Math.floor((index / bars) * levels.length);
+    const to = Math.max(from + 1, Math.floor(((index + 1) / bars) * levels.length));
     const level = Math.max(0, ...levels.slice(from, to)) / loudest;
-    const half = Math.max(.5, level * (HEIGHT / 2 - 2));
-    return `M${index + .5} ${(HEIGHT / 2 - half).toFixed(1)}v${(half * 2).toFixed(1)}`;
+    const half = Math.max(0.5, level * (HEIGHT / 2 - 2));
+    return `M${index + 0.5} ${(HEIGHT / 2 - half).toFixed(1)}v${(half * 2).toFixed(1)}`;
   }).join("");
 }

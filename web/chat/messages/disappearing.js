@@ -29,7 +29,9 @@ export function shareChoices(chat) {
     // The key of a choice names no account. A conversation outside the list may be that of another one.
     for (const { conv } of chat.conversations.value) {
       // After a failure, the next start of the page tries again.
-      shareChoice(/** @type {Client} */ (chat), conv).catch((error) => console.warn("cannot share the time for disappearing messages:", error));
+      shareChoice(/** @type {Client} */ (chat), conv).catch((error) =>
+        console.warn("cannot share the time for disappearing messages:", error),
+      );
     }
   });
 }
@@ -49,9 +51,10 @@ async function shareChoice(chat, conv) {
   shared.add(conv);
   const { seconds, at } = JSON.parse(stored);
   const talk = /** @type {Loaded} */ (chat.talk(conv));
-  const rows = [...await talk.stored({ newestFirst: true, limit: RECENT }), last];
+  const rows = [...(await talk.stored({ newestFirst: true, limit: RECENT })), last];
   const newest = rows.find(({ kind, ttl_s }) => ttl_s || kind === "text" || kind === "media");
   // A choice ends with the next message that has another time, but its key stays.
-  if (!newest || newest.at <= at || (newest.ttl_s ?? 0) === seconds) await talk.sendTimer({ ttl_s: seconds, at, by: chat.user, seq: 0 });
+  if (!newest || newest.at <= at || (newest.ttl_s ?? 0) === seconds)
+    await talk.sendTimer({ ttl_s: seconds, at, by: chat.user, seq: 0 });
   localStorage.removeItem(CHOICE + conv);
 }

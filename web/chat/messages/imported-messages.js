@@ -33,12 +33,19 @@ export function asWritten(message) {
   if (!result) {
     const from = authorOf(message);
     result = {
-      ...message, from, at: data.at, edited: message.edited || data.edited === true,
+      ...message,
+      from,
+      at: data.at,
+      edited: message.edited || data.edited === true,
       state: from === message.from ? message.state : "received",
       reactions: merged(message.reactions, data.reactions, message.from),
-      poll: message.poll && { ...message.poll, options: message.poll.options.map((option, index) => ({
-        ...option, users: union(option.users, usersOf(data.votes?.[index], message.from)),
-      })) },
+      poll: message.poll && {
+        ...message.poll,
+        options: message.poll.options.map((option, index) => ({
+          ...option,
+          users: union(option.users, usersOf(data.votes?.[index], message.from)),
+        })),
+      },
     };
     known.set(message, result);
   }
@@ -78,7 +85,9 @@ function merged(present, imported, importer) {
 
 /** @param {unknown} people @param {string} importer */
 function usersOf(people, importer) {
-  return Array.isArray(people) ? people.filter((name) => typeof name === "string").map((name) => name ? `~${name}` : importer) : [];
+  return Array.isArray(people)
+    ? people.filter((name) => typeof name === "string").map((name) => (name ? `~${name}` : importer))
+    : [];
 }
 
 /** @param {readonly string[]} a @param {readonly string[]} b */

@@ -21,7 +21,11 @@ export class MentionList {
     this.input = input;
     this.members = members;
     this.element = el("ul", {
-      class: "mentions", role: "listbox", id: "mentions", "aria-label": "Members", hidden: true,
+      class: "mentions",
+      role: "listbox",
+      id: "mentions",
+      "aria-label": "Members",
+      hidden: true,
     });
     input.setAttribute("aria-autocomplete", "list");
     input.setAttribute("aria-controls", "mentions");
@@ -38,8 +42,16 @@ export class MentionList {
     }
     const typed = (before[1] ?? "").toLowerCase();
     this.#start = selectionStart - typed.length - 1;
-    this.#found = this.members().filter(({ user, name }) =>
-      user.startsWith(typed) || name?.toLowerCase().split(/\s+/).some((word) => word.startsWith(typed))).slice(0, MOST);
+    this.#found = this.members()
+      .filter(
+        ({ user, name }) =>
+          user.startsWith(typed) ||
+          name
+            ?.toLowerCase()
+            .split(/\s+/)
+            .some((word) => word.startsWith(typed)),
+      )
+      .slice(0, MOST);
     this.#chosen = 0;
     this.#show();
   }
@@ -83,16 +95,24 @@ export class MentionList {
 
   #show() {
     this.element.hidden = !this.#found.length;
-    this.element.replaceChildren(...this.#found.map(({ user, name = user }, index) => el("li", {
-      role: "option",
-      id: `mention-${index}`,
-      class: "item",
-      "aria-selected": index === this.#chosen,
-      // The input keeps the focus, and the keyboard of a phone stays open.
-      onpointerdown: (/** @type {Event} */ event) => event.preventDefault(),
-      onclick: () => this.#take(index),
-    }, avatar({ title: name, id: user, size: 32 }),
-    el("span", { class: "item-text" }, el("b", { text: name }), el("small", { text: `@${user}` })))));
+    this.element.replaceChildren(
+      ...this.#found.map(({ user, name = user }, index) =>
+        el(
+          "li",
+          {
+            role: "option",
+            id: `mention-${index}`,
+            class: "item",
+            "aria-selected": index === this.#chosen,
+            // The input keeps the focus, and the keyboard of a phone stays open.
+            onpointerdown: (/** @type {Event} */ event) => event.preventDefault(),
+            onclick: () => this.#take(index),
+          },
+          avatar({ title: name, id: user, size: 32 }),
+          el("span", { class: "item-text" }, el("b", { text: name }), el("small", { text: `@${user}` })),
+        ),
+      ),
+    );
     if (this.#found.length) this.input.setAttribute("aria-activedescendant", `mention-${this.#chosen}`);
     else this.input.removeAttribute("aria-activedescendant");
   }
@@ -107,6 +127,7 @@ export class MentionList {
 export function mentionsIn(talk, text) {
   const { group } = /** @type {Partial<import("../../client/rookery.js").GroupTalk>} */ (talk);
   const words = text.toLowerCase().split(/[^\w@.-]+/u);
-  return (group?.value.members ?? []).map(({ user }) => user).filter((user) =>
-    words.some((word) => word.replace(/[._-]+$/, "") === `@${user}` || word === `@${user}`));
+  return (group?.value.members ?? [])
+    .map(({ user }) => user)
+    .filter((user) => words.some((word) => word.replace(/[._-]+$/, "") === `@${user}` || word === `@${user}`));
 }

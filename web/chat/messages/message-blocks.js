@@ -53,7 +53,7 @@ export function findBack(list, index, test) {
  */
 export function placeOf(message) {
   const media = mediaOf(message);
-  return media && /^(photo|video)$/.test(formOf(media)) ? message.client ?? {} : {};
+  return media && /^(photo|video)$/.test(formOf(media)) ? (message.client ?? {}) : {};
 }
 
 /**
@@ -71,7 +71,7 @@ export function rowsOf(messages) {
     const run = runs.at(-1);
     const before = run?.[0];
     const isAlbum = before && album && before.from === message.from && placeOf(before).album === album;
-    if (run && (isAlbum || before && isUnreadable(before) && isUnreadable(message))) run.push(message);
+    if (run && (isAlbum || (before && isUnreadable(before) && isUnreadable(message)))) run.push(message);
     else runs.push([message]);
   }
   return runs.flatMap((run) => {
@@ -110,7 +110,7 @@ export function linesOf(shapes) {
   const counts = Array.from({ length: lines }, () => 0);
   let before = 0;
   for (const [index, shape] of shapes.entries()) {
-    const wanted = Math.floor((before + shape / 2) / sum * lines);
+    const wanted = Math.floor(((before + shape / 2) / sum) * lines);
     // No line stays empty.
     const line = Math.max(Math.min(wanted, lines - 1), lines - (shapes.length - index));
     counts[line] = (counts[line] ?? 0) + 1;

@@ -3,7 +3,19 @@
 import { isUnencrypted } from "../../client/kinds.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { atMarks, callOf, ELEMENTS, formOf, FORMS, isUnreadable, lengthOf, mediaOf, partsOf, preview, UNREADABLE } from "./message-text.js";
+import {
+  atMarks,
+  callOf,
+  ELEMENTS,
+  formOf,
+  FORMS,
+  isUnreadable,
+  lengthOf,
+  mediaOf,
+  partsOf,
+  preview,
+  UNREADABLE,
+} from "./message-text.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 /** @import { NameOf } from "./message-text.js" */
@@ -19,7 +31,7 @@ import { atMarks, callOf, ELEMENTS, formOf, FORMS, isUnreadable, lengthOf, media
 export function textNodes(body, mentions, nameOf) {
   const parts = partsOf(body, mentions);
   let end = 0;
-  const placed = parts.map((part) => ({ ...part, from: end, to: end += part.text.length }));
+  const placed = parts.map((part) => ({ ...part, from: end, to: (end += part.text.length) }));
   const nodes = (/** @type {{ text: string, link?: true, user?: string }} */ { text, link, user }) => {
     if (link) return el("a", { href: text, target: "_blank", rel: "noopener noreferrer", text });
     if (!user) return text;
@@ -29,9 +41,12 @@ export function textNodes(body, mentions, nameOf) {
   };
   /** @type {(from: number, to: number) => (Node | string)[]} */
   const plain = (from, to) =>
-    placed.filter((part) => from < to && part.from < to && part.to > from).map((part) =>
-      nodes({ ...part, text: part.text.slice(Math.max(0, from - part.from), to - part.from) }));
-  return atMarks(body, parts, plain, (mark, inner) => [el(ELEMENTS[mark], mark === "```" ? { class: "block" } : {}, ...inner)]);
+    placed
+      .filter((part) => from < to && part.from < to && part.to > from)
+      .map((part) => nodes({ ...part, text: part.text.slice(Math.max(0, from - part.from), to - part.from) }));
+  return atMarks(body, parts, plain, (mark, inner) => [
+    el(ELEMENTS[mark], mark === "```" ? { class: "block" } : {}, ...inner),
+  ]);
 }
 
 /**
@@ -43,7 +58,10 @@ export function textNodes(body, mentions, nameOf) {
  * @returns {(Node | string)[]}
  */
 export function previewNodes(message, nameOf, me) {
-  const mark = isUnencrypted(message) && !message.erased ? [icon("lock-open"), el("span", { class: "unseen", text: "Not encrypted: " })] : [];
+  const mark =
+    isUnencrypted(message) && !message.erased
+      ? [icon("lock-open"), el("span", { class: "unseen", text: "Not encrypted: " })]
+      : [];
   return [...mark, ...contentNodes(message, nameOf, me)];
 }
 

@@ -6,7 +6,17 @@ import { clockTime, dayName, exactTime } from "../ui/dates.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { previewNodes, textNodes } from "./message-nodes.js";
-import { authorOf, callOf, changeText, formOf, isFewEmoji, isUnreadable, mediaOf, preview, UNREADABLE } from "./message-text.js";
+import {
+  authorOf,
+  callOf,
+  changeText,
+  formOf,
+  isFewEmoji,
+  isUnreadable,
+  mediaOf,
+  preview,
+  UNREADABLE,
+} from "./message-text.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -64,7 +74,7 @@ export class MessageRow extends HTMLElement {
     const { album, message } = /** @type {Shown} */ (this.#shown);
     const before = this.previousElementSibling;
     // Only the row of the first one knows all of them.
-    return album?.length === 0 && before instanceof MessageRow ? before.album : album ?? [message];
+    return album?.length === 0 && before instanceof MessageRow ? before.album : (album ?? [message]);
   }
 
   /** Puts the focus on the whole message, with one sentence for screen readers. */
@@ -81,15 +91,21 @@ export class MessageRow extends HTMLElement {
   /** @param {Shown} next */
   show(next) {
     const now = this.#shown;
-    if (now && Object.keys(next).every((name) =>
-      isEqual(now[/** @type {keyof Shown} */ (name)], next[/** @type {keyof Shown} */ (name)]))) return;
+    if (
+      now &&
+      Object.keys(next).every((name) =>
+        isEqual(now[/** @type {keyof Shown} */ (name)], next[/** @type {keyof Shown} */ (name)]),
+      )
+    )
+      return;
     this.#shown = next;
     // Rendering replaces the buttons of the row, so the focus moves to the button with the same purpose.
     const focused = this.contains(document.activeElement) ? document.activeElement : undefined;
     this.#render(next);
     if (focused && focused !== this) {
-      const same = [...this.querySelectorAll("button")].find((button) => button.dataset.for ===
-        /** @type {HTMLElement} */ (focused).dataset.for);
+      const same = [...this.querySelectorAll("button")].find(
+        (button) => button.dataset.for === /** @type {HTMLElement} */ (focused).dataset.for,
+      );
       (same ?? this).focus({ preventScroll: true });
     }
   }
@@ -98,8 +114,12 @@ export class MessageRow extends HTMLElement {
   #render({ message, context, album, quoted, first, last, timed, day, unread }) {
     const isLine = message.change !== undefined || isUnreadable(message);
     const own = message.from === context.me && !isLine;
-    const large = message.kind === "text" && !message.erased && !message.replyTo
-      && !isForwarded(message) && isFewEmoji(message.body);
+    const large =
+      message.kind === "text" &&
+      !message.erased &&
+      !message.replyTo &&
+      !isForwarded(message) &&
+      isFewEmoji(message.body);
     // Screen readers skip the rows whose picture is in another one.
     this.role = album?.length === 0 ? "none" : "listitem";
     this.tabIndex = -1;
@@ -110,20 +130,41 @@ export class MessageRow extends HTMLElement {
     }
     const all = album ?? [message];
     const media = mediaOf(message);
-    this.className = [own && "own", first && "first", last && "last", large && "large", isLine && "change",
-      all.some(({ state }) => state === "refused") && "refused", media && `with-${formOf(media)}`].filter(Boolean).join(" ");
+    this.className = [
+      own && "own",
+      first && "first",
+      last && "last",
+      large && "large",
+      isLine && "change",
+      all.some(({ state }) => state === "refused") && "refused",
+      media && `with-${formOf(media)}`,
+    ]
+      .filter(Boolean)
+      .join(" ");
     this.replaceChildren();
     if (day) this.append(el("div", { class: "day" }, el("span", { text: dayName(message.at) })));
     if (unread) {
-      this.append(el("div", { class: "unread-line" },
-        el("span", { text: `${unread} unread ${unread === 1 ? "message" : "messages"}` })));
+      this.append(
+        el(
+          "div",
+          { class: "unread-line" },
+          el("span", { text: `${unread} unread ${unread === 1 ? "message" : "messages"}` }),
+        ),
+      );
     }
     if (isLine) {
-      const text = message.change ? changeText(message.change, context.nameOf, context.me)
-        : all.length > 1 ? `${all.length} messages are not readable on this device. They appear only if another device still has them.`
-        : `${UNREADABLE}. It appears only if another device still has it.`;
-      this.append(el("div", { class: "change-line" }, el("span", { title: exactTime(message.at) },
-        message.change ? null : icon("lock"), text)));
+      const text = message.change
+        ? changeText(message.change, context.nameOf, context.me)
+        : all.length > 1
+          ? `${all.length} messages are not readable on this device. They appear only if another device still has them.`
+          : `${UNREADABLE}. It appears only if another device still has it.`;
+      this.append(
+        el(
+          "div",
+          { class: "change-line" },
+          el("span", { title: exactTime(message.at) }, message.change ? null : icon("lock"), text),
+        ),
+      );
       return;
     }
 
@@ -132,13 +173,19 @@ export class MessageRow extends HTMLElement {
     const bubble = el("div", { class: "bubble" });
     if (named) {
       const isUser = !message.from.startsWith("~");
-      bubble.append(el(isUser ? "button" : "span", {
-        type: isUser ? "button" : undefined,
-        class: `sender tint-${tintOf(message.from)}`,
-        text: name,
-        "data-for": "sender",
-        onclick: () => isUser && emit(this, "open-sheet", { name: "person", user: message.from }),
-      }, !isUser && labelled("archive", "imported")));
+      bubble.append(
+        el(
+          isUser ? "button" : "span",
+          {
+            type: isUser ? "button" : undefined,
+            class: `sender tint-${tintOf(message.from)}`,
+            text: name,
+            "data-for": "sender",
+            onclick: () => isUser && emit(this, "open-sheet", { name: "person", user: message.from }),
+          },
+          !isUser && labelled("archive", "imported"),
+        ),
+      );
     } else bubble.append(el("span", { class: "unseen", text: `${name}: ` }));
     if (isForwarded(message) && !message.erased) {
       bubble.append(el("div", { class: "forwarded" }, icon("share"), "Forwarded"));
@@ -166,12 +213,18 @@ export class MessageRow extends HTMLElement {
   #file(album, context, timed) {
     this.#media ??= /** @type {MediaBox} */ (document.createElement("media-box"));
     this.#media.show(album, context);
-    const slowest = album.reduce((a, b) => ORDER.indexOf(b.state) < ORDER.indexOf(a.state) ? b : a);
+    const slowest = album.reduce((a, b) => (ORDER.indexOf(b.state) < ORDER.indexOf(a.state) ? b : a));
     const described = album.find((message) => mediaOf(message)?.text);
     const text = described && mediaOf(described)?.text;
-    return el("div", { class: "text" }, this.#media,
-      text ? el("div", { class: "caption", dir: "auto" }, ...textNodes(text, described.mentions, context.nameOf)) : null,
-      metaNode(slowest, timed || !text, album.some(isUnencrypted)));
+    return el(
+      "div",
+      { class: "text" },
+      this.#media,
+      text
+        ? el("div", { class: "caption", dir: "auto" }, ...textNodes(text, described.mentions, context.nameOf))
+        : null,
+      metaNode(slowest, timed || !text, album.some(isUnencrypted)),
+    );
   }
 
   /**
@@ -204,9 +257,17 @@ export class MessageRow extends HTMLElement {
 
   /** Line about a call, with a button that calls again. @param {NonNullable<ReturnType<typeof callOf>>} call */
   #call({ text, isVideo, isMissed }) {
-    return el("button", { type: "button", class: `call-line${isMissed ? " missed" : ""}`, "data-for": "call",
-      onclick: () => emit(this, "start-call", { conv: this.message.conv, video: isVideo }) },
-    icon(isVideo ? "video" : "phone"), el("span", {}, el("b", { text }), el("small", { text: isMissed ? "Call back" : "Call again" })));
+    return el(
+      "button",
+      {
+        type: "button",
+        class: `call-line${isMissed ? " missed" : ""}`,
+        "data-for": "call",
+        onclick: () => emit(this, "start-call", { conv: this.message.conv, video: isVideo }),
+      },
+      icon(isVideo ? "video" : "phone"),
+      el("span", {}, el("b", { text }), el("small", { text: isMissed ? "Call back" : "Call again" })),
+    );
   }
 
   /**
@@ -226,15 +287,20 @@ export class MessageRow extends HTMLElement {
     const fill = (/** @type {Message | undefined} */ found) => {
       const author = found && authorOf(found);
       name.textContent = !author ? "Reply" : author === me ? "You" : nameOf(author);
-      text.replaceChildren(...found ? previewNodes(found, nameOf, me) : ["The original message is not available"]);
+      text.replaceChildren(...(found ? previewNodes(found, nameOf, me) : ["The original message is not available"]));
       if (author) button.classList.add(`tint-${tintOf(author)}`);
     };
-    const button = el("button", {
-      type: "button",
-      class: "quote",
-      "data-for": "quote",
-      onclick: () => emit(this, "open-message", { mid, from: this.message.key }),
-    }, name, text);
+    const button = el(
+      "button",
+      {
+        type: "button",
+        class: "quote",
+        "data-for": "quote",
+        onclick: () => emit(this, "open-message", { mid, from: this.message.key }),
+      },
+      name,
+      text,
+    );
     if (original) fill(original);
     else talk.find(mid).then(fill, () => fill(undefined));
     return button;
@@ -245,19 +311,31 @@ export class MessageRow extends HTMLElement {
    * @param {Context} context
    */
   #reactions(message, { me, nameOf, talk }) {
-    return el("div", { class: "reactions" }, ...message.reactions.map(({ emoji, users, unencrypted }) => {
-      const own = users.includes(me);
-      const names = users.map((user) => user === me ? "You" : nameOf(user)).join(", ") + (unencrypted ? " (not encrypted)" : "");
-      return el("button", {
-        type: "button",
-        class: "reaction",
-        title: names,
-        "aria-label": `${emoji} ${names}`,
-        "aria-pressed": own,
-        "data-for": emoji,
-        onclick: () => void talk.react(message, own ? "" : emoji).catch(toastError),
-      }, el("span", { text: emoji }), users.length > 1 ? ` ${users.length}` : null, unencrypted && icon("lock-open"));
-    }));
+    return el(
+      "div",
+      { class: "reactions" },
+      ...message.reactions.map(({ emoji, users, unencrypted }) => {
+        const own = users.includes(me);
+        const names =
+          users.map((user) => (user === me ? "You" : nameOf(user))).join(", ") +
+          (unencrypted ? " (not encrypted)" : "");
+        return el(
+          "button",
+          {
+            type: "button",
+            class: "reaction",
+            title: names,
+            "aria-label": `${emoji} ${names}`,
+            "aria-pressed": own,
+            "data-for": emoji,
+            onclick: () => void talk.react(message, own ? "" : emoji).catch(toastError),
+          },
+          el("span", { text: emoji }),
+          users.length > 1 ? ` ${users.length}` : null,
+          unencrypted && icon("lock-open"),
+        );
+      }),
+    );
   }
 
   /**
@@ -268,10 +346,14 @@ export class MessageRow extends HTMLElement {
     const { refusal } = message;
     const button = (/** @type {string} */ text, /** @type {() => void} */ run) =>
       el("button", { type: "button", text, "data-for": text, onclick: run });
-    return el("div", { class: "refusal" }, el("span", { text: refusal ? reasonOf(refusal) : "Not sent." }),
+    return el(
+      "div",
+      { class: "refusal" },
+      el("span", { text: refusal ? reasonOf(refusal) : "Not sent." }),
       button("Try again", () => talk.again(message)),
       refusal?.isDowngrade && button("Send unencrypted", () => void sendUnencrypted(talk, message).catch(toastError)),
-      button("Delete", () => void talk.discard(message)));
+      button("Delete", () => void talk.discard(message)),
+    );
   }
 }
 customElements.define("message-row", MessageRow);
@@ -289,7 +371,10 @@ async function sendUnencrypted(talk, message) {
 
 /** Lists of messages are made for each rendering. @param {unknown} a @param {unknown} b */
 function isEqual(a, b) {
-  return a === b || Array.isArray(a) && Array.isArray(b) && a.length === b.length && a.every((one, index) => one === b[index]);
+  return (
+    a === b ||
+    (Array.isArray(a) && Array.isArray(b) && a.length === b.length && a.every((one, index) => one === b[index]))
+  );
 }
 
 /** Whether the text was first written in another conversation. @param {Message} message */
@@ -344,28 +429,40 @@ export function labelled(name, label) {
  */
 function pollNode({ question, options, many, unencrypted }, me, nameOf, vote) {
   const voters = new Set(options.flatMap(({ users }) => users));
-  const mine = options.flatMap(({ users }, index) => users.includes(me) ? [index] : []);
+  const mine = options.flatMap(({ users }, index) => (users.includes(me) ? [index] : []));
   const choose = (/** @type {number} */ index) => {
     const others = many ? mine.filter((each) => each !== index) : [];
     vote(mine.includes(index) ? others : [...others, index].sort((a, b) => a - b));
   };
-  return el("div", { class: "poll", role: "group", "aria-label": question },
+  return el(
+    "div",
+    { class: "poll", role: "group", "aria-label": question },
     el("b", { text: question, dir: "auto" }),
     el("small", { text: many ? "Choose one or more" : "Choose one" }),
     ...options.map(({ text, users }, index) => {
       const bar = el("i");
-      bar.style.width = `${voters.size ? users.length / voters.size * 100 : 0}%`;
+      bar.style.width = `${voters.size ? (users.length / voters.size) * 100 : 0}%`;
       const chosen = mine.includes(index);
-      return el("button", {
-        type: "button",
-        class: "option",
-        "aria-pressed": chosen,
-        title: users.map((user) => user === me ? "You" : nameOf(user)).join(", "),
-        "data-for": `option ${index}`,
-        onclick: () => choose(index),
-      }, el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
-      el("span", { text, dir: "auto" }), el("span", { class: "count", text: users.length || "" }), bar);
+      return el(
+        "button",
+        {
+          type: "button",
+          class: "option",
+          "aria-pressed": chosen,
+          title: users.map((user) => (user === me ? "You" : nameOf(user))).join(", "),
+          "data-for": `option ${index}`,
+          onclick: () => choose(index),
+        },
+        el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
+        el("span", { text, dir: "auto" }),
+        el("span", { class: "count", text: users.length || "" }),
+        bar,
+      );
     }),
-    el("small", { text: voters.size ? `${voters.size} ${voters.size === 1 ? "vote" : "votes"}` : "No votes yet" },
-      unencrypted && ", not all encrypted"));
+    el(
+      "small",
+      { text: voters.size ? `${voters.size} ${voters.size === 1 ? "vote" : "votes"}` : "No votes yet" },
+      unencrypted && ", not all encrypted",
+    ),
+  );
 }

@@ -125,7 +125,7 @@ function partner(text, mark, from, lineEnd) {
  */
 export function atMarks(body, parts, plain, wrap) {
   // Links and names can contain characters that look like marks.
-  const text = parts.map(({ text, link, user }) => link || user ? "x".repeat(text.length) : text).join("");
+  const text = parts.map(({ text, link, user }) => (link || user ? "x".repeat(text.length) : text)).join("");
   /** @type {typeof plain} */
   const within = (from, to) => {
     /** @type {T[]} */
@@ -149,7 +149,12 @@ export function atMarks(body, parts, plain, wrap) {
  * @param {readonly string[]} mentions
  */
 export function withoutMarks(body, mentions) {
-  return atMarks(body, partsOf(body, mentions), (from, to) => [body.slice(from, to)], (_mark, inner) => inner).join("");
+  return atMarks(
+    body,
+    partsOf(body, mentions),
+    (from, to) => [body.slice(from, to)],
+    (_mark, inner) => inner,
+  ).join("");
 }
 
 /**
@@ -200,7 +205,7 @@ export function formOf({ type, wave }) {
  * @param {Message} message
  */
 export function writtenText(message) {
-  return message.kind === "text" ? message.body : mediaOf(message)?.text ?? "";
+  return message.kind === "text" ? message.body : (mediaOf(message)?.text ?? "");
 }
 
 /**
@@ -221,7 +226,10 @@ export function bodyWith(message, text) {
 export function lengthOf(ms) {
   const seconds = Math.round(ms / 1_000);
   const parts = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60, seconds % 60];
-  return parts.slice(parts[0] ? 0 : 1).map((part, index) => index ? `${part}`.padStart(2, "0") : part).join(":");
+  return parts
+    .slice(parts[0] ? 0 : 1)
+    .map((part, index) => (index ? `${part}`.padStart(2, "0") : part))
+    .join(":");
 }
 
 /**
@@ -230,7 +238,11 @@ export function lengthOf(ms) {
  * @param {number} seconds
  */
 export function duration(seconds) {
-  for (const [length, unit] of /** @type {const} */ ([[86_400, "day"], [3_600, "hour"], [60, "minute"]])) {
+  for (const [length, unit] of /** @type {const} */ ([
+    [86_400, "day"],
+    [3_600, "hour"],
+    [60, "minute"],
+  ])) {
     const count = Math.round(seconds / length);
     if (seconds >= length) return `${count} ${unit}${count === 1 ? "" : "s"}`;
   }
@@ -260,7 +272,11 @@ export function callOf({ kind, body, erased, state }) {
   if (outcome === "started") return { text: name, isVideo, isMissed: false };
   if (outcome === "declined") return { text: `${name}, declined`, isVideo, isMissed: false };
   if (state === "received") return { text: `Missed ${name.toLowerCase()}`, isVideo, isMissed: true };
-  return { text: `${name}, ${outcome === "busy" ? "busy" : outcome === "lost" ? "not connected" : "no answer"}`, isVideo, isMissed: false };
+  return {
+    text: `${name}, ${outcome === "busy" ? "busy" : outcome === "lost" ? "not connected" : "no answer"}`,
+    isVideo,
+    isMissed: false,
+  };
 }
 
 /**
@@ -346,18 +362,24 @@ export function changeText(change, nameOf, me) {
   const by = change.by === me ? "You" : nameOf(change.by);
   const list = new Intl.ListFormat("en", { type: "conjunction" });
   const names = (/** @type {readonly string[]} */ users) =>
-    list.format(users.map((user) => user === me ? "you" : nameOf(user)));
+    list.format(users.map((user) => (user === me ? "you" : nameOf(user))));
   switch (change.change) {
-    case "created": return `${by} created the group`;
+    case "created":
+      return `${by} created the group`;
     case "added":
       return change.users.length === 1 && change.users[0] === change.by
         ? `${by} joined by the group link`
         : `${by} added ${names(change.users)}`;
-    case "removed": return `${by} removed ${names(change.users)}`;
+    case "removed":
+      return `${by} removed ${names(change.users)}`;
     case "timer":
-      if (change.repeated) return `${by} shared this chat’s setting: ${change.ttl_s ? `messages disappear after ${duration(change.ttl_s)}` : "disappearing messages are off"}`;
-      return change.ttl_s ? `${by} set messages to disappear after ${duration(change.ttl_s)}` : `${by} turned off disappearing messages`;
-    case "left": return `${by} left the group`;
+      if (change.repeated)
+        return `${by} shared this chat’s setting: ${change.ttl_s ? `messages disappear after ${duration(change.ttl_s)}` : "disappearing messages are off"}`;
+      return change.ttl_s
+        ? `${by} set messages to disappear after ${duration(change.ttl_s)}`
+        : `${by} turned off disappearing messages`;
+    case "left":
+      return `${by} left the group`;
     case "role": {
       const who = change.user === me ? "you" : nameOf(change.user);
       return change.role === "admin" ? `${by} made ${who} an admin` : `${by} ended the admin role of ${who}`;
@@ -368,6 +390,7 @@ export function changeText(change, nameOf, me) {
       if (change.icon !== undefined) return `${by} changed the picture`;
       if (change.post === "admins") return `${by} allowed only admins to write`;
       return change.post === "all" ? `${by} allowed everyone to write` : `${by} changed the group`;
-    default: return `${by} changed the group`;
+    default:
+      return `${by} changed the group`;
   }
 }

@@ -37,11 +37,27 @@ export function openTalkMenu(chat, conv, at, before = []) {
     ...before,
     before.length > 0 && "-",
     unread > 0 && { label: "Mark as read", icon: "ticks", run: () => talk.read() },
-    { label: pinned ? "Unpin" : "Pin", icon: "pin", run: () => set({ pinned: !pinned }, pinned ? "Unpinned" : "Pinned") },
+    {
+      label: pinned ? "Unpin" : "Pin",
+      icon: "pin",
+      run: () => set({ pinned: !pinned }, pinned ? "Unpinned" : "Pinned"),
+    },
     { label: muted ? "Unmute" : "Mute …", icon: muted ? "bell" : "bell-off", run: () => changeMuting(chat, conv, at) },
-    { label: archived ? "Move out of the archive" : "Archive", icon: "archive",
-      run: () => void talk.set({ archived: !archived }).then(() => toast(archived ? "Moved out of the archive" : "Archived",
-        { label: "Undo", run: () => void talk.set({ archived }).catch(toastError) }), toastError) },
+    {
+      label: archived ? "Move out of the archive" : "Archive",
+      icon: "archive",
+      run: () =>
+        void talk
+          .set({ archived: !archived })
+          .then(
+            () =>
+              toast(archived ? "Moved out of the archive" : "Archived", {
+                label: "Undo",
+                run: () => void talk.set({ archived }).catch(toastError),
+              }),
+            toastError,
+          ),
+    },
     { label: "Export chat", icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
   ]);
 }
@@ -55,7 +71,10 @@ export function openTalkMenu(chat, conv, at, before = []) {
  */
 export function changeMuting(chat, conv, at) {
   const set = (/** @type {number} */ mutedUntil, /** @type {string} */ done) =>
-    void chat.talk(conv).set({ mutedUntil }).then(() => toast(done), toastError);
+    void chat
+      .talk(conv)
+      .set({ mutedUntil })
+      .then(() => toast(done), toastError);
   if (isMuted(chat, conv)) return set(0, "Unmuted");
   openMenu(at, [
     { label: "For 8 hours", run: () => set(Date.now() + 8 * HOUR, "Muted for 8 hours") },
@@ -80,10 +99,18 @@ export function isMuted(chat, conv) {
 export async function askDisappearing(talk) {
   const now = disappearing(talk);
   const choices = DISAPPEAR.includes(now) ? DISAPPEAR : [...DISAPPEAR, now].sort((a, b) => a - b);
-  const list = el("div", { class: "choices", role: "radiogroup", "aria-label": "Time" }, ...choices.map((seconds) =>
-    el("label", { class: "item" },
-      el("span", { class: "item-text", text: seconds ? `After ${duration(seconds)}` : "Never" }),
-      el("input", { type: "radio", name: "seconds", value: String(seconds), checked: seconds === now }))));
+  const list = el(
+    "div",
+    { class: "choices", role: "radiogroup", "aria-label": "Time" },
+    ...choices.map((seconds) =>
+      el(
+        "label",
+        { class: "item" },
+        el("span", { class: "item-text", text: seconds ? `After ${duration(seconds)}` : "Never" }),
+        el("input", { type: "radio", name: "seconds", value: String(seconds), checked: seconds === now }),
+      ),
+    ),
+  );
   const answer = await ask({
     title: "Disappearing messages",
     text: "Messages that are sent from now on disappear for everyone after this time. Earlier messages stay.",

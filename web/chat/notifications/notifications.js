@@ -46,7 +46,7 @@ export function notify(chat) {
       return;
     }
     if (soundIsOn()) void ring();
-    if (!await isFocused()) await show(chat, message);
+    if (!(await isFocused())) await show(chat, message);
   });
   chat.unread.subscribe(showUnread);
   let before = "";
@@ -66,9 +66,12 @@ export function notify(chat) {
     if (state === "live") subscribed();
     if (state === "signed-out") void close(() => true);
   });
-  navigator.permissions?.query({ name: "notifications" }).then((permission) => {
-    permission.addEventListener("change", subscribed);
-  }, () => {});
+  navigator.permissions?.query({ name: "notifications" }).then(
+    (permission) => {
+      permission.addEventListener("change", subscribed);
+    },
+    () => {},
+  );
 }
 
 /**
@@ -79,7 +82,7 @@ export function notify(chat) {
 async function subscribe(chat) {
   const device = chat.me.value?.device;
   if (!device || !("Notification" in window) || Notification.permission !== "granted") return;
-  const { pushManager } = await navigator.serviceWorker?.getRegistration() ?? {};
+  const { pushManager } = (await navigator.serviceWorker?.getRegistration()) ?? {};
   const { key } = pushManager ? await chat.ask("device.push", {}) : {};
   if (!pushManager || !key) return;
   // A subscription belongs to one account: the browser can have another one now.
@@ -104,13 +107,14 @@ function focusOf(chat) {
     if (here) hear();
     else if (isHere(ask)) tabs.postMessage({ here: true });
   });
-  return () => new Promise((/** @type {(isFocused: boolean) => void} */ resolve) => {
-    const user = chat.me.value?.user;
-    if (isHere(user)) return resolve(true);
-    hear = () => resolve(true);
-    tabs.postMessage({ ask: user });
-    setTimeout(resolve, 100, false);
-  });
+  return () =>
+    new Promise((/** @type {(isFocused: boolean) => void} */ resolve) => {
+      const user = chat.me.value?.user;
+      if (isHere(user)) return resolve(true);
+      hear = () => resolve(true);
+      tabs.postMessage({ ask: user });
+      setTimeout(resolve, 100, false);
+    });
 }
 
 /** Number in the title, on the icon of the tab, and on the icon of the installed app. @param {number} unread */
@@ -137,7 +141,11 @@ async function show(chat, message) {
   const options = {
     body: text ?? countText(conversation?.unread ?? 1),
     // A notification replaces the earlier one of its conversation. The sound is our own.
-    tag: conv, silent: true, data: { conv, mid }, icon: "icon-192.png", badge: "badge.png",
+    tag: conv,
+    silent: true,
+    data: { conv, mid },
+    icon: "icon-192.png",
+    badge: "badge.png",
   };
   const registration = await navigator.serviceWorker?.getRegistration();
   if (registration?.active) return registration.showNotification(title, options);
@@ -156,7 +164,7 @@ async function show(chat, message) {
  */
 async function close(isOutdated) {
   const registration = await navigator.serviceWorker?.getRegistration();
-  const shown = await registration?.getNotifications() ?? [];
+  const shown = (await registration?.getNotifications()) ?? [];
   for (const notification of shown) if (isOutdated(notification)) notification.close();
 }
 
@@ -167,15 +175,15 @@ export async function ring() {
   try {
     await audio.resume();
     for (const [index, pitch] of [784, 1175].entries()) {
-      const at = audio.currentTime + .02 + index * .11;
+      const at = audio.currentTime + 0.02 + index * 0.11;
       const volume = new GainNode(audio, { gain: 0 });
       volume.gain.setValueAtTime(0, at);
-      volume.gain.linearRampToValueAtTime(.16, at + .008);
-      volume.gain.exponentialRampToValueAtTime(.0005, at + .42);
+      volume.gain.linearRampToValueAtTime(0.16, at + 0.008);
+      volume.gain.exponentialRampToValueAtTime(0.0005, at + 0.42);
       const tone = new OscillatorNode(audio, { frequency: pitch });
       tone.connect(volume).connect(audio.destination);
       tone.start(at);
-      tone.stop(at + .45);
+      tone.stop(at + 0.45);
     }
     await new Promise((resolve) => setTimeout(resolve, 800));
   } finally {
@@ -189,6 +197,8 @@ function offer() {
   if (document.hidden || !("Notification" in window) || Notification.permission !== "default") return;
   if (localStorage.getItem(ASKED) || document.querySelector("sign-in")) return;
   localStorage.setItem(ASKED, "yes");
-  toast("Show a notification for new messages?", { label: "Turn on",
-    run: () => void Notification.requestPermission() });
+  toast("Show a notification for new messages?", {
+    label: "Turn on",
+    run: () => void Notification.requestPermission(),
+  });
 }

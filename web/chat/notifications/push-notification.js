@@ -27,20 +27,34 @@ const NOTES = 10;
 export async function showPush(registration, { user, conv, unread, kind }) {
   const isCall = kind === "signal";
   const name = conv.slice(2);
-  const [session, position, isHidden, talk, person] = await optional(readRows(user, [
-    ["self", "session"], ["self", "position"], ["self", TEXT_HIDDEN], ["talks", conv], ["people", conv[0] === "g" ? conv : name],
-  ]), LOAD_WITHIN) ?? [];
+  const [session, position, isHidden, talk, person] =
+    (await optional(
+      readRows(user, [
+        ["self", "session"],
+        ["self", "position"],
+        ["self", TEXT_HIDDEN],
+        ["talks", conv],
+        ["people", conv[0] === "g" ? conv : name],
+      ]),
+      LOAD_WITHIN,
+    )) ?? [];
   // The caller does not wait long, so a call needs no request.
   const isLoaded = session && !isCall;
   const present = isLoaded ? await optional(conversationOf(session, conv), LOAD_WITHIN) : undefined;
   const { muted_until: mutedUntil = 0, archived = false } = talk?.state ?? {};
   const isQuiet = !isCall && (archived || mutedUntil > Date.now() || present?.unread === 0);
   const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
-  const content = isLoaded && !isQuiet && !isHidden ? await optional(contentOf(session, conv, known), TEXT_WITHIN) : undefined;
+  const content =
+    isLoaded && !isQuiet && !isHidden ? await optional(contentOf(session, conv, known), TEXT_WITHIN) : undefined;
   // After a missed call, its message replaces the notification.
   await registration.showNotification(present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name, {
-    body: isCall ? "Incoming call" : content?.text ?? countText(unread),
-    requireInteraction: isCall, tag: conv, data: { conv, mid: content?.mid }, icon: "icon-192.png", badge: "badge.png", silent: isQuiet,
+    body: isCall ? "Incoming call" : (content?.text ?? countText(unread)),
+    requireInteraction: isCall,
+    tag: conv,
+    data: { conv, mid: content?.mid },
+    icon: "icon-192.png",
+    badge: "badge.png",
+    silent: isQuiet,
   });
   // Browsers end a subscription that shows nothing.
   if (isQuiet) for (const shown of await registration.getNotifications({ tag: conv })) shown.close();
@@ -55,7 +69,12 @@ async function optional(work, ms) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   try {
-    return await Promise.race([work, new Promise((_, reject) => { timer = setTimeout(reject, ms, new Error("timeout")); })]);
+    return await Promise.race([
+      work,
+      new Promise((_, reject) => {
+        timer = setTimeout(reject, ms, new Error("timeout"));
+      }),
+    ]);
   } catch (error) {
     console.warn("cannot load a part of a notification:", error);
     return undefined;
@@ -70,7 +89,9 @@ const databaseOf = (user) => `rookery ${location.host} ${user}`;
 /** Reads rows of the library's database. @param {string} user @param {[table: string, key: string][]} keys @returns {Promise<any[]>} */
 async function readRows(user, keys) {
   const copy = await readSnapshot(databaseOf(user), keys);
-  return Promise.all(keys.map(async ([table, key]) => /** @type {any[]} */ (await copy.read(table, { from: key, to: key }))[0]?.[1]));
+  return Promise.all(
+    keys.map(async ([table, key]) => /** @type {any[]} */ (await copy.read(table, { from: key, to: key }))[0]?.[1]),
+  );
 }
 
 /** Gets a conversation. It is one of the newest. @param {SessionRow} session @param {Conv} conv */
@@ -85,8 +106,14 @@ async function contentOf(...given) {
   const message = await newestUnread(...given);
   if (!message) return undefined;
   const users = [message.from, ...message.mentions];
-  const people = await readRows(user, users.map((each) => ["people", each]));
-  return { mid: message.mid, text: notificationText(message, (each) => people[users.indexOf(each)]?.name || each, user) };
+  const people = await readRows(
+    user,
+    users.map((each) => ["people", each]),
+  );
+  return {
+    mid: message.mid,
+    text: notificationText(message, (each) => people[users.indexOf(each)]?.name || each, user),
+  };
 }
 
 /**
@@ -101,7 +128,8 @@ async function newestUnread(session, conv, { n, readUpTo }) {
   const nodes = new Nodes(location.origin);
   const preview = new Preview(session, nodes, (prefixes) => readSnapshot(`${databaseOf(user)} seal`, prefixes));
   const context = { me: user, delivered: 0, read: 0, starred: [] };
-  const isUnread = (/** @type {Row} */ row) => row.from !== user && row.seq > readUpTo && !isSilent(row) && !project(row, [], context).erased;
+  const isUnread = (/** @type {Row} */ row) =>
+    row.from !== user && row.seq > readUpTo && !isSilent(row) && !project(row, [], context).erased;
   /** @type {Row[]} */
   const rows = [];
   /** @type {number | undefined} */

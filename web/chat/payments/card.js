@@ -23,20 +23,52 @@ export class PaymentCard extends LiveElement {
       return;
     }
     const { note, link, transfer } = payment;
-    this.replaceChildren(el("small", {}, icon("money"), "Payment request"), el("b", { class: "amount", text: amountText(payment) }),
-      note ? el("p", { dir: "auto", text: note }) : "");
+    this.replaceChildren(
+      el("small", {}, icon("money"), "Payment request"),
+      el("b", { class: "amount", text: amountText(payment) }),
+      note ? el("p", { dir: "auto", text: note }) : "",
+    );
     if (transfer) {
       const { name, iban } = transfer;
-      const picture = el("img", { class: "qr", alt: `QR code for your banking app: ${amountText(payment)} to ${name}`, width: 184, height: 184 });
-      void import("../ui/qr-code.js").then(({ qrCode }) => { picture.src = drawn(qrCode(/** @type {string} */ (JSON.parse(body).epc))); })
+      const picture = el("img", {
+        class: "qr",
+        alt: `QR code for your banking app: ${amountText(payment)} to ${name}`,
+        width: 184,
+        height: 184,
+      });
+      void import("../ui/qr-code.js")
+        .then(({ qrCode }) => {
+          picture.src = drawn(qrCode(/** @type {string} */ (JSON.parse(body).epc)));
+        })
         .catch(() => picture.remove());
-      this.append(picture, el("p", { class: "hint-line", text: "Scan it with your banking app, or copy the account number." }),
-        el("button", { type: "button", class: "account", "data-for": "iban", title: "Copy the account number",
-          onclick: () => void copy(iban, "Account number copied") }, el("span", {}, el("b", { text: name, dir: "auto" }), el("span", { text: ibanText(iban) })), icon("copy")));
+      this.append(
+        picture,
+        el("p", { class: "hint-line", text: "Scan it with your banking app, or copy the account number." }),
+        el(
+          "button",
+          {
+            type: "button",
+            class: "account",
+            "data-for": "iban",
+            title: "Copy the account number",
+            onclick: () => void copy(iban, "Account number copied"),
+          },
+          el("span", {}, el("b", { text: name, dir: "auto" }), el("span", { text: ibanText(iban) })),
+          icon("copy"),
+        ),
+      );
     }
     if (link) {
-      this.append(el("a", { class: "button primary", href: link.href, target: "_blank", rel: "noopener noreferrer", text: "Open payment page" }),
-        el("small", { class: "host" }, icon("link"), link.host));
+      this.append(
+        el("a", {
+          class: "button primary",
+          href: link.href,
+          target: "_blank",
+          rel: "noopener noreferrer",
+          text: "Open payment page",
+        }),
+        el("small", { class: "host" }, icon("link"), link.host),
+      );
     }
   }
 }
@@ -44,13 +76,18 @@ customElements.define("payment-card", PaymentCard);
 
 /** Returns a picture that phones can save and give to a banking app. @param {readonly (readonly boolean[])[]} code */
 function drawn(code) {
-  const canvas = el("canvas", { width: (code.length + 2 * BORDER) * MODULE, height: (code.length + 2 * BORDER) * MODULE });
+  const canvas = el("canvas", {
+    width: (code.length + 2 * BORDER) * MODULE,
+    height: (code.length + 2 * BORDER) * MODULE,
+  });
   const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
   context.fillStyle = "#fff";
   context.fillRect(0, 0, canvas.width, canvas.height);
   context.fillStyle = "#000";
-  code.forEach((row, y) => row.forEach((isDark, x) => {
-    if (isDark) context.fillRect((x + BORDER) * MODULE, (y + BORDER) * MODULE, MODULE, MODULE);
-  }));
+  code.forEach((row, y) =>
+    row.forEach((isDark, x) => {
+      if (isDark) context.fillRect((x + BORDER) * MODULE, (y + BORDER) * MODULE, MODULE, MODULE);
+    }),
+  );
   return canvas.toDataURL();
 }

@@ -30,17 +30,25 @@ export function paymentOf(body) {
   const transfer = epc === undefined ? undefined : transferOf(epc);
   if ((link !== undefined && !address) || (epc !== undefined && !transfer) || !(address || transfer)) return undefined;
   if (transfer && (currency !== "EUR" || Number(transfer.amount) !== Number(amount))) return undefined;
-  return { amount, currency, note: typeof note === "string" && note.trim() ? note : undefined, link: address, transfer };
+  return {
+    amount,
+    currency,
+    note: typeof note === "string" && note.trim() ? note : undefined,
+    link: address,
+    transfer,
+  };
 }
 
 // Amounts
 
 /** Number of digits after the point. @param {string} currency */
-export const digitsOf = (currency) => new Intl.NumberFormat("en", { style: "currency", currency }).resolvedOptions().maximumFractionDigits ?? 2;
+export const digitsOf = (currency) =>
+  new Intl.NumberFormat("en", { style: "currency", currency }).resolvedOptions().maximumFractionDigits ?? 2;
 
 /** @param {string} amount @param {string} currency */
 function isAmount(amount, currency) {
-  if (!AMOUNT.test(amount) || !(Number(amount) > 0) || !Intl.supportedValuesOf("currency").includes(currency)) return false;
+  if (!AMOUNT.test(amount) || !(Number(amount) > 0) || !Intl.supportedValuesOf("currency").includes(currency))
+    return false;
   return (amount.split(".")[1] ?? "").length <= digitsOf(currency);
 }
 
@@ -57,16 +65,23 @@ export const amountText = ({ amount, currency }, language) =>
  * @returns {string | undefined}
  */
 export function readAmount(text, currency, language) {
-  const point = new Intl.NumberFormat(language).formatToParts(1.5).find(({ type }) => type === "decimal")?.value === "." ? "." : ",";
-  const plain = text.trim().replace(/[\s'’]/g, "").replace(/[٠-٩۰-۹]/g, (digit) => String((digit.codePointAt(0) ?? 0) % 16))
-    .replaceAll("٫", point).replaceAll("٬", point === "." ? "," : ".");
+  const point =
+    new Intl.NumberFormat(language).formatToParts(1.5).find(({ type }) => type === "decimal")?.value === "."
+      ? "."
+      : ",";
+  const plain = text
+    .trim()
+    .replace(/[\s'’]/g, "")
+    .replace(/[٠-٩۰-۹]/g, (digit) => String((digit.codePointAt(0) ?? 0) % 16))
+    .replaceAll("٫", point)
+    .replaceAll("٬", point === "." ? "," : ".");
   const [, whole = "", sign = "", part = ""] = /^([\d.,]*?)(?:([.,])(\d+))?$/.exec(plain) ?? [];
   // Three digits after the other sign are thousands: `1,250` in English.
   const isPart = sign === point || part.length !== 3;
   const [start, end] = isPart ? [whole, part] : [whole + sign + part, ""];
   // India writes groups of two digits before the last one.
   const groups = /^\d{1,3}([.,])(?:\d{2,3}\1)*\d{3}$/.exec(start);
-  if (!/^\d*$/.test(start) && (!groups || isPart && groups[1] === sign)) return undefined;
+  if (!/^\d*$/.test(start) && (!groups || (isPart && groups[1] === sign))) return undefined;
   const amount = `0${start.replace(/\D/g, "")}`.replace(/^0+(?=\d)/, "") + (end && `.${end}`);
   return isAmount(amount, currency) && Number(amount) <= MOST ? amount : undefined;
 }
@@ -76,8 +91,14 @@ export function requestLines(body, language) {
   const payment = paymentOf(body);
   if (!payment) return undefined;
   const { note, link, transfer } = payment;
-  return [`Payment request: ${amountText(payment, language)}`, note, link?.href, transfer && `${transfer.name}, ${ibanText(transfer.iban)}`]
-    .filter(Boolean).join("\n");
+  return [
+    `Payment request: ${amountText(payment, language)}`,
+    note,
+    link?.href,
+    transfer && `${transfer.name}, ${ibanText(transfer.iban)}`,
+  ]
+    .filter(Boolean)
+    .join("\n");
 }
 
 // Links
@@ -86,7 +107,9 @@ export function requestLines(body, language) {
 export function linkOf(text) {
   if (typeof text !== "string" || !URL.canParse(text)) return undefined;
   const link = new URL(text);
-  return link.protocol === "https:" && !link.username && !link.password && link.hostname.includes(".") ? link : undefined;
+  return link.protocol === "https:" && !link.username && !link.password && link.hostname.includes(".")
+    ? link
+    : undefined;
 }
 
 // Transfers
@@ -105,8 +128,23 @@ export const ibanText = (iban) => iban.replace(/.{4}(?=.)/g, "$& ");
 
 /** Returns the text of the QR code. @param {Transfer} transfer */
 export function epcOf({ name, iban, amount, note = "", bic = "" }) {
-  const line = (/** @type {string} */ text, /** @type {number} */ longest) => [...text.replace(/[\s\p{Cc}]+/gu, " ").trim()].slice(0, longest).join("");
-  return ["BCD", "002", "1", "SCT", bic, line(name, LONGEST.name), iban, `EUR${amount}`, "", "", line(note, LONGEST.note)].join("\n").trimEnd();
+  const line = (/** @type {string} */ text, /** @type {number} */ longest) =>
+    [...text.replace(/[\s\p{Cc}]+/gu, " ").trim()].slice(0, longest).join("");
+  return [
+    "BCD",
+    "002",
+    "1",
+    "SCT",
+    bic,
+    line(name, LONGEST.name),
+    iban,
+    `EUR${amount}`,
+    "",
+    "",
+    line(note, LONGEST.note),
+  ]
+    .join("\n")
+    .trimEnd();
 }
 
 /**
@@ -123,6 +161,14 @@ export function transferOf(text) {
   const [head, version, , service, bic = "", name = "", account = "", sum = "", , reference, note] = lines;
   const iban = ibanOf(account);
   const amount = /^EUR(.+)$/.exec(sum)?.[1] ?? "";
-  if (head !== "BCD" || !/^00[12]$/.test(version ?? "") || service !== "SCT" || !iban || !name.trim() || !isAmount(amount, "EUR")) return undefined;
+  if (
+    head !== "BCD" ||
+    !/^00[12]$/.test(version ?? "") ||
+    service !== "SCT" ||
+    !iban ||
+    !name.trim() ||
+    !isAmount(amount, "EUR")
+  )
+    return undefined;
   return { name, iban, amount, note: note || reference || undefined, bic: bic || undefined };
 }

@@ -10,8 +10,44 @@ import { closeSheet, sheetBar } from "../ui/sheet.js";
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
 /** Offered currencies, the most common ones first. */
-const CURRENCIES = ["EUR", "USD", "GBP", "CHF", "AUD", "BRL", "CAD", "CNY", "CZK", "DKK", "HKD", "HUF", "IDR", "ILS", "INR", "ISK", "JPY",
-  "KES", "KRW", "MXN", "MYR", "NGN", "NOK", "NZD", "PHP", "PLN", "RON", "RSD", "SEK", "SGD", "THB", "TRY", "TWD", "UAH", "VND", "ZAR"];
+const CURRENCIES = [
+  "EUR",
+  "USD",
+  "GBP",
+  "CHF",
+  "AUD",
+  "BRL",
+  "CAD",
+  "CNY",
+  "CZK",
+  "DKK",
+  "HKD",
+  "HUF",
+  "IDR",
+  "ILS",
+  "INR",
+  "ISK",
+  "JPY",
+  "KES",
+  "KRW",
+  "MXN",
+  "MYR",
+  "NGN",
+  "NOK",
+  "NZD",
+  "PHP",
+  "PLN",
+  "RON",
+  "RSD",
+  "SEK",
+  "SGD",
+  "THB",
+  "TRY",
+  "TWD",
+  "UAH",
+  "VND",
+  "ZAR",
+];
 
 export class PaymentSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -20,25 +56,58 @@ export class PaymentSheet extends HTMLElement {
   detail = /** @type {any} */ (undefined);
   #way = /** @type {"transfer" | "link"} */ ("transfer");
   #amount = el("input", { inputMode: "decimal", autocomplete: "off", autofocus: true });
-  #currency = el("select", { "aria-label": "Currency" }, ...CURRENCIES.map((code) => el("option", { value: code, text: code,
-    title: new Intl.DisplayNames("en", { type: "currency" }).of(code) })));
+  #currency = el(
+    "select",
+    { "aria-label": "Currency" },
+    ...CURRENCIES.map((code) =>
+      el("option", { value: code, text: code, title: new Intl.DisplayNames("en", { type: "currency" }).of(code) }),
+    ),
+  );
   #note = el("input", { maxLength: LONGEST.note, autocomplete: "off", placeholder: "Dinner on Friday", dir: "auto" });
   #name = el("input", { maxLength: LONGEST.name, autocomplete: "name", dir: "auto" });
   #iban = el("input", { autocomplete: "off", autocapitalize: "characters", spellcheck: false, maxLength: 50 });
-  #link = el("input", { type: "url", inputMode: "url", autocomplete: "off", placeholder: "https://", spellcheck: false });
+  #link = el("input", {
+    type: "url",
+    inputMode: "url",
+    autocomplete: "off",
+    placeholder: "https://",
+    spellcheck: false,
+  });
   #ways = el("div", { class: "segments", role: "group", "aria-label": "Way to pay" });
   #fields = el("div", { class: "payment-fields" });
 
   connectedCallback() {
     this.#amount.placeholder = new Intl.NumberFormat(undefined, { minimumFractionDigits: 2 }).format(12.5);
     this.#remember();
-    const form = el("form", { class: "sheet-form", noValidate: true, onsubmit: (/** @type {Event} */ event) => {
-      event.preventDefault();
-      this.#submit();
-    } }, el("div", { class: "sheet-body" }, el("div", { class: "inset" },
-      el("div", { class: "amount-line" }, field("Amount", this.#amount), el("div", { class: "field" }, this.#currency)),
-      field("What is it for?", this.#note), this.#ways, this.#fields)),
-    el("div", { class: "sheet-foot" }, el("button", { class: "button primary wide", text: "Send the request" })));
+    const form = el(
+      "form",
+      {
+        class: "sheet-form",
+        noValidate: true,
+        onsubmit: (/** @type {Event} */ event) => {
+          event.preventDefault();
+          this.#submit();
+        },
+      },
+      el(
+        "div",
+        { class: "sheet-body" },
+        el(
+          "div",
+          { class: "inset" },
+          el(
+            "div",
+            { class: "amount-line" },
+            field("Amount", this.#amount),
+            el("div", { class: "field" }, this.#currency),
+          ),
+          field("What is it for?", this.#note),
+          this.#ways,
+          this.#fields,
+        ),
+      ),
+      el("div", { class: "sheet-foot" }, el("button", { class: "button primary wide", text: "Send the request" })),
+    );
     form.addEventListener("input", ({ target }) => complain(/** @type {HTMLElement} */ (target), ""));
     this.replaceChildren(sheetBar("Payment request"), form);
     this.#choose(this.#way);
@@ -48,8 +117,10 @@ export class PaymentSheet extends HTMLElement {
   #remember() {
     const { messages } = this.chat.talk(this.detail.conv);
     const me = this.chat.me.value?.user ?? "";
-    const last = messages.value.findLast(({ kind, from, erased }) => kind === "payment-request" && from === me && !erased);
-    const { transfer, currency = "EUR" } = last && paymentOf(last.body) || {};
+    const last = messages.value.findLast(
+      ({ kind, from, erased }) => kind === "payment-request" && from === me && !erased,
+    );
+    const { transfer, currency = "EUR" } = (last && paymentOf(last.body)) || {};
     this.#name.value = transfer?.name ?? this.chat.person(me).value.name ?? "";
     this.#iban.value = transfer ? ibanText(transfer.iban) : "";
     if (CURRENCIES.includes(currency)) this.#currency.value = currency;
@@ -59,17 +130,37 @@ export class PaymentSheet extends HTMLElement {
   /** @param {"transfer" | "link"} way */
   #choose(way) {
     this.#way = way;
-    this.#ways.replaceChildren(.../** @type {const} */ ([["transfer", "Bank transfer"], ["link", "Payment link"]]).map(([value, text]) =>
-      el("button", { type: "button", text, "aria-pressed": value === way, onclick: () => {
-        this.#choose(value);
-        /** @type {HTMLElement | null} */ (this.#ways.querySelector("[aria-pressed=true]"))?.focus();
-      } })));
+    this.#ways.replaceChildren(
+      .../** @type {const} */ ([
+        ["transfer", "Bank transfer"],
+        ["link", "Payment link"],
+      ]).map(([value, text]) =>
+        el("button", {
+          type: "button",
+          text,
+          "aria-pressed": value === way,
+          onclick: () => {
+            this.#choose(value);
+            /** @type {HTMLElement | null} */ (this.#ways.querySelector("[aria-pressed=true]"))?.focus();
+          },
+        }),
+      ),
+    );
     // Codes of banks exist only for euros.
     this.#currency.disabled = way === "transfer";
     if (way === "transfer") this.#currency.value = "EUR";
-    this.#fields.replaceChildren(...way === "transfer" ? [field("Account holder", this.#name), field("IBAN", this.#iban),
-      el("p", { class: "note", text: "The others get a QR code for their banking app." })]
-      : [field("Link", this.#link), el("p", { class: "note", text: "A link of your payment service. The others open it in their own app." })]);
+    this.#fields.replaceChildren(
+      ...(way === "transfer"
+        ? [
+            field("Account holder", this.#name),
+            field("IBAN", this.#iban),
+            el("p", { class: "note", text: "The others get a QR code for their banking app." }),
+          ]
+        : [
+            field("Link", this.#link),
+            el("p", { class: "note", text: "A link of your payment service. The others open it in their own app." }),
+          ]),
+    );
   }
 
   #submit() {
@@ -83,17 +174,27 @@ export class PaymentSheet extends HTMLElement {
     const problems = [
       complain(this.#amount, amount ? "" : `Enter an amount such as ${example}.`),
       isTransfer && complain(this.#name, this.#name.value.trim() ? "" : "Enter the name of the account holder."),
-      isTransfer && complain(this.#iban, iban ? "" : this.#iban.value.trim() ? "This is no valid IBAN. Check it for a wrong or missing digit." : "Enter your IBAN."),
+      isTransfer &&
+        complain(
+          this.#iban,
+          iban
+            ? ""
+            : this.#iban.value.trim()
+              ? "This is no valid IBAN. Check it for a wrong or missing digit."
+              : "Enter your IBAN.",
+        ),
       !isTransfer && complain(this.#link, link ? "" : "Enter a link that begins with https://."),
     ];
     const wrong = problems.find(Boolean);
     if (wrong) return wrong.focus();
-    const way = isTransfer ? { epc: epcOf({ name: this.#name.value, iban: iban ?? "", amount: amount ?? "", note }) } : { link: link?.href };
+    const way = isTransfer
+      ? { epc: epcOf({ name: this.#name.value, iban: iban ?? "", amount: amount ?? "", note }) }
+      : { link: link?.href };
     const body = JSON.stringify({ amount, currency, note: note || undefined, ...way });
     const talk = this.chat.talk(this.detail.conv);
     const ttl = disappearing(talk);
     // `talk.send` would end the draft of a text.
-    sendOnce(talk, { kind: "payment-request", body, ...ttl && { ttl } }, newCid()).catch(() => {});
+    sendOnce(talk, { kind: "payment-request", body, ...(ttl && { ttl }) }, newCid()).catch(() => {});
     closeSheet(this);
     const input = document.querySelector("compose-box");
     if (input) emit(input, "message-sent");
@@ -118,7 +219,12 @@ function complain(input, problem) {
   input.removeAttribute("aria-invalid");
   input.removeAttribute("aria-describedby");
   if (!problem) return undefined;
-  const note = el("small", { class: "error", role: "alert", id: `error-${Math.random().toString(36).slice(2)}`, text: problem });
+  const note = el("small", {
+    class: "error",
+    role: "alert",
+    id: `error-${Math.random().toString(36).slice(2)}`,
+    text: problem,
+  });
   place?.append(note);
   input.setAttribute("aria-invalid", "true");
   input.setAttribute("aria-describedby", note.id);

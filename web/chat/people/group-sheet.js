@@ -64,42 +64,99 @@ export class GroupSheet extends LiveElement {
     const group = this.#talk.group.value;
     const admin = group.myRole === "admin";
     const count = group.members.length;
-    const lines = [group.myRole === "gone" ? "You are not a member of this group"
-      : `Group · ${count} ${count === 1 ? "member" : "members"}`];
-    const head = profileHead({ title: group.title, id: conv.slice(2), avatar: group.icon, group: true, lines },
+    const lines = [
+      group.myRole === "gone"
+        ? "You are not a member of this group"
+        : `Group · ${count} ${count === 1 ? "member" : "members"}`,
+    ];
+    const head = profileHead(
+      { title: group.title, id: conv.slice(2), avatar: group.icon, group: true, lines },
       muteButton(this.chat, conv),
       largeButton("search", "Search", () => {
         closeSheet(this);
         emit(document.body, "open-sheet", { name: "search", conv });
       }),
-      admin && largeButton("edit", "Edit", () => this.#edit()));
+      admin && largeButton("edit", "Edit", () => this.#edit()),
+    );
     if (group.myRole === "gone") return refill(this.#body, head, this.#gallery);
-    refill(this.#body, head,
-      group.status ? el("section", { class: "card" }, el("h4", { text: "Description" }),
-        el("p", { text: group.status, dir: "auto" })) : null,
+    refill(
+      this.#body,
+      head,
+      group.status
+        ? el(
+            "section",
+            { class: "card" },
+            el("h4", { text: "Description" }),
+            el("p", { text: group.status, dir: "auto" }),
+          )
+        : null,
       this.#gallery,
       this.#encryption,
-      admin ? this.#rules(group) : group.post === "admins"
-        ? el("section", { class: "card" }, el("p", { class: "hint" }, icon("megaphone"),
-          "Only admins can write in this group.")) : null,
+      admin
+        ? this.#rules(group)
+        : group.post === "admins"
+          ? el(
+              "section",
+              { class: "card" },
+              el("p", { class: "hint" }, icon("megaphone"), "Only admins can write in this group."),
+            )
+          : null,
       this.#members(group, admin),
-      el("section", { class: "card" }, el("button", {
-        type: "button", class: "item danger", "data-for": "leave", onclick: () => this.#leave(group),
-      }, icon("leave"), el("span", { class: "item-text" }, el("b", { text: "Leave group" })))));
+      el(
+        "section",
+        { class: "card" },
+        el(
+          "button",
+          {
+            type: "button",
+            class: "item danger",
+            "data-for": "leave",
+            onclick: () => this.#leave(group),
+          },
+          icon("leave"),
+          el("span", { class: "item-text" }, el("b", { text: "Leave group" })),
+        ),
+      ),
+    );
   }
 
   /** @param {Group} group */
   #rules(group) {
-    const post = el("input", { type: "checkbox", class: "switch", checked: group.post === "admins",
-      "data-for": "post" });
+    const post = el("input", {
+      type: "checkbox",
+      class: "switch",
+      checked: group.post === "admins",
+      "data-for": "post",
+    });
     post.addEventListener("change", () => this.#do(() => this.#talk.update({ post: post.checked ? "admins" : "all" })));
-    return el("section", { class: "card" },
-      el("label", { class: "item" }, icon("megaphone"), el("span", { class: "item-text" },
-        el("b", { text: "Only admins can write" }), el("small", { text: "Everyone can still react and vote." })), post),
-      el("button", { type: "button", class: "item", "data-for": "invite", onclick: () => this.#openInvite() },
+    return el(
+      "section",
+      { class: "card" },
+      el(
+        "label",
+        { class: "item" },
+        icon("megaphone"),
+        el(
+          "span",
+          { class: "item-text" },
+          el("b", { text: "Only admins can write" }),
+          el("small", { text: "Everyone can still react and vote." }),
+        ),
+        post,
+      ),
+      el(
+        "button",
+        { type: "button", class: "item", "data-for": "invite", onclick: () => this.#openInvite() },
         icon("link"),
-        el("span", { class: "item-text" }, el("b", { text: "Invite link" }),
-          el("small", { text: group.link ? "Everyone with the link can join." : "Off" })), icon("forward")));
+        el(
+          "span",
+          { class: "item-text" },
+          el("b", { text: "Invite link" }),
+          el("small", { text: group.link ? "Everyone with the link can join." : "Off" }),
+        ),
+        icon("forward"),
+      ),
+    );
   }
 
   /**
@@ -108,32 +165,74 @@ export class GroupSheet extends LiveElement {
    */
   #members({ members }, admin) {
     const me = this.chat.me.value?.user;
-    const rank = (/** @type {Member} */ { user, role }) => user === me ? 0 : role === "admin" ? 1 : 2;
+    const rank = (/** @type {Member} */ { user, role }) => (user === me ? 0 : role === "admin" ? 1 : 2);
     const sorted = [...members].sort((a, b) => rank(a) - rank(b) || (a.name || a.user).localeCompare(b.name || b.user));
-    return el("section", { class: "card" }, el("h4",
-      { text: `${members.length} ${members.length === 1 ? "member" : "members"}` }),
-      el("ul", { class: "list" },
-        admin && el("li", {}, el("button", { type: "button", class: "item", "data-for": "add",
-          onclick: () => this.#add(members) },
-          el("span", { class: "round-icon" }, icon("add")),
-            el("span", { class: "item-text" }, el("b", { text: "Add people" })))),
+    return el(
+      "section",
+      { class: "card" },
+      el("h4", { text: `${members.length} ${members.length === 1 ? "member" : "members"}` }),
+      el(
+        "ul",
+        { class: "list" },
+        admin &&
+          el(
+            "li",
+            {},
+            el(
+              "button",
+              { type: "button", class: "item", "data-for": "add", onclick: () => this.#add(members) },
+              el("span", { class: "round-icon" }, icon("add")),
+              el("span", { class: "item-text" }, el("b", { text: "Add people" })),
+            ),
+          ),
         ...sorted.slice(0, this.#all ? Infinity : MEMBERS).map((member) => {
           const title = member.name || member.user;
           const face = { title, id: member.user, size: 44, avatar: this.chat.person(member.user).value.avatar };
-          return el("li", {}, el("button", {
-            type: "button", class: "item", "data-for": member.user,
-            onclick: (/** @type {Event} */ event) => this.#openMember(/** @type {Element} */ (event.currentTarget),
-              member, admin),
-          }, avatar(face), el("span", { class: "item-text" },
-            el("b", { text: member.user === me ? "You" : title }), el("small", { text: `@${member.user}` })),
-          member.role === "admin" && el("span", { class: "role", text: "Admin" })));
+          return el(
+            "li",
+            {},
+            el(
+              "button",
+              {
+                type: "button",
+                class: "item",
+                "data-for": member.user,
+                onclick: (/** @type {Event} */ event) =>
+                  this.#openMember(/** @type {Element} */ (event.currentTarget), member, admin),
+              },
+              avatar(face),
+              el(
+                "span",
+                { class: "item-text" },
+                el("b", { text: member.user === me ? "You" : title }),
+                el("small", { text: `@${member.user}` }),
+              ),
+              member.role === "admin" && el("span", { class: "role", text: "Admin" }),
+            ),
+          );
         }),
-        !this.#all && sorted.length > MEMBERS && el("li", {}, el("button", {
-          type: "button", class: "item accent", "data-for": "all", onclick: () => {
-            this.#all = true;
-            this.#show();
-          },
-        }, icon("down"), el("span", { class: "item-text", text: `Show all ${sorted.length} members` })))));
+        !this.#all &&
+          sorted.length > MEMBERS &&
+          el(
+            "li",
+            {},
+            el(
+              "button",
+              {
+                type: "button",
+                class: "item accent",
+                "data-for": "all",
+                onclick: () => {
+                  this.#all = true;
+                  this.#show();
+                },
+              },
+              icon("down"),
+              el("span", { class: "item-text", text: `Show all ${sorted.length} members` }),
+            ),
+          ),
+      ),
+    );
   }
 
   /**
@@ -149,26 +248,41 @@ export class GroupSheet extends LiveElement {
     };
     if (user === this.chat.me.value?.user) return info();
     openMenu(row, [
-      { label: `Message ${title}`, icon: "message", run: () => {
-        closeSheet(this);
-        emit(document.body, "open-talk", { conv: `u:${user}` });
-      } },
+      {
+        label: `Message ${title}`,
+        icon: "message",
+        run: () => {
+          closeSheet(this);
+          emit(document.body, "open-talk", { conv: `u:${user}` });
+        },
+      },
       { label: "Info", icon: "person", run: info },
       admin && "-",
-      admin && { label: role === "admin" ? "End admin role" : "Make admin", icon: "key",
-        run: () => this.#do(() => this.#talk.role(user, role === "admin" ? "member" : "admin")) },
-      admin && { label: "Remove from group", icon: "leave", danger: true, run: async () => {
-        const choices = [{ value: "remove", label: "Remove", danger: true }];
-        const answer = await ask({ title: `Remove ${title} from the group?`, choices });
-        if (answer) await this.#do(() => this.#talk.remove(user));
-      } },
+      admin && {
+        label: role === "admin" ? "End admin role" : "Make admin",
+        icon: "key",
+        run: () => this.#do(() => this.#talk.role(user, role === "admin" ? "member" : "admin")),
+      },
+      admin && {
+        label: "Remove from group",
+        icon: "leave",
+        danger: true,
+        run: async () => {
+          const choices = [{ value: "remove", label: "Remove", danger: true }];
+          const answer = await ask({ title: `Remove ${title} from the group?`, choices });
+          if (answer) await this.#do(() => this.#talk.remove(user));
+        },
+      },
     ]);
   }
 
   /** @param {readonly Member[]} members */
   #add(members) {
-    const picker = Object.assign(new PeoplePicker(),
-      { chat: this.chat, many: true, without: new Set(members.map(({ user }) => user)) });
+    const picker = Object.assign(new PeoplePicker(), {
+      chat: this.chat,
+      many: true,
+      without: new Set(members.map(({ user }) => user)),
+    });
     const add = el("button", { type: "button", class: "button primary wide", text: "Add", disabled: true });
     picker.addEventListener("choose", () => {
       add.disabled = !picker.chosen.size;
@@ -187,21 +301,39 @@ export class GroupSheet extends LiveElement {
     const group = this.#talk.group.value;
     const title = el("input", { value: group.title, required: true, maxLength: 80 });
     const status = el("textarea", { value: group.status ?? "", rows: 3, maxLength: 300 });
-    const picture = pictureButton({ chat: this.chat, title: group.title, id: this.detail.conv.slice(2), group: true,
-      avatar: group.icon, save: (next) => this.#talk.update({ icon: next }) });
-    const back = showPage(this, "Edit group", () => this.#home(), el("div", { class: "profile-head" }, picture),
-      el("form", { onsubmit: async (/** @type {Event} */ event) => {
-      event.preventDefault();
-      if (!isFilled(title)) return;
-      const next = { title: title.value, status: status.value.trim() };
-      // Members see a line for each change.
-      const changes = { ...next.title !== group.title && { title: next.title },
-        ...next.status !== (group.status ?? "") && { status: next.status } };
-      if (!Object.keys(changes).length || await this.#do(() => this.#talk.update(changes))) back();
-    } },
-    el("label", { class: "field" }, el("span", { text: "Group name" }), title),
-    el("label", { class: "field" }, el("span", { text: "Description" }), status),
-    el("button", { class: "button primary wide", text: "Save" })));
+    const picture = pictureButton({
+      chat: this.chat,
+      title: group.title,
+      id: this.detail.conv.slice(2),
+      group: true,
+      avatar: group.icon,
+      save: (next) => this.#talk.update({ icon: next }),
+    });
+    const back = showPage(
+      this,
+      "Edit group",
+      () => this.#home(),
+      el("div", { class: "profile-head" }, picture),
+      el(
+        "form",
+        {
+          onsubmit: async (/** @type {Event} */ event) => {
+            event.preventDefault();
+            if (!isFilled(title)) return;
+            const next = { title: title.value, status: status.value.trim() };
+            // Members see a line for each change.
+            const changes = {
+              ...(next.title !== group.title && { title: next.title }),
+              ...(next.status !== (group.status ?? "") && { status: next.status }),
+            };
+            if (!Object.keys(changes).length || (await this.#do(() => this.#talk.update(changes)))) back();
+          },
+        },
+        el("label", { class: "field" }, el("span", { text: "Group name" }), title),
+        el("label", { class: "field" }, el("span", { text: "Description" }), status),
+        el("button", { class: "button primary wide", text: "Save" }),
+      ),
+    );
     title.focus();
   }
 
@@ -219,26 +351,65 @@ export class GroupSheet extends LiveElement {
     const show = () => {
       const on = this.#talk.group.value.link;
       const address = this.#invite && inviteAddress(this.#invite);
-      refill(page,
-        el("p", { text: on || address ? "Everyone who has this link can join the group and read messages from then on."
-          : "With an invite link, people can join the group by themselves." }),
+      refill(
+        page,
+        el("p", {
+          text:
+            on || address
+              ? "Everyone who has this link can join the group and read messages from then on."
+              : "With an invite link, people can join the group by themselves.",
+        }),
         address ? el("output", { class: "address", text: address }) : null,
-        address ? el("div", { class: "pair" },
-          el("button", { type: "button", class: "button primary", onclick: () => copyLink(address) }, icon("copy"),
-            "Copy link"),
-          "share" in navigator ? el("button", { type: "button", class: "button",
-            onclick: () => void navigator.share({ url: address }).catch(() => {}) }, icon("forward"), "Share") : null)
-          : el("button", { type: "button", class: "button primary", "data-for": "create", onclick: create,
-            text: on ? "Create another link" : "Create invite link" }),
-        on && !address ? el("p", { class: "note",
-          text: "The present link can only be seen where it was created. Another link replaces it." }) : null,
-        on ? el("button", { type: "button", class: "button danger plain", text: "Turn off the link",
-          onclick: async () => {
-          await this.#do(() => this.#talk.link(false));
-          forgetInvite(this.chat, conv);
-          this.#invite = undefined;
-          show();
-        } }) : null);
+        address
+          ? el(
+              "div",
+              { class: "pair" },
+              el(
+                "button",
+                { type: "button", class: "button primary", onclick: () => copyLink(address) },
+                icon("copy"),
+                "Copy link",
+              ),
+              "share" in navigator
+                ? el(
+                    "button",
+                    {
+                      type: "button",
+                      class: "button",
+                      onclick: () => void navigator.share({ url: address }).catch(() => {}),
+                    },
+                    icon("forward"),
+                    "Share",
+                  )
+                : null,
+            )
+          : el("button", {
+              type: "button",
+              class: "button primary",
+              "data-for": "create",
+              onclick: create,
+              text: on ? "Create another link" : "Create invite link",
+            }),
+        on && !address
+          ? el("p", {
+              class: "note",
+              text: "The present link can only be seen where it was created. Another link replaces it.",
+            })
+          : null,
+        on
+          ? el("button", {
+              type: "button",
+              class: "button danger plain",
+              text: "Turn off the link",
+              onclick: async () => {
+                await this.#do(() => this.#talk.link(false));
+                forgetInvite(this.chat, conv);
+                this.#invite = undefined;
+                show();
+              },
+            })
+          : null,
+      );
     };
     show();
     showPage(this, "Invite link", () => this.#home(), page);
@@ -248,7 +419,7 @@ export class GroupSheet extends LiveElement {
   async #leave(group) {
     const choices = [{ value: "leave", label: "Leave", danger: true }];
     const text = "You keep the messages that you have received. Others see that you left.";
-    if (!await ask({ title: `Leave “${group.title}”?`, text, choices })) return;
+    if (!(await ask({ title: `Leave “${group.title}”?`, text, choices }))) return;
     if (await this.#do(() => this.#talk.leave())) closeSheet(this);
   }
 

@@ -12,7 +12,11 @@ export class NewGroupSheet extends HTMLElement {
   connectedCallback() {
     const { chat } = this;
     const title = el("input", {
-      name: "title", required: true, maxLength: 80, autocomplete: "off", placeholder: "Family, Friday football …",
+      name: "title",
+      required: true,
+      maxLength: 80,
+      autocomplete: "off",
+      placeholder: "Family, Friday football …",
       autofocus: true,
     });
     const create = el("button", { class: "button primary wide", text: "Create group" });
@@ -21,24 +25,36 @@ export class NewGroupSheet extends HTMLElement {
       const { size } = picker.chosen;
       create.textContent = `Create group${size ? ` with ${size} ${size === 1 ? "person" : "people"}` : ""}`;
     });
-    this.replaceChildren(sheetBar("New group"), el("form",
-      { class: "sheet-form", onsubmit: async (/** @type {Event} */ event) => {
-      event.preventDefault();
-      if (!isFilled(title)) return;
-      create.disabled = true;
-      try {
-        const { conv } = await chat.createGroup(title.value, [...picker.chosen.keys()]);
-        closeSheet(this);
-        emit(document.body, "open-talk", { conv });
-      } catch (error) {
-        toastError(error);
-      } finally {
-        create.disabled = false;
-      }
-    } },
-    el("div", { class: "sheet-body" }, el("div", { class: "inset" },
-      el("label", { class: "field" }, el("span", { text: "Group name" }), title)), picker),
-    el("footer", { class: "sheet-foot" }, create)));
+    this.replaceChildren(
+      sheetBar("New group"),
+      el(
+        "form",
+        {
+          class: "sheet-form",
+          onsubmit: async (/** @type {Event} */ event) => {
+            event.preventDefault();
+            if (!isFilled(title)) return;
+            create.disabled = true;
+            try {
+              const { conv } = await chat.createGroup(title.value, [...picker.chosen.keys()]);
+              closeSheet(this);
+              emit(document.body, "open-talk", { conv });
+            } catch (error) {
+              toastError(error);
+            } finally {
+              create.disabled = false;
+            }
+          },
+        },
+        el(
+          "div",
+          { class: "sheet-body" },
+          el("div", { class: "inset" }, el("label", { class: "field" }, el("span", { text: "Group name" }), title)),
+          picker,
+        ),
+        el("footer", { class: "sheet-foot" }, create),
+      ),
+    );
   }
 }
 customElements.define("new-group-sheet", NewGroupSheet);

@@ -29,8 +29,12 @@ export class PeoplePicker extends LiveElement {
   /** People that were found by their user name. @type {Map<string, Known>} */
   #found = new Map();
   #search = el("input", {
-    type: "search", placeholder: "Name or user name", "aria-label": "Find people", autocapitalize: "none",
-    autocomplete: "off", spellcheck: false,
+    type: "search",
+    placeholder: "Name or user name",
+    "aria-label": "Find people",
+    autocapitalize: "none",
+    autocomplete: "off",
+    spellcheck: false,
     // On a phone, the keyboard would hide the people.
     autofocus: matchMedia("(hover: hover)").matches,
   });
@@ -46,8 +50,13 @@ export class PeoplePicker extends LiveElement {
       this.#lookUp();
     });
     this.addEventListener("keydown", (event) => this.#key(event));
-    this.replaceChildren(el("label", { class: "search-field" }, icon("search"), this.#search), this.#chips,
-      ...(this.lead ? [this.lead] : []), this.#list, this.#note);
+    this.replaceChildren(
+      el("label", { class: "search-field" }, icon("search"), this.#search),
+      this.#chips,
+      ...(this.lead ? [this.lead] : []),
+      this.#list,
+      this.#note,
+    );
     const groups = this.chat.conversations.value.filter(({ conv }) => conv.startsWith("g:")).slice(0, GROUPS);
     for (const { conv } of groups) {
       this.watch(this.chat.talk(/** @type {`g:${string}`} */ (conv)).group, () => this.#show());
@@ -63,15 +72,19 @@ export class PeoplePicker extends LiveElement {
 
   #show() {
     const words = this.#search.value.toLowerCase().replace(/^@/, "").split(/\s+/).filter(Boolean);
-    const people = [...new Map([...knownPeople(this.chat), ...this.#found])].map(([, person]) => person)
-      .filter(({ user, title }) => !this.without.has(user)
-        && words.every((word) => ` ${title} ${user}`.toLowerCase().includes(word)));
+    const people = [...new Map([...knownPeople(this.chat), ...this.#found])]
+      .map(([, person]) => person)
+      .filter(
+        ({ user, title }) =>
+          !this.without.has(user) && words.every((word) => ` ${title} ${user}`.toLowerCase().includes(word)),
+      );
     if (this.lead) this.lead.hidden = words.length > 0;
     const me = this.chat.me.value?.user ?? "";
     let note = "";
     if (!people.length && !words.length) note = `Ask others for their user name. Yours is “${me}”.`;
     else if (!people.length && words.join(" ") === me) note = "This is your own user name.";
-    else if (!people.length && !USER.test(words.join(" "))) note = "None of your contacts has this name. Find others by their user name.";
+    else if (!people.length && !USER.test(words.join(" ")))
+      note = "None of your contacts has this name. Find others by their user name.";
     this.#note.textContent = note;
     const now = people.map(({ user, title }) => `${user} ${title}`).join("\n");
     if (now === this.#shown) return;
@@ -88,8 +101,12 @@ export class PeoplePicker extends LiveElement {
     if (!this.many) {
       return el("button", { type: "button", class: "item", onclick: () => this.#choose(person) }, ...content);
     }
-    const box = el("input", { type: "checkbox", class: "pick", checked: this.chosen.has(person.user),
-      value: person.user });
+    const box = el("input", {
+      type: "checkbox",
+      class: "pick",
+      checked: this.chosen.has(person.user),
+      value: person.user,
+    });
     box.addEventListener("change", () => this.#toggle(person, box.checked));
     return el("label", { class: "item" }, ...content, box);
   }
@@ -103,9 +120,26 @@ export class PeoplePicker extends LiveElement {
     else this.chosen.delete(person.user);
     const box = this.#list.querySelector(`input[value="${CSS.escape(person.user)}"]`);
     if (box instanceof HTMLInputElement) box.checked = on;
-    this.#chips.replaceChildren(...[...this.chosen.values()].map((one) => el("li", {}, el("button", {
-      type: "button", class: "chip", "aria-label": `Remove ${one.title}`, onclick: () => this.#toggle(one, false),
-    }, avatar({ title: one.title, id: one.user, avatar: one.avatar, size: 28 }), one.title, icon("close")))));
+    this.#chips.replaceChildren(
+      ...[...this.chosen.values()].map((one) =>
+        el(
+          "li",
+          {},
+          el(
+            "button",
+            {
+              type: "button",
+              class: "chip",
+              "aria-label": `Remove ${one.title}`,
+              onclick: () => this.#toggle(one, false),
+            },
+            avatar({ title: one.title, id: one.user, avatar: one.avatar, size: 28 }),
+            one.title,
+            icon("close"),
+          ),
+        ),
+      ),
+    );
     if (on && this.#search.value) {
       this.#search.value = "";
       this.#show();
@@ -145,10 +179,16 @@ export class PeoplePicker extends LiveElement {
 
   /** @param {KeyboardEvent} event */
   #key(event) {
-    const rows = /** @type {HTMLElement[]} */ ([...this.querySelectorAll("button.item, .pick")])
-      .filter((row) => row.checkVisibility());
+    const rows = /** @type {HTMLElement[]} */ ([...this.querySelectorAll("button.item, .pick")]).filter((row) =>
+      row.checkVisibility(),
+    );
     // Enter chooses a person, and not one of the entries above.
-    moveInList(event, this.#search, rows, rows.find((row) => this.#list.contains(row)));
+    moveInList(
+      event,
+      this.#search,
+      rows,
+      rows.find((row) => this.#list.contains(row)),
+    );
   }
 }
 customElements.define("people-picker", PeoplePicker);

@@ -23,12 +23,19 @@ export class PersonSheet extends LiveElement {
   #encryption = new EncryptionCard();
 
   connectedCallback() {
-    const { chat, detail: { user } } = this;
+    const {
+      chat,
+      detail: { user },
+    } = this;
     const me = chat.me.value?.user ?? "";
     const nameOf = (/** @type {string} */ each) => chat.person(each).value.name || each;
     this.#gallery.context = { chat, talk: chat.talk(`u:${user}`), me, group: false, nameOf };
     this.#gallery.back = () => this.#home();
-    Object.assign(this.#encryption, { conv: `u:${user}`, contact: user === me ? undefined : nameOf(user), back: () => this.#home() });
+    Object.assign(this.#encryption, {
+      conv: `u:${user}`,
+      contact: user === me ? undefined : nameOf(user),
+      back: () => this.#home(),
+    });
     this.#home();
     const show = () => this.#show();
     this.watch(chat.person(user), show);
@@ -43,43 +50,93 @@ export class PersonSheet extends LiveElement {
   }
 
   #groups() {
-    return this.chat.conversations.value.map(({ conv }) => conv)
-      .filter((conv) => conv.startsWith("g:")).map((conv) => /** @type {GroupConv} */ (conv));
+    return this.chat.conversations.value
+      .map(({ conv }) => conv)
+      .filter((conv) => conv.startsWith("g:"))
+      .map((conv) => /** @type {GroupConv} */ (conv));
   }
 
   #show() {
-    const { chat, detail: { user } } = this;
+    const {
+      chat,
+      detail: { user },
+    } = this;
     const person = chat.person(user).value;
     const title = person.name || user;
     const me = user === chat.me.value?.user;
     const blocked = chat.blocked.value.has(user);
-    const common = me ? [] : this.#groups().map((conv) => ({ conv, group: chat.talk(conv).group.value }))
-      .filter(({ group }) => group.members.some((member) => member.user === user));
-    refill(this.#body,
-      profileHead({ title, id: user, avatar: person.avatar,
-        lines: [`@${user}`, me ? "This is you" : presence(person)] },
+    const common = me
+      ? []
+      : this.#groups()
+          .map((conv) => ({ conv, group: chat.talk(conv).group.value }))
+          .filter(({ group }) => group.members.some((member) => member.user === user));
+    refill(
+      this.#body,
+      profileHead(
+        { title, id: user, avatar: person.avatar, lines: [`@${user}`, me ? "This is you" : presence(person)] },
         largeButton("message", "Message", () => this.#open(`u:${user}`)),
         !me && chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && muteButton(chat, `u:${user}`),
         largeButton("search", "Search", () => {
           closeSheet(this);
           emit(document.body, "open-sheet", { name: "search", conv: `u:${user}` });
-        })),
-      person.about ? el("section", { class: "card" }, el("h4", { text: "About" }),
-        el("p", { text: person.about, dir: "auto" })) : null,
+        }),
+      ),
+      person.about
+        ? el("section", { class: "card" }, el("h4", { text: "About" }), el("p", { text: person.about, dir: "auto" }))
+        : null,
       chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && this.#gallery,
       this.#encryption,
-      common.length ? el("section", { class: "card" },
-        el("h4", { text: common.length === 1 ? "1 group in common" : `${common.length} groups in common` }),
-        el("ul", { class: "list" }, ...common.map(({ conv, group }) => el("li", {}, el("button", {
-          type: "button", class: "item", "data-for": conv, onclick: () => this.#open(conv),
-        }, avatar({ title: group.title, id: conv.slice(2), avatar: group.icon, size: 40, group: true }),
-        el("span", { class: "item-text" }, el("b", { text: group.title }),
-          el("small", { text: names(group.members) }))))))) : null,
-      me ? null : el("section", { class: "card" }, el("button", {
-        type: "button", class: `item ${blocked ? "accent" : "danger"}`, "data-for": "block",
-        onclick: () => this.#block(title, !blocked),
-      }, icon("block"), el("span", { class: "item-text" },
-        el("b", { text: `${blocked ? "Unblock" : "Block"} ${title}` })))));
+      common.length
+        ? el(
+            "section",
+            { class: "card" },
+            el("h4", { text: common.length === 1 ? "1 group in common" : `${common.length} groups in common` }),
+            el(
+              "ul",
+              { class: "list" },
+              ...common.map(({ conv, group }) =>
+                el(
+                  "li",
+                  {},
+                  el(
+                    "button",
+                    {
+                      type: "button",
+                      class: "item",
+                      "data-for": conv,
+                      onclick: () => this.#open(conv),
+                    },
+                    avatar({ title: group.title, id: conv.slice(2), avatar: group.icon, size: 40, group: true }),
+                    el(
+                      "span",
+                      { class: "item-text" },
+                      el("b", { text: group.title }),
+                      el("small", { text: names(group.members) }),
+                    ),
+                  ),
+                ),
+              ),
+            ),
+          )
+        : null,
+      me
+        ? null
+        : el(
+            "section",
+            { class: "card" },
+            el(
+              "button",
+              {
+                type: "button",
+                class: `item ${blocked ? "accent" : "danger"}`,
+                "data-for": "block",
+                onclick: () => this.#block(title, !blocked),
+              },
+              icon("block"),
+              el("span", { class: "item-text" }, el("b", { text: `${blocked ? "Unblock" : "Block"} ${title}` })),
+            ),
+          ),
+    );
   }
 
   /** @param {import("../../client/rookery.js").Conv} conv */
@@ -93,11 +150,15 @@ export class PersonSheet extends LiveElement {
    * @param {boolean} on
    */
   async #block(title, on) {
-    if (on && !await ask({
-      title: `Block ${title}?`,
-      text: "Blocked people cannot send you messages or see when you are online. They are not told.",
-      choices: [{ value: "block", label: "Block", danger: true }],
-    })) return;
+    if (
+      on &&
+      !(await ask({
+        title: `Block ${title}?`,
+        text: "Blocked people cannot send you messages or see when you are online. They are not told.",
+        choices: [{ value: "block", label: "Block", danger: true }],
+      }))
+    )
+      return;
     try {
       await this.chat.block(this.detail.user, on);
       toast(`${title} is ${on ? "blocked" : "no longer blocked"}.`);

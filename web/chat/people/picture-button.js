@@ -20,13 +20,23 @@ const FIELD = 280;
  */
 export function pictureButton({ chat, save, avatar: now = "", ...about }) {
   const choose = () => chooseFiles("photo", ([file]) => file && void busyWith(change(file)));
-  const button = el("button", { type: "button", class: "change-picture", "aria-label": now ? "Change photo" : "Add a photo",
-    onclick: () => now ? openMenu(button, [
-      { label: "Choose a photo", icon: "photo", run: choose },
-      { label: "Remove photo", icon: "trash", danger: true, run: () => void store("") },
-    ]) : choose() });
-  const show = () => button.replaceChildren(avatar({ ...about, avatar: now, size: 112 }),
-    el("span", { class: "camera" }, icon("camera")));
+  const button = el("button", {
+    type: "button",
+    class: "change-picture",
+    "aria-label": now ? "Change photo" : "Add a photo",
+    onclick: () =>
+      now
+        ? openMenu(button, [
+            { label: "Choose a photo", icon: "photo", run: choose },
+            { label: "Remove photo", icon: "trash", danger: true, run: () => void store("") },
+          ])
+        : choose(),
+  });
+  const show = () =>
+    button.replaceChildren(
+      avatar({ ...about, avatar: now, size: 112 }),
+      el("span", { class: "camera" }, icon("camera")),
+    );
   show();
 
   /** @param {File} file */
@@ -82,28 +92,44 @@ async function cutSquare(picture) {
     context.fillStyle = "white";
     context.fillRect(0, 0, SIDE, SIDE);
     context.imageSmoothingQuality = "high";
-    context.drawImage(picture, SIDE / 2 + view.x * part - width / 2, SIDE / 2 + view.y * part - height / 2, width, height);
+    context.drawImage(
+      picture,
+      SIDE / 2 + view.x * part - width / 2,
+      SIDE / 2 + view.y * part - height / 2,
+      width,
+      height,
+    );
   };
   move(WHOLE);
   slider.addEventListener("input", () => move(zoomAt(view, slider.valueAsNumber / view.scale, { x: 0, y: 0 })));
-  canvas.addEventListener("wheel", (event) => {
-    event.preventDefault();
-    move(zoomAt(view, Math.exp(-event.deltaY * .002), { x: 0, y: 0 }));
-  }, { passive: false });
+  canvas.addEventListener(
+    "wheel",
+    (event) => {
+      event.preventDefault();
+      move(zoomAt(view, Math.exp(-event.deltaY * 0.002), { x: 0, y: 0 }));
+    },
+    { passive: false },
+  );
   canvas.addEventListener("pointerdown", ({ pointerId }) => canvas.setPointerCapture(pointerId));
   canvas.addEventListener("pointermove", ({ buttons, movementX, movementY }) => {
     if (buttons) move({ ...view, x: view.x + movementX, y: view.y + movementY });
   });
-  const field = el("div", { class: "cut", tabIndex: 0, role: "group",
-    "aria-label": "Visible part. The arrow keys move the picture." }, canvas);
+  const field = el(
+    "div",
+    { class: "cut", tabIndex: 0, role: "group", "aria-label": "Visible part. The arrow keys move the picture." },
+    canvas,
+  );
   field.addEventListener("keydown", (event) => {
     const step = { ArrowLeft: [12, 0], ArrowRight: [-12, 0], ArrowUp: [0, 12], ArrowDown: [0, -12] }[event.key];
     if (!step) return;
     event.preventDefault();
     move({ ...view, x: view.x + (step[0] ?? 0), y: view.y + (step[1] ?? 0) });
   });
-  const answer = await ask({ title: "Move and size", content: el("div", { class: "cut-field" }, field, slider),
-    choices: [{ value: "use", label: "Use photo" }] });
+  const answer = await ask({
+    title: "Move and size",
+    content: el("div", { class: "cut-field" }, field, slider),
+    choices: [{ value: "use", label: "Use photo" }],
+  });
   if (!answer) return undefined;
-  return new Promise((resolve) => canvas.toBlob((blob) => resolve(blob ?? undefined), "image/jpeg", .86));
+  return new Promise((resolve) => canvas.toBlob((blob) => resolve(blob ?? undefined), "image/jpeg", 0.86));
 }

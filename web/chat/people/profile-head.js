@@ -14,11 +14,14 @@ import { changeMuting, isMuted } from "../messages/talk-menu.js";
  * @param {(Node | false | undefined)[]} actions
  */
 export function profileHead({ title, id, avatar: image, group, lines, picture }, ...actions) {
-  return el("div", { class: "profile-head" },
+  return el(
+    "div",
+    { class: "profile-head" },
     picture ?? avatar({ title, id, avatar: image, size: 112, group }),
     el("h3", { text: title, dir: "auto" }),
     ...lines.filter(Boolean).map((text) => el("p", { text, dir: "auto" })),
-    actions.length ? el("div", { class: "profile-actions" }, ...actions) : null);
+    actions.length ? el("div", { class: "profile-actions" }, ...actions) : null,
+  );
 }
 
 /**
@@ -27,8 +30,12 @@ export function profileHead({ title, id, avatar: image, group, lines, picture },
  * @param {(event: Event) => void} run
  */
 export function largeButton(image, label, run) {
-  return el("button", { type: "button", class: "large-button", "data-for": label, onclick: run }, icon(image),
-    el("span", { text: label }));
+  return el(
+    "button",
+    { type: "button", class: "large-button", "data-for": label, onclick: run },
+    icon(image),
+    el("span", { text: label }),
+  );
 }
 
 /**
@@ -39,6 +46,7 @@ export function largeButton(image, label, run) {
  */
 export function muteButton(chat, conv) {
   const muted = isMuted(chat, conv);
-  return largeButton(muted ? "bell-off" : "bell", muted ? "Unmute" : "Mute",
-    (event) => changeMuting(chat, conv, /** @type {Element} */ (event.currentTarget)));
+  return largeButton(muted ? "bell-off" : "bell", muted ? "Unmute" : "Mute", (event) =>
+    changeMuting(chat, conv, /** @type {Element} */ (event.currentTarget)),
+  );
 }

@@ -29,7 +29,9 @@ export function people(chat) {
   const known = new Set(chat.conversations.value.map(({ conv }) => conv));
   const isKnown = (/** @type {Story} */ { conv, from }) => known.has(conv) && !chat.blocked.value.has(from);
   return peopleOf([...stories.value.values()].filter(isKnown), {
-    me: inner(chat).user, now: clusterTime(chat), isMuted: (user) => settingsOf(chat, `u:${user}`).stories_muted === true,
+    me: inner(chat).user,
+    now: clusterTime(chat),
+    isMuted: (user) => settingsOf(chat, `u:${user}`).stories_muted === true,
   });
 }
 
@@ -44,13 +46,18 @@ export const mute = (chat, user, on) => changeSettings(chat, `u:${user}`, { stor
 export async function contacts(chat) {
   const me = inner(chat).user;
   const others = chat.conversations.value.filter(({ conv }) => conv.startsWith("u:") && conv !== `u:${me}`);
-  const written = await Promise.all(others.map(async ({ conv, last }) => {
-    if (chat.blocked.value.has(conv.slice(2))) return false;
-    if (last?.from === me) return true;
-    const rows = await inner(chat).talk(conv).storedBefore(undefined, RECENT);
-    // A device that has just signed in has only the list.
-    return rows.some((/** @type {{ from: string }} */ { from }) => from === me) || !rows.length && inner(chat).data.talk(conv).delivered > 0;
-  }));
+  const written = await Promise.all(
+    others.map(async ({ conv, last }) => {
+      if (chat.blocked.value.has(conv.slice(2))) return false;
+      if (last?.from === me) return true;
+      const rows = await inner(chat).talk(conv).storedBefore(undefined, RECENT);
+      // A device that has just signed in has only the list.
+      return (
+        rows.some((/** @type {{ from: string }} */ { from }) => from === me) ||
+        (!rows.length && inner(chat).data.talk(conv).delivered > 0)
+      );
+    }),
+  );
   return others.filter((_, index) => written[index]).map(({ conv }) => conv.slice(2));
 }
 
@@ -66,7 +73,8 @@ export const setAudience = (chat, chosen) => changeSettings(chat, `u:${inner(cha
 export function ownStories(chat) {
   const sent = [...stories.value.values()];
   const known = new Set(sent.map(({ cid }) => cid));
-  const waiting = [...inner(chat).tables.outbox.values()].filter(({ kind, cid }) => kind === ".story" && !known.has(cid))
+  const waiting = [...inner(chat).tables.outbox.values()]
+    .filter(({ kind, cid }) => kind === ".story" && !known.has(cid))
     .map((row) => (row.mid ? row : { ...row, at: row.at - inner(chat).data.clockAhead }));
   return ownOf([...sent, .../** @type {any[]} */ (waiting)], { me: inner(chat).user, now: clusterTime(chat) });
 }
@@ -88,7 +96,10 @@ export async function sendStory(chat, content) {
     // A refused message stays in the list of receivers.
     for (const [conv, cid] of cids) sendOnce(chat.talk(conv), draft, cid).catch(() => {});
   } else {
-    const { prepared: { file, ...about }, caption } = content;
+    const {
+      prepared: { file, ...about },
+      caption,
+    } = content;
     const { sendToAll } = await import("../../client/media/send.js");
     await sendToAll(chat, file, { ...about, caption, kind: ".story", ttl: STORY_S }, cids);
   }
@@ -123,5 +134,13 @@ export function answer(chat, { conv, mid }, body) {
 }
 
 /** The story as a message with a file, for the functions that open files. @param {Story} story */
-export const fileMessage = (story) => /** @type {Message} */ (/** @type {unknown} */ ({ key: story.cid, ...story, kind: "media",
-  mid: story.mid, expiresAt: story.at + story.ttl_s * 1_000 }));
+export const fileMessage = (story) =>
+  /** @type {Message} */ (
+    /** @type {unknown} */ ({
+      key: story.cid,
+      ...story,
+      kind: "media",
+      mid: story.mid,
+      expiresAt: story.at + story.ttl_s * 1_000,
+    })
+  );

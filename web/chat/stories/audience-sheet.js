@@ -18,7 +18,7 @@ const MODES = [
 
 /** Name of an audience, for a button. @param {Audience} chosen @param {number} count Number of people who get the story. */
 export function audienceText({ mode, users }, count) {
-  if (mode === "all" || mode === "except" && !users.length) return `All contacts (${count})`;
+  if (mode === "all" || (mode === "except" && !users.length)) return `All contacts (${count})`;
   return mode === "except" ? `All except some (${count})` : `${count} ${count === 1 ? "contact" : "contacts"}`;
 }
 
@@ -42,22 +42,78 @@ export class StoryAudienceSheet extends HTMLElement {
 
   #show() {
     const { mode, users } = this.#chosen;
-    refill(this.#body, el("div", { role: "radiogroup", "aria-label": "Who gets your stories" }, ...MODES.map(([value, label, text]) =>
-      el("label", { class: "item" }, el("input", { type: "radio", class: "pick", name: "story-audience", value, checked: value === mode,
-        "data-for": value, onchange: () => this.#choose({ mode: value, users: [] }) }),
-      el("span", { class: "item-text" }, el("b", { text: label }), text ? el("small", { text }) : null)))),
-    mode === "all" ? null : el("h3", { class: "heading", text: mode === "only" ? "These contacts get your stories" : "These contacts get no stories" }),
-    mode === "all" ? null : el("ul", { class: "list" }, ...this.#contacts.map((user) => {
-      const { name, avatar: picture } = this.chat.person(user).value;
-      return el("li", {}, el("label", { class: "item" }, avatar({ title: name || user, id: user, avatar: picture, size: 44 }),
-        el("span", { class: "item-text" }, el("b", { text: name || user, dir: "auto" }), el("small", { text: `@${user}` })),
-        el("input", { type: "checkbox", class: "pick", checked: users.includes(user), "data-for": `u:${user}`,
-          onchange: (/** @type {Event} */ { target }) => {
-            const others = this.#chosen.users.filter((other) => other !== user);
-            this.#choose({ mode, users: /** @type {HTMLInputElement} */ (target).checked ? [...others, user] : others });
-          } })));
-    })),
-    this.#contacts.length ? null : el("p", { class: "note padded", text: "Write to somebody first. Stories go to people to whom you have written." }));
+    refill(
+      this.#body,
+      el(
+        "div",
+        { role: "radiogroup", "aria-label": "Who gets your stories" },
+        ...MODES.map(([value, label, text]) =>
+          el(
+            "label",
+            { class: "item" },
+            el("input", {
+              type: "radio",
+              class: "pick",
+              name: "story-audience",
+              value,
+              checked: value === mode,
+              "data-for": value,
+              onchange: () => this.#choose({ mode: value, users: [] }),
+            }),
+            el("span", { class: "item-text" }, el("b", { text: label }), text ? el("small", { text }) : null),
+          ),
+        ),
+      ),
+      mode === "all"
+        ? null
+        : el("h3", {
+            class: "heading",
+            text: mode === "only" ? "These contacts get your stories" : "These contacts get no stories",
+          }),
+      mode === "all"
+        ? null
+        : el(
+            "ul",
+            { class: "list" },
+            ...this.#contacts.map((user) => {
+              const { name, avatar: picture } = this.chat.person(user).value;
+              return el(
+                "li",
+                {},
+                el(
+                  "label",
+                  { class: "item" },
+                  avatar({ title: name || user, id: user, avatar: picture, size: 44 }),
+                  el(
+                    "span",
+                    { class: "item-text" },
+                    el("b", { text: name || user, dir: "auto" }),
+                    el("small", { text: `@${user}` }),
+                  ),
+                  el("input", {
+                    type: "checkbox",
+                    class: "pick",
+                    checked: users.includes(user),
+                    "data-for": `u:${user}`,
+                    onchange: (/** @type {Event} */ { target }) => {
+                      const others = this.#chosen.users.filter((other) => other !== user);
+                      this.#choose({
+                        mode,
+                        users: /** @type {HTMLInputElement} */ (target).checked ? [...others, user] : others,
+                      });
+                    },
+                  }),
+                ),
+              );
+            }),
+          ),
+      this.#contacts.length
+        ? null
+        : el("p", {
+            class: "note padded",
+            text: "Write to somebody first. Stories go to people to whom you have written.",
+          }),
+    );
   }
 
   /** @param {Audience} chosen */

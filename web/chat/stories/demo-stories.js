@@ -11,7 +11,7 @@ export async function loadStories(given) {
   const chat = /** @type {Client} */ (given);
   for await (const { state } of chat.link) if (state === "live") break;
   const { messages } = await chat.call("GET /v1/messages", { since_ms: Date.now() - STORY_S * 1_000, limit: 200 });
-  const stored = /** @type {Story[]} */ (await chat.data.store?.read("stories", { from: "", to: "\uffff" }) ?? []);
+  const stored = /** @type {Story[]} */ ((await chat.data.store?.read("stories", { from: "", to: "\uffff" })) ?? []);
   const known = new Set(stored.map(({ mid }) => mid));
   for (const message of messages) {
     if (message.kind === ".story" && !known.has(message.mid)) chat.emit("other", { ev: "message", d: message });

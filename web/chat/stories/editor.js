@@ -25,9 +25,22 @@ export async function openEditor(chat) {
   let media;
   const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {() => void} */ run) =>
     el("button", { type: "button", class: "icon-button", "aria-label": label, title: label, onclick: run }, icon(name));
-  const text = el("textarea", { class: "story-text", placeholder: "Write something", "aria-label": "Text of the story",
-    maxLength: LONGEST_TEXT, dir: "auto", rows: 1, oninput: () => check() });
-  const caption = el("textarea", { rows: 1, placeholder: "Add a caption", "aria-label": "Caption", maxLength: LONGEST_TEXT, dir: "auto" });
+  const text = el("textarea", {
+    class: "story-text",
+    placeholder: "Write something",
+    "aria-label": "Text of the story",
+    maxLength: LONGEST_TEXT,
+    dir: "auto",
+    rows: 1,
+    oninput: () => check(),
+  });
+  const caption = el("textarea", {
+    rows: 1,
+    placeholder: "Add a caption",
+    "aria-label": "Caption",
+    maxLength: LONGEST_TEXT,
+    dir: "auto",
+  });
   const captionField = el("div", { class: "input", hidden: true }, caption);
   const area = el("div", { class: "story-stage" }, text);
   const palette = tool("palette", "Another colour", () => {
@@ -36,16 +49,41 @@ export async function openEditor(chat) {
     text.focus();
   });
   const remove = tool("trash", "Remove the photo or video", () => showText());
-  const who = el("button", { type: "button", class: "story-audience", onclick: () =>
-    emit(document.body, "open-sheet", { name: "story-audience" }) });
-  const send = el("button", { type: "submit", class: "send", "aria-label": "Send the story", title: "Send the story" }, icon("send"));
-  const form = el("form", { class: "story-frame", onsubmit: (/** @type {Event} */ event) => {
-    event.preventDefault();
-    void busyWith(submit());
-  } }, area, el("header", {}, el("div", { class: "story-head" }, tool("close", "Close", () => dialog.close()),
-    el("h2", { class: "item-text", text: "New story" }), palette, remove,
-    tool("photo", "Photo or video", () => chooseFiles("story", (files) => void take(files[0]))))),
-  el("footer", {}, el("div", { class: "send-foot" }, who, captionField, send)));
+  const who = el("button", {
+    type: "button",
+    class: "story-audience",
+    onclick: () => emit(document.body, "open-sheet", { name: "story-audience" }),
+  });
+  const send = el(
+    "button",
+    { type: "submit", class: "send", "aria-label": "Send the story", title: "Send the story" },
+    icon("send"),
+  );
+  const form = el(
+    "form",
+    {
+      class: "story-frame",
+      onsubmit: (/** @type {Event} */ event) => {
+        event.preventDefault();
+        void busyWith(submit());
+      },
+    },
+    area,
+    el(
+      "header",
+      {},
+      el(
+        "div",
+        { class: "story-head" },
+        tool("close", "Close", () => dialog.close()),
+        el("h2", { class: "item-text", text: "New story" }),
+        palette,
+        remove,
+        tool("photo", "Photo or video", () => chooseFiles("story", (files) => void take(files[0]))),
+      ),
+    ),
+    el("footer", {}, el("div", { class: "send-foot" }, who, captionField, send)),
+  );
   const dialog = el("dialog", { class: "stories editor", "aria-label": "New story" }, form);
 
   const check = () => {
@@ -81,10 +119,13 @@ export async function openEditor(chat) {
     forget();
     const prepared = import("../../client/rookery.js").then(({ prepareFile }) => prepareFile(file));
     const address = URL.createObjectURL(file);
-    const shown = media = { prepared, address };
+    const shown = (media = { prepared, address });
     area.style.background = "";
-    area.replaceChildren(isFilm ? el("video", { class: "full", src: address, autoplay: true, loop: true, muted: true, playsInline: true })
-      : el("img", { class: "full", src: address, alt: file.name || "Photo" }));
+    area.replaceChildren(
+      isFilm
+        ? el("video", { class: "full", src: address, autoplay: true, loop: true, muted: true, playsInline: true })
+        : el("img", { class: "full", src: address, alt: file.name || "Photo" }),
+    );
     captionField.hidden = remove.hidden = false;
     palette.hidden = true;
     check();
@@ -102,8 +143,12 @@ export async function openEditor(chat) {
     if (!media && !body) return;
     send.disabled = true;
     try {
-      const count = await sendStory(chat, media ? { prepared: await media.prepared, caption: caption.value.trim() }
-        : { text: body, colour: COLOURS[colour] ?? "" });
+      const count = await sendStory(
+        chat,
+        media
+          ? { prepared: await media.prepared, caption: caption.value.trim() }
+          : { text: body, colour: COLOURS[colour] ?? "" },
+      );
       if (!count) {
         toast("Nobody would get this story. Choose at least one contact.");
         return;

@@ -54,7 +54,9 @@ export function keepStories(given) {
 
   async function load() {
     const { data } = chat;
-    const rows = /** @type {Story[]} */ (await data.store?.read("stories", { from: "", to: "\uffff" }).catch(() => []) ?? []);
+    const rows = /** @type {Story[]} */ (
+      (await data.store?.read("stories", { from: "", to: "\uffff" }).catch(() => [])) ?? []
+    );
     if (data !== chat.data) return;
     stories.set(new Map([...rows.map((row) => /** @type {const} */ ([row.mid, row])), ...stories.value]));
     expire();
@@ -119,10 +121,11 @@ export function keepStories(given) {
     // The device that has sent a message does not get its content back.
     const row = { from: chat.user, ...chat.tables.outbox.get(d.cid), ...d };
     if (row.kind === ".story" && endOf(row) > clusterTime(chat)) put([storyOf(row)]);
-    if (row.kind === ".seen") void loading.then(() => {
-      const story = stories.value.get(row.body);
-      if (story && story.conv === row.conv) put([{ ...story, seen: { [row.from]: row.at, ...story.seen } }]);
-    });
+    if (row.kind === ".seen")
+      void loading.then(() => {
+        const story = stories.value.get(row.body);
+        if (story && story.conv === row.conv) put([{ ...story, seen: { [row.from]: row.at, ...story.seen } }]);
+      });
   });
 }
 

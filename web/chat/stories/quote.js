@@ -26,11 +26,28 @@ export class StoryQuote extends LiveElement {
     this.#story = story;
     const content = story && contentOf(story);
     const thumb = content?.file && thumbAddress(content.file);
-    const text = !content ? "Not available any more"
-      : content.file ? content.file.text || (formOf(content.file) === "video" ? "Film" : "Photo") : content.text.slice(0, 200);
-    this.replaceChildren(el("button", { type: "button", class: "quote", "data-for": "quote", onclick: () => story
-      ? emit(this, "open-story", { user: story.from, mid: story.mid }) : toast("This story is not available any more.") },
-    el("b", {}, icon("story"), this.dataset.name ?? "Story"), el("span", { dir: "auto", text }), thumb ? el("img", { alt: "", src: thumb }) : null));
+    const text = !content
+      ? "Not available any more"
+      : content.file
+        ? content.file.text || (formOf(content.file) === "video" ? "Film" : "Photo")
+        : content.text.slice(0, 200);
+    this.replaceChildren(
+      el(
+        "button",
+        {
+          type: "button",
+          class: "quote",
+          "data-for": "quote",
+          onclick: () =>
+            story
+              ? emit(this, "open-story", { user: story.from, mid: story.mid })
+              : toast("This story is not available any more."),
+        },
+        el("b", {}, icon("story"), this.dataset.name ?? "Story"),
+        el("span", { dir: "auto", text }),
+        thumb ? el("img", { alt: "", src: thumb }) : null,
+      ),
+    );
   }
 }
 customElements.define("story-quote", StoryQuote);

@@ -15,22 +15,51 @@ import { reasonOf } from "../ui/toast.js";
  * @param {boolean} [isOpen]
  */
 export function readersPanel(chat, copies, changed, isOpen = false) {
-  const readers = copies.map((copy) => {
-    const user = copy.conv.slice(2);
-    return { copy, user, seen: copy.seen?.[user] ?? 0 };
-  }).sort((a, b) => b.seen - a.seen);
+  const readers = copies
+    .map((copy) => {
+      const user = copy.conv.slice(2);
+      return { copy, user, seen: copy.seen?.[user] ?? 0 };
+    })
+    .sort((a, b) => b.seen - a.seen);
   const count = readers.filter(({ seen }) => seen).length;
-  const list = el("ul", { class: "list", "aria-label": "People who get this story", tabIndex: 0 }, ...readers.map(({ copy, user, seen }) => {
-    const { name, avatar: picture } = chat.person(user).value;
-    return el("li", { class: "item" }, avatar({ title: name || user, id: user, avatar: picture, size: 40 }),
-      el("span", { class: "item-text" }, el("b", { text: name || user, dir: "auto" }), el("small", { text: stateOf(copy, seen) })));
-  }));
-  const panel = el("div", { class: "story-readers" }, el("button", { type: "button", "aria-expanded": isOpen, "data-for": "readers",
-    onclick: (/** @type {Event} */ event) => {
-      const open = panel.classList.toggle("open");
-      /** @type {HTMLElement} */ (event.currentTarget).ariaExpanded = String(open);
-      changed(open);
-    } }, icon("eye"), `Seen by ${count} of ${copies.length}`), list);
+  const list = el(
+    "ul",
+    { class: "list", "aria-label": "People who get this story", tabIndex: 0 },
+    ...readers.map(({ copy, user, seen }) => {
+      const { name, avatar: picture } = chat.person(user).value;
+      return el(
+        "li",
+        { class: "item" },
+        avatar({ title: name || user, id: user, avatar: picture, size: 40 }),
+        el(
+          "span",
+          { class: "item-text" },
+          el("b", { text: name || user, dir: "auto" }),
+          el("small", { text: stateOf(copy, seen) }),
+        ),
+      );
+    }),
+  );
+  const panel = el(
+    "div",
+    { class: "story-readers" },
+    el(
+      "button",
+      {
+        type: "button",
+        "aria-expanded": isOpen,
+        "data-for": "readers",
+        onclick: (/** @type {Event} */ event) => {
+          const open = panel.classList.toggle("open");
+          /** @type {HTMLElement} */ (event.currentTarget).ariaExpanded = String(open);
+          changed(open);
+        },
+      },
+      icon("eye"),
+      `Seen by ${count} of ${copies.length}`,
+    ),
+    list,
+  );
   panel.classList.toggle("open", isOpen);
   return panel;
 }

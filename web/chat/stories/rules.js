@@ -39,8 +39,8 @@ export function audienceOf(value) {
  * @param {string} id
  * @param {readonly string[]} users
  */
-export const cidsOf = (id, users) => new Map(users.map((user, index) =>
-  [/** @type {const} */ (`u:${user}`), `${id}${MARK}${index}`]));
+export const cidsOf = (id, users) =>
+  new Map(users.map((user, index) => [/** @type {const} */ (`u:${user}`), `${id}${MARK}${index}`]));
 
 /**
  * Groups the stories of others: people with unseen stories first, then those with the newest story, and muted ones last.
@@ -54,13 +54,18 @@ export function peopleOf(stories, { me, now, isMuted = () => false }) {
   const people = new Map();
   for (const story of stories) {
     if (story.from === me || endOf(story) <= now) continue;
-    people.set(story.from, [...people.get(story.from) ?? [], story]);
+    people.set(story.from, [...(people.get(story.from) ?? []), story]);
   }
   const newest = (/** @type {Person} */ person) => person.stories.at(-1)?.at ?? 0;
-  return [...people].map(([user, list]) => {
-    list.sort((a, b) => a.at - b.at);
-    return { user, stories: list, isUnseen: list.some((story) => !story.seen?.[me]), isMuted: isMuted(user) };
-  }).sort((a, b) => Number(a.isMuted) - Number(b.isMuted) || Number(b.isUnseen) - Number(a.isUnseen) || newest(b) - newest(a));
+  return [...people]
+    .map(([user, list]) => {
+      list.sort((a, b) => a.at - b.at);
+      return { user, stories: list, isUnseen: list.some((story) => !story.seen?.[me]), isMuted: isMuted(user) };
+    })
+    .sort(
+      (a, b) =>
+        Number(a.isMuted) - Number(b.isMuted) || Number(b.isUnseen) - Number(a.isUnseen) || newest(b) - newest(a),
+    );
 }
 
 /**
@@ -77,7 +82,7 @@ export function ownOf(stories, { me, now }) {
     if (story.from !== me || endOf(story) <= now) continue;
     const { cid = story.mid } = story;
     const id = cid.slice(0, cid.indexOf(MARK) + 1 || undefined);
-    groups.set(id, [...groups.get(id) ?? [], story]);
+    groups.set(id, [...(groups.get(id) ?? []), story]);
   }
   return [...groups.values()].sort(([a], [b]) => (a?.at ?? 0) - (b?.at ?? 0));
 }
@@ -92,7 +97,7 @@ export function contentOf({ body, client }) {
   const file = fileOf({ kind: "media", body });
   if (file) return { file };
   const colour = client?.colour;
-  return { text: body, colour: typeof colour === "string" && isDark(colour) ? colour : COLOURS[0] ?? "" };
+  return { text: body, colour: typeof colour === "string" && isDark(colour) ? colour : (COLOURS[0] ?? "") };
 }
 
 /** Whether white text has a contrast of 4.5 on a colour. @param {string} colour Such as `#4459dc`. */
@@ -100,9 +105,9 @@ export function isDark(colour) {
   if (!/^#[0-9a-f]{6}$/i.test(colour)) return false;
   const [red = 0, green = 0, blue = 0] = [1, 3, 5].map((at) => {
     const part = parseInt(colour.slice(at, at + 2), 16) / 255;
-    return part <= .04045 ? part / 12.92 : ((part + .055) / 1.055) ** 2.4;
+    return part <= 0.04045 ? part / 12.92 : ((part + 0.055) / 1.055) ** 2.4;
   });
-  return 1.05 / (.2126 * red + .7152 * green + .0722 * blue + .05) >= 4.5;
+  return 1.05 / (0.2126 * red + 0.7152 * green + 0.0722 * blue + 0.05) >= 4.5;
 }
 
 /** Time for which a text is shown, in milliseconds: enough to read it twice. @param {string} text */

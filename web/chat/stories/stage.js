@@ -63,8 +63,10 @@ export class StoryStage {
     const caption = file.text ? el("p", { class: "story-caption", dir: "auto" }, ...nodesOf(file.text)) : "";
     const waiting = setTimeout(() => {
       const thumb = thumbAddress(file);
-      this.#area.replaceChildren(thumb ? el("img", { class: "thumb", alt: "", src: thumb }) : "",
-        el("span", { class: "spinner", role: "status", "aria-label": "Loading" }));
+      this.#area.replaceChildren(
+        thumb ? el("img", { class: "thumb", alt: "", src: thumb }) : "",
+        el("span", { class: "spinner", role: "status", "aria-label": "Loading" }),
+      );
     }, PATIENCE_MS);
     try {
       const form = formOf(file);
@@ -82,7 +84,8 @@ export class StoryStage {
       }
       return !signal.aborted;
     } catch (error) {
-      if (!signal.aborted) this.#area.replaceChildren(el("p", { class: "story-problem", role: "alert", text: reasonOf(error) }));
+      if (!signal.aborted)
+        this.#area.replaceChildren(el("p", { class: "story-problem", role: "alert", text: reasonOf(error) }));
       return false;
     } finally {
       clearTimeout(waiting);
@@ -99,7 +102,9 @@ export class StoryStage {
     });
     if (signal.aborted) return;
     this.#video = video;
-    video.ontimeupdate = () => { bar.style.transform = `scaleX(${video.currentTime / video.duration || 0})`; };
+    video.ontimeupdate = () => {
+      bar.style.transform = `scaleX(${video.currentTime / video.duration || 0})`;
+    };
     video.onended = () => this.#done();
     this.#area.replaceChildren(video, caption);
     if (!this.#isPaused) this.#start(video);
@@ -107,15 +112,21 @@ export class StoryStage {
 
   /** Browsers can forbid a film with sound that the user has not started. @param {HTMLVideoElement} video */
   #start(video) {
-    video.play().catch(() => {
-      video.muted = true;
-      return video.play();
-    }).catch(() => {});
+    video
+      .play()
+      .catch(() => {
+        video.muted = true;
+        return video.play();
+      })
+      .catch(() => {});
   }
 
   /** @param {HTMLElement} bar @param {number} duration */
   #run(bar, duration) {
-    const progress = bar.animate([{ transform: "scaleX(0)" }, { transform: "scaleX(1)" }], { duration, fill: "forwards" });
+    const progress = bar.animate([{ transform: "scaleX(0)" }, { transform: "scaleX(1)" }], {
+      duration,
+      fill: "forwards",
+    });
     this.#progress = progress;
     progress.onfinish = () => this.#done();
     if (this.#isPaused) progress.pause();

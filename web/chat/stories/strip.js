@@ -34,7 +34,8 @@ export class StoryStrip extends LiveElement {
   #show(chat) {
     const own = ownStories(chat).length > 0;
     const others = people(chat).map((person) => {
-      const { title = person.user, avatar: picture } = chat.conversations.value.find(({ conv }) => conv === `u:${person.user}`) ?? {};
+      const { title = person.user, avatar: picture } =
+        chat.conversations.value.find(({ conv }) => conv === `u:${person.user}`) ?? {};
       return { ...person, stories: [], title, picture };
     });
     const shown = JSON.stringify([own, others]);
@@ -46,14 +47,27 @@ export class StoryStrip extends LiveElement {
     if (this.hidden) return this.replaceChildren();
     const me = chat.me.value?.user ?? "";
     const { name, avatar: picture } = chat.person(me).value;
-    const focused = this.contains(document.activeElement) && /** @type {HTMLElement} */ (document.activeElement).dataset.for;
-    this.replaceChildren(el("ul", { "aria-label": "Stories" },
-      entry(el("span", { class: "round-icon" }, icon("add")), "New story", "New story", "new", () =>
-        emit(document.body, "new-story")),
-      own && entry(face(name || me, me, picture, "seen"), "You", "Your story", me, () => this.#open(me)),
-      ...others.map(({ user, title, picture: image, isUnseen, isMuted }) => entry(
-        face(title, user, image, isMuted ? "muted" : isUnseen ? "story" : "seen"), title.split(" ")[0] ?? title,
-        `${title}, ${isMuted ? "muted" : isUnseen ? "new" : "seen"} story`, user, () => this.#open(user)))));
+    const focused =
+      this.contains(document.activeElement) && /** @type {HTMLElement} */ (document.activeElement).dataset.for;
+    this.replaceChildren(
+      el(
+        "ul",
+        { "aria-label": "Stories" },
+        entry(el("span", { class: "round-icon" }, icon("add")), "New story", "New story", "new", () =>
+          emit(document.body, "new-story"),
+        ),
+        own && entry(face(name || me, me, picture, "seen"), "You", "Your story", me, () => this.#open(me)),
+        ...others.map(({ user, title, picture: image, isUnseen, isMuted }) =>
+          entry(
+            face(title, user, image, isMuted ? "muted" : isUnseen ? "story" : "seen"),
+            title.split(" ")[0] ?? title,
+            `${title}, ${isMuted ? "muted" : isUnseen ? "new" : "seen"} story`,
+            user,
+            () => this.#open(user),
+          ),
+        ),
+      ),
+    );
     if (focused) /** @type {HTMLElement | null} */ (this.querySelector(`[data-for="${CSS.escape(focused)}"]`))?.focus();
   }
 
@@ -85,6 +99,15 @@ function face(title, id, picture, state) {
  * @param {() => void} run
  */
 function entry(picture, text, label, purpose, run) {
-  return el("li", {}, el("button", { type: "button", title: label, "data-for": purpose, onclick: run },
-    picture, el("span", { class: "unseen", text: label }), el("span", { "aria-hidden": "true", dir: "auto", text })));
+  return el(
+    "li",
+    {},
+    el(
+      "button",
+      { type: "button", title: label, "data-for": purpose, onclick: run },
+      picture,
+      el("span", { class: "unseen", text: label }),
+      el("span", { "aria-hidden": "true", dir: "auto", text }),
+    ),
+  );
 }

@@ -20,7 +20,7 @@ import { toast, toastError } from "../ui/toast.js";
 /** Time after which a touch holds the story instead of leading to the next one, in milliseconds. */
 const HOLD_MS = 250;
 /** Part of the width in which a touch leads back. */
-const BACK_PART = .3;
+const BACK_PART = 0.3;
 
 /** Shown stories of one person. Own ones have a copy for each contact. @typedef {{ user: string, isMuted: boolean, items: (readonly Story[])[] }} Show */
 
@@ -35,10 +35,14 @@ export async function openStories(chat, user, mid) {
   const others = people(chat);
   const start = others.findIndex((person) => person.user === user);
   /** @type {Show[]} */
-  const shows = user === me ? [{ user, isMuted: false, items: ownStories(chat) }]
-    // Muted people come only when they are chosen.
-    : others.slice(start).filter((person, index) => !index || !person.isMuted)
-      .map((person) => ({ ...person, items: person.stories.map((story) => [story]) }));
+  const shows =
+    user === me
+      ? [{ user, isMuted: false, items: ownStories(chat) }]
+      : // Muted people come only when they are chosen.
+        others
+          .slice(start)
+          .filter((person, index) => !index || !person.isMuted)
+          .map((person) => ({ ...person, items: person.stories.map((story) => [story]) }));
   const first = shows[0]?.items ?? [];
   if (!first.length) return toast("This story is not available any more.");
   new Viewer(chat, me, shows).open(mid ? first.findIndex((copies) => copies.some((story) => story.mid === mid)) : -1);
@@ -68,11 +72,32 @@ class Viewer {
     this.#stage = new StoryStage(chat, this.#area, () => this.#step(1));
     const previous = this.#tool("back", "Previous story", () => this.#step(-1), "step previous");
     const next = this.#tool("forward", "Next story", () => this.#step(1), "step next");
-    this.#dialog = el("dialog", { class: "stories", "aria-label": "Stories", tabIndex: -1 },
-      el("div", { class: "story-frame" }, this.#area, el("header", {}, this.#bars,
-        el("div", { class: "story-head" }, this.#face, el("span", { class: "item-text" }, this.#name, this.#time), this.#pause,
-          this.#tool("more", "Actions", (at) => this.#menu(at)), this.#tool("close", "Close", () => this.#dialog.close()))),
-      this.#foot), previous, next);
+    this.#dialog = el(
+      "dialog",
+      { class: "stories", "aria-label": "Stories", tabIndex: -1 },
+      el(
+        "div",
+        { class: "story-frame" },
+        this.#area,
+        el(
+          "header",
+          {},
+          this.#bars,
+          el(
+            "div",
+            { class: "story-head" },
+            this.#face,
+            el("span", { class: "item-text" }, this.#name, this.#time),
+            this.#pause,
+            this.#tool("more", "Actions", (at) => this.#menu(at)),
+            this.#tool("close", "Close", () => this.#dialog.close()),
+          ),
+        ),
+        this.#foot,
+      ),
+      previous,
+      next,
+    );
   }
 
   /** @param {number} first Number of the story to begin with, or -1. */
@@ -107,7 +132,10 @@ class Viewer {
 
   /** @param {number} index */
   #firstUnseen(index) {
-    return Math.max(0, this.#shows[index]?.items.findIndex(([story]) => story?.from !== this.#me && !story?.seen?.[this.#me]) ?? 0);
+    return Math.max(
+      0,
+      this.#shows[index]?.items.findIndex(([story]) => story?.from !== this.#me && !story?.seen?.[this.#me]) ?? 0,
+    );
   }
 
   /** @param {1 | -1} by */
@@ -133,10 +161,12 @@ class Viewer {
     this.#name.textContent = title;
     this.#time.textContent = `${this.#copies.some(isUnencrypted) ? "Not encrypted · " : ""}${exactTime(story.at)}`;
     this.#dialog.ariaLabel = `${title}, ${item + 1} of ${this.#items.length}`;
-    if (story.from === this.#me) this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen)));
+    if (story.from === this.#me)
+      this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen)));
     else if (!isSame) this.#foot.replaceChildren(this.#answer(title));
     this.#hold(false);
-    void this.#stage.show(story, /** @type {HTMLElement} */ (bars[item]?.firstElementChild))
+    void this.#stage
+      .show(story, /** @type {HTMLElement} */ (bars[item]?.firstElementChild))
       .then((isShown) => isShown && reportSeen(this.#chat, story));
   }
 
@@ -155,7 +185,10 @@ class Viewer {
       this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen), panel));
     } else if (!stories.value.has(story.mid)) {
       this.#stage.stop();
-      this.#shows = this.#shows.map((show) => ({ ...show, items: show.items.filter(([each]) => stories.value.has(each?.mid ?? "")) }));
+      this.#shows = this.#shows.map((show) => ({
+        ...show,
+        items: show.items.filter(([each]) => stories.value.has(each?.mid ?? "")),
+      }));
       const [person = 0, item = 0] = this.#at;
       if (this.#items[item]) this.#show(person, item);
       else this.#step(1);
@@ -209,21 +242,36 @@ class Viewer {
 
   /** Field for an answer. @param {string} title */
   #answer(title) {
-    const input = el("textarea", { rows: 1, placeholder: `Answer ${title}`, "aria-label": "Answer", dir: "auto",
-      onfocus: () => this.#hold(true), onblur: () => !input.value && this.#hold(false) });
-    const form = el("form", { class: "send-foot", onsubmit: (/** @type {Event} */ event) => {
-      event.preventDefault();
-      const [story] = this.#copies;
-      const text = input.value.trim();
-      if (!text || !story) return;
-      answer(this.#chat, story, text);
-      input.value = "";
-      this.#dialog.focus();
-      this.#hold(false);
-      toast("Answer sent");
-    } }, el("div", { class: "input" }, input), el("button", { type: "submit", class: "send", "aria-label": "Send" }, icon("send")));
+    const input = el("textarea", {
+      rows: 1,
+      placeholder: `Answer ${title}`,
+      "aria-label": "Answer",
+      dir: "auto",
+      onfocus: () => this.#hold(true),
+      onblur: () => !input.value && this.#hold(false),
+    });
+    const form = el(
+      "form",
+      {
+        class: "send-foot",
+        onsubmit: (/** @type {Event} */ event) => {
+          event.preventDefault();
+          const [story] = this.#copies;
+          const text = input.value.trim();
+          if (!text || !story) return;
+          answer(this.#chat, story, text);
+          input.value = "";
+          this.#dialog.focus();
+          this.#hold(false);
+          toast("Answer sent");
+        },
+      },
+      el("div", { class: "input" }, input),
+      el("button", { type: "submit", class: "send", "aria-label": "Send" }, icon("send")),
+    );
     input.addEventListener("keydown", (event) => {
-      if (event.key !== "Enter" || event.shiftKey || event.isComposing || matchMedia("(pointer: coarse)").matches) return;
+      if (event.key !== "Enter" || event.shiftKey || event.isComposing || matchMedia("(pointer: coarse)").matches)
+        return;
       event.preventDefault();
       form.requestSubmit();
     });
@@ -236,27 +284,41 @@ class Viewer {
     const { user = "", isMuted = false } = this.#shows[this.#at[0] ?? 0] ?? {};
     this.#hold(true);
     const copies = this.#copies;
-    const menu = openMenu(at, user === this.#me ? [
-      { label: "Delete for everyone", icon: "trash", danger: true, run: () => void this.#delete(copies) },
-    ] : [
-      { label: "Open conversation", icon: "message", run: () => {
-        this.#dialog.close();
-        emit(document.body, "open-talk", { conv: `u:${user}` });
-      } },
-      { label: isMuted ? "Unmute stories" : "Mute stories", icon: isMuted ? "bell" : "bell-off", run: () =>
-        void mute(chat, user, !isMuted).then(() => {
-          toast(isMuted ? "Stories are unmuted" : "Stories are muted. They stay at the end of the line.");
-          this.#dialog.close();
-        }, toastError) },
-    ]);
+    const menu = openMenu(
+      at,
+      user === this.#me
+        ? [{ label: "Delete for everyone", icon: "trash", danger: true, run: () => void this.#delete(copies) }]
+        : [
+            {
+              label: "Open conversation",
+              icon: "message",
+              run: () => {
+                this.#dialog.close();
+                emit(document.body, "open-talk", { conv: `u:${user}` });
+              },
+            },
+            {
+              label: isMuted ? "Unmute stories" : "Mute stories",
+              icon: isMuted ? "bell" : "bell-off",
+              run: () =>
+                void mute(chat, user, !isMuted).then(() => {
+                  toast(isMuted ? "Stories are unmuted" : "Stories are muted. They stay at the end of the line.");
+                  this.#dialog.close();
+                }, toastError),
+            },
+          ],
+    );
     menu.addEventListener("close", () => this.#dialog.open && this.#hold(false));
   }
 
   /** @param {readonly Story[]} copies */
   async #delete(copies) {
     this.#hold(true);
-    const answered = await ask({ title: "Delete this story?", text: "It disappears on all devices.",
-      choices: [{ value: "delete", label: "Delete", danger: true }] });
+    const answered = await ask({
+      title: "Delete this story?",
+      text: "It disappears on all devices.",
+      choices: [{ value: "delete", label: "Delete", danger: true }],
+    });
     if (!answered) return this.#dialog.open && this.#hold(false);
     this.#dialog.close();
     await deleteStory(this.#chat, copies).then(() => toast("Story deleted"), toastError);
@@ -264,7 +326,16 @@ class Viewer {
 
   /** @param {string} name @param {string} label @param {(at: Element) => void} run @param {string} [more] */
   #tool(name, label, run, more = "") {
-    return el("button", { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label,
-      onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)) }, icon(name));
+    return el(
+      "button",
+      {
+        type: "button",
+        class: `icon-button ${more}`,
+        "aria-label": label,
+        title: label,
+        onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)),
+      },
+      icon(name),
+    );
   }
 }

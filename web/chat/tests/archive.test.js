@@ -29,19 +29,43 @@ const CHAT = "24/12/20, 14:06 - Ann: Zoë.jpg (file attached)\n24/12/20, 14:07 -
 test("names of files are safe and different", () => {
   const names = new SafeNames();
   const cases = {
-    "../../etc/passwd": "_.._etc_passwd", "a/b\\c:d.txt": "a_b_c_d.txt", "CON.txt": "_CON.txt", "con": "_con", "": "file.jpg",
-    "photo.jpg": "photo.jpg", "Photo.JPG": "Photo (2).JPG", "\u202egpj.exe": "gpj.exe", "page.html": "page.html.txt", " . ": "file (2).jpg",
+    "../../etc/passwd": "_.._etc_passwd",
+    "a/b\\c:d.txt": "a_b_c_d.txt",
+    "CON.txt": "_CON.txt",
+    con: "_con",
+    "": "file.jpg",
+    "photo.jpg": "photo.jpg",
+    "Photo.JPG": "Photo (2).JPG",
+    "\u202egpj.exe": "gpj.exe",
+    "page.html": "page.html.txt",
+    " . ": "file (2).jpg",
   };
-  for (const [wanted, name] of Object.entries(cases)) assert.equal(names.next(wanted, "image/jpeg").replace(/^(_con|_\.\._etc_passwd)\.jpg$/, "$1"), name);
+  for (const [wanted, name] of Object.entries(cases))
+    assert.equal(names.next(wanted, "image/jpeg").replace(/^(_con|_\.\._etc_passwd)\.jpg$/, "$1"), name);
   assert.ok(new TextEncoder().encode(names.next(`${"ü🎂".repeat(200)}.pdf`)).length < 200);
 });
 
 test("texts of an export stay texts", () => {
   const text = `<script>alert(1)</script>"'&\u0001 https://example.org/?a=1&b="x`;
-  const message = { id: `"><b>`, from: text, at: 1e12, kind: "text", text, reactions: [{ emoji: text, users: [text] }] };
+  const message = {
+    id: `"><b>`,
+    from: text,
+    at: 1e12,
+    kind: "text",
+    text,
+    reactions: [{ emoji: text, users: [text] }],
+  };
   const file = { path: `files/a"b c.jpg`, name: text, type: "image/jpeg", size: 1 };
-  const page = [...pageOf({ title: text, me: "ann", isGroup: true, at: 1e12, nameOf: (user) => user,
-    messages: [message, { ...message, file, kind: "media" }, { ...message, kind: "note" }] })].join("");
+  const page = [
+    ...pageOf({
+      title: text,
+      me: "ann",
+      isGroup: true,
+      at: 1e12,
+      nameOf: (user) => user,
+      messages: [message, { ...message, file, kind: "media" }, { ...message, kind: "note" }],
+    }),
+  ].join("");
   assert.doesNotMatch(page, /<script|"><b>/);
   assert.ok(!page.includes("\u0001"));
   assert.match(page, /href="https:\/\/example.org\/\?a=1&amp;b="/);
@@ -51,25 +75,51 @@ test("texts of an export stay texts", () => {
 
 test("damaged fields of an export are left out", () => {
   const good = { id: "1", from: "ann", at: 1e12, kind: "text", text: "hi" };
-  const messages = [null, 7, {}, { ...good, from: {} }, { ...good, at: "x" }, { ...good, at: 1e300 }, { ...good, text: { a: 1 } },
-    { ...good, expires_at: 5 }, { ...good, reactions: [null, { emoji: 1, users: "x" }], poll: 7, file: [] }, good];
+  const messages = [
+    null,
+    7,
+    {},
+    { ...good, from: {} },
+    { ...good, at: "x" },
+    { ...good, at: 1e300 },
+    { ...good, text: { a: 1 } },
+    { ...good, expires_at: 5 },
+    { ...good, reactions: [null, { emoji: 1, users: "x" }], poll: 7, file: [] },
+    good,
+  ];
   const archive = readOwnFormat(JSON.stringify({ format: "rookery-chat", people: { ann: 1 }, messages }));
-  assert.deepEqual(archive?.messages.map(({ text }) => text), ["hi", "hi"]);
+  assert.deepEqual(
+    archive?.messages.map(({ text }) => text),
+    ["hi", "hi"],
+  );
   assert.equal(readOwnFormat("[]"), undefined);
   assert.equal(readOwnFormat("{"), undefined);
 });
 
 test("an export of the release aa3ab08 opens", async () => {
-  const archive = await openArchive([new File([await readFile(new URL("export-aa3ab08.zip", import.meta.url))], "Bob.zip")]);
-  assert.deepEqual(archive.messages.map(({ from, text }) => [from, text]), [["ann", "The lake at seven?"], ["bob", "Yes"], ["ann", "The list"]]);
+  const archive = await openArchive([
+    new File([await readFile(new URL("export-aa3ab08.zip", import.meta.url))], "Bob.zip"),
+  ]);
+  assert.deepEqual(
+    archive.messages.map(({ from, text }) => [from, text]),
+    [
+      ["ann", "The lake at seven?"],
+      ["bob", "Yes"],
+      ["ann", "The list"],
+    ],
+  );
   assert.deepEqual(archive.messages[0].reactions, [{ emoji: "👍", people: ["bob"] }]);
   const file = await archive.files.get("files/Packliste für Zoë.txt")?.open();
   assert.equal(await file?.text(), "tent, größe 4 🎂\n");
 });
 
 test("a chat is found in archives as systems make them", async () => {
-  const files = { "__MACOSX/Export/._WhatsApp Chat with Ann.txt": CHAT, "Export/.DS_Store": "x",
-    "Export/WhatsApp Chat with Ann.txt": `\ufeff${CHAT.replace("\n", "\r\n")}`, [`Export/${"Zoë.jpg".normalize("NFD")}`]: "photo" };
+  const files = {
+    "__MACOSX/Export/._WhatsApp Chat with Ann.txt": CHAT,
+    "Export/.DS_Store": "x",
+    "Export/WhatsApp Chat with Ann.txt": `\ufeff${CHAT.replace("\n", "\r\n")}`,
+    [`Export/${"Zoë.jpg".normalize("NFD")}`]: "photo",
+  };
   const archive = await openArchive([await zipFile(files)]);
   assert.equal(archive.title, "Ann");
   assert.equal(await (await archive.files.get("Zoë.jpg")?.open())?.text(), "photo");
@@ -85,7 +135,12 @@ test("files without a chat are refused with the reason", async () => {
     [new File(["hello"], "a.txt"), /No chat was found/],
     [new File(["hello"], "a.pdf"), /no exported chat/],
   ]);
-  for (const [file, reason] of cases) await assert.rejects(openArchive([file]), (/** @type {Error} */ { message }) => reason.test(message), String(reason));
+  for (const [file, reason] of cases)
+    await assert.rejects(
+      openArchive([file]),
+      (/** @type {Error} */ { message }) => reason.test(message),
+      String(reason),
+    );
 });
 
 test("a message of any length fits into messages of the cluster", () => {
@@ -97,16 +152,39 @@ test("a message of any length fits into messages of the cluster", () => {
 });
 
 test("an imported message is shown as it was written", () => {
-  const people = [{ id: "Ann", name: "Ann", count: 1 }, { id: "Bob", name: "Bob", count: 1 }];
-  const given = { id: "a", from: "Ann", at: 1e12, text: "hi", edited: true, reactions: [{ emoji: "❤️", people: ["Bob", "Ann"] }] };
+  const people = [
+    { id: "Ann", name: "Ann", count: 1 },
+    { id: "Bob", name: "Bob", count: 1 },
+  ];
+  const given = {
+    id: "a",
+    from: "Ann",
+    at: 1e12,
+    text: "hi",
+    edited: true,
+    reactions: [{ emoji: "❤️", people: ["Bob", "Ann"] }],
+  };
   const { body, client } = letterFor(given, { people, me: "Bob", now: 2e12 });
-  const stored = /** @type {any} */ ({ conv: "g:1", from: "bob-1", at: 2e12, body, client, state: "sent", reactions: [] });
+  const stored = /** @type {any} */ ({
+    conv: "g:1",
+    from: "bob-1",
+    at: 2e12,
+    body,
+    client,
+    state: "sent",
+    reactions: [],
+  });
   const { from, at, edited, reactions, state } = asWritten(stored);
-  assert.deepEqual({ from, at, edited, reactions, state }, { from: "~Ann", at: 1e12, edited: true, state: "received",
-    reactions: [{ emoji: "❤️", users: ["bob-1", "~Ann"] }] });
+  assert.deepEqual(
+    { from, at, edited, reactions, state },
+    { from: "~Ann", at: 1e12, edited: true, state: "received", reactions: [{ emoji: "❤️", users: ["bob-1", "~Ann"] }] },
+  );
   assert.equal(asWritten(stored), asWritten(stored));
   // Between two people, nobody can write in the name of the other one.
   assert.equal(asWritten({ ...stored, conv: "u:ann" }).from, "bob-1");
-  const many = letterFor({ ...given, reactions: Array.from({ length: 99 }, () => ({ emoji: "❤️", people: ["Ann".repeat(9)] })) }, { people, now: 2e12 });
+  const many = letterFor(
+    { ...given, reactions: Array.from({ length: 99 }, () => ({ emoji: "❤️", people: ["Ann".repeat(9)] })) },
+    { people, now: 2e12 },
+  );
   assert.ok(JSON.stringify(many.client).length < 1_024);
 });

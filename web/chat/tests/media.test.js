@@ -12,13 +12,22 @@ const { inside, WHOLE, zoomAt } = await import("../media/zoom.js");
 /** @import { Message } from "../../client/rookery.js" */
 
 /** @param {string} key @param {object} [file] @param {object} [more] @returns {Message} */
-const message = (key, file = {}, more = {}) => /** @type {any} */ ({
-  key, from: "ann", kind: "media", at: 0, mentions: [],
-  body: JSON.stringify({ key: "k", size: 1, type: "image/webp", w: 4, h: 3, ...file }), ...more,
-});
+const message = (key, file = {}, more = {}) =>
+  /** @type {any} */ ({
+    key,
+    from: "ann",
+    kind: "media",
+    at: 0,
+    mentions: [],
+    body: JSON.stringify({ key: "k", size: 1, type: "image/webp", w: 4, h: 3, ...file }),
+    ...more,
+  });
 const picture = (/** @type {string} */ key, text = "", album = "a") => message(key, { text }, { client: { album } });
 /** @param {Message[]} messages */
-const keys = (messages) => rowsOf(messages).map((row) => row.map(({ key }) => key).join("")).join(" ");
+const keys = (messages) =>
+  rowsOf(messages)
+    .map((row) => row.map(({ key }) => key).join(""))
+    .join(" ");
 
 test("pictures that were sent together are one row", () => {
   assert.equal(keys([picture("1"), picture("2"), picture("3", "", "b"), picture("4", "", "b")]), "12 34");
@@ -43,14 +52,20 @@ test("successive messages for other devices are one row", () => {
 
 test("an album has each picture in one line, and no empty line", () => {
   for (let count = 1; count <= 10; count += 1) {
-    for (const shape of [.6, 1, 1.5, 1.8]) {
-      const lines = linesOf(Array.from({ length: count }, (_, index) => index % 3 ? shape : 1));
-      assert.equal(lines.reduce((sum, line) => sum + line, 0), count);
-      assert(lines.every((line) => line > 0 && line < 6), `${count} pictures: ${lines}`);
+    for (const shape of [0.6, 1, 1.5, 1.8]) {
+      const lines = linesOf(Array.from({ length: count }, (_, index) => (index % 3 ? shape : 1)));
+      assert.equal(
+        lines.reduce((sum, line) => sum + line, 0),
+        count,
+      );
+      assert(
+        lines.every((line) => line > 0 && line < 6),
+        `${count} pictures: ${lines}`,
+      );
     }
   }
   assert.deepEqual(linesOf([1.5, 1.5]), [1, 1]);
-  assert.deepEqual(linesOf([.6, .6]), [2]);
+  assert.deepEqual(linesOf([0.6, 0.6]), [2]);
   assert.deepEqual(linesOf([1, 1, 1, 1]), [2, 2]);
 });
 
@@ -82,7 +97,7 @@ test("the point below the mouse stays where it is while a picture grows", () => 
   const place = (/** @type {typeof before} */ view) => (point.x - view.x) / view.scale;
   assert.equal(after.scale, 3);
   assert(Math.abs(place(before) - place(after)) < 1e-9);
-  assert.equal(zoomAt(WHOLE, .1, point).scale, 1);
+  assert.equal(zoomAt(WHOLE, 0.1, point).scale, 1);
 });
 
 test("a large picture covers its area, and a small one stays in the middle", () => {

@@ -5,11 +5,20 @@ import { test } from "node:test";
 import { changeText, isFewEmoji, partsOf, preview, withoutMarks } from "../messages/message-text.js";
 
 /** @param {string} body @param {string[]} mentions */
-const special = (body, ...mentions) => partsOf(body, mentions).filter(({ link, user }) => link || user).map(({ text }) => text);
+const special = (body, ...mentions) =>
+  partsOf(body, mentions)
+    .filter(({ link, user }) => link || user)
+    .map(({ text }) => text);
 
 test("a link ends before the punctuation of its sentence", () => {
-  assert.deepEqual(special("See https://example.org/a, or http://b.example."), ["https://example.org/a", "http://b.example"]);
-  assert.deepEqual(special("(https://example.org) `https://example.org`"), ["https://example.org", "https://example.org"]);
+  assert.deepEqual(special("See https://example.org/a, or http://b.example."), [
+    "https://example.org/a",
+    "http://b.example",
+  ]);
+  assert.deepEqual(special("(https://example.org) `https://example.org`"), [
+    "https://example.org",
+    "https://example.org",
+  ]);
 });
 
 test("a link keeps a closing bracket that it has opened", () => {
@@ -28,7 +37,12 @@ test("only mentioned users are marked", () => {
 
 test("the parts of a text are the whole text", () => {
   const body = "@ann: https://example.org/(a) is\nnew, @bob.";
-  assert.equal(partsOf(body, ["ann", "bob"]).map(({ text }) => text).join(""), body);
+  assert.equal(
+    partsOf(body, ["ann", "bob"])
+      .map(({ text }) => text)
+      .join(""),
+    body,
+  );
 });
 
 test("marks need a partner at the other end of the words", () => {

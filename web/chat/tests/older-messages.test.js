@@ -11,7 +11,13 @@ const { OlderMessages } = await import("../list/older-messages.js");
 function log() {
   const bodies = ["Café at noon", "one", "two", "the café is closed", "three", "", "CAFE AGAIN"];
   const all = bodies.map((body, index) => ({
-    mid: `m${index + 1}`, n: index + 1, conv: "u:ann", from: "ann", at: index, kind: index === 4 ? ".edit" : "text", body,
+    mid: `m${index + 1}`,
+    n: index + 1,
+    conv: "u:ann",
+    from: "ann",
+    at: index,
+    kind: index === 4 ? ".edit" : "text",
+    body,
   }));
   /** @type {(number | undefined)[]} */
   const asked = [];

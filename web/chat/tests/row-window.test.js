@@ -7,8 +7,14 @@ import { RowWindow } from "../conversation/row-window.js";
 /** @import { Message } from "../../client/rookery.js" */
 
 /** Messages with the numbers `from` to `to - 1`. @param {number} from @param {number} to @param {number} [gapAfter] */
-const messages = (from, to, gapAfter) => Array.from({ length: to - from }, (_, index) =>
-  /** @type {Message} */ (/** @type {unknown} */ ({ key: String(from + index), gapAfter: from + index === gapAfter })));
+const messages = (from, to, gapAfter) =>
+  Array.from(
+    { length: to - from },
+    (_, index) =>
+      /** @type {Message} */ (
+        /** @type {unknown} */ ({ key: String(from + index), gapAfter: from + index === gapAfter })
+      ),
+  );
 
 /** Numbers of the first and the last message in the page. @param {RowWindow} window */
 const shown = ({ list, from, to }) => [Number(list[from]?.key), Number(list[to - 1]?.key)];

@@ -21,10 +21,16 @@ function browser() {
     open: async (/** @type {string} */ name) => {
       const files = stored.get(name) ?? new Map();
       stored.set(name, files);
-      return { put: async (/** @type {string} */ path, /** @type {Response} */ answer) => void files.set(path, answer) };
+      return {
+        put: async (/** @type {string} */ path, /** @type {Response} */ answer) => void files.set(path, answer),
+      };
     },
     match: async (/** @type {string} */ path, /** @type {{ cacheName?: string }} */ { cacheName } = {}) =>
-      [...stored].filter(([name]) => !cacheName || name === cacheName).map(([, files]) => files.get(path)).find(Boolean)?.clone(),
+      [...stored]
+        .filter(([name]) => !cacheName || name === cacheName)
+        .map(([, files]) => files.get(path))
+        .find(Boolean)
+        ?.clone(),
     keys: async () => [...stored.keys()],
     delete: async (/** @type {string} */ name) => stored.delete(name),
   };
@@ -32,7 +38,8 @@ function browser() {
     const path = typeof asked === "string" ? asked : new URL(asked.url).pathname;
     fetched.push(path);
     const hash = served[path === "/chat/" ? "/chat/index.html" : path];
-    const text = path === "/chat/" ? readFileSync(new URL("../index.html", import.meta.url), "utf8") : `${path} ${hash}`;
+    const text =
+      path === "/chat/" ? readFileSync(new URL("../index.html", import.meta.url), "utf8") : `${path} ${hash}`;
     return new Response(text, { status: hash ? 200 : 404, headers: { etag: `"${hash}"` } });
   };
   /** Shown notifications: title and options. @type {[title: string, options: { body: string, tag: string, requireInteraction: boolean }][]} */
@@ -42,9 +49,23 @@ function browser() {
   const start = (files) => {
     /** @type {Record<string, (event: any) => void>} */
     const hear = {};
-    const self = { registration, addEventListener: (/** @type {string} */ name, /** @type {(event: any) => void} */ run) => { hear[name] = run; } };
+    const self = {
+      registration,
+      addEventListener: (/** @type {string} */ name, /** @type {(event: any) => void} */ run) => {
+        hear[name] = run;
+      },
+    };
     runInNewContext(source.replace("/* FILES */", JSON.stringify(files)), {
-      self, caches, fetch, Response, URL, TextDecoder, TextEncoder, setTimeout, clearTimeout, location: new URL(origin),
+      self,
+      caches,
+      fetch,
+      Response,
+      URL,
+      TextDecoder,
+      TextEncoder,
+      setTimeout,
+      clearTimeout,
+      location: new URL(origin),
     });
     /** @param {string} name @param {object} [event] @returns {Promise<Response | undefined>} */
     return async (name, event) => {
@@ -52,8 +73,13 @@ function browser() {
       const waits = [];
       /** @type {Promise<Response> | undefined} */
       let answer;
-      hear[name]?.({ ...event, waitUntil: (/** @type {Promise<any>} */ wait) => waits.push(wait),
-        respondWith: (/** @type {Promise<Response>} */ given) => { answer = given; } });
+      hear[name]?.({
+        ...event,
+        waitUntil: (/** @type {Promise<any>} */ wait) => waits.push(wait),
+        respondWith: (/** @type {Promise<Response>} */ given) => {
+          answer = given;
+        },
+      });
       await Promise.all(waits);
       return answer;
     };
@@ -73,7 +99,7 @@ test("the page and its files come from the cache, and calls of the API do not", 
   fetched.length = 0;
   assert.equal(await (await tell("fetch", get("/chat/app.js")))?.text(), "/chat/app.js b1");
   assert.equal(fetched.length, 0);
-  assert.match(await (await tell("fetch", get("/chat/", "navigate")))?.text() ?? "", /<title>Rookery/);
+  assert.match((await (await tell("fetch", get("/chat/", "navigate")))?.text()) ?? "", /<title>Rookery/);
   for (const path of ["/v1/profile", "/chat/demo.json"]) assert.equal(await tell("fetch", get(path)), undefined, path);
 });
 
@@ -83,9 +109,10 @@ test("later visits load only the files of the first paint at once", async () => 
   Object.assign(served, files);
   const tell = start(files);
   await tell("install");
-  const page = await (await tell("fetch", get("/chat/", "navigate")))?.text() ?? "";
+  const page = (await (await tell("fetch", get("/chat/", "navigate")))?.text()) ?? "";
   const [, first = "", later = ""] = page.match(/^([^]*)<template>([^]*)<\/template>\s*<\/head>/) ?? [];
-  const names = (/** @type {string} */ text) => [...text.matchAll(/(?:src|rel="(?:stylesheet|modulepreload)" href)="([^"]+)"/g)].map(([, name]) => name);
+  const names = (/** @type {string} */ text) =>
+    [...text.matchAll(/(?:src|rel="(?:stylesheet|modulepreload)" href)="([^"]+)"/g)].map(([, name]) => name);
   assert.deepEqual(names(first), ["first-paint.css", "browser-check.js", "first-paint.js"]);
   assert.ok(names(later).includes("app.js"));
 });
@@ -129,7 +156,12 @@ test("a call is announced until the user reacts, and its message replaces the no
   const tell = start({});
   const news = { user: "bob", conv: "u:ann", unread: 1 };
   for (const kind of ["signal", "message"]) await tell("push", { data: { json: () => ({ ...news, kind }) } });
-  const [call, message] = notices.map(([title, { body, tag, requireInteraction }]) => [title, body, tag, requireInteraction]);
+  const [call, message] = notices.map(([title, { body, tag, requireInteraction }]) => [
+    title,
+    body,
+    tag,
+    requireInteraction,
+  ]);
   assert.deepEqual(call, ["ann", "Incoming call", "u:ann", true]);
   assert.deepEqual(message, ["ann", "New message", "u:ann", false]);
 });

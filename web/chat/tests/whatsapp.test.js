@@ -18,11 +18,12 @@ function read(text, options) {
 }
 
 /** Local time, as the export has it. @param {Archive} archive */
-const times = ({ messages }) => messages.map(({ at }) => {
-  const date = new Date(at);
-  const two = (/** @type {number} */ value) => String(value).padStart(2, "0");
-  return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${two(date.getHours())}:${two(date.getMinutes())}`;
-});
+const times = ({ messages }) =>
+  messages.map(({ at }) => {
+    const date = new Date(at);
+    const two = (/** @type {number} */ value) => String(value).padStart(2, "0");
+    return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${two(date.getHours())}:${two(date.getMinutes())}`;
+  });
 
 test("times of many countries are read", () => {
   const cases = {
@@ -70,20 +71,38 @@ and a fourth
 [24.12.20, 14:12:00] Ann: \u200ePOLL:\nLake?\n\u200eOPTION: Yes (\u200e2 votes)`;
 
 test("a chat of an iPhone is read with its people and files", () => {
-  const archive = read(IPHONE, { name: "WhatsApp Chat - Lake.zip", files: files("00000012-PHOTO-2020-12-24-14-07-00.jpg") });
+  const archive = read(IPHONE, {
+    name: "WhatsApp Chat - Lake.zip",
+    files: files("00000012-PHOTO-2020-12-24-14-07-00.jpg"),
+  });
   assert.equal(archive.title, "Lake");
-  assert.deepEqual(archive.people.map(({ name, count }) => [name, count]), [["Ann", 4], ["Bob", 1], ["+49 170 123", 1]]);
-  assert.deepEqual(archive.messages.map(({ text }) => text), [
-    "Two lines:\nthe second one\n\nand a fourth", "", "Look <Anhang: 00000013-VIDEO-2020-12-24-14-08-00.mp4>", "image omitted",
-    "See you", "POLL:\nLake?\nOPTION: Yes (\u200e2 votes)",
-  ]);
+  assert.deepEqual(
+    archive.people.map(({ name, count }) => [name, count]),
+    [
+      ["Ann", 4],
+      ["Bob", 1],
+      ["+49 170 123", 1],
+    ],
+  );
+  assert.deepEqual(
+    archive.messages.map(({ text }) => text),
+    [
+      "Two lines:\nthe second one\n\nand a fourth",
+      "",
+      "Look <Anhang: 00000013-VIDEO-2020-12-24-14-08-00.mp4>",
+      "image omitted",
+      "See you",
+      "POLL:\nLake?\nOPTION: Yes (\u200e2 votes)",
+    ],
+  );
   assert.equal(archive.messages[1]?.file, "00000012-PHOTO-2020-12-24-14-07-00.jpg");
   assert.equal(archive.messages[4]?.edited, true);
   assert.deepEqual([archive.notes, archive.missing], [3, 2]);
 });
 
 test("a chat of an Android phone is read with its captions and documents", () => {
-  const archive = read(`24/12/20, 14:05 - Messages and calls are end-to-end encrypted. Tap to learn more.
+  const archive = read(
+    `24/12/20, 14:05 - Messages and calls are end-to-end encrypted. Tap to learn more.
 24/12/20, 14:05 - Ann changed the subject from “Lake” to “Lake: Sunday”
 24/12/20, 14:06 - Ann: IMG-20201224-WA0001.jpg (file attached)
 In the sun
@@ -92,11 +111,20 @@ In the sun
 24/12/20, 14:08 - Ann: <Media omitted>
 24/12/20, 14:09 - Ann: call me (after work)
 24/12/20, 14:09 - Ann: see a.txt (or not)`,
-  { name: "WhatsApp-Chat mit Ann Lee (2).txt", files: files("IMG-20201224-WA0001.jpg", "Bericht.pdf", "other.pdf") });
+    { name: "WhatsApp-Chat mit Ann Lee (2).txt", files: files("IMG-20201224-WA0001.jpg", "Bericht.pdf", "other.pdf") },
+  );
   assert.equal(archive.title, "Ann Lee");
-  assert.deepEqual(archive.messages.map(({ text, file }) => file ?? text), [
-    "IMG-20201224-WA0001.jpg", "Bericht.pdf", "<Media omitted>", "<Media omitted>", "call me (after work)", "see a.txt (or not)",
-  ]);
+  assert.deepEqual(
+    archive.messages.map(({ text, file }) => file ?? text),
+    [
+      "IMG-20201224-WA0001.jpg",
+      "Bericht.pdf",
+      "<Media omitted>",
+      "<Media omitted>",
+      "call me (after work)",
+      "see a.txt (or not)",
+    ],
+  );
   assert.equal(archive.messages[0]?.text, "In the sun");
   assert.deepEqual([...archive.files.keys()], ["IMG-20201224-WA0001.jpg", "Bericht.pdf"]);
   assert.equal(new Set(archive.messages.map(({ id }) => id)).size, 6);
@@ -107,19 +135,26 @@ test("a later export of a chat has the same ids", () => {
   const early = read(IPHONE);
   const late = read(`${IPHONE}\n[25.12.20, 09:00:00] Bob: Merry Christmas`);
   assert.equal(late.id, early.id);
-  assert.deepEqual(late.messages.slice(0, -1).map(({ id }) => id), early.messages.map(({ id }) => id));
+  assert.deepEqual(
+    late.messages.slice(0, -1).map(({ id }) => id),
+    early.messages.map(({ id }) => id),
+  );
 });
 
 test("other texts are no chat", () => {
-  for (const text of ["", "Dear Ann,\nhow are you?", "2020-12-24 14:05 INFO started", "a;b;c\n1;2;3"]) assert.equal(readWhatsApp(text), undefined);
+  for (const text of ["", "Dear Ann,\nhow are you?", "2020-12-24 14:05 INFO started", "a;b;c\n1;2;3"])
+    assert.equal(readWhatsApp(text), undefined);
 });
 
 test("texts are read in the encodings of all systems", () => {
   const text = "Grüße, Ann 🎂\nzwei";
   const utf16 = Buffer.from(text, "utf16le");
   const cases = [
-    Buffer.from(text.replace("\n", "\r\n")), Buffer.from(`\ufeff${text}`), Buffer.concat([Buffer.from([0xff, 0xfe]), utf16]),
-    utf16, Buffer.concat([Buffer.from([0xfe, 0xff]), Buffer.from(utf16).swap16()]),
+    Buffer.from(text.replace("\n", "\r\n")),
+    Buffer.from(`\ufeff${text}`),
+    Buffer.concat([Buffer.from([0xff, 0xfe]), utf16]),
+    utf16,
+    Buffer.concat([Buffer.from([0xfe, 0xff]), Buffer.from(utf16).swap16()]),
   ];
   for (const bytes of cases) assert.equal(decodeText(bytes), text);
   assert.equal(decodeText(Buffer.from("Grüße", "latin1")), "Grüße");

@@ -22,7 +22,9 @@ async function zip(files, pack = true) {
 /** @param {Blob} blob @returns {Promise<Record<string, string>>} */
 async function contentOf(blob) {
   const entries = await listZip(blob);
-  return Object.fromEntries(await Promise.all(entries.map(async (entry) => [entry.name, await (await unzip(blob, entry)).text()])));
+  return Object.fromEntries(
+    await Promise.all(entries.map(async (entry) => [entry.name, await (await unzip(blob, entry)).text()])),
+  );
 }
 
 /** Changes bytes of an archive. @param {Blob} blob @param {(view: DataView, bytes: Buffer) => void} change */
@@ -32,7 +34,7 @@ async function changed(blob, change) {
   return new Blob([buffer]);
 }
 
-const FILES = { "chat.html": "<p>hello</p>".repeat(1_000), "files/größe 🎂.txt": "ü", "empty": "" };
+const FILES = { "chat.html": "<p>hello</p>".repeat(1_000), "files/größe 🎂.txt": "ü", empty: "" };
 
 test("the checksum is the one of ZIP", async () => {
   const bytes = Buffer.from(await (await zip({ digits: "123456789" })).arrayBuffer());
@@ -62,13 +64,17 @@ test("another program reads the archive, and its archives are read", async (cont
   context.after(() => rm(folder, { recursive: true }));
   const file = join(folder, "a.zip");
   await writeFile(file, Buffer.from(await (await zip(FILES)).arrayBuffer()));
-  const python = (/** @type {string} */ code) => execFileSync("python3", ["-c", `import sys, zipfile\n${code}`, file], { encoding: "utf8" });
+  const python = (/** @type {string} */ code) =>
+    execFileSync("python3", ["-c", `import sys, zipfile\n${code}`, file], { encoding: "utf8" });
   try {
     python("");
   } catch {
     return context.skip("python3 is not installed");
   }
-  assert.equal(python("z = zipfile.ZipFile(sys.argv[1]); print(z.testzip(), len(z.read('chat.html')))"), "None 12000\n");
+  assert.equal(
+    python("z = zipfile.ZipFile(sys.argv[1]); print(z.testzip(), len(z.read('chat.html')))"),
+    "None 12000\n",
+  );
   // Output that cannot go back has sizes after the data, and this size needs ZIP64.
   python(`
 class Pipe:
@@ -91,8 +97,8 @@ test("names of old programs are readable", async () => {
 test("files that cannot be read are refused with the reason", async () => {
   const good = await zip(FILES);
   const stored = await zip(FILES, false);
-  const field = (/** @type {number} */ offset, /** @type {number} */ value) => changed(good, (view, bytes) =>
-    view.setUint16(bytes.indexOf("PK\x01\x02") + offset, value, true));
+  const field = (/** @type {number} */ offset, /** @type {number} */ value) =>
+    changed(good, (view, bytes) => view.setUint16(bytes.indexOf("PK\x01\x02") + offset, value, true));
   const cases = /** @type {[Blob, RegExp][]} */ ([
     [new Blob([]), /empty/],
     [new Blob(["hello"]), /no exported chat/],
@@ -102,19 +108,26 @@ test("files that cannot be read are refused with the reason", async () => {
     [await field(8, 0x801), /password/],
     [await field(10, 14), /browsers cannot read/],
     [await field(16, 7), /damaged/],
-    [await changed(good, (view) => view.setUint8(30 + view.getUint16(26, true) + view.getUint16(28, true) + 6, 7)), /damaged/],
+    [
+      await changed(good, (view) => view.setUint8(30 + view.getUint16(26, true) + view.getUint16(28, true) + 6, 7)),
+      /damaged/,
+    ],
     [await changed(stored, (view, bytes) => view.setUint8(bytes.indexOf("hello"), 7)), /damaged/],
     [await changed(good, (view) => view.setUint16(view.byteLength - 18, 1, true)), /several parts/],
   ]);
   for (const [blob, reason] of cases) {
-    await assert.rejects(contentOf(blob), (error) => error instanceof ArchiveError && reason.test(error.message), String(reason));
+    await assert.rejects(
+      contentOf(blob),
+      (error) => error instanceof ArchiveError && reason.test(error.message),
+      String(reason),
+    );
   }
 });
 
 test("an archive that would fill the memory is refused", async () => {
   const bomb = await zip({ "a.txt": "0".repeat(3_000_000) });
-  const claims = (/** @type {number} */ size) => changed(bomb, (view, bytes) =>
-    view.setUint32(bytes.indexOf("PK\x01\x02") + 24, size, true));
+  const claims = (/** @type {number} */ size) =>
+    changed(bomb, (view, bytes) => view.setUint32(bytes.indexOf("PK\x01\x02") + 24, size, true));
   await assert.rejects(listZip(await claims(3_000_000_000)), /far more/);
   await assert.rejects(contentOf(await claims(10)), /damaged/);
 });
@@ -135,7 +148,10 @@ test("an archive with too many files is refused", async () => {
   // Old programs let the count of 16 bits overflow.
   one.writeUInt16LE(200_001 % 65_536, end + 10);
   one.writeUInt32LE(records.length, end + 12);
-  await assert.rejects(listZip(new Blob([one.subarray(0, directory), records, one.subarray(end)])), /more than 200,000 files/);
+  await assert.rejects(
+    listZip(new Blob([one.subarray(0, directory), records, one.subarray(end)])),
+    /more than 200,000 files/,
+  );
 });
 
 test("names that would be unsafe on a disk are only names, and folders are left out", async () => {
@@ -160,7 +176,9 @@ test("a large file is written in pieces, and a cancelled export ends early", asy
 
 test("the errors of a full disk and of a cancelled import stay what they are", async () => {
   const full = new DOMException("the disk is full", "QuotaExceededError");
-  await assert.rejects(new ZipWriter({ write: () => Promise.reject(full) }).add("a.txt", new Blob(["a"])), { name: full.name });
+  await assert.rejects(new ZipWriter({ write: () => Promise.reject(full) }).add("a.txt", new Blob(["a"])), {
+    name: full.name,
+  });
   const blob = await zip(FILES);
   const [first] = await listZip(blob);
   await assert.rejects(unzip(blob, first, { signal: AbortSignal.abort() }), { name: "AbortError" });

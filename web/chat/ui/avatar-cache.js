@@ -23,7 +23,7 @@ const loading = new Map();
 export async function loadFace(chat, avatar, large) {
   const blob = await load(chat, avatar);
   if (large) return URL.createObjectURL(blob);
-  const small = faces[avatar]?.small ?? await shrink(blob);
+  const small = faces[avatar]?.small ?? (await shrink(blob));
   delete faces[avatar];
   faces[avatar] = { at: Date.now(), small };
   const [oldest] = Object.keys(faces);
@@ -43,11 +43,13 @@ function load(chat, avatar) {
     const file = JSON.parse(avatar.replace("media:", ""));
     blob = chat.openFile(file);
     loading.set(avatar, blob);
-    blob.then(async () => {
-      const { at = 0 } = faces[avatar] ?? {};
-      // No message refers to the picture, so the cluster would delete it one day.
-      if (at < Date.now() - KEEP_EVERY) await (await import("../../client/rookery.js")).keepFile(chat, file);
-    }).catch(() => loading.delete(avatar));
+    blob
+      .then(async () => {
+        const { at = 0 } = faces[avatar] ?? {};
+        // No message refers to the picture, so the cluster would delete it one day.
+        if (at < Date.now() - KEEP_EVERY) await (await import("../../client/rookery.js")).keepFile(chat, file);
+      })
+      .catch(() => loading.delete(avatar));
   }
   return blob;
 }
@@ -62,5 +64,5 @@ async function shrink(blob) {
   const side = Math.min(picture.width, picture.height);
   context.drawImage(picture, (picture.width - side) / 2, (picture.height - side) / 2, side, side, 0, 0, SIDE, SIDE);
   picture.close();
-  return canvas.toDataURL("image/jpeg", .82);
+  return canvas.toDataURL("image/jpeg", 0.82);
 }

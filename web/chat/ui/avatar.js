@@ -42,8 +42,14 @@ export function forgetFaces() {
 
 /** Pairs of colours, light and dark enough for white initials. */
 const TINTS = [
-  ["#e4696f", "#c23b4f"], ["#d9823b", "#b35a16"], ["#b08a2e", "#8a6510"], ["#5aa05a", "#33793f"],
-  ["#3c9f99", "#167672"], ["#4a9bcb", "#2273a5"], ["#7086e0", "#4a5ec4"], ["#9a7ad8", "#7450b8"],
+  ["#e4696f", "#c23b4f"],
+  ["#d9823b", "#b35a16"],
+  ["#b08a2e", "#8a6510"],
+  ["#5aa05a", "#33793f"],
+  ["#3c9f99", "#167672"],
+  ["#4a9bcb", "#2273a5"],
+  ["#7086e0", "#4a5ec4"],
+  ["#9a7ad8", "#7450b8"],
   ["#cb6fae", "#a54487"],
 ];
 
@@ -55,8 +61,7 @@ const TINTS = [
 export function avatar({ title, id, avatar: image, size, group }) {
   const [light, dark] = TINTS[tintOf(id)] ?? [];
   const letters = initials(title);
-  const picture = el("span", { class: "avatar", "aria-hidden": "true" },
-    letters || icon(group ? "group" : "person"));
+  const picture = el("span", { class: "avatar", "aria-hidden": "true" }, letters || icon(group ? "group" : "person"));
   picture.style.setProperty("--tint-light", light ?? "");
   picture.style.setProperty("--tint", dark ?? "");
   if (size) picture.style.setProperty("--size", `${size}px`);
@@ -70,7 +75,8 @@ export function avatar({ title, id, avatar: image, size, group }) {
     const known = faces[image];
     if (known) show(known.small);
     const large = (size ?? 0) > SMALL;
-    if (!known || large || known.at < Date.now() - KEEP_EVERY) emit(document.body, "load-face", { avatar: image, large, show });
+    if (!known || large || known.at < Date.now() - KEEP_EVERY)
+      emit(document.body, "load-face", { avatar: image, large, show });
   } else if (image && /^(https:|data:image\/|blob:)/.test(image)) show(image);
   return picture;
 }
@@ -88,7 +94,13 @@ export function tintOf(id) {
 
 /** @param {string} title */
 function initials(title) {
-  const words = title.trim().split(/[\s._-]+/u).filter((word) => /[\p{L}\p{N}]/u.test(word));
+  const words = title
+    .trim()
+    .split(/[\s._-]+/u)
+    .filter((word) => /[\p{L}\p{N}]/u.test(word));
   const first = words.length > 1 ? [words[0], words[words.length - 1]] : words;
-  return first.map((word) => (word ?? "").match(/[\p{L}\p{N}]/u)?.[0] ?? "").join("").toUpperCase();
+  return first
+    .map((word) => (word ?? "").match(/[\p{L}\p{N}]/u)?.[0] ?? "")
+    .join("")
+    .toUpperCase();
 }

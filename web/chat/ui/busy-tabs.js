@@ -12,7 +12,9 @@ const tasks = live(0);
 export function beginBusy() {
   let end = () => {};
   /** @type {Promise<void>} */
-  const ended = new Promise((resolve) => { end = resolve; });
+  const ended = new Promise((resolve) => {
+    end = resolve;
+  });
   tasks.set(tasks.value + 1);
   void ended.then(() => tasks.set(tasks.value - 1));
   void navigator.locks?.request(LOCK, { mode: "shared" }, () => ended);
@@ -36,6 +38,6 @@ export async function idle() {
 
 /** Whether this tab or another one is busy. */
 export async function isAnyBusy() {
-  const { held = [] } = await navigator.locks?.query() ?? {};
+  const { held = [] } = (await navigator.locks?.query()) ?? {};
   return tasks.value > 0 || held.some(({ name }) => name === LOCK);
 }

@@ -24,8 +24,11 @@ export function el(tag, properties = {}, ...children) {
     else if (name.includes("-") || !(name in element)) element.setAttribute(name, String(value));
     else /** @type {any} */ (element)[name] = value;
   }
-  element.append(...children.filter((child) => child !== false && child != null).map((child) =>
-    child instanceof Node ? child : String(child)));
+  element.append(
+    ...children
+      .filter((child) => child !== false && child != null)
+      .map((child) => (child instanceof Node ? child : String(child))),
+  );
   return element;
 }
 

@@ -4,11 +4,23 @@ import { el } from "./element.js";
 import { closeMenu, openMenu } from "./menu.js";
 
 const GROUPS = [
-  ["Faces", "😀 😃 😄 😁 😆 😅 🤣 😂 🙂 🙃 😉 😊 😇 🥰 😍 🤩 😘 😋 😜 🤪 🤗 🤭 🤫 🤔 🫡 🤐 😐 😏 😬 🙄 😌 😔 😴 🤒 🤧 🥵 🥶 😵 🤯 🤠 🥳 😎 🤓 🧐 😕 😮 😳 🥺 😢 😭 😱 😤 😡 🤬 😈 💀 🤡 👻 👽 🤖 🙈 🙉 🙊"],
-  ["Hands and hearts", "👍 👎 👌 🤌 ✌️ 🤞 🤟 🤙 👈 👉 👆 👇 ☝️ ✋ 👋 👏 🙌 🫶 🙏 💪 🤝 👀 💋 ❤️ 🧡 💛 💚 💙 💜 🖤 🤍 💔 💕 💖 💯 💥 ✨ 🔥 🎉 🎊"],
-  ["Animals and plants", "🐶 🐱 🐭 🐰 🦊 🐻 🐼 🐨 🦁 🐮 🐷 🐸 🐔 🐧 🐦 🦉 🦄 🐝 🦋 🐢 🐙 🐬 🐳 🌱 🌲 🌴 🍀 🌹 🌻 🌸 🍁 🌍 🌙 ⭐ ☀️ ⛅ 🌧️ ⛄ 🌈 🌊"],
+  [
+    "Faces",
+    "😀 😃 😄 😁 😆 😅 🤣 😂 🙂 🙃 😉 😊 😇 🥰 😍 🤩 😘 😋 😜 🤪 🤗 🤭 🤫 🤔 🫡 🤐 😐 😏 😬 🙄 😌 😔 😴 🤒 🤧 🥵 🥶 😵 🤯 🤠 🥳 😎 🤓 🧐 😕 😮 😳 🥺 😢 😭 😱 😤 😡 🤬 😈 💀 🤡 👻 👽 🤖 🙈 🙉 🙊",
+  ],
+  [
+    "Hands and hearts",
+    "👍 👎 👌 🤌 ✌️ 🤞 🤟 🤙 👈 👉 👆 👇 ☝️ ✋ 👋 👏 🙌 🫶 🙏 💪 🤝 👀 💋 ❤️ 🧡 💛 💚 💙 💜 🖤 🤍 💔 💕 💖 💯 💥 ✨ 🔥 🎉 🎊",
+  ],
+  [
+    "Animals and plants",
+    "🐶 🐱 🐭 🐰 🦊 🐻 🐼 🐨 🦁 🐮 🐷 🐸 🐔 🐧 🐦 🦉 🦄 🐝 🦋 🐢 🐙 🐬 🐳 🌱 🌲 🌴 🍀 🌹 🌻 🌸 🍁 🌍 🌙 ⭐ ☀️ ⛅ 🌧️ ⛄ 🌈 🌊",
+  ],
   ["Food", "🍏 🍌 🍇 🍓 🍒 🍑 🥑 🌶️ 🥐 🍞 🧀 🍳 🥗 🍔 🍟 🍕 🌮 🍜 🍣 🍦 🍩 🍪 🎂 🍰 🍫 🍿 ☕ 🍵 🍺 🍷 🥂 🍹"],
-  ["Things to do", "⚽ 🏀 🎾 🏐 🏓 🚴 🏃 🏊 🧗 ⛷️ 🏕️ 🎮 🎲 🎸 🎤 🎧 🎬 🎨 📚 💻 📱 📷 💡 🔧 🎁 🛒 💰 🔑 🏠 🚗 🚲 🚆 ✈️ ⛵ 🏖️ 🏔️ ⏰ 📌 ✅ ❌ ❓ ❗ 💤"],
+  [
+    "Things to do",
+    "⚽ 🏀 🎾 🏐 🏓 🚴 🏃 🏊 🧗 ⛷️ 🏕️ 🎮 🎲 🎸 🎤 🎧 🎬 🎨 📚 💻 📱 📷 💡 🔧 🎁 🛒 💰 🔑 🏠 🚗 🚲 🚆 ✈️ ⛵ 🏖️ 🏔️ ⏰ 📌 ✅ ❌ ❓ ❗ 💤",
+  ],
 ];
 
 /**
@@ -21,18 +33,31 @@ export function emojiPicker(at, choose) {
   // One segment can consist of many characters: a flag, a family.
   const segments = new Intl.Segmenter("en", { granularity: "grapheme" });
   const isEmoji = (/** @type {{ segment: string }} */ { segment }) => /\p{Extended_Pictographic}|\p{RI}/u.test(segment);
-  const input = el("input", { placeholder: "Type any emoji", "aria-label": "Any emoji", autocomplete: "off",
+  const input = el("input", {
+    placeholder: "Type any emoji",
+    "aria-label": "Any emoji",
+    autocomplete: "off",
     oninput: () => {
       const emoji = [...segments.segment(input.value.trim())].find(isEmoji);
       if (!emoji) return;
       choose(emoji.segment);
       closeMenu();
-    } });
+    },
+  });
   const groups = GROUPS.flatMap(([title, emoji = ""]) => [
     el("p", { text: title }),
-    el("div", {}, ...emoji.split(" ").map((each) => el("button", {
-      type: "button", tabIndex: -1, text: each, onclick: () => choose(each),
-    }))),
+    el(
+      "div",
+      {},
+      ...emoji.split(" ").map((each) =>
+        el("button", {
+          type: "button",
+          tabIndex: -1,
+          text: each,
+          onclick: () => choose(each),
+        }),
+      ),
+    ),
   ]);
   const search = el("label", { class: "search-field" }, input);
   openMenu(at, [el("div", { class: "emoji-field" }, search, ...groups)], "Emoji");

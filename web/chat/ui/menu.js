@@ -55,20 +55,27 @@ export function openMenu(at, entries, dialog) {
       menu.append(entry);
       continue;
     }
-    menu.append(el("button", {
-      type: "button",
-      role: entry.checked === undefined ? "menuitem" : "menuitemradio",
-      class: entry.danger ? "danger" : "",
-      tabIndex: -1,
-      "aria-checked": entry.checked,
-      onclick: () => {
-        close();
-        entry.run();
-      },
-      onpointermove: (/** @type {PointerEvent} */ event) =>
-        event.pointerType === "mouse" && /** @type {HTMLElement} */ (event.currentTarget).focus(),
-    }, entry.icon ? icon(entry.icon) : null, el("span", { text: entry.label }),
-    entry.checked ? icon("check") : null));
+    menu.append(
+      el(
+        "button",
+        {
+          type: "button",
+          role: entry.checked === undefined ? "menuitem" : "menuitemradio",
+          class: entry.danger ? "danger" : "",
+          tabIndex: -1,
+          "aria-checked": entry.checked,
+          onclick: () => {
+            close();
+            entry.run();
+          },
+          onpointermove: (/** @type {PointerEvent} */ event) =>
+            event.pointerType === "mouse" && /** @type {HTMLElement} */ (event.currentTarget).focus(),
+        },
+        entry.icon ? icon(entry.icon) : null,
+        el("span", { text: entry.label }),
+        entry.checked ? icon("check") : null,
+      ),
+    );
   }
   menu.addEventListener("keydown", (event) => {
     if (event.key !== "Escape" && event.key !== "Tab") {
@@ -102,9 +109,14 @@ function move(menu, event) {
   const buttons = [...menu.querySelectorAll("button")];
   const now = buttons.indexOf(/** @type {HTMLButtonElement} */ (document.activeElement));
   const step = key === "ArrowRight" ? 1 : key === "ArrowLeft" ? -1 : 0;
-  const next = key === "Home" ? 0 : key === "End" ? -1
-    : step ? (now + step) % buttons.length
-    : vertical(buttons, now, key === "ArrowDown");
+  const next =
+    key === "Home"
+      ? 0
+      : key === "End"
+        ? -1
+        : step
+          ? (now + step) % buttons.length
+          : vertical(buttons, now, key === "ArrowDown");
   buttons.at(next)?.focus();
 }
 
@@ -119,12 +131,12 @@ function vertical(buttons, now, down) {
   const from = buttons[now]?.getBoundingClientRect();
   if (!from) return 0;
   const boxes = buttons.map((button) => button.getBoundingClientRect());
-  const beyond = boxes.map(({ top }) => down ? top - from.top : from.top - top);
+  const beyond = boxes.map(({ top }) => (down ? top - from.top : from.top - top));
   const nextRow = Math.min(...beyond.filter((distance) => distance > 4));
   if (nextRow === Infinity) return down ? 0 : -1;
   const distance = (/** @type {number} */ index) =>
     Math.abs((beyond[index] ?? 0) - nextRow) < 4 ? Math.abs((boxes[index]?.left ?? 0) - from.left) : Infinity;
-  return boxes.reduce((best, _, index) => distance(index) < distance(best) ? index : best, 0);
+  return boxes.reduce((best, _, index) => (distance(index) < distance(best) ? index : best), 0);
 }
 
 /**
@@ -135,9 +147,8 @@ function vertical(buttons, now, down) {
  */
 function place(menu, at) {
   const { offsetWidth: width, offsetHeight: height } = menu;
-  const box = at instanceof Element
-    ? at.getBoundingClientRect()
-    : { left: at.x, right: at.x + width, top: at.y, bottom: at.y };
+  const box =
+    at instanceof Element ? at.getBoundingClientRect() : { left: at.x, right: at.x + width, top: at.y, bottom: at.y };
   const rightHalf = at instanceof Element ? box.left + box.right > innerWidth : at.x + width > innerWidth - 8;
   const x = rightHalf ? (at instanceof Element ? box.right : at.x) - width : box.left;
   const below = box.bottom + 4 + height <= innerHeight - 8;

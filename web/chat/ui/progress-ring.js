@@ -20,8 +20,12 @@ export function ringButton(name, label, run) {
     circle.setAttribute(key, String(value));
   }
   svg.append(circle);
-  return el("button", { type: "button", class: "ring-button", "aria-label": label, title: label, "data-for": "ring",
-    onclick: run }, icon(name), svg);
+  return el(
+    "button",
+    { type: "button", class: "ring-button", "aria-label": label, title: label, "data-for": "ring", onclick: run },
+    icon(name),
+    svg,
+  );
 }
 
 /**

@@ -23,10 +23,15 @@ export function showPage(sheet, title, back, ...content) {
     leave();
   };
   dialog?.addEventListener("cancel", cancel);
-  const button = el("button", { type: "button", class: "icon-button", "aria-label": "Back", onclick: leave },
-    icon("back"));
-  sheet.replaceChildren(el("header", { class: "bar" }, button, el("h2", { text: title })),
-    el("div", { class: "sheet-body" }, ...content));
+  const button = el(
+    "button",
+    { type: "button", class: "icon-button", "aria-label": "Back", onclick: leave },
+    icon("back"),
+  );
+  sheet.replaceChildren(
+    el("header", { class: "bar" }, button, el("h2", { text: title })),
+    el("div", { class: "sheet-body" }, ...content),
+  );
   button.focus({ preventScroll: true });
   return leave;
 }
@@ -43,5 +48,7 @@ export function refill(page, ...content) {
   const purpose = isHere ? activeElement.dataset.for : undefined;
   page.replaceChildren(...content.filter((node) => node instanceof Node));
   if (purpose === undefined) return;
-  /** @type {HTMLElement | null} */ (page.querySelector(`[data-for="${CSS.escape(purpose)}"]`))?.focus({ preventScroll: true });
+  /** @type {HTMLElement | null} */ (page.querySelector(`[data-for="${CSS.escape(purpose)}"]`))?.focus({
+    preventScroll: true,
+  });
 }

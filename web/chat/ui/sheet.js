@@ -89,12 +89,16 @@ export function moveInList(event, field, rows, first = rows[0]) {
  * @param {Node[]} buttons
  */
 export function sheetBar(title, ...buttons) {
-  const close = el("button", {
-    type: "button",
-    class: "icon-button",
-    "aria-label": "Close",
-    onclick: (/** @type {Event} */ event) => closeSheet(/** @type {Element} */ (event.currentTarget)),
-  }, icon("close"));
+  const close = el(
+    "button",
+    {
+      type: "button",
+      class: "icon-button",
+      "aria-label": "Close",
+      onclick: (/** @type {Event} */ event) => closeSheet(/** @type {Element} */ (event.currentTarget)),
+    },
+    icon("close"),
+  );
   return el("header", { class: "bar" }, close, el("h2", { text: title }), ...buttons);
 }
 
@@ -107,15 +111,23 @@ export function sheetBar(title, ...buttons) {
  * @returns {Promise<string>}
  */
 export function ask({ title, text, choices, content, ready = () => true }) {
-  const buttons = [{ value: "", label: "Cancel" }, ...choices].map((choice, index, all) => el("button", {
-    type: "button",
-    class: `button${"danger" in choice && choice.danger ? " danger" : ""}${index === all.length - 1 ? " primary" : " plain"}`,
-    text: choice.label,
-    onclick: () => dialog.close(choice.value),
-  }));
+  const buttons = [{ value: "", label: "Cancel" }, ...choices].map((choice, index, all) =>
+    el("button", {
+      type: "button",
+      class: `button${"danger" in choice && choice.danger ? " danger" : ""}${index === all.length - 1 ? " primary" : " plain"}`,
+      text: choice.label,
+      onclick: () => dialog.close(choice.value),
+    }),
+  );
   const heading = el("h2", { text: title, id: `ask-${Date.now()}` });
-  const dialog = el("dialog", { class: "ask", "aria-labelledby": heading.id }, heading,
-    text ? el("p", { text }) : null, content, el("div", { class: "ask-buttons" }, ...buttons));
+  const dialog = el(
+    "dialog",
+    { class: "ask", "aria-labelledby": heading.id },
+    heading,
+    text ? el("p", { text }) : null,
+    content,
+    el("div", { class: "ask-buttons" }, ...buttons),
+  );
   const main = /** @type {HTMLButtonElement} */ (buttons.at(-1));
   const check = () => {
     main.disabled = !ready();
@@ -129,8 +141,10 @@ export function ask({ title, text, choices, content, ready = () => true }) {
   });
   document.body.append(dialog);
   dialog.showModal();
-  return new Promise((resolve) => dialog.addEventListener("close", () => {
-    dialog.remove();
-    resolve(dialog.returnValue);
-  }));
+  return new Promise((resolve) =>
+    dialog.addEventListener("close", () => {
+      dialog.remove();
+      resolve(dialog.returnValue);
+    }),
+  );
 }

@@ -18,25 +18,36 @@ export function toast(text, action) {
   }
   const line = el("div", { class: "toast" }, el("span", { text }));
   if (action) {
-    line.append(el("button", { type: "button", text: action.label, onclick: () => {
-      line.remove();
-      action.run();
-    } }));
+    line.append(
+      el("button", {
+        type: "button",
+        text: action.label,
+        onclick: () => {
+          line.remove();
+          action.run();
+        },
+      }),
+    );
   }
   stack.replaceChildren(line);
   // Opening the popover again brings it above a dialog that was opened meanwhile.
   if (stack.matches(":popover-open")) stack.hidePopover();
   stack.showPopover();
-  setTimeout(() => {
-    line.remove();
-    if (stack && !stack.firstChild && stack.matches(":popover-open")) stack.hidePopover();
-  }, action ? 6_000 : 3_000);
+  setTimeout(
+    () => {
+      line.remove();
+      if (stack && !stack.firstChild && stack.matches(":popover-open")) stack.hidePopover();
+    },
+    action ? 6_000 : 3_000,
+  );
 }
 
 /** Copies a text, and says so. @param {string} text @param {string} [done] @param {string} [hint] Shown after a failure. */
 export async function copy(text, done = "Copied", hint = "") {
-  await navigator.clipboard.writeText(text).then(() => toast(done),
-    () => toast(`The browser does not allow copying here.${hint}`));
+  await navigator.clipboard.writeText(text).then(
+    () => toast(done),
+    () => toast(`The browser does not allow copying here.${hint}`),
+  );
 }
 
 /**
@@ -55,7 +66,8 @@ export function offerReload() {
 }
 
 /** Whether `import()` has failed. Browsers differ in their texts, and give no code. @param {unknown} error */
-export const isMissingModule = (error) => error instanceof TypeError && /imported module|module script/.test(error.message);
+export const isMissingModule = (error) =>
+  error instanceof TypeError && /imported module|module script/.test(error.message);
 
 /**
  * Reason of a failure, for people. Refusals of the cluster have such a text in `message`. It begins with a small letter.

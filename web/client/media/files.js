@@ -72,7 +72,9 @@ class Files {
       // The tab that receives an event tells all others of the changed messages here.
       new BroadcastChannel(`${chat.name} ${chat.user}`).addEventListener("message", ({ data }) => {
         const { changes = [] } = /** @type {{ changes?: Change[] }} */ (data);
-        const erased = changes.filter(({ table, row }) => table === "messages" && row?.erased).map(({ row }) => row.mid);
+        const erased = changes
+          .filter(({ table, row }) => table === "messages" && row?.erased)
+          .map(({ row }) => row.mid);
         if (erased.length) void this.#clean(erased);
       });
       void this.#findErased();
@@ -96,12 +98,18 @@ class Files {
   /** Returns the rows of a table, or one of them. @param {string} table @param {string} [key] @returns {Promise<any[]>} */
   async #read(table, key) {
     // Without its storage, this device has to load files again.
-    return await this.#store?.read(table, { from: key ?? "", to: key ?? "\uffff" }).catch(() => []) ?? [];
+    return (await this.#store?.read(table, { from: key ?? "", to: key ?? "\uffff" }).catch(() => [])) ?? [];
   }
 
   /** Writes a row, or deletes it. Returns whether this succeeded. @param {string} table @param {string} key @param {object} [row] */
   async #write(table, key, row) {
-    return !!this.#store && this.#store.write([{ table, key, row }]).then(() => true, () => false);
+    return (
+      !!this.#store &&
+      this.#store.write([{ table, key, row }]).then(
+        () => true,
+        () => false,
+      )
+    );
   }
 
   // Files of unsent messages
@@ -116,9 +124,10 @@ class Files {
   /** Stores a written file as soon as there is space, unless it is uploaded before. @param {string} key @param {Blob} content */
   async #keepWritten(key, content) {
     const chat = this.#chat;
-    const isWanted = () => this.#written.get(key) === content
-      && [...chat.tables.outbox.values()].some((row) => (row.key ?? row.cid) === key && row.progress !== undefined);
-    while (!await this.#write("written", key, { key, at: Date.now(), content })) {
+    const isWanted = () =>
+      this.#written.get(key) === content &&
+      [...chat.tables.outbox.values()].some((row) => (row.key ?? row.cid) === key && row.progress !== undefined);
+    while (!(await this.#write("written", key, { key, at: Date.now(), content }))) {
       await new Promise((resolve) => setTimeout(resolve, STORE_AGAIN));
       if (!isWanted()) break;
       chat.storageState.report(content, "full");
@@ -128,7 +137,8 @@ class Files {
 
   /** @param {string} key @returns {Promise<Blob | undefined>} */
   async written(key) {
-    const content = this.#written.get(key) ?? await this.#fromTab(key) ?? (await this.#read("written", key))[0]?.content;
+    const content =
+      this.#written.get(key) ?? (await this.#fromTab(key)) ?? (await this.#read("written", key))[0]?.content;
     if (content) this.#written.set(key, content);
     return content;
   }
@@ -139,11 +149,15 @@ class Files {
       const channel = this.#channel;
       if (!channel) return resolve(undefined);
       const end = new AbortController();
-      channel.addEventListener("message", ({ data }) => {
-        if (data.key !== key) return;
-        resolve(data.content);
-        end.abort();
-      }, { signal: end.signal });
+      channel.addEventListener(
+        "message",
+        ({ data }) => {
+          if (data.key !== key) return;
+          resolve(data.content);
+          end.abort();
+        },
+        { signal: end.signal },
+      );
       setTimeout(() => {
         end.abort();
         resolve(undefined);
@@ -190,7 +204,7 @@ class Files {
   async keep(id, content, message) {
     // No event could delete the file of a message that has no id yet.
     if (!this.#store || (message && !message.mid)) return;
-    const { quota = 0 } = await navigator.storage?.estimate?.() ?? {};
+    const { quota = 0 } = (await navigator.storage?.estimate?.()) ?? {};
     const limit = Math.min(KEPT_MAX, quota * SPACE_SHARE);
     const { size } = content;
     if (size > limit / 2) return;
@@ -217,7 +231,12 @@ class Files {
 
   /** Deletes an opened file. @param {string} id */
   async #forget(id) {
-    await this.#store?.write([{ table: "opened", key: id }, { table: "used", key: id }]).catch(() => {});
+    await this.#store
+      ?.write([
+        { table: "opened", key: id },
+        { table: "used", key: id },
+      ])
+      .catch(() => {});
   }
 
   /** Deletes the content of a file, and the key with which it was uploaded. @param {string} id */
@@ -231,7 +250,13 @@ class Files {
   async #findErased() {
     const erased = [];
     for (const { conv, mid } of /** @type {OpenedFile[]} */ (await this.#read("used"))) {
-      const row = conv && mid && await this.#chat.talk(conv).storedRow(mid).catch(() => {});
+      const row =
+        conv &&
+        mid &&
+        (await this.#chat
+          .talk(conv)
+          .storedRow(mid)
+          .catch(() => {}));
       if (row?.erased) erased.push(mid);
     }
     await this.#clean(erased);

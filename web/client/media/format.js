@@ -43,7 +43,8 @@ export function webCrypto() {
 }
 
 /** @param {string} key In base64url. */
-export const importKey = async (key) => webCrypto().importKey("raw", fromBase64url(key), "AES-GCM", false, ["encrypt", "decrypt"]);
+export const importKey = async (key) =>
+  webCrypto().importKey("raw", fromBase64url(key), "AES-GCM", false, ["encrypt", "decrypt"]);
 
 /** @param {number} number @param {boolean} isLast */
 function cipher(number, isLast) {
@@ -73,11 +74,13 @@ export class SealedFile {
     const end = Math.ceil(Math.min(to, this.length) / SEALED);
     const plain = new Uint8Array(Math.min(end * PIECE, this.#padded) - first * PIECE);
     plain.set(new Uint8Array(await this.#content.slice(first * PIECE, end * PIECE).arrayBuffer()));
-    const pieces = await Promise.all(Array.from({ length: end - first }, (_, i) => {
-      const number = first + i;
-      const piece = plain.subarray(i * PIECE, (i + 1) * PIECE);
-      return crypto.subtle.encrypt(cipher(number, (number + 1) * PIECE >= this.#padded), this.#key, piece);
-    }));
+    const pieces = await Promise.all(
+      Array.from({ length: end - first }, (_, i) => {
+        const number = first + i;
+        const piece = plain.subarray(i * PIECE, (i + 1) * PIECE);
+        return crypto.subtle.encrypt(cipher(number, (number + 1) * PIECE >= this.#padded), this.#key, piece);
+      }),
+    );
     const sealed = new Uint8Array(plain.length + pieces.length * TAG);
     for (const [i, piece] of pieces.entries()) sealed.set(new Uint8Array(piece), i * SEALED);
     return sealed.subarray(from - first * SEALED, to - first * SEALED);
@@ -91,8 +94,10 @@ export class SealedFile {
  * @param {number} from
  * @param {number} to
  */
-export const storedRange = (size, from, to) =>
-  ({ from: Math.floor(from / PIECE) * SEALED, to: Math.min(Math.ceil(to / PIECE) * SEALED, storedLength(size)) });
+export const storedRange = (size, from, to) => ({
+  from: Math.floor(from / PIECE) * SEALED,
+  to: Math.min(Math.ceil(to / PIECE) * SEALED, storedLength(size)),
+});
 
 /**
  * Decrypts whole pieces. Throws if they were changed, or if they are not at their place in this file.
@@ -105,8 +110,11 @@ export const storedRange = (size, from, to) =>
 export async function unseal(key, size, from, stored) {
   const first = from / SEALED;
   const last = Math.ceil(paddedLength(size) / PIECE) - 1;
-  const pieces = await Promise.all(Array.from({ length: Math.ceil(stored.length / SEALED) }, (_, i) =>
-    crypto.subtle.decrypt(cipher(first + i, first + i === last), key, stored.subarray(i * SEALED, (i + 1) * SEALED))));
+  const pieces = await Promise.all(
+    Array.from({ length: Math.ceil(stored.length / SEALED) }, (_, i) =>
+      crypto.subtle.decrypt(cipher(first + i, first + i === last), key, stored.subarray(i * SEALED, (i + 1) * SEALED)),
+    ),
+  );
   const end = Math.max(Math.min(size - first * PIECE, pieces.length * PIECE), 0);
   const content = new Uint8Array(end);
   for (const [i, piece] of pieces.entries()) {

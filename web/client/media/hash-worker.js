@@ -3,5 +3,8 @@
 import { hashHere } from "./hash.js";
 
 onmessage = ({ data: { content, key } }) => {
-  hashHere(content, key, (part) => postMessage({ part })).then((hash) => postMessage({ hash }), (error) => postMessage({ error }));
+  hashHere(content, key, (part) => postMessage({ part })).then(
+    (hash) => postMessage({ hash }),
+    (error) => postMessage({ error }),
+  );
 };

@@ -9,7 +9,8 @@ const WHOLE_MAX = 16 * 2 ** 20;
 const STEP = 2 ** 20;
 
 /** @param {Uint8Array} data */
-const native = async (data) => new Uint8Array(await webCrypto().digest("SHA-256", /** @type {Uint8Array<ArrayBuffer>} */ (data)));
+const native = async (data) =>
+  new Uint8Array(await webCrypto().digest("SHA-256", /** @type {Uint8Array<ArrayBuffer>} */ (data)));
 
 /**
  * Returns a hash of the content. It never leaves this device, so it may be one that the browser computes quickly: the
@@ -20,7 +21,7 @@ const native = async (data) => new Uint8Array(await webCrypto().digest("SHA-256"
 export async function fingerprint(content) {
   const hashes = [];
   for (let at = 0; at < content.size; at += STEP) {
-    hashes.push(...await native(new Uint8Array(await content.slice(at, at + STEP).arrayBuffer())));
+    hashes.push(...(await native(new Uint8Array(await content.slice(at, at + STEP).arrayBuffer()))));
   }
   return toHex(await native(Uint8Array.from(hashes)));
 }

@@ -75,7 +75,10 @@ async function refusalOf(response) {
   // A proxy between can answer in its own way.
   const retry = status === 429 || status >= 500;
   const after = Number(headers.get("retry-after")) * 1_000 || undefined;
-  return Object.assign(new Refusal({ code: "unavailable", detail: `status ${status}`, retry, retry_after_ms: after, ...fault }), { status });
+  return Object.assign(
+    new Refusal({ code: "unavailable", detail: `status ${status}`, retry, retry_after_ms: after, ...fault }),
+    { status },
+  );
 }
 
 /** Nodes that were asked, with their media services. @type {WeakMap<Client, { turn: number, services: Map<string, Service> }>} */
@@ -104,7 +107,7 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
     const url = urls[nodes.turn % urls.length];
     try {
       const token = await chat.session?.get("start");
-      const service = nodes.services.get(url) ?? await new Nodes(url).call("GET /v1/media", {}, token);
+      const service = nodes.services.get(url) ?? (await new Nodes(url).call("GET /v1/media", {}, token));
       nodes.services.set(url, service);
       return await act(new Node(service, token));
     } catch (error) {
@@ -113,7 +116,8 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
       // The address of the service may have changed.
       const isKnown = nodes.services.delete(url);
       missing = !isKnown && error.code === "not_found" ? missing + 1 : 0;
-      if (missing >= urls.length) throw new Refusal({ code: "not_found", message: "this cluster has no media service" });
+      if (missing >= urls.length)
+        throw new Refusal({ code: "not_found", message: "this cluster has no media service" });
       const { retryAfterMs = 0 } = error;
       if (!(error.retry || missing) || left < 0 || retryAfterMs > LONGEST_WAIT) throw error;
       nodes.turn++;

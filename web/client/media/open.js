@@ -56,7 +56,7 @@ async function contentHere(chat, file) {
   const { id } = infoOf(file);
   await chat.ready;
   if (id) return filesOf(chat).opened(id, messageOf(file));
-  const written = "body" in file && await filesOf(chat).written(file.key);
+  const written = "body" in file && (await filesOf(chat).written(file.key));
   if (!written) throw new Refusal({ code: "not_found", message: "the file is not uploaded yet" });
   return written;
 }
@@ -68,7 +68,7 @@ async function contentHere(chat, file) {
  */
 export async function openFile(chat, file, { onProgress = () => {}, signal } = {}) {
   const info = infoOf(file);
-  const content = await contentHere(chat, file) ?? await load(chat, file, onProgress, signal);
+  const content = (await contentHere(chat, file)) ?? (await load(chat, file, onProgress, signal));
   return new Blob([content], { type: typeOf(info) });
 }
 
@@ -121,7 +121,13 @@ function start(chat, file) {
 /** @param {Client} chat @param {Message | MediaFile} file @returns {Promise<string>} */
 export async function fileUrl(chat, file) {
   const info = infoOf(file);
-  if (info.size >= STREAMED_MIN && /^(video|audio)\//.test(info.type) && !info.pack && info.id && !await contentHere(chat, file)) {
+  if (
+    info.size >= STREAMED_MIN &&
+    /^(video|audio)\//.test(info.type) &&
+    !info.pack &&
+    info.id &&
+    !(await contentHere(chat, file))
+  ) {
     const url = await (await import("./player.js")).playerUrl(chat, info, messageOf(file));
     if (url) return url;
   }
@@ -145,7 +151,8 @@ export async function* contentOf(chat, file, { from = 0, to = file.size, signal 
     const start = at;
     const headers = { range: `bytes=${at}-${stored.to - 1}` };
     const response = await atNode(chat, (node) => node.ask("GET", path, { headers, signal }), { signal });
-    if (response.status !== 206 && at) throw new Refusal({ code: "unavailable", message: "the answer has the wrong part of the file" });
+    if (response.status !== 206 && at)
+      throw new Refusal({ code: "unavailable", message: "the answer has the wrong part of the file" });
     for await (const pieces of wholePieces(response, stored.to - at, signal)) {
       const content = await unseal(key, size, at, pieces).catch(refuse);
       const begin = (at / SEALED) * PIECE;

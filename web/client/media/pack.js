@@ -7,7 +7,8 @@ const WORTH = 0.9;
 /** Begin of a file that shows whether compression is worth it, in bytes. */
 const SAMPLE = 2 ** 20;
 /** Types that are compressed already. */
-const PACKED = /^(image\/(?!svg|bmp|x-ms-bmp|tiff)|video\/|audio\/(?!.*wav)|application\/(.*zip|x-7z|x-rar|vnd\.rar|vnd\.openxml|vnd\.oasis))/;
+const PACKED =
+  /^(image\/(?!svg|bmp|x-ms-bmp|tiff)|video\/|audio\/(?!.*wav)|application\/(.*zip|x-7z|x-rar|vnd\.rar|vnd\.openxml|vnd\.oasis))/;
 /** Largest unpacked file. A small file can be made to unpack to any size. */
 const UNPACKED_MAX = 2 ** 32;
 
@@ -28,7 +29,8 @@ export async function unpack(packed) {
   const limit = new TransformStream({
     transform(part, controller) {
       size += part.length;
-      if (size > UNPACKED_MAX) throw new Refusal({ code: "too_large", message: "the file is too large after unpacking" });
+      if (size > UNPACKED_MAX)
+        throw new Refusal({ code: "too_large", message: "the file is too large after unpacking" });
       controller.enqueue(part);
     },
   });

@@ -23,11 +23,15 @@ export async function prepareFile(file, { best } = {}) {
   const name = /** @type {File} */ (file).name || undefined;
   const plain = { file, ...(name && { name }) };
   try {
-    if (file.type.startsWith("video/")) return { ...plain, ...await describeFilm(file) };
+    if (file.type.startsWith("video/")) return { ...plain, ...(await describeFilm(file)) };
     if (!/^image\/(?!svg)/.test(file.type)) return plain;
     const bitmap = await createImageBitmap(file);
     /** @type {Source} */
-    const source = { width: bitmap.width, height: bitmap.height, draw: (context, w, h) => context.drawImage(bitmap, 0, 0, w, h) };
+    const source = {
+      width: bitmap.width,
+      height: bitmap.height,
+      draw: (context, w, h) => context.drawImage(bitmap, 0, 0, w, h),
+    };
     try {
       const { width: w, height: h } = source;
       if (await isAnimated(file)) return { ...plain, w, h, thumb: await thumbOf(source) };
@@ -35,7 +39,9 @@ export async function prepareFile(file, { best } = {}) {
       const picture = await encode(source, side, QUALITY);
       const type = picture.type.slice(6);
       return {
-        file: picture, ...sizeWithin(source, side), thumb: await thumbOf(source),
+        file: picture,
+        ...sizeWithin(source, side),
+        thumb: await thumbOf(source),
         ...(name && { name: name.replace(/(\.\w+)?$/, `.${type === "jpeg" ? "jpg" : type}`) }),
       };
     } finally {
@@ -90,11 +96,12 @@ async function isAnimated(file) {
 async function describeFilm(file) {
   const url = URL.createObjectURL(file);
   const video = document.createElement("video");
-  const heard = (/** @type {string} */ event) => new Promise((resolve, reject) => {
-    video.addEventListener(event, resolve, { once: true });
-    video.addEventListener("error", reject, { once: true });
-    setTimeout(reject, FILM_WAIT);
-  });
+  const heard = (/** @type {string} */ event) =>
+    new Promise((resolve, reject) => {
+      video.addEventListener(event, resolve, { once: true });
+      video.addEventListener("error", reject, { once: true });
+      setTimeout(reject, FILM_WAIT);
+    });
   try {
     video.muted = true;
     video.preload = "auto";

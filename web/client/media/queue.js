@@ -6,7 +6,10 @@ const PARALLEL = 3;
 const LARGE = 2 ** 23;
 
 /** @type {{ running: number, waiting: { size: number, start: () => void }[] }[]} */
-const queues = [{ running: 0, waiting: [] }, { running: 0, waiting: [] }];
+const queues = [
+  { running: 0, waiting: [] },
+  { running: 0, waiting: [] },
+];
 
 /**
  * Acts when it is the turn of a file.

@@ -35,7 +35,10 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
     size: content.size,
     type: type || content.type || "application/octet-stream",
     name: name ?? /** @type {File} */ (content).name,
-    w, h, thumb, ms,
+    w,
+    h,
+    thumb,
+    ms,
     ...(voice && { ms: voice.ms, wave: toBase64url(Uint8Array.from(voice.wave)) }),
     text: caption || undefined,
     ...(!isPlain && { prepare: quality }),
@@ -89,7 +92,8 @@ export async function upload(chat, cid) {
     const shown = row();
     if (data !== chat.data || chat.link.value.state === "closed") stop.abort("pause");
     else if (!shown) stop.abort();
-    else if (shown.progress !== undefined && shown.progress !== part) chat.share({ changes: [{ table: "outbox", key: cid, row: { ...shown, progress: part } }] });
+    else if (shown.progress !== undefined && shown.progress !== part)
+      chat.share({ changes: [{ table: "outbox", key: cid, row: { ...shown, progress: part } }] });
   }, SHOW_EVERY);
   /** @param {Partial<OutboxRow>} changes */
   const change = async (changes) => {
@@ -113,21 +117,28 @@ export async function upload(chat, cid) {
         files.put(key, content);
         await change({ body: JSON.stringify(info) });
       }
-      info = await store(chat, content, info, { signal: stop.signal, onProgress: (now) => { part = now; } });
+      info = await store(chat, content, info, {
+        signal: stop.signal,
+        onProgress: (now) => {
+          part = now;
+        },
+      });
     }
     if (!row()) return;
     // The progress must not appear again.
     clearInterval(timer);
     await change({ body: JSON.stringify(info), progress: undefined });
     // Messages to several conversations share the content.
-    if (![...data.tables.outbox.values()].some((other) => other.key === key && other.progress !== undefined)) files.drop(key);
+    if (![...data.tables.outbox.values()].some((other) => other.key === key && other.progress !== undefined))
+      files.drop(key);
     // The tab with the socket may be another one by this time.
     const sent = row();
     if (sent) chat.noticed({ changes: [{ table: "outbox", key: cid, row: sent }] });
   } catch (error) {
     // Without a session, the upload continues after the next login.
     if (stop.signal.aborted || /** @type {Refusal} */ (error).code === "unauthenticated") return;
-    const fault = error instanceof Refusal ? error.fault : { code: "gone", message: `the file cannot be read: ${error}` };
+    const fault =
+      error instanceof Refusal ? error.fault : { code: "gone", message: `the file cannot be read: ${error}` };
     await change({ refusal: fault });
   } finally {
     clearInterval(timer);
@@ -164,10 +175,13 @@ async function store(chat, content, info, options) {
   while (current.has(print)) await current.get(print)?.catch(() => {});
   const known = files.uploaded(print);
   if (known) {
-    const isKept = await keepFile(chat, known, { signal: options.signal, isEndless: true }).then(() => true, (error) => {
-      if (error.code !== "not_found" && error.code !== "gone") throw error;
-      return false;
-    });
+    const isKept = await keepFile(chat, known, { signal: options.signal, isEndless: true }).then(
+      () => true,
+      (error) => {
+        if (error.code !== "not_found" && error.code !== "gone") throw error;
+        return false;
+      },
+    );
     if (isKept) return { ...info, ...known };
     files.remember(print);
   }
@@ -194,7 +208,8 @@ async function seal(chat, content, info, { signal, onProgress = () => {} }) {
   const hash = await hashOf(stored, info.key, (part) => onProgress(part * HASH_PART), signal);
   const file = new SealedFile(stored, await importKey(info.key));
   const id = await uploadFile(chat, file, hash, {
-    signal, onProgress: (part) => onProgress(HASH_PART + part * (1 - HASH_PART)),
+    signal,
+    onProgress: (part) => onProgress(HASH_PART + part * (1 - HASH_PART)),
   });
   return { ...info, id, sha256: toHex(hash), size: stored.size, ...(packed && { pack: "gzip" }) };
 }

@@ -4,7 +4,8 @@
 function constants(count, power) {
   /** @type {number[]} */
   const primes = [];
-  for (let number = 2; primes.length < count; number++) if (primes.every((prime) => number % prime)) primes.push(number);
+  for (let number = 2; primes.length < count; number++)
+    if (primes.every((prime) => number % prime)) primes.push(number);
   return primes.map((prime) => fraction(prime, power));
 }
 

@@ -71,26 +71,31 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
       const time = performance.now() - start;
       if (time < SHORT) step = Math.min(step * 2, STEP_MAX);
       else if (time > LONG) step = Math.max(step / 2, STEP_MIN);
-      if (!id && offset >= length) throw new Refusal({ code: "unavailable", message: `${toHex(hash)} has no id`, retry: true });
+      if (!id && offset >= length)
+        throw new Refusal({ code: "unavailable", message: `${toHex(hash)} has no id`, retry: true });
     }
     return id;
   };
 
   try {
-    return await atNode(chat, async (node) => {
-      try {
-        return await send(node);
-      } catch (error) {
-        isInterrupted = true;
-        step = Math.max(step / 4, STEP_MIN);
-        const { status = 0 } = /** @type {{ status?: number }} */ (error);
-        if (!path || (status !== 404 && status !== 410)) throw error;
-        // The nodes have forgotten an old upload.
-        path = "";
-        offset = 0;
-        throw new Refusal({ code: "unavailable", message: "the upload has expired", retry: true });
-      }
-    }, { signal, isEndless: true });
+    return await atNode(
+      chat,
+      async (node) => {
+        try {
+          return await send(node);
+        } catch (error) {
+          isInterrupted = true;
+          step = Math.max(step / 4, STEP_MIN);
+          const { status = 0 } = /** @type {{ status?: number }} */ (error);
+          if (!path || (status !== 404 && status !== 410)) throw error;
+          // The nodes have forgotten an old upload.
+          path = "";
+          offset = 0;
+          throw new Refusal({ code: "unavailable", message: "the upload has expired", retry: true });
+        }
+      },
+      { signal, isEndless: true },
+    );
   } catch (error) {
     if (path && signal?.aborted && signal.reason !== "pause") {
       atNode(chat, (node) => node.ask("DELETE", path, { headers: TUS })).catch(() => {});

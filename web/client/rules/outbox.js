@@ -71,7 +71,12 @@ export class Outbox {
   push(letter) {
     const pending = { number: ++this.#count, letter };
     this.#pending.set(letter.cid, pending);
-    const conversation = this.#of(pending) ?? { queue: [], inFlight: 0, window: this.#window, backoff: new Backoff(this.#rules) };
+    const conversation = this.#of(pending) ?? {
+      queue: [],
+      inFlight: 0,
+      window: this.#window,
+      backoff: new Backoff(this.#rules),
+    };
     conversation.queue.push(pending);
     this.#conversations.set(letter.to, conversation);
   }

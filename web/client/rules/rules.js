@@ -164,7 +164,10 @@ export class Rules {
   send(/** @type {Letter} */ letter) {
     const { to, cid } = letter;
     if (this.#outbox.get(cid)) return;
-    const err = this.#refusal(this.#outbox.size >= (this.#settings.outboxMax ?? 10_000), "too many unanswered messages");
+    const err = this.#refusal(
+      this.#outbox.size >= (this.#settings.outboxMax ?? 10_000),
+      "too many unanswered messages",
+    );
     if (err) return void this.effects.push({ do: "answer", cid, err });
     this.#pause.shorten();
     this.#outbox.shortenPause(to);
@@ -258,8 +261,14 @@ export class Rules {
 
   /** Returns the earliest time at which `due` may have work. `Infinity` if there is none. */
   wake() {
-    return Math.min(this.#requests.wake(), this.#pause.until, this.#silentAt, this.#leaveAt, this.#pingAt,
-      this.isLive ? Math.min(this.#events.wake(), this.#outbox.wake) : Infinity);
+    return Math.min(
+      this.#requests.wake(),
+      this.#pause.until,
+      this.#silentAt,
+      this.#leaveAt,
+      this.#pingAt,
+      this.isLive ? Math.min(this.#events.wake(), this.#outbox.wake) : Infinity,
+    );
   }
 
   // Connecting

@@ -18,7 +18,10 @@ async function bodiesOf(talk) {
 }
 
 test("a repeated message is stored once, and all messages are found on every device", { skip }, async () => {
-  const { urls: [url = ""], stop } = await start(1);
+  const {
+    urls: [url = ""],
+    stop,
+  } = await start(1);
   const [ann, other] = [open(url, "ann"), open(url, "ann")];
   try {
     await Promise.all([ann, other].map(isLive));
@@ -45,12 +48,17 @@ test("the event of a silent message confirms it, also before the reply of the no
       return name === "message" && JSON.parse(`${data}`).ok?.mid ? false : super.emit(name, data, ...rest);
     }
   }
-  const { urls: [url = ""], stop } = await start(1);
+  const {
+    urls: [url = ""],
+    stop,
+  } = await start(1);
   const ann = open(url, "ann", { WebSocket: WithoutSendReplies });
   try {
     await isLive(ann);
     let sent;
-    void sendOnce(ann.talk("u:ann"), { kind: ".greeting", body: "" }, "silent").then((message) => { sent = message; });
+    void sendOnce(ann.talk("u:ann"), { kind: ".greeting", body: "" }, "silent").then((message) => {
+      sent = message;
+    });
     await eventually(() => sent?.mid);
     await eventually(() => ann.tables.outbox.size === 0);
   } finally {

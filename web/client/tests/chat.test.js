@@ -47,7 +47,10 @@ function enter(user, options) {
 const bodies = (/** @type {readonly Message[]} */ messages) => messages.map(({ body }) => body);
 
 test("a message is visible at once, and its check marks follow", { skip }, async () => {
-  const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   const talk = a.talk(`u:${bob}`);
   /** @type {string[]} */
   const states = [];
@@ -66,11 +69,17 @@ test("a message is visible at once, and its check marks follow", { skip }, async
   await until(b.unread, (unread) => unread === 0);
   await until(talk.messages, ([message]) => message.state === "read" && message.key === key);
   // The second state is missing if the reading is known first.
-  assert.deepEqual(states.filter((state) => state !== "delivered"), ["waiting", "sent", "read"]);
+  assert.deepEqual(
+    states.filter((state) => state !== "delivered"),
+    ["waiting", "sent", "read"],
+  );
 });
 
 test("reactions, edits, votes and stars belong to their message", { skip }, async () => {
-  const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   const [mine, theirs] = [a.talk(`u:${bob}`), b.talk(`u:${ann}`)];
   await mine.send({ body: "lunch at 12", mentions: [bob] });
   await mine.poll("where?", ["here", "there"]);
@@ -84,11 +93,20 @@ test("reactions, edits, votes and stars belong to their message", { skip }, asyn
   // Only the author can edit.
   await theirs.edit(lunch, "no lunch");
   await theirs.star(lunch, true);
-  const [edited, voted] = await until(mine.messages, ([first, second]) =>
-    first.edited && first.reactions[0]?.emoji === "🎉" && second.poll?.options[1].users.length);
+  const [edited, voted] = await until(
+    mine.messages,
+    ([first, second]) => first.edited && first.reactions[0]?.emoji === "🎉" && second.poll?.options[1].users.length,
+  );
   assert.equal(edited.body, "lunch at 1");
   assert.deepEqual(edited.reactions, [{ emoji: "🎉", users: [bob] }]);
-  assert.deepEqual(voted.poll, { question: "where?", many: false, options: [{ text: "here", users: [] }, { text: "there", users: [bob] }] });
+  assert.deepEqual(voted.poll, {
+    question: "where?",
+    many: false,
+    options: [
+      { text: "here", users: [] },
+      { text: "there", users: [bob] },
+    ],
+  });
   await until(theirs.messages, ([first]) => first.starred && first.body === "lunch at 1");
   assert.equal(mine.messages.value[0].starred, false);
   assert.equal(a.unread.value, 0, "silent messages count as unread");
@@ -99,7 +117,10 @@ test("reactions, edits, votes and stars belong to their message", { skip }, asyn
 });
 
 test("messages written offline are sent later, in order and once", { skip }, async () => {
-  const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   const store = memoryStore();
   // Nobody listens at this address.
   const offline = open("http://127.0.0.1:1", ann, { store, login: { user: ann, password: "correct horse" } });
@@ -112,20 +133,30 @@ test("messages written offline are sent later, in order and once", { skip }, asy
   await offline.close();
   await a.close();
   const online = enter(ann, { store });
-  await until(online.talk(`u:${bob}`).messages, (all) => all.length === 4 && all.every(({ state }) => state !== "waiting"));
+  await until(
+    online.talk(`u:${bob}`).messages,
+    (all) => all.length === 4 && all.every(({ state }) => state !== "waiting"),
+  );
   const received = await until(b.talk(`u:${ann}`).messages, ({ length }) => length >= 4);
   assert.deepEqual(bodies(received), ["0", "1", "3", "4"]);
 });
 
 test("a second device begins at the list, and loads older messages on demand", { skip }, async () => {
-  const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   const talk = a.talk(`u:${bob}`);
   for (let i = 0; i < 130; i++) talk.send(`${i}`);
   await until(talk.messages, (all) => all.length === 130 && all.every(({ state }) => state !== "waiting"));
   await talk.set({ pinned: true });
   await talk.react(talk.messages.value[3], "🎈");
   let events = 0;
-  const second = enter(ann, { trace: (direction, what) => { events += Number(direction === "in" && "n" in Object(what)); } });
+  const second = enter(ann, {
+    trace: (direction, what) => {
+      events += Number(direction === "in" && "n" in Object(what));
+    },
+  });
   await isLive(second);
   assert.ok(events < 5, `${events} events of the log were sent`);
   const [entry] = await until(second.conversations, ([first]) => first?.pinned);
@@ -134,13 +165,19 @@ test("a second device begins at the list, and loads older messages on demand", {
   await until(other.messages, ({ length }) => length >= 50);
   while (await other.earlier(40));
   const all = other.messages.value;
-  assert.deepEqual(bodies(all), Array.from({ length: 130 }, (_, i) => `${i}`));
+  assert.deepEqual(
+    bodies(all),
+    Array.from({ length: 130 }, (_, i) => `${i}`),
+  );
   assert.equal(all[3].reactions[0]?.emoji, "🎈");
   assert.ok(b);
 });
 
 test("after a long absence, the events that the cluster still has arrive in order", { skip }, async () => {
-  const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   await a.talk(`u:${bob}`).send("before");
   const store = memoryStore();
   const old = enter(bob, { store });
@@ -157,15 +194,27 @@ test("after a long absence, the events that the cluster still has arrive in orde
   };
   const back = enter(bob, { store, WebSocket: /** @type {any} */ (Late) });
   await isLive(back);
-  const stored = /** @type {Row[]} */ (await store.read("messages", { from: [`u:${ann}`], to: [`u:${ann}`, "\uffff"] }));
-  assert.deepEqual(stored.map(({ body }) => body), ["one", "two"]);
+  const stored = /** @type {Row[]} */ (
+    await store.read("messages", { from: [`u:${ann}`], to: [`u:${ann}`, "\uffff"] })
+  );
+  assert.deepEqual(
+    stored.map(({ body }) => body),
+    ["one", "two"],
+  );
   await until(back.unread, (unread) => unread === 3);
-  assert.deepEqual(bodies(await until(back.talk(`u:${ann}`).messages, ({ length }) => length === 3)), ["before", "one", "two"]);
+  assert.deepEqual(bodies(await until(back.talk(`u:${ann}`).messages, ({ length }) => length === 3)), [
+    "before",
+    "one",
+    "two",
+  ]);
   assert.ok(b);
 });
 
 test("a jump to an old message leaves a gap, which closes", { skip }, async () => {
-  const { users: [ann, bob], chats: [a] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a],
+  } = await people("ann", "bob");
   const talk = a.talk(`u:${bob}`);
   for (let i = 0; i < 300; i++) talk.send(`${i}`);
   const sent = await until(talk.messages, (all) => all.length === 300 && all.every(({ state }) => state !== "waiting"));
@@ -178,18 +227,31 @@ test("a jump to an old message leaves a gap, which closes", { skip }, async () =
   const withGap = other.messages.value;
   const gap = withGap.findIndex(({ gapAfter }) => gapAfter);
   assert.ok(gap > 0 && Number(withGap[gap + 1].body) > Number(withGap[gap].body) + 1);
-  for (let next; (next = other.messages.value.find(({ gapAfter }) => gapAfter)); ) await other.around(next);
+  for (let next; (next = other.messages.value.find(({ gapAfter }) => gapAfter));) await other.around(next);
   while (await other.earlier(100));
-  assert.deepEqual(bodies(other.messages.value), Array.from({ length: 300 }, (_, i) => `${i}`));
+  assert.deepEqual(
+    bodies(other.messages.value),
+    Array.from({ length: 300 }, (_, i) => `${i}`),
+  );
 });
 
 test("a group has members, roles, a link and changes in its messages", { skip }, async () => {
-  const { users: [ann, bob, cat], chats: [a, b, c] } = await people("ann", "bob", "cat");
+  const {
+    users: [ann, bob, cat],
+    chats: [a, b, c],
+  } = await people("ann", "bob", "cat");
   const group = await a.createGroup("Trip", [bob]);
   const link = await group.link();
   const joined = await c.joinGroup(link?.secret ?? "");
   const { members } = await until(group.group, (value) => value.members.length === 3);
-  assert.deepEqual(members.map(({ user, role }) => [user, role]), [[ann, "admin"], [bob, "member"], [cat, "member"]]);
+  assert.deepEqual(
+    members.map(({ user, role }) => [user, role]),
+    [
+      [ann, "admin"],
+      [bob, "member"],
+      [cat, "member"],
+    ],
+  );
   await group.update({ title: "Long trip", post: "admins" });
   await until(b.conversations, ([first]) => first?.title === "Long trip");
   await until(joined.group, ({ post, myRole }) => post === "admins" && myRole === "member");
@@ -199,14 +261,19 @@ test("a group has members, roles, a link and changes in its messages", { skip },
   await group.update({ post: "all" });
   joined.again(joined.messages.value.at(-1) ?? assert.fail());
   await until(group.messages, (all) => all.at(-1)?.body === "hello" && all.length === 5);
-  assert.deepEqual(group.messages.value.filter(({ change }) => change).map(({ change }) => change?.change),
-    ["created", "added", "updated", "updated"]);
+  assert.deepEqual(
+    group.messages.value.filter(({ change }) => change).map(({ change }) => change?.change),
+    ["created", "added", "updated", "updated"],
+  );
   await group.remove(bob);
   await until(/** @type {typeof group} */ (b.talk(group.conv)).group, ({ myRole }) => myRole === "gone");
 });
 
 test("typing, presence and profiles of others are visible", { skip }, async () => {
-  const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   await b.profile({ name: "Bob B." });
   const person = a.person(bob);
   await until(person, ({ online, name }) => online && name === "Bob B.");
@@ -223,7 +290,10 @@ test("typing, presence and profiles of others are visible", { skip }, async () =
 });
 
 test("a profile that could not be loaded is loaded on the next connection", { skip }, async (t) => {
-  const { users: [ann, bob], chats: [, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [, b],
+  } = await people("ann", "bob");
   await b.profile({ name: "Bob B." });
   /** @type {WebSocket[]} */
   const sockets = [];
@@ -249,7 +319,10 @@ test("a profile that could not be loaded is loaded on the next connection", { sk
 });
 
 test("a subscription renews an old profile, also right after a reading", { skip }, async (t) => {
-  const { users: [, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   await b.profile({ name: "Bob B." });
   await /** @type {any} */ (a).data.commit([{ table: "people", key: bob, row: { name: "Bob", at: 0 } }]);
   const person = a.person(bob);
@@ -259,7 +332,10 @@ test("a subscription renews an old profile, also right after a reading", { skip 
 });
 
 test("a notification comes only for unread messages of conversations that are not muted", { skip }, async () => {
-  const { users: [ann, bob], chats: [a, b] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
   /** @type {string[]} */
   const heard = [];
   b.on("message", ({ body }) => heard.push(body));
@@ -274,9 +350,17 @@ test("a notification comes only for unread messages of conversations that are no
 });
 
 test("words are found in all conversations, newest first", { skip }, async () => {
-  const { users: [ann, bob, cat], chats: [a] } = await people("ann", "bob", "cat");
+  const {
+    users: [ann, bob, cat],
+    chats: [a],
+  } = await people("ann", "bob", "cat");
   assert.ok(ann);
-  for (const [user, body] of [[bob, "Zürich in May"], [cat, "may I?"], [bob, "nothing"], [cat, "zurich, MAY 5"]]) {
+  for (const [user, body] of [
+    [bob, "Zürich in May"],
+    [cat, "may I?"],
+    [bob, "nothing"],
+    [cat, "zurich, MAY 5"],
+  ]) {
     const talk = a.talk(`u:${user}`);
     await talk.send(body);
     await until(talk.messages, (all) => all.at(-1)?.state === "delivered");
@@ -291,7 +375,10 @@ test("words are found in all conversations, newest first", { skip }, async () =>
 });
 
 test("devices are listed, and a removed one is signed out and forgets everything", { skip }, async () => {
-  const { users: [ann], chats: [a] } = await people("ann");
+  const {
+    users: [ann],
+    chats: [a],
+  } = await people("ann");
   const second = enter(ann, { label: "Old phone" });
   await isLive(second);
   const phone = (await a.devices()).find(({ current }) => !current);
@@ -303,7 +390,10 @@ test("devices are listed, and a removed one is signed out and forgets everything
 });
 
 test("a sign-in replaces the user and all data, but not with a wrong password", { skip }, async () => {
-  const { users: [ann, bob], chats: [a] } = await people("ann", "bob");
+  const {
+    users: [ann, bob],
+    chats: [a],
+  } = await people("ann", "bob");
   await a.close();
   const store = memoryStore();
   const chat = enter(ann, { store });
@@ -320,7 +410,13 @@ test("a sign-in replaces the user and all data, but not with a wrong password", 
   await isLive(chat);
   assert.equal(chat.me.value?.user, bob);
   const received = await until(chat.talk(`u:${ann}`).messages, ({ length }) => length === 2);
-  assert.deepEqual(received.map(({ body, from }) => [body, from]), [["from ann", ann], ["still ann", ann]]);
+  assert.deepEqual(
+    received.map(({ body, from }) => [body, from]),
+    [
+      ["from ann", ann],
+      ["still ann", ann],
+    ],
+  );
   await chat.signOut();
   assert.deepEqual([chat.me.value, chat.link.value.state, chat.conversations.value], [undefined, "signed-out", []]);
 });
@@ -339,7 +435,10 @@ test("with a seal, the nodes have only the encrypted content", { skip }, async (
     },
     open: async ({ kind = "", body = "" }) => (kind.endsWith("sealed") ? JSON.parse(reverse(body)) : undefined),
   };
-  const { users: [eve], chats: [outside] } = await people("eve");
+  const {
+    users: [eve],
+    chats: [outside],
+  } = await people("eve");
   const [ann, bob] = [`ann-seal-${eve}`, `bob-seal-${eve}`];
   const [a, b] = [enter(ann, { seal }), enter(bob, { seal })];
   await Promise.all([a, b].map(isLive));
@@ -356,7 +455,11 @@ test("with a seal, the nodes have only the encrypted content", { skip }, async (
   const later = enter(bob, { seal, store: memoryStore() });
   await isLive(later);
   assert.equal((await until(later.conversations, ({ length }) => length))[0].last?.body, "three");
-  assert.deepEqual(bodies(await until(later.talk(`u:${ann}`).messages, ({ length }) => length === 3)), ["one", "two", "three"]);
+  assert.deepEqual(bodies(await until(later.talk(`u:${ann}`).messages, ({ length }) => length === 3)), [
+    "one",
+    "two",
+    "three",
+  ]);
   const plain = enter(bob, { store: memoryStore() });
   await isLive(plain);
   const stored = await until(plain.talk(`u:${ann}`).messages, ({ length }) => length);
@@ -371,7 +474,12 @@ test("messages are encrypted in their order, whatever the order of the calls", a
   const outbox = new Map([read, ...rows].map((row) => [row.cid, row]));
   const commit = async (/** @type {any[]} */ [{ key, row }]) => outbox.set(key, row);
   // The second message is not encrypted.
-  const seal = { close: async (/** @type {string} */ _, /** @type {any} */ { body }) => ({ kind: "text", body: body === "b" ? body : `${body}!` }) };
+  const seal = {
+    close: async (/** @type {string} */ _, /** @type {any} */ { body }) => ({
+      kind: "text",
+      body: body === "b" ? body : `${body}!`,
+    }),
+  };
   /** @type {string[]} */
   const submitted = [];
   const leader = { submit: (/** @type {any} */ row) => submitted.push(row.sealed.body) };

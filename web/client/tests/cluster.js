@@ -19,7 +19,9 @@ import { reservePorts } from "./ports.js";
 export const program = process.env.ROOKERY || fileURLToPath(new URL("../../../target/debug/rookery", import.meta.url));
 
 /** Reason to skip the tests, if any. */
-export const skip = existsSync(program) ? false : "no cluster: run `cargo build`, or set ROOKERY to the path of `rookery`";
+export const skip = existsSync(program)
+  ? false
+  : "no cluster: run `cargo build`, or set ROOKERY to the path of `rookery`";
 
 /**
  * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
@@ -29,15 +31,19 @@ export const skip = existsSync(program) ? false : "no cluster: run `cargo build`
  */
 async function configure(data, nodes, port, settings, pages) {
   const secret = () => randomBytes(32).toString("hex");
-  const tables = [..."abcde".slice(0, nodes)].map((name, index) => `[[node]]
+  const tables = [..."abcde".slice(0, nodes)].map(
+    (name, index) => `[[node]]
 name = "${name}"
 listen = "127.0.0.1:${port + index}"
 admin_listen = "127.0.0.1:${port + 100 + index}"
 cluster_listen = "127.0.0.1:${port + 200 + index}"
 url = "http://127.0.0.1:${port + index}"
 data = ${JSON.stringify(join(data, name))}
-`);
-  await writeFile(join(data, "cluster.toml"), `[cluster]
+`,
+  );
+  await writeFile(
+    join(data, "cluster.toml"),
+    `[cluster]
 name = "dev"
 cookie = "${secret()}"
 
@@ -49,8 +55,9 @@ ${tables.join("\n")}
 [http]
 chat = true
 cors_origins = ["*"]
-chat_files = ${JSON.stringify(pages ?? await builtPages())}
-${settings}`);
+chat_files = ${JSON.stringify(pages ?? (await builtPages()))}
+${settings}`,
+  );
 }
 
 /**
@@ -65,8 +72,18 @@ export async function start(nodes, settings = "", { isDefault, previous, pages }
   const nothing = async () => {};
   if (process.env.ROOKERY_URL) {
     return {
-      urls: process.env.ROOKERY_URL.split(","), data: "", output: () => "", kill: nothing, processes: async () => [], down: nothing,
-      up: nothing, upgrade: nothing, stop: nothing, command: async () => "", backup: async () => "", restore: nothing,
+      urls: process.env.ROOKERY_URL.split(","),
+      data: "",
+      output: () => "",
+      kill: nothing,
+      processes: async () => [],
+      down: nothing,
+      up: nothing,
+      upgrade: nothing,
+      stop: nothing,
+      command: async () => "",
+      backup: async () => "",
+      restore: nothing,
     };
   }
   const data = await realpath(await mkdtemp(join(tmpdir(), "rookery-web-")));
@@ -82,7 +99,9 @@ export async function start(nodes, settings = "", { isDefault, previous, pages }
   const run = async () => {
     child = spawn(running, options, { stdio: ["ignore", "pipe", "pipe"] });
     text = "";
-    child.stderr?.on("data", (part) => { text += part; });
+    child.stderr?.on("data", (part) => {
+      text += part;
+    });
     urls = await new Promise((resolve, reject) => {
       setTimeout(() => reject(new Error(`the cluster has not started in time: ${text}`)), DEADLINE).unref();
       // Both streams together can mix their lines.
@@ -118,7 +137,8 @@ export async function start(nodes, settings = "", { isDefault, previous, pages }
   };
   const names = [..."abcde".slice(0, nodes)];
   /** Runs a command of the program with the configuration of this cluster, and returns its output. @param {string[]} given */
-  const command = async (...given) => (await promisify(execFile)(running, [...given, "--config", join(data, "cluster.toml")])).stdout;
+  const command = async (...given) =>
+    (await promisify(execFile)(running, [...given, "--config", join(data, "cluster.toml")])).stdout;
   return {
     urls,
     data,
@@ -127,7 +147,12 @@ export async function start(nodes, settings = "", { isDefault, previous, pages }
     async backup() {
       await end();
       const archive = await mkdtemp(join(data, "backup-"));
-      await promisify(execFile)(running, ["archive", ...names.flatMap((name) => ["--data", join(data, name)]), "--to", archive]);
+      await promisify(execFile)(running, [
+        "archive",
+        ...names.flatMap((name) => ["--data", join(data, name)]),
+        "--to",
+        archive,
+      ]);
       await run();
       return archive;
     },
@@ -168,7 +193,12 @@ export async function start(nodes, settings = "", { isDefault, previous, pages }
 
 /** Opens a chat of a user, who is registered if necessary. @param {string} url @param {string} user @param {Partial<ChatOptions>} [options] */
 export function open(url, user, options) {
-  return openChat({ url, WebSocket: /** @type {any} */ (WebSocket), login: { user, password: "correct horse", register: true }, ...options });
+  return openChat({
+    url,
+    WebSocket: /** @type {any} */ (WebSocket),
+    login: { user, password: "correct horse", register: true },
+    ...options,
+  });
 }
 
 /**

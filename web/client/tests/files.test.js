@@ -30,7 +30,8 @@ after(async () => {
 });
 
 const film = (/** @type {string} */ name) => new File([randomBytes(SIZE)], name, { type: "video/mp4" });
-const sha = async (/** @type {Blob} */ blob) => Buffer.from(await crypto.subtle.digest("SHA-256", await blob.arrayBuffer())).toString("hex");
+const sha = async (/** @type {Blob} */ blob) =>
+  Buffer.from(await crypto.subtle.digest("SHA-256", await blob.arrayBuffer())).toString("hex");
 const named = (/** @type {string} */ name) => (/** @type {readonly Message[]} */ messages) =>
   messages.some((message) => message.mid && fileOf(message)?.name === name);
 
@@ -72,8 +73,13 @@ test("an upload can be cancelled", { skip }, async () => {
 test("a refused file can be sent again", { skip }, async () => {
   const talk = ann.talk("u:bob");
   const { fetch } = globalThis;
-  globalThis.fetch = async (address, options) => (options?.method !== "POST" ? fetch(address, options)
-    : Response.json({ code: "rate_limited", detail: "too many files today", retry: true, retry_after_ms: 10_000_000 }, { status: 429 }));
+  globalThis.fetch = async (address, options) =>
+    options?.method !== "POST"
+      ? fetch(address, options)
+      : Response.json(
+          { code: "rate_limited", detail: "too many files today", retry: true, retry_after_ms: 10_000_000 },
+          { status: 429 },
+        );
   try {
     await assert.rejects(talk.sendFile(film("again.mp4")), /too many files today/);
   } finally {

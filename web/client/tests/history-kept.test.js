@@ -39,12 +39,19 @@ async function enter(user, options) {
 }
 
 /** Returns the texts of all stored messages and changes, in the order of the store. @param {{ store: Store }} chat */
-const stored = async ({ store }) => /** @type {any[]} */ (await store.read("messages", { from: "", to: ["\uffff"] }))
-  .map(({ body, change, erased }) => (erased ? "(erased)" : body ?? change.title ?? change.change));
+const stored = async ({ store }) =>
+  /** @type {any[]} */ (await store.read("messages", { from: "", to: ["\uffff"] })).map(({ body, change, erased }) =>
+    erased ? "(erased)" : (body ?? change.title ?? change.change),
+  );
 
 /** Waits until a conversation shows exactly these texts. @param {Talk} talk @param {string[]} texts */
-const shows = (talk, texts) => until(talk.messages, (all) =>
-  all.map(({ body, change, erased }) => (erased ? "(erased)" : body || change?.title || change?.change)).join() === texts.join());
+const shows = (talk, texts) =>
+  until(
+    talk.messages,
+    (all) =>
+      all.map(({ body, change, erased }) => (erased ? "(erased)" : body || change?.title || change?.change)).join() ===
+      texts.join(),
+  );
 
 /** Writes a note, and waits until it is stored. @param {Chat & { store: Store }} chat @param {string} text */
 async function note(chat, text) {
@@ -162,36 +169,41 @@ test("after a restore, each message is there once and in order, with its check m
   await eventually(() => unread() === 0 && states().endsWith(",read"));
 });
 
-test("a failed read loses no event, and a disappearing message that a restore has lost is erased", { skip }, async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  const chat = await enter("hal");
-  const talk = chat.talk("u:hal");
-  const archive = await cluster.backup();
-  await reconnected(chat);
-  const { expiresAt = 0 } = await talk.send({ body: "short", ttl: 5 });
-  await talk.send({ body: "long", ttl: 3_600 });
-  await note(chat, "lasting");
-  await chat.close();
-  await cluster.restore(archive);
-  await eventually(() => Date.now() > expiresAt);
+test(
+  "a failed read loses no event, and a disappearing message that a restore has lost is erased",
+  { skip },
+  async (t) => {
+    const warn = t.mock.method(console, "warn", () => {});
+    const chat = await enter("hal");
+    const talk = chat.talk("u:hal");
+    const archive = await cluster.backup();
+    await reconnected(chat);
+    const { expiresAt = 0 } = await talk.send({ body: "short", ttl: 5 });
+    await talk.send({ body: "long", ttl: 3_600 });
+    await note(chat, "lasting");
+    await chat.close();
+    await cluster.restore(archive);
+    await eventually(() => Date.now() > expiresAt);
 
-  const { store } = chat;
-  let isBroken = true;
-  /** @type {Store["read"]} */
-  const read = (table, range) => (isBroken && table === "messages" ? Promise.reject(new Error("disk")) : store.read(table, range));
-  const later = device("hal", { store: { ...store, read } });
-  const repair = async () => {
-    await eventually(() => warn.mock.calls.some(({ arguments: [text] }) => text.includes("received events")));
-    warn.mock.resetCalls();
-    isBroken = false;
-    await reconnected(later);
-  };
-  await repair();
-  assert.deepEqual(await stored(later), ["(erased)", "long", "lasting"]);
+    const { store } = chat;
+    let isBroken = true;
+    /** @type {Store["read"]} */
+    const read = (table, range) =>
+      isBroken && table === "messages" ? Promise.reject(new Error("disk")) : store.read(table, range);
+    const later = device("hal", { store: { ...store, read } });
+    const repair = async () => {
+      await eventually(() => warn.mock.calls.some(({ arguments: [text] }) => text.includes("received events")));
+      warn.mock.resetCalls();
+      isBroken = false;
+      await reconnected(later);
+    };
+    await repair();
+    assert.deepEqual(await stored(later), ["(erased)", "long", "lasting"]);
 
-  const other = await enter("ida");
-  isBroken = true;
-  await other.talk("u:hal").send("during the failure");
-  await repair();
-  await eventually(async () => (await stored(later)).includes("during the failure"));
-});
+    const other = await enter("ida");
+    isBroken = true;
+    await other.talk("u:hal").send("during the failure");
+    await repair();
+    await eventually(async () => (await stored(later)).includes("during the failure"));
+  },
+);

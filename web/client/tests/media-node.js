@@ -51,7 +51,11 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
       const { length, hash, data } = /** @type {any} */ (uploads.get(upload));
       const isComplete = data.length === length;
       if (isComplete && createHash("sha256").update(data).digest("base64") === hash) files.set(idOf(hash), data);
-      return { "upload-offset": data.length, "upload-length": length, ...(files.has(idOf(hash)) && isComplete && { "media-id": idOf(hash) }) };
+      return {
+        "upload-offset": data.length,
+        "upload-length": length,
+        ...(files.has(idOf(hash)) && isComplete && { "media-id": idOf(hash) }),
+      };
     };
     if (path === "/v1/media") return answer(200, {}, { url, size_max: 2 ** 31, keep_ms: 1 });
     if (path === "/v1/uploads") {
@@ -59,7 +63,8 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
       const length = Number(headers["upload-length"]);
       const upload = createHash("sha256").update(`${hash} ${length}`).digest("hex");
       const stored = files.get(idOf(hash));
-      if (!uploads.has(upload)) uploads.set(upload, { length, hash, data: stored?.subarray(0, length - PROOF) ?? Buffer.alloc(0) });
+      if (!uploads.has(upload))
+        uploads.set(upload, { length, hash, data: stored?.subarray(0, length - PROOF) ?? Buffer.alloc(0) });
       return answer(201, { location: `/v1/uploads/${upload}` });
     }
     if (path.startsWith("/v1/uploads/")) {
@@ -67,7 +72,8 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
       if (!upload) return answer(404, {}, { code: "not_found" });
       if (method === "DELETE") return answer(uploads.delete(name) ? 204 : 404);
       if (method === "HEAD") return answer(200, state(name));
-      if (Number(headers["upload-offset"]) !== upload.data.length) return answer(409, {}, { code: "conflict", retry: false });
+      if (Number(headers["upload-offset"]) !== upload.data.length)
+        return answer(409, {}, { code: "conflict", retry: false });
       upload.data = Buffer.concat([upload.data, body]);
       return answer(204, state(name));
     }
@@ -90,7 +96,16 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
 }
 
 /** Returns the part of a chat that the media modules use. @param {string[]} urls */
-export const chatOf = (...urls) => /** @type {import("../chat.js").Client} */ (/** @type {unknown} */ ({
-  name: randomBytes(8).toString("hex"), user: "ann", options: {}, ready: Promise.resolve(), nodes: new Nodes(urls),
-  session: { get: async () => "token" }, tables: { outbox: new Map() }, link: live({ state: "live" }),
-}));
+export const chatOf = (...urls) =>
+  /** @type {import("../chat.js").Client} */ (
+    /** @type {unknown} */ ({
+      name: randomBytes(8).toString("hex"),
+      user: "ann",
+      options: {},
+      ready: Promise.resolve(),
+      nodes: new Nodes(urls),
+      session: { get: async () => "token" },
+      tables: { outbox: new Map() },
+      link: live({ state: "live" }),
+    })
+  );

@@ -30,7 +30,15 @@ test("the hash is SHA-256, however the data is divided", () => {
 });
 
 test("the length reveals only a few bits of the size", () => {
-  for (const [size, padded] of [[0, 1], [1, 1], [2, 2], [9, 10], [100, 104], [65_537, 67_584], [2 ** 40 + 1, 2 ** 40 + 2 ** 34]]) {
+  for (const [size, padded] of [
+    [0, 1],
+    [1, 1],
+    [2, 2],
+    [9, 10],
+    [100, 104],
+    [65_537, 67_584],
+    [2 ** 40 + 1, 2 ** 40 + 2 ** 34],
+  ]) {
     assert.equal(paddedLength(size), padded, `${size}`);
   }
 });
@@ -50,23 +58,31 @@ test("any part of a stored file can be computed alone", async () => {
 
 const vectors = new URL("../../../tests/client/media.json", import.meta.url);
 
-test("files have the format of the other clients", { skip: !existsSync(vectors) && "no recorded files: `tests/client/media.json` is missing" }, async () => {
-  for (const { key, content, stored, stored_sha256: hash, size, stored_length: length } of JSON.parse(readFileSync(vectors, "utf8"))) {
-    const plain = typeof content === "string" ? Buffer.from(content, "base64") : Buffer.alloc(content.repeat, content.byte);
-    const file = new SealedFile(new Blob([plain]), await importKey(key));
-    const sealed = await file.read(0, file.length);
-    assert.deepEqual([plain.length, file.length], [size, length]);
-    assert.equal(toHex(await hashHere(new Blob([plain]), key, () => {})), hash);
-    if (stored) assert.deepEqual(Buffer.from(sealed), Buffer.from(stored, "base64"));
-    const read = stored ? new Uint8Array(Buffer.from(stored, "base64")) : new Uint8Array(sealed);
-    assert.deepEqual(Buffer.from(await unseal(await importKey(key), size, 0, read)), plain);
-  }
-});
+test(
+  "files have the format of the other clients",
+  { skip: !existsSync(vectors) && "no recorded files: `tests/client/media.json` is missing" },
+  async () => {
+    for (const { key, content, stored, stored_sha256: hash, size, stored_length: length } of JSON.parse(
+      readFileSync(vectors, "utf8"),
+    )) {
+      const plain =
+        typeof content === "string" ? Buffer.from(content, "base64") : Buffer.alloc(content.repeat, content.byte);
+      const file = new SealedFile(new Blob([plain]), await importKey(key));
+      const sealed = await file.read(0, file.length);
+      assert.deepEqual([plain.length, file.length], [size, length]);
+      assert.equal(toHex(await hashHere(new Blob([plain]), key, () => {})), hash);
+      if (stored) assert.deepEqual(Buffer.from(sealed), Buffer.from(stored, "base64"));
+      const read = stored ? new Uint8Array(Buffer.from(stored, "base64")) : new Uint8Array(sealed);
+      assert.deepEqual(Buffer.from(await unseal(await importKey(key), size, 0, read)), plain);
+    }
+  },
+);
 
 test("a damaged description is no file", () => {
   const file = { key: "k", size: 3, type: "image/webp" };
   assert.deepEqual(fileOf({ kind: "media", body: JSON.stringify({ ...file, w: "1", name: null, other: 1 }) }), file);
-  for (const body of ["", "null", "[]", "{", JSON.stringify({ ...file, size: -1 })]) assert.equal(fileOf({ kind: "media", body }), undefined);
+  for (const body of ["", "null", "[]", "{", JSON.stringify({ ...file, size: -1 })])
+    assert.equal(fileOf({ kind: "media", body }), undefined);
   assert.equal(fileOf({ kind: "text", body: JSON.stringify(file) }), undefined);
 });
 

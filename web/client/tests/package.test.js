@@ -17,7 +17,10 @@ test("the library has not grown by accident", async () => {
 });
 
 test("the types are those of the node", { skip }, async () => {
-  const { urls: [url], stop } = await start(1);
+  const {
+    urls: [url],
+    stop,
+  } = await start(1);
   try {
     const types = await readFile(new URL("../protocol.d.ts", import.meta.url), "utf8");
     assert.equal(types, await generateFrom(url), "run `node tools/protocol-types.js URL`");

@@ -17,11 +17,27 @@ import { until } from "./cluster.js";
 const context = { me: "ann", delivered: 0, read: 0, starred: [] };
 
 /** @param {Partial<Row>} given @returns {Row} */
-const row = (given) => ({ conv: "u:bob", mid: "01MAJBFTXNGQBH6PV8P4G4870N", n: 1, seq: 1, at: 1_000, from: "bob", kind: "text", body: "hi", ...given });
+const row = (given) => ({
+  conv: "u:bob",
+  mid: "01MAJBFTXNGQBH6PV8P4G4870N",
+  n: 1,
+  seq: 1,
+  at: 1_000,
+  from: "bob",
+  kind: "text",
+  body: "hi",
+  ...given,
+});
 
 test("a store returns rows in the order of their keys, from either end", async () => {
   const store = memoryStore();
-  const keys = [["a", "1"], ["b", "2"], ["a", "3"], ["a", "2"], ["ab", "0"]];
+  const keys = [
+    ["a", "1"],
+    ["b", "2"],
+    ["a", "3"],
+    ["a", "2"],
+    ["ab", "0"],
+  ];
   await store.write(keys.map((key) => ({ table: "t", key, row: key.join("") })));
   assert.deepEqual(await store.read("t", { from: ["a"], to: ["a", "\uffff"] }), ["a1", "a2", "a3"]);
   assert.deepEqual(await store.read("t", { from: ["a"], to: ["a", "2"], newestFirst: true, limit: 1 }), ["a2"]);
@@ -30,17 +46,30 @@ test("a store returns rows in the order of their keys, from either end", async (
 });
 
 test("content of other programs cannot break a message", () => {
-  const broken = [{ kind: "poll", body: "{" }, { kind: "poll", body: "{\"question\":1}" }, { client: { mentions: "bob" } }];
-  for (const given of broken) assert.deepEqual([project(row(given), [], context).poll, project(row(given), [], context).mentions], [undefined, []]);
-  const poll = row({ kind: "poll", body: "{\"question\":\"?\",\"options\":[\"a\",\"b\"]}" });
-  const votes = ["[0,1]", "7", "null", "[\"0\"]"].map((body, i) => row({ kind: ".vote", from: `u${i}`, body }));
-  assert.deepEqual(project(poll, votes, context).poll?.options.map(({ users }) => users), [["u0"], []]);
+  const broken = [
+    { kind: "poll", body: "{" },
+    { kind: "poll", body: '{"question":1}' },
+    { client: { mentions: "bob" } },
+  ];
+  for (const given of broken)
+    assert.deepEqual(
+      [project(row(given), [], context).poll, project(row(given), [], context).mentions],
+      [undefined, []],
+    );
+  const poll = row({ kind: "poll", body: '{"question":"?","options":["a","b"]}' });
+  const votes = ["[0,1]", "7", "null", '["0"]'].map((body, i) => row({ kind: ".vote", from: `u${i}`, body }));
+  assert.deepEqual(
+    project(poll, votes, context).poll?.options.map(({ users }) => users),
+    [["u0"], []],
+  );
 });
 
 test("the newest reaction and the newest edit count, in any order of arrival", () => {
   const notes = [
-    row({ kind: ".edit", seq: 5, body: "third" }), row({ kind: ".edit", seq: 4, body: "second" }),
-    row({ kind: ".edit", seq: 9, from: "ann", body: "foreign" }), row({ kind: ".reaction", seq: 7, body: "" }),
+    row({ kind: ".edit", seq: 5, body: "third" }),
+    row({ kind: ".edit", seq: 4, body: "second" }),
+    row({ kind: ".edit", seq: 9, from: "ann", body: "foreign" }),
+    row({ kind: ".reaction", seq: 7, body: "" }),
     row({ kind: ".reaction", seq: 6, body: "👍" }),
   ];
   const message = project(row({}), notes, context);
@@ -49,11 +78,19 @@ test("the newest reaction and the newest edit count, in any order of arrival", (
 
 test("clear text edits no encrypted message, and its reactions and votes have a mark", () => {
   const client = { unencrypted: true };
-  const notes = [row({ kind: ".edit", body: "forged", client }), row({ kind: ".reaction", body: "👍", client }), row({ kind: ".vote", body: "[0]", client })];
+  const notes = [
+    row({ kind: ".edit", body: "forged", client }),
+    row({ kind: ".reaction", body: "👍", client }),
+    row({ kind: ".vote", body: "[0]", client }),
+  ];
   const message = project(row({}), notes, context);
   assert.deepEqual([message.body, message.reactions], ["hi", [{ emoji: "👍", users: ["bob"], unencrypted: true }]]);
   assert.equal(project(row({ client }), notes, context).body, "forged");
-  assert.equal(project(row({ kind: "poll", body: JSON.stringify({ question: "?", options: ["a"] }) }), notes, context).poll?.unencrypted, true);
+  assert.equal(
+    project(row({ kind: "poll", body: JSON.stringify({ question: "?", options: ["a"] }) }), notes, context).poll
+      ?.unencrypted,
+    true,
+  );
   const inbox = new Inbox(new Data(), "ann");
   inbox.message(row({}));
   inbox.message({ ...notes[0], mid: "edit", reply_to: row({}).mid });
@@ -62,22 +99,44 @@ test("clear text edits no encrypted message, and its reactions and votes have a 
 
 test("a message with the cid of an unsent one does not get past the encryption", async () => {
   const seal = { open: async () => ({ kind: "text", body: "opened" }) };
-  const chat = /** @type {any} */ ({ options: { seal }, user: "ann", data: { tables: { outbox: new Map([["c", row({})]]) } }, emit() {} });
+  const chat = /** @type {any} */ ({
+    options: { seal },
+    user: "ann",
+    data: { tables: { outbox: new Map([["c", row({})]]) } },
+    emit() {},
+  });
   const rows = [row({ cid: "c" }), row({ cid: "c" }), row({ cid: "c", from: "ann" })];
   await open(chat, [{ ev: "message", d: rows[0] }, rows[1], rows[2]]);
-  assert.deepEqual(rows.map(({ body }) => body), ["opened", "opened", "opened"]);
+  assert.deepEqual(
+    rows.map(({ body }) => body),
+    ["opened", "opened", "opened"],
+  );
 });
 
 test("no field of a received message takes its content past the encryption", async () => {
   const seal = { open: async (/** @type {Row} */ { from }) => ({ kind: "text", body: `opened for ${from}` }) };
   const outbox = new Map([["c", row({})]]);
-  const chat = /** @type {any} */ ({ options: { seal }, user: "ann", data: { tables: { outbox }, talk: () => ({}) }, emit() {} });
-  const page = [{ ev: "other" }, { ev: "sent", cid: "c" }, { d: {} }, { kind: undefined }].map((fields) => ({ ...row({}), ...fields }));
+  const chat = /** @type {any} */ ({
+    options: { seal },
+    user: "ann",
+    data: { tables: { outbox }, talk: () => ({}) },
+    emit() {},
+  });
+  const page = [{ ev: "other" }, { ev: "sent", cid: "c" }, { d: {} }, { kind: undefined }].map((fields) => ({
+    ...row({}),
+    ...fields,
+  }));
   await open(chat, page, true);
-  assert.deepEqual(page.map(({ body }) => body), Array(4).fill("opened for bob"));
+  assert.deepEqual(
+    page.map(({ body }) => body),
+    Array(4).fill("opened for bob"),
+  );
 
   const [edit, own] = [row({ kind: ".edit", body: "forged", erased: true, at: Date.now() }), row({})];
-  await open(chat, [{ ev: "message", d: edit }, { ev: "sent", d: own }]);
+  await open(chat, [
+    { ev: "message", d: edit },
+    { ev: "sent", d: own },
+  ]);
   assert.equal(project(row({}), [edit], context).body, "hi");
   assert.equal(own.body, "opened for ann");
 });
@@ -92,36 +151,59 @@ test("a message that is submitted twice is encrypted once, and an error stops no
   await data.commit(["a", "broken", "b"].map((cid) => ({ table: "outbox", key: cid, row: row({ cid, body: cid }) })));
   /** @type {string[]} */
   const closed = [];
-  const seal = { close(/** @type {Conv} */ conv, /** @type {{ body: string }} */ { body }) {
-    if (body === "broken") throw new Error("no key");
-    closed.push(body);
-    return Promise.resolve({ kind: "sealed", body: `${closed.length}` });
-  } };
+  const seal = {
+    close(/** @type {Conv} */ conv, /** @type {{ body: string }} */ { body }) {
+      if (body === "broken") throw new Error("no key");
+      closed.push(body);
+      return Promise.resolve({ kind: "sealed", body: `${closed.length}` });
+    },
+  };
   /** @type {(string | undefined)[]} */
   const submitted = [];
-  const leader = { submit: (/** @type {Row} */ { sealed, refusal }) => void submitted.push(sealed?.body ?? refusal?.code) };
+  const leader = {
+    submit: (/** @type {Row} */ { sealed, refusal }) => void submitted.push(sealed?.body ?? refusal?.code),
+  };
   const chat = /** @type {any} */ ({ options: { seal }, data, leader });
   for (const cid of ["a", "a", "broken", "b"]) close(chat, cid, leader);
   await eventually(() => submitted.length >= 4);
-  assert.deepEqual([closed, submitted], [["a", "b"], ["1", "1", "unavailable", "2"]]);
+  assert.deepEqual(
+    [closed, submitted],
+    [
+      ["a", "b"],
+      ["1", "1", "unavailable", "2"],
+    ],
+  );
 });
 
 test("a story leaves no trace in the conversation, and other erased messages do", async () => {
   const now = Date.now();
   const chat = /** @type {any} */ ({
-    options: { seal: {} }, user: "ann", data: { tables: { outbox: new Map() }, talk: () => ({ last: { mid: "last" } }) },
+    options: { seal: {} },
+    user: "ann",
+    data: { tables: { outbox: new Map() }, talk: () => ({ last: { mid: "last" } }) },
     talk: () => ({ storedRow: async (/** @type {string} */ mid) => (mid === "known" ? row({ mid }) : undefined) }),
   });
-  const erased = (/** @type {Partial<Row>} */ given) => row({ kind: undefined, body: undefined, erased: true, at: now - 86_400_000, ...given });
+  const erased = (/** @type {Partial<Row>} */ given) =>
+    row({ kind: undefined, body: undefined, erased: true, at: now - 86_400_000, ...given });
   const page = [
-    erased({ mid: "story" }), erased({ mid: "deleted story of today", from: "ann", at: now, cid: "q-story-0" }),
-    erased({ mid: "known" }), erased({ mid: "last" }), erased({ mid: "today", at: now }), erased({ mid: "group", conv: "g:lake" }),
+    erased({ mid: "story" }),
+    erased({ mid: "deleted story of today", from: "ann", at: now, cid: "q-story-0" }),
+    erased({ mid: "known" }),
+    erased({ mid: "last" }),
+    erased({ mid: "today", at: now }),
+    erased({ mid: "group", conv: "g:lake" }),
   ];
   const events = page.map((d) => ({ n: 1, ev: d.from === "ann" ? "sent" : "message", d: { ...d } }));
   await open(chat, page);
   await open(chat, events);
-  assert.deepEqual(page.map(({ kind }) => kind === ".erased"), [true, true, false, false, false, false]);
-  assert.deepEqual(events.map(({ ev }) => ev === "none"), [true, true, false, false, false, false]);
+  assert.deepEqual(
+    page.map(({ kind }) => kind === ".erased"),
+    [true, true, false, false, false, false],
+  );
+  assert.deepEqual(
+    events.map(({ ev }) => ev === "none"),
+    [true, true, false, false, false, false],
+  );
 });
 
 test("both users see the same order", () => {
@@ -137,7 +219,8 @@ test("unread messages are counted after each kind of event", () => {
   const conv = "u:bob";
   Object.assign(inbox.talk(conv), { unread: 3, received: 4, readUpTo: 1 });
   const count = () => unreadOf(inbox.talk(conv));
-  for (const seq of [5, 6, 6, 7]) inbox.add({ n: seq, ev: "message", d: row({ seq, kind: seq === 7 ? ".reaction" : "text", reply_to: "x" }) });
+  for (const seq of [5, 6, 6, 7])
+    inbox.add({ n: seq, ev: "message", d: row({ seq, kind: seq === 7 ? ".reaction" : "text", reply_to: "x" }) });
   assert.equal(count(), 5);
   inbox.read(conv, 3);
   assert.equal(count(), 3);
@@ -152,8 +235,12 @@ test("an error of one subscriber does not keep a value from the others", (contex
   const value = live(0);
   const report = context.mock.method(console, "error", () => {});
   let heard = 0;
-  value.subscribe((value) => { if (value) throw new Error("mine"); });
-  value.subscribe((value) => { heard = value; });
+  value.subscribe((value) => {
+    if (value) throw new Error("mine");
+  });
+  value.subscribe((value) => {
+    heard = value;
+  });
   value.set(1);
   assert.equal(heard, 1);
   assert.match(String(report.mock.calls[0].arguments[0]), /mine/);
@@ -162,9 +249,15 @@ test("an error of one subscriber does not keep a value from the others", (contex
 test("a conversation of 50,000 messages stays fast", async () => {
   const store = memoryStore();
   const count = 50_000;
-  const rows = Array.from({ length: count }, (_, i) => row({ n: i + 1, seq: i + 1, at: 1_000 + i, mid: `${i}`.padStart(10, "0") + "0".repeat(16) }));
+  const rows = Array.from({ length: count }, (_, i) =>
+    row({ n: i + 1, seq: i + 1, at: 1_000 + i, mid: `${i}`.padStart(10, "0") + "0".repeat(16) }),
+  );
   await store.write([
-    ...rows.map((message, i) => ({ table: "messages", key: ["u:bob", `${i}`.padStart(10, "0") + `${i + 1}`.padStart(16, "0")], row: message })),
+    ...rows.map((message, i) => ({
+      table: "messages",
+      key: ["u:bob", `${i}`.padStart(10, "0") + `${i + 1}`.padStart(16, "0")],
+      row: message,
+    })),
     { table: "floors", key: "u:bob", row: ["u:bob", 0] },
     { table: "self", key: "session", row: ["session", { user: "ann", device: "d", token: "t", urls: [] }] },
     { table: "self", key: "position", row: ["position", { n: count, epoch: "e" }] },
@@ -172,7 +265,9 @@ test("a conversation of 50,000 messages stays fast", async () => {
   const chat = openChat({ url: "http://127.0.0.1:1", store });
   const talk = chat.talk("u:bob");
   let changes = 0;
-  talk.messages.subscribe(() => { changes++; });
+  talk.messages.subscribe(() => {
+    changes++;
+  });
   await until(talk.messages, ({ length }) => length >= 50);
   while (await talk.earlier(10_000));
   assert.equal(talk.messages.value.length, count);

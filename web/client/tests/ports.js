@@ -45,10 +45,15 @@ async function areFree(first) {
 function listen(port) {
   const server = createServer((socket) => socket.destroy()).unref();
   return new Promise((resolve, reject) => {
-    server.once("error", (/** @type {NodeJS.ErrnoException} */ error) => (error.code === "EADDRINUSE" ? resolve(undefined) : reject(error)));
+    server.once("error", (/** @type {NodeJS.ErrnoException} */ error) =>
+      error.code === "EADDRINUSE" ? resolve(undefined) : reject(error),
+    );
     server.listen(port, "127.0.0.1", () => resolve(server));
   });
 }
 
 /** @param {Server} server @returns {Promise<void>} */
-const close = (server) => new Promise((resolve) => { server.close(() => resolve()); });
+const close = (server) =>
+  new Promise((resolve) => {
+    server.close(() => resolve());
+  });

@@ -15,7 +15,9 @@ test("a block that is reserved, or has a port in use, is not given out", async (
   const block = Array.from({ length: 840 }, (_, index) => firstPortOf(index)).indexOf(held.first);
   const second = await reservePorts(block);
   assert.notEqual(second.first, held.first);
-  const server = createServer().listen(held.first + 304, "127.0.0.1").unref();
+  const server = createServer()
+    .listen(held.first + 304, "127.0.0.1")
+    .unref();
   await once(server, "listening");
   await held.release();
   const third = await reservePorts(block);

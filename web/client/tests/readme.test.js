@@ -19,7 +19,11 @@ let url = "";
 let stop = async () => {};
 
 before(async () => {
-  if (!skip) ({ urls: [url], stop } = await start(1));
+  if (!skip)
+    ({
+      urls: [url],
+      stop,
+    } = await start(1));
 });
 after(async () => {
   await rm(folder, { recursive: true });
@@ -42,13 +46,20 @@ test("the bot answers", { skip }, async () => {
   const file = join(folder, "run.mjs");
   const ws = JSON.stringify(import.meta.resolve("ws"));
   const options = JSON.stringify({ url, device: "bot-1", login });
-  await writeFile(file, `import { echo } from "./Abot.mjs"; import WebSocket from ${ws}; echo({ ...${options}, WebSocket });`);
+  await writeFile(
+    file,
+    `import { echo } from "./Abot.mjs"; import WebSocket from ${ws}; echo({ ...${options}, WebSocket });`,
+  );
   const bot = spawn(process.execPath, [file], { stdio: "inherit" });
   const ann = open(url, `ann-${run}`);
   try {
     await isLive(ann);
     // The bot registers itself when it starts.
-    const isThere = () => ann.call("GET /v1/users/{user}/profile", { user: login.user }).then(() => true, () => false);
+    const isThere = () =>
+      ann.call("GET /v1/users/{user}/profile", { user: login.user }).then(
+        () => true,
+        () => false,
+      );
     await eventually(isThere);
     const talk = ann.talk(`u:${login.user}`);
     const { mid } = await talk.send("hi");
@@ -70,7 +81,9 @@ test("a chat uses the tokens of an application", { skip }, async () => {
     asked.push(why);
     const method = asked.length > 1 ? "login" : "register";
     const body = JSON.stringify({ user, password: "correct horse" });
-    return (await fetch(`${url}/v1/${method}`, { method: "POST", body, headers: { "content-type": "application/json" } })).json();
+    return (
+      await fetch(`${url}/v1/${method}`, { method: "POST", body, headers: { "content-type": "application/json" } })
+    ).json();
   });
   await isLive(chat);
   assert.equal(chat.me.value?.user, user);
@@ -79,8 +92,10 @@ test("a chat uses the tokens of an application", { skip }, async () => {
 });
 
 test("React gets the value and each change", async () => {
-  const { useLive } = await load("Values that change",
-    "const useSyncExternalStore = (subscribe, read) => { const seen = []; subscribe(() => seen.push(read())); return seen; };\n");
+  const { useLive } = await load(
+    "Values that change",
+    "const useSyncExternalStore = (subscribe, read) => { const seen = []; subscribe(() => seen.push(read())); return seen; };\n",
+  );
   const value = live(1);
   const seen = useLive(value);
   value.set(2);
@@ -96,8 +111,14 @@ test("a page shows the picture of a message", async () => {
   }
   Object.assign(globalThis, { Image });
   const { pictureOf } = await load("Files");
-  const message = { kind: "media", body: JSON.stringify({ key: "k", size: 1, type: "image/webp", w: 4, h: 3, text: "Lake" }) };
-  const picture = await pictureOf({ fileUrl: async (/** @type {object} */ file) => (file === message ? "blob:1" : "") }, message);
+  const message = {
+    kind: "media",
+    body: JSON.stringify({ key: "k", size: 1, type: "image/webp", w: 4, h: 3, text: "Lake" }),
+  };
+  const picture = await pictureOf(
+    { fileUrl: async (/** @type {object} */ file) => (file === message ? "blob:1" : "") },
+    message,
+  );
   assert.deepEqual({ ...picture }, { width: 4, height: 3, alt: "Lake", src: "blob:1" });
 });
 
@@ -109,12 +130,24 @@ test("the store for React Native keeps rows in order", async () => {
   const expo = {
     execAsync: async (/** @type {string} */ sql) => void db.exec(sql),
     runAsync: async (/** @type {string} */ sql, /** @type {any[]} */ given) => void db.run(sql, given),
-    getAllAsync: async (/** @type {string} */ sql, /** @type {any[]} */ given) => (db.exec(sql, given)[0]?.values ?? []).map((/** @type {string[]} */ [row]) => ({ row })),
+    getAllAsync: async (/** @type {string} */ sql, /** @type {any[]} */ given) =>
+      (db.exec(sql, given)[0]?.values ?? []).map((/** @type {string[]} */ [row]) => ({ row })),
     withTransactionAsync: async (/** @type {() => Promise<void>} */ act) => act(),
   };
   const store = await sqliteStore(expo);
-  await store.write([["a", "2"], ["a", "1"], ["b", "1"]].map((key) => ({ table: "t", key, row: key })));
-  await store.write([{ table: "t", key: ["b", "1"] }, { table: "t", key: "c", row: { x: 1 } }]);
-  assert.deepEqual(await store.read("t", { from: ["a"], to: ["a", "\uffff"], newestFirst: true, limit: 1 }), [["a", "2"]]);
+  await store.write(
+    [
+      ["a", "2"],
+      ["a", "1"],
+      ["b", "1"],
+    ].map((key) => ({ table: "t", key, row: key })),
+  );
+  await store.write([
+    { table: "t", key: ["b", "1"] },
+    { table: "t", key: "c", row: { x: 1 } },
+  ]);
+  assert.deepEqual(await store.read("t", { from: ["a"], to: ["a", "\uffff"], newestFirst: true, limit: 1 }), [
+    ["a", "2"],
+  ]);
   assert.deepEqual(await store.read("t", { from: "", to: "\uffff" }), [["a", "1"], ["a", "2"], { x: 1 }]);
 });

@@ -10,8 +10,15 @@ const folder = new URL("../../../tests/client/", import.meta.url);
 
 /** Arguments of the Rust client that are properties here: the index of the first one, and their names. */
 const moments = {
-  dialed: [1, "now"], dialFailed: [1, "now", "chance"], closed: [2, "now", "chance"], arrived: [1, "now", "chance"],
-  send: [1, "now"], ask: [2, "now"], ack: [1, "now"], reconnect: [0, "now"], due: [0, "now", "chance"],
+  dialed: [1, "now"],
+  dialFailed: [1, "now", "chance"],
+  closed: [2, "now", "chance"],
+  arrived: [1, "now", "chance"],
+  send: [1, "now"],
+  ask: [2, "now"],
+  ack: [1, "now"],
+  reconnect: [0, "now"],
+  due: [0, "now", "chance"],
 };
 
 /** Effects of the Rust client without a use here: this one computes check marks from its stored messages. */
@@ -30,7 +37,9 @@ for (const file of readdirSync(folder).filter((name) => name.endsWith(".jsonl"))
       }
       const [at, ...names] = moments[/** @type {keyof moments} */ (script.call)] ?? [0];
       const values = script.args.splice(at, names.length);
-      names.forEach((name, index) => { rules[name] = values[index]; });
+      names.forEach((name, index) => {
+        rules[name] = values[index];
+      });
       rules[script.call](...script.args);
       // As frames, these are texts: an undefined field is the same as a missing one.
       const effects = JSON.parse(JSON.stringify(rules.effects.splice(0)));
@@ -61,12 +70,18 @@ test("a message can be withdrawn until it is sent", () => {
   rules.send(letter("sent"));
   rules.closed(1006, "");
   rules.send(letter("waiting"));
-  assert.deepEqual([rules.withdraw("sent"), rules.withdraw("waiting"), rules.withdraw("waiting")], [false, true, false]);
+  assert.deepEqual(
+    [rules.withdraw("sent"), rules.withdraw("waiting"), rules.withdraw("waiting")],
+    [false, true, false],
+  );
   rules.due();
   rules.dialed("token");
   rules.arrived({ ev: "hello", d: { node: "a", heartbeat_ms: 5_000 } });
   rules.arrived({ re: "3", ok: { epoch: "e", n: 0, head: 0, resumed: true } });
-  assert.deepEqual(frames().flatMap(({ op, d }) => (op === "send" ? [d.cid] : [])), ["sent", "sent"]);
+  assert.deepEqual(
+    frames().flatMap(({ op, d }) => (op === "send" ? [d.cid] : [])),
+    ["sent", "sent"],
+  );
 });
 
 test("a message is sent once, although the application adds it twice", () => {
@@ -83,7 +98,10 @@ test("a late acceptance ends a message that the application has added again", ()
   rules.send(letter("c1"));
   rules.now = 10_000;
   rules.due();
-  assert.deepEqual(frames().flatMap(({ id, op }) => (op === "send" ? [id] : [])), ["2", "3"]);
+  assert.deepEqual(
+    frames().flatMap(({ id, op }) => (op === "send" ? [id] : [])),
+    ["2", "3"],
+  );
   rules.arrived({ re: "3", err: { code: "forbidden", message: "", retry: false } });
   rules.send(letter("c1"));
   rules.send(letter("c2"));
@@ -91,7 +109,10 @@ test("a late acceptance ends a message that the application has added again", ()
   frames();
   rules.now = 20_000;
   rules.due();
-  assert.deepEqual(frames().flatMap(({ op, d }) => (op === "send" ? [d.cid] : [])), ["c2"]);
+  assert.deepEqual(
+    frames().flatMap(({ op, d }) => (op === "send" ? [d.cid] : [])),
+    ["c2"],
+  );
 });
 
 test("a report of read messages counts after the reply of a node", () => {

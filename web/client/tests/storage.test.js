@@ -18,13 +18,21 @@ function smallStore(t) {
   const space = { left: 5 };
   /** @type {unknown[]} */
   const reports = [];
-  const queue = new WriteQueue({ ...store, write: async (rows) => {
-    if (rows.some(({ row }) => String(row).length > space.left)) throw new DOMException("", "QuotaExceededError");
-    return store.write(rows);
-  } }, (failure) => reports.push(failure));
+  const queue = new WriteQueue(
+    {
+      ...store,
+      write: async (rows) => {
+        if (rows.some(({ row }) => String(row).length > space.left)) throw new DOMException("", "QuotaExceededError");
+        return store.write(rows);
+      },
+    },
+    (failure) => reports.push(failure),
+  );
   return {
-    queue, reports,
-    write: (/** @type {string} */ row, /** @type {Parameters<WriteQueue["write"]>[1]} */ options) => queue.write([{ table: "t", key: "k", row }], options),
+    queue,
+    reports,
+    write: (/** @type {string} */ row, /** @type {Parameters<WriteQueue["write"]>[1]} */ options) =>
+      queue.write([{ table: "t", key: "k", row }], options),
     read: () => store.read("t", { from: "k", to: "k" }),
     async makeSpace() {
       await settle();

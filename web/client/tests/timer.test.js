@@ -11,8 +11,17 @@ import { isLive, open, skip, start, until } from "./cluster.js";
 /** @import { Chat, Conv, Store } from "../rookery.js" */
 
 /** Returns a message with a setting. @param {string} from @param {number} at @param {object} body @param {object} [more] */
-const change = (from, at, body, more) =>
-  ({ conv: /** @type {Conv} */ ("u:bob"), mid: `${at}`.padStart(10, "0") + from, n: at, seq: 1, at, from, kind: ".timer", body: JSON.stringify(body), ...more });
+const change = (from, at, body, more) => ({
+  conv: /** @type {Conv} */ ("u:bob"),
+  mid: `${at}`.padStart(10, "0") + from,
+  n: at,
+  seq: 1,
+  at,
+  from,
+  kind: ".timer",
+  body: JSON.stringify(body),
+  ...more,
+});
 
 /** Returns the seconds after some messages, and the number of lines. @param {ReturnType<typeof change>[]} rows */
 function outcome(...rows) {
@@ -27,7 +36,14 @@ test("changes converge in any order of arrival", () => {
     [change("ann", 2, { ttl_s: 60 }), change("bob", 2, { ttl_s: 5 }, { n: 3 })],
     [change("bob", 2, { ttl_s: 60 }), change("bob", 2, { ttl_s: 5 }, { n: 3, seq: 2 })],
   ];
-  for (const [first, last] of pairs) assert.deepEqual([outcome(first, last), outcome(last, first)], [[5, 2], [5, 2]]);
+  for (const [first, last] of pairs)
+    assert.deepEqual(
+      [outcome(first, last), outcome(last, first)],
+      [
+        [5, 2],
+        [5, 2],
+      ],
+    );
 });
 
 test("a repetition has a line only if it changes the setting, and cannot claim the future", () => {
@@ -41,7 +57,11 @@ test("a repetition has a line only if it changes the setting, and cannot claim t
 
 test("damaged settings, and clear text in an encrypted conversation, change nothing", () => {
   const wrong = [1, -5, 7.5, 2_592_001, "60", null].map((ttl) => change("bob", 1, { ttl_s: ttl }));
-  wrong.push(change("bob", 1, {}, { body: "{" }), change("bob", 1, { ttl_s: 60, at: "1" }), change("bob", 1, { ttl_s: 60 }, { client: { unencrypted: true } }));
+  wrong.push(
+    change("bob", 1, {}, { body: "{" }),
+    change("bob", 1, { ttl_s: 60, at: "1" }),
+    change("bob", 1, { ttl_s: 60 }, { client: { unencrypted: true } }),
+  );
   assert.deepEqual(outcome(...wrong), [undefined, 0]);
 });
 
@@ -84,35 +104,50 @@ async function connected(user, store) {
 
 /** Returns the lifetime of a message in seconds, once it has arrived. @param {Chat} chat @param {Conv} conv @param {string} body */
 async function ttlOf(chat, conv, body) {
-  const { expiresAt, at } = await eventually(() => chat.talk(conv).messages.value.find((each) => each.body === body && each.mid));
+  const { expiresAt, at } = await eventually(() =>
+    chat.talk(conv).messages.value.find((each) => each.body === body && each.mid),
+  );
   return expiresAt && (expiresAt - at) / 1_000;
 }
 
-test("the timer holds for a user who was offline and for a new device, and never for earlier messages", { skip }, async () => {
-  const store = memoryStore();
-  const [ann, away] = await Promise.all([connected("ann"), connected("bob", store)]);
-  await away.talk("u:ann").send("before");
-  await away.close();
-  await assert.rejects(ann.talk("u:bob").setTimer(1), { code: "bad_request" });
-  await ann.talk("u:bob").setTimer(3_600);
+test(
+  "the timer holds for a user who was offline and for a new device, and never for earlier messages",
+  { skip },
+  async () => {
+    const store = memoryStore();
+    const [ann, away] = await Promise.all([connected("ann"), connected("bob", store)]);
+    await away.talk("u:ann").send("before");
+    await away.close();
+    await assert.rejects(ann.talk("u:bob").setTimer(1), { code: "bad_request" });
+    await ann.talk("u:bob").setTimer(3_600);
 
-  const bob = await device("bob", store);
-  await bob.talk("u:ann").send("written before the connection");
-  await sendOnce(bob.talk("u:ann"), { body: "imported", ttl: 0 }, "imported");
-  await eventually(async () => (await bob.call("GET /v1/conversations/{conv}/messages", { conv: "u:bob" })).messages.length);
-  await (await connected("bob")).talk("u:ann").send("of a new device");
-  const bodies = ["before", "written before the connection", "imported", "of a new device"];
-  assert.deepEqual(await Promise.all(bodies.map((body) => ttlOf(ann, "u:bob", body))), [undefined, 3_600, undefined, 3_600]);
+    const bob = await device("bob", store);
+    await bob.talk("u:ann").send("written before the connection");
+    await sendOnce(bob.talk("u:ann"), { body: "imported", ttl: 0 }, "imported");
+    await eventually(
+      async () => (await bob.call("GET /v1/conversations/{conv}/messages", { conv: "u:bob" })).messages.length,
+    );
+    await (await connected("bob")).talk("u:ann").send("of a new device");
+    const bodies = ["before", "written before the connection", "imported", "of a new device"];
+    assert.deepEqual(await Promise.all(bodies.map((body) => ttlOf(ann, "u:bob", body))), [
+      undefined,
+      3_600,
+      undefined,
+      3_600,
+    ]);
 
-  const line = await eventually(() => bob.talk("u:ann").messages.value.find(({ change }) => change));
-  await ann.talk("u:bob").erase(line);
-  await bob.talk("u:ann").setTimer(0);
-  await until(ann.talk("u:bob").timer, (seconds) => seconds === 0);
-  await ann.talk("u:bob").send("after");
-  assert.equal(await ttlOf(bob, "u:ann", "after"), undefined);
-  const lines = bob.talk("u:ann").messages.value.flatMap(({ change }) => (change?.change === "timer" ? `${change.by} ${change.ttl_s}` : []));
-  assert.deepEqual(lines, ["ann 3600", "bob 0"]);
-});
+    const line = await eventually(() => bob.talk("u:ann").messages.value.find(({ change }) => change));
+    await ann.talk("u:bob").erase(line);
+    await bob.talk("u:ann").setTimer(0);
+    await until(ann.talk("u:bob").timer, (seconds) => seconds === 0);
+    await ann.talk("u:bob").send("after");
+    assert.equal(await ttlOf(bob, "u:ann", "after"), undefined);
+    const lines = bob
+      .talk("u:ann")
+      .messages.value.flatMap(({ change }) => (change?.change === "timer" ? `${change.by} ${change.ttl_s}` : []));
+    assert.deepEqual(lines, ["ann 3600", "bob 0"]);
+  },
+);
 
 test("new members of a group get the timer, and messages disappear without a trace", { skip }, async () => {
   const [cleo, dan, eve] = await Promise.all(["cleo", "dan", "eve"].map((user) => connected(user)));

@@ -14,7 +14,8 @@ import { Device, Node, setUp as setUpPeople } from "./people.js";
 /** @import { Keys } from "../chain.js" */
 
 /** Returns an entry that adds a device. @param {string} user @param {string[]} chain @param {string} device @param {Keys} keys */
-const added = async (user, chain, device, keys) => sign(await nextEntry(user, chain, { add: device, key: keys.publicKey }), device, keys);
+const added = async (user, chain, device, keys) =>
+  sign(await nextEntry(user, chain, { add: device, key: keys.publicKey }), device, keys);
 
 /** Starts a node with ann and bob, who has a second device that he has removed. @param {TestContext} t */
 async function setUp(t) {
@@ -78,7 +79,7 @@ test("a shortened chain brings no removed device back", async (t) => {
   await publish("laptop", laptop);
   for (const length of [0, 2]) {
     node.chains.set("bob", chain.slice(0, length));
-    assert.deepEqual([...(await look())?.active.keys() ?? []], ["phone"]);
+    assert.deepEqual([...((await look())?.active.keys() ?? [])], ["phone"]);
   }
   assert.equal((await write(ann, "hello")).kind, "mls");
 });
@@ -151,14 +152,18 @@ test("a node that repeats old messages of a group gets them for no later member"
   await ann.send("g:club", "old");
   await ann.send("g:club", "on its way");
   const [old, late] = ann.messages.slice(-2);
-  const place = (/** @type {unknown} */ message) => Promise.all([ann.hearers.confirmed?.(message), ann.hearers.placed?.(message)]);
+  const place = (/** @type {unknown} */ message) =>
+    Promise.all([ann.hearers.confirmed?.(message), ann.hearers.placed?.(message)]);
   await place(old);
   await ann.hearers.regrouped?.({ conv: "g:club", at: Date.now(), by: "bob", change: "added", users: ["eve"] });
   await place(old);
   await place(late);
   const rows = await new Vault(ann.store).all("contents");
   const readers = [old, late].map(({ mid }) => rows.find((row) => row.mid === mid).users.toSorted());
-  assert.deepEqual(readers, [["ann", "bob"], ["ann", "bob", "eve"]]);
+  assert.deepEqual(readers, [
+    ["ann", "bob"],
+    ["ann", "bob", "eve"],
+  ]);
 });
 
 test("a node that hides the own chain gets a new one only after a restore, and only once", async (t) => {

@@ -15,7 +15,11 @@ let stop = async () => {};
 const ends = [];
 
 before(async () => {
-  if (!skip) ({ urls: [url], stop } = await start(1));
+  if (!skip)
+    ({
+      urls: [url],
+      stop,
+    } = await start(1));
 });
 after(async () => {
   for (const end of ends) end();
@@ -25,7 +29,10 @@ after(async () => {
 /** Opens an encrypted chat. @param {string} user */
 async function enter(user) {
   /** @type {Seal} */
-  const seal = { close: (conv, content) => encryption.close(conv, content), open: (message) => encryption.open(message) };
+  const seal = {
+    close: (conv, content) => encryption.close(conv, content),
+    open: (message) => encryption.open(message),
+  };
   const chat = open(url, user, { store: memoryStore(), seal });
   const store = memoryStore();
   const encryption = openSeal(chat, store);
@@ -44,7 +51,10 @@ test("a chat is encrypted from the first message on, and a new device joins it",
   const run = Date.now().toString(36);
   const [ann, bob] = [`ann-${run}`, `bob-${run}`];
   const [a, b] = await Promise.all([ann, bob].map(enter));
-  assert.deepEqual([a, b].map(({ encryption }) => encryption.device.value.state), ["active", "active"]);
+  assert.deepEqual(
+    [a, b].map(({ encryption }) => encryption.device.value.state),
+    ["active", "active"],
+  );
   const [toBob, toAnn] = [a.chat.talk(`u:${bob}`), b.chat.talk(`u:${ann}`)];
   const sent = await toBob.send("The lake at seven?");
   const [received] = await until(toAnn.messages, ({ length }) => length);
@@ -67,14 +77,19 @@ test("a chat is encrypted from the first message on, and a new device joins it",
   await toAnn.send("I have a laptop");
   await until(toBob.messages, ({ length }) => length === 3);
   await toBob.send("Congratulations");
-  const messages = await until(laptop.chat.talk(`u:${ann}`).messages, (all) => bodies(all).includes("Congratulations") && bodies(all).includes("Yes"));
+  const messages = await until(
+    laptop.chat.talk(`u:${ann}`).messages,
+    (all) => bodies(all).includes("Congratulations") && bodies(all).includes("Yes"),
+  );
   assert.deepEqual(bodies(messages), ["The lake at seven?", "Yes", "I have a laptop", "Congratulations"]);
   assert.deepEqual(messages[0].reactions, [{ emoji: "👍", users: [bob] }]);
   await until(toAnn.messages, (all) => bodies(all).includes("Congratulations"));
 
   // Erased messages leave no copy, neither with their author nor with their readers.
-  const copies = async () => (await Promise.all([a, b, laptop].map(({ store }) => store.read("contents", { from: "", to: "\uffff" }))))
-    .map((rows) => JSON.stringify(rows).includes("Congratulations"));
+  const copies = async () =>
+    (await Promise.all([a, b, laptop].map(({ store }) => store.read("contents", { from: "", to: "\uffff" })))).map(
+      (rows) => JSON.stringify(rows).includes("Congratulations"),
+    );
   assert.deepEqual(await copies(), [true, true, true]);
   const last = toBob.messages.value.at(-1);
   assert.equal(last?.body, "Congratulations");
@@ -83,7 +98,8 @@ test("a chat is encrypted from the first message on, and a new device joins it",
 
   const group = await a.chat.createGroup("Lake", [bob]);
   await group.send("All of you");
-  for (const { chat } of [b, laptop]) await until(chat.talk(group.conv).messages, (all) => bodies(all).includes("All of you"));
+  for (const { chat } of [b, laptop])
+    await until(chat.talk(group.conv).messages, (all) => bodies(all).includes("All of you"));
 
   await laptop.chat.signOut();
   assert.deepEqual(await laptop.store.read("self", { from: "", to: "\uffff" }), []);

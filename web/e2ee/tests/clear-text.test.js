@@ -25,7 +25,17 @@ async function setUp(t) {
 }
 
 /** Returns an unencrypted message for bob. @param {object} [fields] @returns {any} */
-const clear = (fields) => ({ conv: "u:ann", from: "ann", mid: "01MAJBFTXNGQBH6PV8P4G4870N", n: 1, seq: 1, at: 1_000, kind: "text", body: "hi", ...fields });
+const clear = (fields) => ({
+  conv: "u:ann",
+  from: "ann",
+  mid: "01MAJBFTXNGQBH6PV8P4G4870N",
+  n: 1,
+  seq: 1,
+  at: 1_000,
+  kind: "text",
+  body: "hi",
+  ...fields,
+});
 
 /** @param {Device} device @param {object} [fields] */
 const isMarked = async (device, fields) => (await device.seal.open(clear(fields)))?.client?.unencrypted === true;
@@ -36,7 +46,14 @@ test("clear text after an encrypted message has a mark, whatever its date, sende
   await ann.send("u:bob", "secret");
   await bob.receive();
   const silent = [".reaction", ".vote", ".edit"].map((kind) => ({ kind, reply_to: "unknown" }));
-  for (const fields of [{ at: 0 }, { at: Date.now() + 60_000 }, { from: "bob" }, { kind: "media" }, { kind: ".story" }, ...silent]) {
+  for (const fields of [
+    { at: 0 },
+    { at: Date.now() + 60_000 },
+    { from: "bob" },
+    { kind: "media" },
+    { kind: ".story" },
+    ...silent,
+  ]) {
     assert.ok(await isMarked(bob, fields), JSON.stringify(fields));
   }
   assert.ok(await isMarked(bob, { client: { unencrypted: false } }));
@@ -46,13 +63,17 @@ test("clear text after an encrypted message has a mark, whatever its date, sende
 test("clear text from before the encryption gets no mark when it is loaded again, unless it has changed", async (t) => {
   const { ann, bob } = await setUp(t);
   const [old, edit] = [clear(), clear({ mid: "E", kind: ".edit", reply_to: clear().mid, body: "hello" })];
-  await bob.data.commit([{ table: "messages", key: ["u:ann", placeOf(old)], row: old }, { table: "notes", key: ["u:ann", old.mid, "E"], row: edit }]);
+  await bob.data.commit([
+    { table: "messages", key: ["u:ann", placeOf(old)], row: old },
+    { table: "notes", key: ["u:ann", old.mid, "E"], row: edit },
+  ]);
   await ann.send("u:bob", "secret");
   await bob.receive();
   assert.equal(await isMarked(bob), false);
   assert.deepEqual(await bob.seal.open(edit), { kind: ".edit", body: "hello", client: undefined });
   assert.equal(await bob.seal.open({ ...edit, body: "forged" }), undefined);
-  for (const fields of [{ body: "forged" }, { from: "bob" }, { at: 2_000 }]) assert.ok(await isMarked(bob, fields), JSON.stringify(fields));
+  for (const fields of [{ body: "forged" }, { from: "bob" }, { at: 2_000 }])
+    assert.ok(await isMarked(bob, fields), JSON.stringify(fields));
 });
 
 test("another device of the user removes the mark only from the same message", () => {

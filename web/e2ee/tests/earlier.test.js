@@ -8,10 +8,11 @@ import { setUp } from "./people.js";
 /** @import { Device } from "./people.js" */
 
 /** Returns the content of a message, as soon as a device can read it. @param {Device} device @param {any} message @param {() => Promise<void>} receive */
-const readable = (device, message, receive) => eventually(async () => {
-  await receive();
-  return device.seal.open(message).catch(() => undefined);
-});
+const readable = (device, message, receive) =>
+  eventually(async () => {
+    await receive();
+    return device.seal.open(message).catch(() => undefined);
+  });
 
 /**
  * Waits until a device has looked at all questions that it has, and delivers its answers. The marker is a question of
@@ -22,7 +23,10 @@ const readable = (device, message, receive) => eventually(async () => {
 async function answersOf(device, other, receive) {
   const to = /** @type {const} */ (`u:${device.user}`);
   for (let marker = 0; marker < 2; marker++) {
-    const { mid } = device.node.send(other.user, { to, ...await other.seal.close(to, { kind: ".missing", body: '{"all":true}' }) });
+    const { mid } = device.node.send(other.user, {
+      to,
+      ...(await other.seal.close(to, { kind: ".missing", body: '{"all":true}' })),
+    });
     await receive();
     await eventually(async () => !(await device.store.read("tasks", { from: mid, to: mid })).length);
   }
@@ -30,18 +34,38 @@ async function answersOf(device, other, receive) {
 }
 
 /** Lets a device follow a new log. @param {Device} device */
-const restored = (device) => device.data.commit([{ table: "self", key: "log", row: { era: device.data.era + 1, head: 0 } }]);
+const restored = (device) =>
+  device.data.commit([{ table: "self", key: "log", row: { era: device.data.era + 1, head: 0 } }]);
 
 test("a new device gets the stored messages of another one, also those that no node has", async (t) => {
   const { enter, join, receive } = await setUp(t);
   const phone = await enter("ann", "phone").is("active");
-  const old = { mid: "01HV000000AAAAAAAAAAAAAAAA", conv: "u:bob", from: "bob", at: 1_700_000_000_000, seq: 4, n: 9, kind: "text", body: "last year" };
-  const reaction = { ...old, mid: "01HV000001AAAAAAAAAAAAAAAA", from: "ann", seq: 5, n: 10, kind: ".reaction", body: "👍", reply_to: old.mid };
+  const old = {
+    mid: "01HV000000AAAAAAAAAAAAAAAA",
+    conv: "u:bob",
+    from: "bob",
+    at: 1_700_000_000_000,
+    seq: 4,
+    n: 9,
+    kind: "text",
+    body: "last year",
+  };
+  const reaction = {
+    ...old,
+    mid: "01HV000001AAAAAAAAAAAAAAAA",
+    from: "ann",
+    seq: 5,
+    n: 10,
+    kind: ".reaction",
+    body: "👍",
+    reply_to: old.mid,
+  };
   const gone = { ...old, mid: "01HV000002AAAAAAAAAAAAAAAA", seq: 6, n: 11, ttl_s: 5, body: "disappeared" };
   const timer = { ...old, mid: "01HV000003AAAAAAAAAAAAAAAA", seq: 7, n: 12, kind: ".timer", body: '{"ttl_s":60}' };
   await phone.data.commit([
     { table: "messages", key: ["u:bob", "01HV0000030000000000000012"], row: timer },
-    { table: "messages", key: ["u:bob", "01HV0000000000000000000009"], row: old }, { table: "notes", key: ["u:bob", old.mid, reaction.mid], row: reaction },
+    { table: "messages", key: ["u:bob", "01HV0000000000000000000009"], row: old },
+    { table: "notes", key: ["u:bob", old.mid, reaction.mid], row: reaction },
     { table: "messages", key: ["u:bob", "01HV0000020000000000000011"], row: gone },
   ]);
   await restored(phone);
@@ -52,7 +76,10 @@ test("a new device gets the stored messages of another one, also those that no n
   });
   const stored = await laptop.data.store?.read("messages", { from: "", to: "\uffff" });
   // Their numbers are from before a restore, and must not meet those of the present log.
-  assert.deepEqual(stored, [old, timer].map((row) => ({ ...row, era: -1 })));
+  assert.deepEqual(
+    stored,
+    [old, timer].map((row) => ({ ...row, era: -1 })),
+  );
   assert.equal(laptop.data.talk("u:bob").timer?.ttl_s, 60);
   assert.deepEqual(await laptop.data.store?.read("notes", { from: "", to: "\uffff" }), [{ ...reaction, era: -1 }]);
   assert.equal(laptop.data.talk("u:bob").last?.body, "last year");
@@ -74,7 +101,9 @@ test("a message that no device of the user can read comes again from its sender"
   await eventually(async () => {
     await receive();
     // The invitation, and the question.
-    return node.messages.filter(({ from, to, kind }) => from === "bob" && to === "u:ann" && kind === ".mls").length === 2;
+    return (
+      node.messages.filter(({ from, to, kind }) => from === "bob" && to === "u:ann" && kind === ".mls").length === 2
+    );
   });
   await answersOf(ann, tablet, receive);
   await assert.rejects(tablet.seal.open(/** @type {any} */ (message)), /no key/);
@@ -149,7 +178,10 @@ test("a member whose device was missing gets a message of the group, a later mem
   const dan = await enter("dan", "phone").is("active");
   node.groups.set("g:club", ["ann", "bob", "dan", "eve"]);
   const eve = await enter("eve", "phone").is("active");
-  const message = node.messages.filter(({ to }) => to === "g:club").map(({ to, ...rest }) => ({ ...rest, conv: to })).at(-1);
+  const message = node.messages
+    .filter(({ to }) => to === "g:club")
+    .map(({ to, ...rest }) => ({ ...rest, conv: to }))
+    .at(-1);
   await assert.rejects(eve.seal.open(/** @type {any} */ (message)), /no key/);
   assert.deepEqual(await readable(dan, message, receive), { kind: "text", body: "hello club" });
   // Eve has asked, too.

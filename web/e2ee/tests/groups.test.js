@@ -19,15 +19,24 @@ import { create, createPackage, decrypt, encrypt, joinGroup, readBody, readPacka
 const DEVICES = 500;
 
 /** @param {number} count @param {string} [prefix] @returns {Promise<Device[]>} */
-const devices = (count, prefix = "user") => Promise.all(Array.from({ length: count }, async (_, i) => {
-  const [id, keys] = [`${prefix}-${i}/phone`, await createKeys()];
-  return { id, keys, own: await createPackage(id, keys, Date.now()) };
-}));
+const devices = (count, prefix = "user") =>
+  Promise.all(
+    Array.from({ length: count }, async (_, i) => {
+      const [id, keys] = [`${prefix}-${i}/phone`, await createKeys()];
+      return { id, keys, own: await createPackage(id, keys, Date.now()) };
+    }),
+  );
 
 /** Creates a group, and encrypts a text in it. @param {Device} creator @param {Device[]} others @param {string} text */
 async function write(creator, others, text) {
   const packages = await Promise.all(others.map(({ own }) => readPackage(own.value, Date.now())));
-  const { group, senders, welcome } = await create("g:club/1/0011223344556677", creator.id, creator.keys, packages, Date.now());
+  const { group, senders, welcome } = await create(
+    "g:club/1/0011223344556677",
+    creator.id,
+    creator.keys,
+    packages,
+    Date.now(),
+  );
   assert.equal(senders.length, others.length + 1);
   const { message } = await encrypt(group, senders[0], creator.keys, utf8(text));
   return readBody(`${welcome} ${message}`);
@@ -60,13 +69,21 @@ test("a group whose tree has parent nodes is refused", async () => {
   const { publicPackage, privatePackage } = await generateKeyPackage(
     { credentialType: "basic", identity: utf8("ann/phone") },
     { versions: ["mls10"], ciphersuites: [cipherSuite.name], extensions: [], proposals: [], credentials: ["basic"] },
-    { notBefore: 0n, notAfter: 2n ** 40n }, [], cipherSuite,
+    { notBefore: 0n, notAfter: 2n ** 40n },
+    [],
+    cipherSuite,
   );
   /** @param {import("ts-mls").ClientState} state @param {Device} [device] */
-  const commit = async (state, device) => createCommit({ state, cipherSuite }, {
-    ratchetTreeExtension: true,
-    extraProposals: device ? [{ proposalType: "add", add: { keyPackage: (await readPackage(device.own.value, Date.now())).value } }] : [],
-  });
+  const commit = async (state, device) =>
+    createCommit(
+      { state, cipherSuite },
+      {
+        ratchetTreeExtension: true,
+        extraProposals: device
+          ? [{ proposalType: "add", add: { keyPackage: (await readPackage(device.own.value, Date.now())).value } }]
+          : [],
+      },
+    );
   const alone = await createGroup(utf8("g:club/1/0011223344556677"), publicPackage, privatePackage, [], cipherSuite);
   const both = await commit(alone, bob);
   // A commit without a new device renews the path from its leaf to the root.

@@ -21,11 +21,17 @@ async function setUp(t) {
     node.stop();
   });
   const members = Array.from({ length: MEMBERS }, (_, i) => `member-${i}`);
-  await Promise.all(members.map(async (user) => {
-    const { chain, devices } = await enrol(user, DEVICES);
-    node.chains.set(user, chain);
-    for (const { device, packages: [single, last] } of devices) node.packages.set(`${user}/${device}`, { single: [single], last });
-  }));
+  await Promise.all(
+    members.map(async (user) => {
+      const { chain, devices } = await enrol(user, DEVICES);
+      node.chains.set(user, chain);
+      for (const {
+        device,
+        packages: [single, last],
+      } of devices)
+        node.packages.set(`${user}/${device}`, { single: [single], last });
+    }),
+  );
   node.groups.set("g:club", ["ann", "bob", ...members]);
   return { node, ann, bob };
 }
@@ -46,10 +52,18 @@ test("a file that cannot be read is read again for a later message", async (t) =
   const { node, ann, bob } = await setUp(t);
   await ann.send("g:club", "one");
   const answer = node.lie;
-  node.lie = (call, given) => (call.startsWith("GET /v1/media/") ? { code: "not_found", message: "no such file" } : given);
+  node.lie = (call, given) =>
+    call.startsWith("GET /v1/media/") ? { code: "not_found", message: "no such file" } : given;
   assert.deepEqual(await bob.receive(), ["?"]);
   node.lie = answer;
-  t.mock.method(Date, "now", ((now) => () => now() + 60_000)(Date.now));
+  t.mock.method(
+    Date,
+    "now",
+    (
+      (now) => () =>
+        now() + 60_000
+    )(Date.now),
+  );
   await ann.send("g:club", "two");
   assert.deepEqual(await bob.receive(), ["two"]);
   await bob.send("g:club", "three");

@@ -21,7 +21,11 @@ let stop = async () => {};
 const browsers = [];
 
 before(async () => {
-  if (!skip) ({ urls: [url], stop } = await start(1));
+  if (!skip)
+    ({
+      urls: [url],
+      stop,
+    } = await start(1));
 });
 after(async () => {
   for (const browser of browsers) browser.close();
@@ -60,7 +64,10 @@ class Browser {
         if (!isOpen) await never;
       },
     }));
-    const chat = open(url, this.user, { store, seal: { close: (...given) => seal.close(...given), open: (message) => seal.open(message) } });
+    const chat = open(url, this.user, {
+      store,
+      seal: { close: (...given) => seal.close(...given), open: (message) => seal.open(message) },
+    });
     const seal = openSeal(chat, keys);
     this.chat = chat;
     this.seal = seal;
@@ -129,75 +136,92 @@ async function setUp(name, count) {
 /** Whether a write stores the encrypted form of a message, which has not left yet. @param {readonly any[]} changes */
 const isSealed = (changes) => changes.some(({ table, row }) => table === "outbox" && row?.[1].sealed);
 
-test("a member who joins between the encryption and the sending of a message reads it, a later one does not", { skip }, async () => {
-  const { all: [, bob, cem, dana], group } = await setUp("late", 4);
-  await bob.writeAndClose(group.conv, "written before", isSealed);
-  await group.add(cem.user);
-  await bob.open();
-  const { mid } = await eventually(() => group.messages.value.find(({ body }) => body === "written before"));
-  await eventually(async () => (await cem.texts()).includes("written before"));
+test(
+  "a member who joins between the encryption and the sending of a message reads it, a later one does not",
+  { skip },
+  async () => {
+    const {
+      all: [, bob, cem, dana],
+      group,
+    } = await setUp("late", 4);
+    await bob.writeAndClose(group.conv, "written before", isSealed);
+    await group.add(cem.user);
+    await bob.open();
+    const { mid } = await eventually(() => group.messages.value.find(({ body }) => body === "written before"));
+    await eventually(async () => (await cem.texts()).includes("written before"));
 
-  // Dana knows the id of the message, and asks for it together with a marker.
-  await group.add(dana.user);
-  const marker = await (await bob.open()).talk(group.conv).send("marker");
-  const chat = /** @type {import("../../client/chat.js").Client} */ (await dana.open());
-  await chat.talk(group.conv).post({ kind: ".missing", body: JSON.stringify({ mids: [mid, marker.mid] }) });
-  await eventually(async () => (await bob.answered(dana.user)).length);
-  assert.deepEqual(await bob.answered(dana.user), [marker.mid]);
-});
+    // Dana knows the id of the message, and asks for it together with a marker.
+    await group.add(dana.user);
+    const marker = await (await bob.open()).talk(group.conv).send("marker");
+    const chat = /** @type {import("../../client/chat.js").Client} */ (await dana.open());
+    await chat.talk(group.conv).post({ kind: ".missing", body: JSON.stringify({ mids: [mid, marker.mid] }) });
+    await eventually(async () => (await bob.answered(dana.user)).length);
+    assert.deepEqual(await bob.answered(dana.user), [marker.mid]);
+  },
+);
 
 for (let seed = 1; seed <= SEEDS; seed++) {
-  test(`no message is lost or stays unreadable while members and devices change and pages close, seed ${seed}`, { skip }, async (t) => {
-    let draws = 0;
-    const below = (/** @type {number} */ count) => createHash("sha256").update(`${seed} ${draws++}`).digest().readUInt32BE() % count;
-    const { all, group } = await setUp(`seed${seed}`, 4);
-    const [admin, ...others] = all;
-    const members = new Set([others[0]]);
-    /** @type {Map<string, Browser>} */
-    const written = new Map();
-    /** @param {Browser} browser */
-    const change = async (browser) => {
-      if (members.delete(browser)) return group.remove(browser.user);
-      // A device learns nothing about the group while its user is no member: see the limits in `docs/encryption.md`.
-      await browser.open();
-      await eventually(async () => (await browser.unsent()).every(({ refusal }) => refusal));
-      members.add(browser);
-      await group.add(browser.user);
-    };
-    const [laptop, laptopAt] = [new Browser(admin.user), below(STEPS / 2)];
-    let approval;
-    for (let step = 0; step < STEPS; step++) {
-      if (step === laptopAt) approval = laptop.open(admin);
-      const at = below(3);
-      const [writer, other] = [others[at], others[(at + 1 + below(2)) % 3]];
-      let writes = below(12);
-      if (!members.has(writer)) await change(writer);
-      written.set(`message ${step}`, writer);
-      await Promise.all([writer.writeAndClose(group.conv, `message ${step}`, () => !writes--), below(3) && change(other)]);
-    }
+  test(
+    `no message is lost or stays unreadable while members and devices change and pages close, seed ${seed}`,
+    { skip },
+    async (t) => {
+      let draws = 0;
+      const below = (/** @type {number} */ count) =>
+        createHash("sha256").update(`${seed} ${draws++}`).digest().readUInt32BE() % count;
+      const { all, group } = await setUp(`seed${seed}`, 4);
+      const [admin, ...others] = all;
+      const members = new Set([others[0]]);
+      /** @type {Map<string, Browser>} */
+      const written = new Map();
+      /** @param {Browser} browser */
+      const change = async (browser) => {
+        if (members.delete(browser)) return group.remove(browser.user);
+        // A device learns nothing about the group while its user is no member: see the limits in `docs/encryption.md`.
+        await browser.open();
+        await eventually(async () => (await browser.unsent()).every(({ refusal }) => refusal));
+        members.add(browser);
+        await group.add(browser.user);
+      };
+      const [laptop, laptopAt] = [new Browser(admin.user), below(STEPS / 2)];
+      let approval;
+      for (let step = 0; step < STEPS; step++) {
+        if (step === laptopAt) approval = laptop.open(admin);
+        const at = below(3);
+        const [writer, other] = [others[at], others[(at + 1 + below(2)) % 3]];
+        let writes = below(12);
+        if (!members.has(writer)) await change(writer);
+        written.set(`message ${step}`, writer);
+        await Promise.all([
+          writer.writeAndClose(group.conv, `message ${step}`, () => !writes--),
+          below(3) && change(other),
+        ]);
+      }
 
-    await approval;
-    all.push(laptop);
+      await approval;
+      all.push(laptop);
 
-    // All return two hours later.
-    for (const browser of all) browser.close();
-    const real = Date.now;
-    t.mock.method(Date, "now", () => real() + 7_200_000);
-    for (const browser of all) await browser.open();
-    await eventually(async () => (await Promise.all(all.map((browser) => browser.unsent()))).flat().every(({ refusal }) => refusal));
-    for (const [text, writer] of written) {
-      // Only a former member's message may be refused.
-      const { refusal } = (await writer.unsent()).find(({ body }) => body === text) ?? {};
-      if (refusal) assert.match(`${refusal.code}: ${refusal.message}`, /member|not_found|forbidden|group/);
-      else for (const reader of [admin, laptop]) await eventually(async () => (await reader.texts()).includes(text));
-    }
-    // The last message of each log is a marker.
-    for (const browser of all) {
-      const marker = `marker ${all.indexOf(browser)}`;
-      await (await admin.open()).talk(`u:${browser.user}`).send(marker);
-      await eventually(async () => (await browser.texts()).includes(marker));
-      await eventually(async () => !(await browser.texts()).includes("?"));
-    }
-    for (const browser of all) browser.close();
-  });
+      // All return two hours later.
+      for (const browser of all) browser.close();
+      const real = Date.now;
+      t.mock.method(Date, "now", () => real() + 7_200_000);
+      for (const browser of all) await browser.open();
+      await eventually(async () =>
+        (await Promise.all(all.map((browser) => browser.unsent()))).flat().every(({ refusal }) => refusal),
+      );
+      for (const [text, writer] of written) {
+        // Only a former member's message may be refused.
+        const { refusal } = (await writer.unsent()).find(({ body }) => body === text) ?? {};
+        if (refusal) assert.match(`${refusal.code}: ${refusal.message}`, /member|not_found|forbidden|group/);
+        else for (const reader of [admin, laptop]) await eventually(async () => (await reader.texts()).includes(text));
+      }
+      // The last message of each log is a marker.
+      for (const browser of all) {
+        const marker = `marker ${all.indexOf(browser)}`;
+        await (await admin.open()).talk(`u:${browser.user}`).send(marker);
+        await eventually(async () => (await browser.texts()).includes(marker));
+        await eventually(async () => !(await browser.texts()).includes("?"));
+      }
+      for (const browser of all) browser.close();
+    },
+  );
 }

@@ -2,7 +2,16 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isAccepted, isFor, isWanted, questionsOf, readAnswer, readQuestion, shortAnswers, turnOf } from "../missing.js";
+import {
+  isAccepted,
+  isFor,
+  isWanted,
+  questionsOf,
+  readAnswer,
+  readQuestion,
+  shortAnswers,
+  turnOf,
+} from "../missing.js";
 
 const HOUR = 3_600_000;
 const NOW = 1_800_000_000_000;
@@ -16,16 +25,30 @@ const content = (more) => ({ kind: "text", body: "the lake at seven", stream: "a
 test("questions and answers have the form that all clients know", () => {
   assert.deepEqual(readQuestion('{"mids": ["01KDVDNA3V1HEAD8X4A1JH69RE"]}'), { mids: ["01KDVDNA3V1HEAD8X4A1JH69RE"] });
   assert.deepEqual(readQuestion('{"all": true}'), { all: true });
-  assert.deepEqual(readAnswer('{"messages": [{"mid": "01KDVDNA3V1HEAD8X4A1JH69RE", "kind": "text", "body": "hi"}]}'),
-    { file: undefined, messages: [{ mid: "01KDVDNA3V1HEAD8X4A1JH69RE", kind: "text", body: "hi" }] });
+  assert.deepEqual(readAnswer('{"messages": [{"mid": "01KDVDNA3V1HEAD8X4A1JH69RE", "kind": "text", "body": "hi"}]}'), {
+    file: undefined,
+    messages: [{ mid: "01KDVDNA3V1HEAD8X4A1JH69RE", kind: "text", body: "hi" }],
+  });
   const file = { id: "0123", key: "a2V5", size: 5, type: "application/jsonl" };
   assert.deepEqual(readAnswer(JSON.stringify({ file })), { file, messages: [] });
-  for (const wrong of ["{}", '{"mids": []}', '{"mids": [1]}', '{"all": 1}', "null", JSON.stringify({ mids: Array(101).fill("a") })]) {
+  for (const wrong of [
+    "{}",
+    '{"mids": []}',
+    '{"mids": [1]}',
+    '{"all": 1}',
+    "null",
+    JSON.stringify({ mids: Array(101).fill("a") }),
+  ]) {
     assert.throws(() => readQuestion(wrong), /damaged/);
   }
   assert.throws(() => readAnswer("{}"), /damaged/);
   // The rest of an answer counts.
-  const messages = [{ mid: "a", kind: "text", body: "hi" }, { mid: "b", kind: 7 }, null, { mid: "c", kind: ".missing", body: '{"all":true}' }];
+  const messages = [
+    { mid: "a", kind: "text", body: "hi" },
+    { mid: "b", kind: 7 },
+    null,
+    { mid: "c", kind: ".missing", body: '{"all":true}' },
+  ];
   assert.deepEqual(readAnswer(JSON.stringify({ messages })).messages, [{ mid: "a", kind: "text", body: "hi" }]);
 });
 
@@ -40,16 +63,34 @@ test("a device asks for messages and reactions, but not for what the encryption 
 
 test("a device asks four times, with longer and longer pauses, and the sender of each message", () => {
   const given = { now: NOW, hasOthers: true };
-  const rows = [wanted("a"), wanted("b", { conv: "g:club" }), wanted("c", { from: "ann" }), wanted("d", { tries: 4, at: 1 }),
-    wanted("e", { tries: 3, at: NOW - HOUR / 2 }), wanted("f", { tries: 2, at: NOW - HOUR / 6 }), wanted("g", { tries: 1, at: NOW - 60_000 })];
+  const rows = [
+    wanted("a"),
+    wanted("b", { conv: "g:club" }),
+    wanted("c", { from: "ann" }),
+    wanted("d", { tries: 4, at: 1 }),
+    wanted("e", { tries: 3, at: NOW - HOUR / 2 }),
+    wanted("f", { tries: 2, at: NOW - HOUR / 6 }),
+    wanted("g", { tries: 1, at: NOW - 60_000 }),
+  ];
   assert.deepEqual(questionsOf(rows, "ann", given), {
-    questions: [{ conv: "u:bob", mids: ["a", "f", "g"] }, { conv: "g:club", mids: ["b"] }, { conv: "u:ann", mids: ["c"] }], next: NOW + HOUR / 2,
+    questions: [
+      { conv: "u:bob", mids: ["a", "f", "g"] },
+      { conv: "g:club", mids: ["b"] },
+      { conv: "u:ann", mids: ["c"] },
+    ],
+    next: NOW + HOUR / 2,
   });
   assert.deepEqual(questionsOf([wanted("c", { from: "ann" })], "ann", { ...given, hasOthers: false }).questions, []);
   // Another device of the user may have everything.
-  assert.deepEqual(questionsOf(rows.slice(0, 1), "ann", { ...given, allSince: NOW }), { questions: [], next: NOW + 60_000 });
+  assert.deepEqual(questionsOf(rows.slice(0, 1), "ann", { ...given, allSince: NOW }), {
+    questions: [],
+    next: NOW + 60_000,
+  });
   const many = Array.from({ length: 250 }, (_, i) => wanted(`${i}`));
-  assert.deepEqual(questionsOf(many, "ann", given).questions.map(({ mids }) => mids.length), [100, 100, 50]);
+  assert.deepEqual(
+    questionsOf(many, "ann", given).questions.map(({ mids }) => mids.length),
+    [100, 100, 50],
+  );
 });
 
 test("strangers get nothing, and others only what the user has sent to them", () => {
@@ -77,8 +118,10 @@ test("a new member of a group gets no message from before", () => {
 test("a sender who has left the group is asked directly, and answers", () => {
   const isApart = (/** @type {string} */ _, /** @type {string} */ user) => user === "bob";
   const rows = [wanted("a", { conv: "g:club" }), wanted("b", { conv: "g:club", from: "dan" })];
-  assert.deepEqual(questionsOf(rows, "ann", { now: NOW, hasOthers: false, isApart }).questions,
-    [{ conv: "u:bob", mids: ["a"] }, { conv: "g:club", mids: ["b"] }]);
+  assert.deepEqual(questionsOf(rows, "ann", { now: NOW, hasOthers: false, isApart }).questions, [
+    { conv: "u:bob", mids: ["a"] },
+    { conv: "g:club", mids: ["b"] },
+  ]);
   assert.ok(isFor({ from: "ann", conv: "u:ann" }, "bob", content({ stream: "g:club", users: ["ann", "bob"] }), NOW));
 });
 
@@ -90,12 +133,19 @@ test("a foreign message in an answer is ignored", () => {
 
 test("the devices of a user answer one after another", () => {
   const devices = ["phone", "laptop", "tablet"];
-  assert.deepEqual(devices.map((device) => turnOf(devices, device)), [3_000, 0, 6_000]);
+  assert.deepEqual(
+    devices.map((device) => turnOf(devices, device)),
+    [3_000, 0, 6_000],
+  );
   assert.equal(turnOf(devices, "phone", "laptop"), 0);
 });
 
 test("without files, an answer consists of several messages, the newest first", () => {
-  const messages = Array.from({ length: 5_000 }, (_, i) => ({ mid: `${i}`.padStart(6, "0"), kind: "text", body: `"${i}"${"x".repeat(100)}` }));
+  const messages = Array.from({ length: 5_000 }, (_, i) => ({
+    mid: `${i}`.padStart(6, "0"),
+    kind: "text",
+    body: `"${i}"${"x".repeat(100)}`,
+  }));
   const answers = shortAnswers(messages.map((message) => JSON.stringify(message)).join("\n"));
   assert.equal(answers.length, 20);
   const found = answers.flatMap((body) => readAnswer(body).messages);

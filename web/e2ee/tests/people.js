@@ -64,9 +64,13 @@ export class Node {
     const path = decodeURIComponent(url).replace(/\?.*/, "");
     const me = (headers.authorization ?? "").replace("Bearer ", "");
     const isJson = headers["content-type"] === "application/json";
-    const answer = this.lie(`${method} ${path}`, this.#answer(`${method} ${path}`, isJson ? JSON.parse(`${bytes}`) : bytes, me));
+    const answer = this.lie(
+      `${method} ${path}`,
+      this.#answer(`${method} ${path}`, isJson ? JSON.parse(`${bytes}`) : bytes, me),
+    );
     if (answer.headers) response.writeHead(200, answer.headers).end(answer.file);
-    else response.writeHead(answer.code ? 400 : 200, { "content-type": "application/json" }).end(JSON.stringify(answer));
+    else
+      response.writeHead(answer.code ? 400 : 200, { "content-type": "application/json" }).end(JSON.stringify(answer));
   });
 
   async start() {
@@ -83,20 +87,33 @@ export class Node {
     const [user, device] = me.split("/");
     const [, name = "", part] = /^\w+ \/v1\/(?:users|groups|devices)\/([^/]+)(\/.+)?$/.exec(call) ?? [];
     if (call === "POST /v1/messages") return this.send(user, given);
-    if (call === "GET /v1/devices") return { devices: [...this.devices].filter((id) => id.startsWith(`${user}/`)).map((id) => ({ device: id.split("/")[1] })) };
+    if (call === "GET /v1/devices")
+      return {
+        devices: [...this.devices]
+          .filter((id) => id.startsWith(`${user}/`))
+          .map((id) => ({ device: id.split("/")[1] })),
+      };
     if (call === `GET /v1/devices/${device}/keys`) {
       const { single = [], last, long } = this.packages.get(me) ?? {};
-      return { single: single.length, last: !!last, long: this.takesLong ? !!long : undefined, server_time_ms: this.now() };
+      return {
+        single: single.length,
+        last: !!last,
+        long: this.takesLong ? !!long : undefined,
+        server_time_ms: this.now(),
+      };
     }
     if (call === "POST /v1/devices") return this.#append(user, given.entry);
     if (call === `PUT /v1/devices/${device}/keys`) {
       if (given.long && !this.takesLong) return { code: "unavailable" };
       return this.#active(user).has(device) ? this.packages.set(me, given) && {} : { code: "conflict" };
     }
-    if (call.startsWith("GET /v1/groups/")) return { members: this.groups.get(`g:${name}`)?.map((member) => ({ user: member })) };
+    if (call.startsWith("GET /v1/groups/"))
+      return { members: this.groups.get(`g:${name}`)?.map((member) => ({ user: member })) };
     if (part === "/devices") return { entries: this.chains.get(name) ?? [] };
     if (part === "/keys") {
-      const ids = [...this.#active(name)].map((each) => `${name}/${each}`).filter((id) => id !== me && this.packages.has(id));
+      const ids = [...this.#active(name)]
+        .map((each) => `${name}/${each}`)
+        .filter((id) => id !== me && this.packages.has(id));
       const keys = ids.map((id) => {
         const { single, last, long } = this.packages.get(id) ?? {};
         return { device: id.split("/")[1], package: single?.shift() ?? last, long };
@@ -115,7 +132,8 @@ export class Node {
       this.files.set(id, bytes);
       return { headers: { "media-id": id } };
     }
-    if (call.startsWith("GET /v1/media/")) return this.files.has(id) ? { headers: {}, file: this.files.get(id) } : { code: "not_found" };
+    if (call.startsWith("GET /v1/media/"))
+      return this.files.has(id) ? { headers: {}, file: this.files.get(id) } : { code: "not_found" };
   }
 
   /** Devices that the chain of a user has added and not removed. @param {string} user */
@@ -182,8 +200,14 @@ export class Device {
     this.call = (/** @type {any} */ call, /** @type {any} */ given) => nodes.call(call, given, `${user}/${device}`);
     /** @type {any} */
     const chat = {
-      me: this.me, link: this.link, name: "test", options: { store: main }, data: this.data, ready: Promise.resolve(),
-      nodes, session: { get: async () => `${user}/${device}` },
+      me: this.me,
+      link: this.link,
+      name: "test",
+      options: { store: main },
+      data: this.data,
+      ready: Promise.resolve(),
+      nodes,
+      session: { get: async () => `${user}/${device}` },
       on: (/** @type {string} */ event, /** @type {(value: any) => unknown} */ hear) => {
         this.hearers[event] = hear;
         return () => {};
@@ -204,7 +228,11 @@ export class Device {
 
   /** Messages for this user, as the nodes deliver them. */
   get messages() {
-    return this.node.messages.filter(({ from, to }) => from === this.user || to === `u:${this.user}` || this.node.groups.get(to)?.includes(this.user))
+    return this.node.messages
+      .filter(
+        ({ from, to }) =>
+          from === this.user || to === `u:${this.user}` || this.node.groups.get(to)?.includes(this.user),
+      )
       .map(({ to, ...message }) => ({ ...message, conv: to === `u:${this.user}` ? `u:${message.from}` : to }));
   }
 
@@ -233,10 +261,11 @@ export class Device {
 }
 
 /** Waits for the request of a new device. @param {Device} device */
-export const asked = (device) => eventually(async () => {
-  await device.receive();
-  return device.seal.requests.value.length;
-});
+export const asked = (device) =>
+  eventually(async () => {
+    await device.receive();
+    return device.seal.requests.value.length;
+  });
 
 /** Starts a node, and returns functions that add devices. All stop with the test. @param {import("node:test").TestContext} t */
 export async function setUp(t) {

@@ -20,8 +20,13 @@ function copiedStore() {
   const store = { ...rows, write: (changes) => (written.push(...changes), rows.write(changes)) };
   const snapshot = async (/** @type {Prefix[]} */ prefixes) => {
     const copy = memoryStore();
-    await copy.write(structuredClone(written.filter(({ table, key }) =>
-      prefixes.some((prefix) => prefix.every((part, index) => part === [table, key].flat()[index])))));
+    await copy.write(
+      structuredClone(
+        written.filter(({ table, key }) =>
+          prefixes.some((prefix) => prefix.every((part, index) => part === [table, key].flat()[index])),
+        ),
+      ),
+    );
     return copy;
   };
   return { store, snapshot };
@@ -31,7 +36,10 @@ function copiedStore() {
 async function setUp(t) {
   const node = await new Node().start();
   const { store, snapshot } = copiedStore();
-  const [ann, bob] = await Promise.all([new Device(node, "ann", "phone").is("active"), new Device(node, "bob", "phone", store).is("active")]);
+  const [ann, bob] = await Promise.all([
+    new Device(node, "ann", "phone").is("active"),
+    new Device(node, "bob", "phone", store).is("active"),
+  ]);
   t.after(() => [ann, bob, node].forEach((part) => part.stop()));
   /** @param {Conv} conv @param {typeof snapshot} [copy] */
   const preview = async (conv, copy = snapshot) => {

@@ -10,7 +10,7 @@ import { setUp } from "./people.js";
 /** @import { Node } from "./people.js" */
 
 /** Checks a chain as each client does. @param {string} user @param {string[]} chain */
-const checked = async (user, chain = []) => ({ user, chain, at: 0, ...await devicesOf(user, chain) });
+const checked = async (user, chain = []) => ({ user, chain, at: 0, ...(await devicesOf(user, chain)) });
 
 /** Names of the active devices of a user. @param {Node} node @param {string} user */
 const activeOf = async (node, user) => [...(await checked(user, node.chains.get(user))).active.keys()];
@@ -20,7 +20,7 @@ test("a second visitor reads and writes while the first one is away, and contact
   const [first, bob] = await Promise.all([visitor("mia", "first").is("active"), enter("bob", "phone").is("active")]);
   await first.send("u:bob", "one");
   assert.deepEqual(await bob.receive(), ["one"]);
-  const { number } = await bob.seal.contact("mia") ?? {};
+  const { number } = (await bob.seal.contact("mia")) ?? {};
   first.stop();
   const second = await visitor("mia", "second").is("active");
   await second.receive();

@@ -27,11 +27,13 @@ for (const name of readdirSync(folder)) {
     const store = memoryStore();
     const { user, device, signature_key: key, public_key: publicKey } = reader;
     const privateKey = toBase64(Buffer.concat([PKCS8, Buffer.from(key, "base64")]));
-    const packages = await Promise.all(reader.packages.map(async (/** @type {any} */ entry) => {
-      const { package: value, init_key: init, encryption_key: leaf, last_resort: isLast } = entry;
-      const row = { ref: await refOf(value), value, init, leaf, isLast, since: Date.now(), until: Infinity };
-      return { table: "packages", key: row.ref, row };
-    }));
+    const packages = await Promise.all(
+      reader.packages.map(async (/** @type {any} */ entry) => {
+        const { package: value, init_key: init, encryption_key: leaf, last_resort: isLast } = entry;
+        const row = { ref: await refOf(value), value, init, leaf, isLast, since: Date.now(), until: Infinity };
+        return { table: "packages", key: row.ref, row };
+      }),
+    );
     await new Vault(store).write([{ table: "self", key: "keys", row: { device, publicKey, privateKey } }, ...packages]);
     const opened = await new Device(node, user, device, store).is("active");
     t.after(() => opened.stop());
@@ -39,7 +41,9 @@ for (const name of readdirSync(folder)) {
       const result = await opened.seal.open(message).catch(() => null);
       const isInternal = /^\.(welcome|missing|earlier)$/.test(content?.kind);
       assert.deepEqual(result, isInternal ? undefined : content, message.mid);
-      const { kind, body } = isInternal ? await new Vault(store).get("contents", await hashOf(message.body)) : content ?? {};
+      const { kind, body } = isInternal
+        ? await new Vault(store).get("contents", await hashOf(message.body))
+        : (content ?? {});
       assert.equal(kind, content?.kind);
       // No device keeps the texts in an answer.
       if (kind !== ".earlier") assert.equal(body, content?.body);

@@ -26,7 +26,8 @@ test("two users with two devices each read everything, and the node reads nothin
 test("the author keeps no copy of a message that is erased directly after its confirmation", async (t) => {
   const { enter } = await setUp(t);
   const [ann] = await Promise.all([enter("ann", "phone").is("active"), enter("bob", "phone").is("active")]);
-  const hasCopy = async () => JSON.stringify(await ann.store.read("contents", { from: "", to: "\uffff" })).includes("a secret");
+  const hasCopy = async () =>
+    JSON.stringify(await ann.store.read("contents", { from: "", to: "\uffff" })).includes("a secret");
   await ann.send("u:bob", "a secret");
   assert.equal(await hasCopy(), true);
   const message = ann.messages.at(-1);
@@ -93,7 +94,8 @@ test("a tab that ends between storing and sending uses no key twice, and loses n
   const ann = await enter("ann", "phone").is("active");
   const bob = await enter("bob", "phone").is("active");
   let isDown = true;
-  node.lie = (call, answer) => (isDown && call === "POST /v1/messages" ? { code: "unavailable", message: "down" } : answer);
+  node.lie = (call, answer) =>
+    isDown && call === "POST /v1/messages" ? { code: "unavailable", message: "down" } : answer;
   await assert.rejects(ann.seal.close("u:bob", { kind: "text", body: "lost invitation" }), /down/);
   isDown = false;
   node.messages = [];
@@ -103,7 +105,10 @@ test("a tab that ends between storing and sending uses no key twice, and loses n
   const sent = await again.send("u:bob", "sent");
   assert.notEqual(sent.body, lost.body);
   assert.deepEqual(await bob.receive(), ["sent"]);
-  assert.deepEqual(await bob.seal.open(/** @type {any} */ ({ conv: "u:ann", from: "ann", mid: "late", at: 0, ...lost })), { kind: "text", body: "lost" });
+  assert.deepEqual(
+    await bob.seal.open(/** @type {any} */ ({ conv: "u:ann", from: "ann", mid: "late", at: 0, ...lost })),
+    { kind: "text", body: "lost" },
+  );
 });
 
 test("the only device of a user can sign out and in again, and contacts are told", async (t) => {

@@ -43,9 +43,14 @@ async function setUp(t) {
 }
 
 /** Whether a device has the private keys of a package. @param {Device} device @param {string} [text] */
-const hasKeys = async (device, text = "") => !!await new Vault(device.store).get("packages", await refOf(text));
+const hasKeys = async (device, text = "") => !!(await new Vault(device.store).get("packages", await refOf(text)));
 
-for (const [reader, sender] of [[3, 0], [0, -3], [-100, 0], [0, 100]]) {
+for (const [reader, sender] of [
+  [3, 0],
+  [0, -3],
+  [-100, 0],
+  [0, 100],
+]) {
   test(`a first message arrives if the reader's clock is ${reader} days off, and the sender's ${sender}`, async (t) => {
     const { node, clocks, enter } = await setUp(t);
     clocks.wrong = reader;
@@ -60,7 +65,7 @@ for (const [reader, sender] of [[3, 0], [0, -3], [-100, 0], [0, 100]]) {
     await ann.send("u:bob", "are you there");
     clocks.wrong = reader;
     assert.deepEqual(await bob.receive(), ["are you there"]);
-    assert.ok(!await hasKeys(bob, first), "the single-use package has opened the conversation");
+    assert.ok(!(await hasKeys(bob, first)), "the single-use package has opened the conversation");
   });
 }
 
@@ -78,13 +83,25 @@ test("a device whose clock is weeks ahead approves another one", async (t) => {
 test("packages that an older client has made by a clock ahead are used, but no expired or endless ones", async (t) => {
   const { node, clocks, enter } = await setUp(t);
   clocks.wrong = 5;
-  const { chain, devices: [{ device, packages: [single, last] }] } = await enrol("bob", 1);
+  const {
+    chain,
+    devices: [
+      {
+        device,
+        packages: [single, last],
+      },
+    ],
+  } = await enrol("bob", 1);
   node.chains.set("bob", chain);
   node.packages.set(`bob/${device}`, { single: [single], last });
   clocks.wrong = 0;
   assert.equal((await (await enter("ann").is("active")).send("u:bob", "hello")).kind, "mls");
   const keys = await createKeys();
-  for (const [days, isLong] of /** @type {const} */ ([[-91, false], [-401, true], [100, true]])) {
+  for (const [days, isLong] of /** @type {const} */ ([
+    [-91, false],
+    [-401, true],
+    [100, true],
+  ])) {
     const { value } = await createPackage("bob/phone", keys, node.now() + days * DAY, isLong);
     await assert.rejects(readPackage(value, node.now()), /invalid/);
   }
@@ -109,11 +126,11 @@ test("a person who is away for a year gets messages, also in a new group, and an
   await bob.send("u:ann", "thanks");
   await bob.send("g:party", "I will come");
   assert.deepEqual(await ann.receive(), ["thanks", "I will come"]);
-  await eventually(async () => !await hasKeys(bob, last));
+  await eventually(async () => !(await hasKeys(bob, last)));
   assert.ok(await hasKeys(bob, long), "invitations with this package can still arrive");
   clocks.passed += 31;
   bob = await restart(bob);
-  await eventually(async () => !await hasKeys(bob, long));
+  await eventually(async () => !(await hasKeys(bob, long)));
 });
 
 test("a message whose invitation has expired in the mailbox comes again, and later ones are readable at once", async (t) => {
@@ -156,11 +173,14 @@ test("a group is renewed after a week although the time of the cluster stands st
   const bob = await enter("bob").is("active");
   let ann = await enter("ann").is("active");
   await ann.send("u:bob", "first");
-  for (const [days, invitations] of [[6, 1], [8, 2]]) {
+  for (const [days, invitations] of [
+    [6, 1],
+    [8, 2],
+  ]) {
     clocks.wrong = days;
     ann.stop();
     ann = enter("ann", "phone", ann);
-    await eventually(async () => await new Vault(ann.store).get("self", "clock") < (1 - days) * DAY);
+    await eventually(async () => (await new Vault(ann.store).get("self", "clock")) < (1 - days) * DAY);
     await ann.send("u:bob", "next");
     assert.equal(node.messages.filter(({ kind }) => kind === ".mls").length, invitations);
   }

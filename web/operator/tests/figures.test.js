@@ -24,8 +24,12 @@ function cluster(at, accepted) {
   };
   const node = { name: "a", url: "", admin_url: "", pid: 1, version: "1", leads: 1, sessions: 3 };
   const replicas = [{ node: "a", applied: 1, behind: 0 }];
-  return { cluster: "x", time: at, nodes: [{ ...node, state: "up", metrics: { at, values } }],
-    shards: [{ shard: 0, leader: "a", term: 1, replicas }] };
+  return {
+    cluster: "x",
+    time: at,
+    nodes: [{ ...node, state: "up", metrics: { at, values } }],
+    shards: [{ shard: 0, leader: "a", term: 1, replicas }],
+  };
 }
 
 test("rates follow the time of the reports, not of the answers", () => {
@@ -34,7 +38,10 @@ test("rates follow the time of the reports, not of the answers", () => {
   assert.equal(figures.points[0].accepted, undefined, "one report has no rate");
   figures.take(cluster(12_000, 140), 1_000);
   figures.take(cluster(12_000, 140), 2_000);
-  assert.deepEqual(figures.points.map(({ accepted }) => accepted), [undefined, 20, 20]);
+  assert.deepEqual(
+    figures.points.map(({ accepted }) => accepted),
+    [undefined, 20, 20],
+  );
   const { p50, refused, sockets } = figures.points[2];
   assert.deepEqual([p50?.toFixed(3), refused, sockets], ["0.015", 0, 3]);
 });
@@ -47,11 +54,24 @@ test("a restarted node begins at zero", () => {
 });
 
 test("quantiles are interpolated within their bucket", () => {
-  const buckets = new Map([[0.1, 50], [0.2, 90], [Infinity, 100]]);
+  const buckets = new Map([
+    [0.1, 50],
+    [0.2, 90],
+    [Infinity, 100],
+  ]);
   assert.equal(quantileOf(buckets, 0.5), 0.1);
   assert.equal(quantileOf(buckets, 0.7)?.toFixed(3), "0.150");
   assert.equal(quantileOf(buckets, 0.99), 0.2, "beyond the last bound, no better value is known");
-  assert.equal(quantileOf(new Map([[0.1, 0], [Infinity, 0]]), 0.5), undefined);
+  assert.equal(
+    quantileOf(
+      new Map([
+        [0.1, 0],
+        [Infinity, 0],
+      ]),
+      0.5,
+    ),
+    undefined,
+  );
 });
 
 test("events name the changes between two answers", () => {

@@ -26,11 +26,15 @@ async function intercept(page, change) {
     const server = socket.connectToServer();
     server.onMessage((message) => {
       if (typeof message !== "string" || !message.includes('"signal"')) return socket.send(message);
-      socket.send(JSON.stringify(JSON.parse(message, (name, value) => {
-        if (name !== "body" || typeof value !== "string" || !value.includes('"setup"')) return value;
-        const signal = JSON.parse(value);
-        return JSON.stringify({ ...signal, ...change(signal.setup) });
-      })));
+      socket.send(
+        JSON.stringify(
+          JSON.parse(message, (name, value) => {
+            if (name !== "body" || typeof value !== "string" || !value.includes('"setup"')) return value;
+            const signal = JSON.parse(value);
+            return JSON.stringify({ ...signal, ...change(signal.setup) });
+          }),
+        ),
+      );
     });
   });
   await page.reload();
@@ -52,27 +56,34 @@ browserTest("a call is encrypted from device to device", async (visit) => {
   assert.ok(seen.length && seen.every((setup) => typeof setup === "string"), JSON.stringify(seen));
 });
 
-browserTest("a node that replaces the fingerprint of a session description prevents the call, and both users are told", async (visit) => {
-  const { ann, bob } = await encryptedPair(visit);
-  // The node makes an offer of its own.
-  const sdp = await ann.evaluate(async () => {
-    const connection = new RTCPeerConnection();
-    connection.addTransceiver("audio");
-    const { sdp: text } = await connection.createOffer();
-    connection.close();
-    return text;
-  });
-  const replaced = () => ({ setup: { description: { type: "offer", sdp } }, key: undefined });
-  const damaged = (/** @type {string} */ setup) => ({ setup: `${setup.slice(0, 99)}${setup[99] === "A" ? "B" : "A"}${setup.slice(100)}` });
-  for (const change of [replaced, damaged]) {
-    await intercept(bob, change);
-    await ann.getByRole("button", { name: "Voice call", exact: true }).click();
-    await press(bob, "Accept");
-    // Each notice closes by itself after a few seconds, so neither page waits for the other.
-    await Promise.all([ann, bob].map(async (page) => {
-      await call(page).getByText("The call was not secure and has ended").waitFor();
-      await press(page, "Close");
-    }));
-    await messages(ann).getByText("Voice call, not connected").first().waitFor();
-  }
-});
+browserTest(
+  "a node that replaces the fingerprint of a session description prevents the call, and both users are told",
+  async (visit) => {
+    const { ann, bob } = await encryptedPair(visit);
+    // The node makes an offer of its own.
+    const sdp = await ann.evaluate(async () => {
+      const connection = new RTCPeerConnection();
+      connection.addTransceiver("audio");
+      const { sdp: text } = await connection.createOffer();
+      connection.close();
+      return text;
+    });
+    const replaced = () => ({ setup: { description: { type: "offer", sdp } }, key: undefined });
+    const damaged = (/** @type {string} */ setup) => ({
+      setup: `${setup.slice(0, 99)}${setup[99] === "A" ? "B" : "A"}${setup.slice(100)}`,
+    });
+    for (const change of [replaced, damaged]) {
+      await intercept(bob, change);
+      await ann.getByRole("button", { name: "Voice call", exact: true }).click();
+      await press(bob, "Accept");
+      // Each notice closes by itself after a few seconds, so neither page waits for the other.
+      await Promise.all(
+        [ann, bob].map(async (page) => {
+          await call(page).getByText("The call was not secure and has ended").waitFor();
+          await press(page, "Close");
+        }),
+      );
+      await messages(ann).getByText("Voice call, not connected").first().waitFor();
+    }
+  },
+);

@@ -2,15 +2,24 @@
 
 import { browserTest, messages, talkTo, UNREACHABLE } from "../support/browser.js";
 
-browserTest("a call goes on while the node that carried its signals is killed", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await talkTo(ann, visit.user("bob"));
-  await ann.getByRole("button", { name: "Voice call" }).click();
-  await bob.getByRole("button", { name: "Accept" }).click();
-  await bob.getByRole("dialog").getByText(/^0:\d\d$/).waitFor();
-  await visit.cluster.kill(visit.url);
-  await bob.getByRole("button", { name: "Mute" }).click();
-  await ann.getByText("Microphone off").waitFor();
-  await bob.getByRole("button", { name: "Hang up" }).click();
-  await messages(ann).getByText(/^Voice call, 0:\d\d$/).waitFor();
-}, { nodes: 3, allowed: UNREACHABLE });
+browserTest(
+  "a call goes on while the node that carried its signals is killed",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    await talkTo(ann, visit.user("bob"));
+    await ann.getByRole("button", { name: "Voice call" }).click();
+    await bob.getByRole("button", { name: "Accept" }).click();
+    await bob
+      .getByRole("dialog")
+      .getByText(/^0:\d\d$/)
+      .waitFor();
+    await visit.cluster.kill(visit.url);
+    await bob.getByRole("button", { name: "Mute" }).click();
+    await ann.getByText("Microphone off").waitFor();
+    await bob.getByRole("button", { name: "Hang up" }).click();
+    await messages(ann)
+      .getByText(/^Voice call, 0:\d\d$/)
+      .waitFor();
+  },
+  { nodes: 3, allowed: UNREACHABLE },
+);

@@ -66,18 +66,23 @@ export async function group(visit, names, more = {}) {
 export const tile = (page, name) => call(page).getByRole("listitem", { name, exact: true });
 
 /** Received sound in bytes and decoded pictures of each open connection. @param {Page} page */
-const received = (page) => page.evaluate(async () => {
-  const { connections } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
-  return Promise.all(connections.filter(({ connectionState }) => connectionState === "connected").map(async (connection) => {
-    const flow = { audio: 0, video: 0 };
-    for (const report of (await connection.getStats()).values()) {
-      if (report.type !== "inbound-rtp") continue;
-      if (report.kind === "audio") flow.audio = report.totalAudioEnergy > 0 ? report.bytesReceived : 0;
-      else flow.video = report.framesDecoded ?? 0;
-    }
-    return flow;
-  }));
-});
+const received = (page) =>
+  page.evaluate(async () => {
+    const { connections } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
+    return Promise.all(
+      connections
+        .filter(({ connectionState }) => connectionState === "connected")
+        .map(async (connection) => {
+          const flow = { audio: 0, video: 0 };
+          for (const report of (await connection.getStats()).values()) {
+            if (report.type !== "inbound-rtp") continue;
+            if (report.kind === "audio") flow.audio = report.totalAudioEnergy > 0 ? report.bytesReceived : 0;
+            else flow.video = report.framesDecoded ?? 0;
+          }
+          return flow;
+        }),
+    );
+  });
 
 /** Waits until more sound and pictures arrive from each of the other people. @param {Page} page @param {number} [people] */
 export async function flows(page, people = 1) {
@@ -87,7 +92,10 @@ export async function flows(page, people = 1) {
     const now = await received(page);
     if (now.length !== people) continue;
     if (before.length !== people) before = now;
-    if (now.every(({ audio, video }, index) => audio > (before[index]?.audio ?? 0) && video > (before[index]?.video ?? 0))) return;
+    if (
+      now.every(({ audio, video }, index) => audio > (before[index]?.audio ?? 0) && video > (before[index]?.video ?? 0))
+    )
+      return;
   }
   assert.fail(`sound or pictures do not arrive from ${people}: ${JSON.stringify(await received(page))}`);
 }

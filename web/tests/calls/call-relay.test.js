@@ -23,28 +23,56 @@ async function startRelay() {
   const { first: port, release } = await reservePorts();
   const secret = randomBytes(16).toString("hex");
   const folder = await mkdtemp(join(tmpdir(), "rookery-relay-"));
-  const relay = spawn("turnserver", ["-n", "--listening-ip=127.0.0.1", "--relay-ip=127.0.0.1", `--listening-port=${port}`,
-    "--realm=test", "--use-auth-secret", `--static-auth-secret=${secret}`, "--allow-loopback-peers", "--no-cli", "--no-tls",
-    "--no-dtls", "--log-file=stdout", `--pidfile=${join(folder, "pid")}`, `--userdb=${join(folder, "users")}`],
-  { stdio: ["ignore", "pipe", "pipe"] });
+  const relay = spawn(
+    "turnserver",
+    [
+      "-n",
+      "--listening-ip=127.0.0.1",
+      "--relay-ip=127.0.0.1",
+      `--listening-port=${port}`,
+      "--realm=test",
+      "--use-auth-secret",
+      `--static-auth-secret=${secret}`,
+      "--allow-loopback-peers",
+      "--no-cli",
+      "--no-tls",
+      "--no-dtls",
+      "--log-file=stdout",
+      `--pidfile=${join(folder, "pid")}`,
+      `--userdb=${join(folder, "users")}`,
+    ],
+    { stdio: ["ignore", "pipe", "pipe"] },
+  );
   let log = "";
-  for (const stream of [relay.stdout, relay.stderr]) stream.on("data", (part) => { log += part; });
+  for (const stream of [relay.stdout, relay.stderr])
+    stream.on("data", (part) => {
+      log += part;
+    });
   after(async () => {
     relay.kill("SIGKILL");
     await release();
     await rm(folder, { recursive: true, force: true });
   });
-  return { relay, log: () => log.slice(-3_000), settings: `\n[turn]\nurls = ["turn:127.0.0.1:${port}?transport=udp"]\nsecret = "${secret}"\n` };
+  return {
+    relay,
+    log: () => log.slice(-3_000),
+    settings: `\n[turn]\nurls = ["turn:127.0.0.1:${port}?transport=udp"]\nsecret = "${secret}"\n`,
+  };
 }
 
 const started = await startRelay();
 /** @param {string} name @param {(visit: import("../support/browser.js").Visit, relay: NonNullable<typeof started>) => Promise<void>} run */
 function relayTest(name, run) {
   if (!started) return void test(name, { skip: "no relay: install `coturn`" }, () => {});
-  browserTest(name, (visit) => run(visit, started).catch((error) => {
-    console.error(started.log());
-    throw error;
-  }), { settings: started.settings });
+  browserTest(
+    name,
+    (visit) =>
+      run(visit, started).catch((error) => {
+        console.error(started.log());
+        throw error;
+      }),
+    { settings: started.settings },
+  );
 }
 
 relayTest("a call through a relay alone has sound and picture", async (visit, { relay, log }) => {
@@ -56,7 +84,9 @@ relayTest("a call through a relay alone has sound and picture", async (visit, { 
 });
 
 relayTest("the lost network of one person concerns only this person, and heals", async (visit, { relay }) => {
-  const [ann, bob, cem] = /** @type {[Page, Page, Page]} */ (await group(visit, ["Ann", "Bob", "Cem"], { Bob: { iceTransportPolicy: "relay" } }));
+  const [ann, bob, cem] = /** @type {[Page, Page, Page]} */ (
+    await group(visit, ["Ann", "Bob", "Cem"], { Bob: { iceTransportPolicy: "relay" } })
+  );
   await ann.getByRole("button", { name: "Video call" }).click();
   await press(bob, "Accept");
   await press(cem, "Accept");

@@ -10,17 +10,26 @@ browserTest("in a video call, sound and picture flow both ways, also after the n
   await press(bob, "Accept");
   await Promise.all([flows(ann), flows(bob)]);
   const before = await ann.evaluate(() => {
-    const { connections: [connection] } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
+    const {
+      connections: [connection],
+    } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
     connection?.restartIce();
     return connection?.remoteDescription?.sdp.match(/ice-ufrag:\S+/)?.[0];
   });
   await ann.waitForFunction((old) => {
-    const { connections: [connection] } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
-    return connection?.remoteDescription?.sdp.match(/ice-ufrag:\S+/)?.[0] !== old && connection?.connectionState === "connected";
+    const {
+      connections: [connection],
+    } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
+    return (
+      connection?.remoteDescription?.sdp.match(/ice-ufrag:\S+/)?.[0] !== old &&
+      connection?.connectionState === "connected"
+    );
   }, before);
   await Promise.all([flows(ann), flows(bob)]);
   await press(bob, "Hang up");
-  await messages(ann).getByText(/^Video call, 0:\d\d$/).waitFor();
+  await messages(ann)
+    .getByText(/^Video call, 0:\d\d$/)
+    .waitFor();
   // Bob has nothing to read.
   await bob.getByRole("link", { name: /Ann.*Video call/ }).waitFor();
   await bob.waitForFunction(() => document.title === "Rookery");
@@ -55,7 +64,9 @@ browserTest("declined and missed calls are told apart, and can be answered later
   await press(ann, "Hang up");
   await messages(ann).getByText("Voice call, no answer").waitFor();
   await bob.getByRole("link", { name: /Ann/ }).click();
-  await messages(bob).getByRole("button", { name: /Missed voice call/ }).click();
+  await messages(bob)
+    .getByRole("button", { name: /Missed voice call/ })
+    .click();
   await ann.getByText("Incoming voice call").waitFor();
 });
 
@@ -64,9 +75,15 @@ browserTest("two people who call each other are connected, and a third one hears
   const cem = await visit.join("Cem");
   await Promise.all([talkTo(bob, visit.user("ann")), talkTo(cem, visit.user("ann"))]);
   // The ring of the faster one can cover the button of the other.
-  const buttons = await Promise.all([ann, bob].map((page) => page.getByRole("button", { name: "Voice call" }).elementHandle()));
+  const buttons = await Promise.all(
+    [ann, bob].map((page) => page.getByRole("button", { name: "Voice call" }).elementHandle()),
+  );
   await Promise.all(buttons.map((button) => button?.dispatchEvent("click")));
-  for (const page of [ann, bob]) await page.getByRole("dialog").getByText(/^0:\d\d$/).waitFor();
+  for (const page of [ann, bob])
+    await page
+      .getByRole("dialog")
+      .getByText(/^0:\d\d$/)
+      .waitFor();
   await cem.getByRole("button", { name: "Voice call" }).click();
   await messages(cem).getByText("Voice call, busy").waitFor();
 });

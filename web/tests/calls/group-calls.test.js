@@ -8,7 +8,9 @@ import { eventually } from "../support/eventually.js";
 /** @import { Page } from "playwright-core" */
 
 browserTest("three people talk in a group, one leaves, and another one joins", async (visit) => {
-  const [ann, bob, cem, dora] = /** @type {[Page, Page, Page, Page]} */ (await group(visit, ["Ann", "Bob", "Cem", "Dora"]));
+  const [ann, bob, cem, dora] = /** @type {[Page, Page, Page, Page]} */ (
+    await group(visit, ["Ann", "Bob", "Cem", "Dora"])
+  );
   await ann.getByRole("button", { name: "Video call" }).click();
   for (const page of [bob, cem, dora]) await page.getByText("Incoming video call from Ann").waitFor();
   await press(bob, "Accept");
@@ -58,7 +60,12 @@ browserTest("the seventh person cannot join", async (visit) => {
     let n = 0;
     await eventually(async () => {
       await ann.signal(conv, JSON.stringify({ call: "1", leg: "a", n: ++n, type: "ring", video: false, people }));
-      return call(bob).waitFor({ timeout: 3_000 }).then(() => true, () => false);
+      return call(bob)
+        .waitFor({ timeout: 3_000 })
+        .then(
+          () => true,
+          () => false,
+        );
     });
     await press(bob, "Accept");
     await bob.getByText("This call is full. At most 6 people can take part.").waitFor();

@@ -16,19 +16,22 @@ export { program, QUIET };
 const MICROPHONE = ["--use-fake-device-for-media-stream=fps=5", "--use-fake-ui-for-media-stream"];
 
 /** Reason to skip the tests, if any. */
-export const skip = noCluster || (program ? false : "no browser: install `chromium`, or set BROWSER_UNDER_TEST to the path of one");
+export const skip =
+  noCluster || (program ? false : "no browser: install `chromium`, or set BROWSER_UNDER_TEST to the path of one");
 if (skip && process.env.CI) throw new Error(skip);
 
 /** The API refuses a request, for example because a user does not exist. Browsers report this as an error of the page. */
 const REFUSED = /responded with a status of 4\d\d .*\/v1\//;
 
 /** Errors of the browser about nodes that were stopped on purpose. While nodes start or take over, they answer 503. */
-export const UNREACHABLE = new RegExp([
-  "ERR_(CONNECTION_|SOCKET_NOT_CONNECTED|INTERNET_DISCONNECTED)",
-  "ERR_(EMPTY_RESPONSE|INCOMPLETE_CHUNKED|CONTENT_LENGTH_MISMATCH)",
-  "WebSocket connection to .* failed",
-  "responded with a status of 503 ",
-].join("|"));
+export const UNREACHABLE = new RegExp(
+  [
+    "ERR_(CONNECTION_|SOCKET_NOT_CONNECTED|INTERNET_DISCONNECTED)",
+    "ERR_(EMPTY_RESPONSE|INCOMPLETE_CHUNKED|CONTENT_LENGTH_MISMATCH)",
+    "WebSocket connection to .* failed",
+    "responded with a status of 503 ",
+  ].join("|"),
+);
 
 /** Names of the check marks of a message that a node has stored. */
 export const TICK = /^(Sent|Delivered|Read)$/;
@@ -75,14 +78,21 @@ export class Visit {
   /** Opens a browser profile of its own. @param {BrowserContextOptions} [options] */
   async profile(options) {
     const serviceWorkers = this.hasServiceWorker ? "allow" : "block";
-    const context = await /** @type {Browser} */ (browser).newContext({ locale: "en-GB", reducedMotion: "reduce", serviceWorkers, ...options });
+    const context = await /** @type {Browser} */ (browser).newContext({
+      locale: "en-GB",
+      reducedMotion: "reduce",
+      serviceWorkers,
+      ...options,
+    });
     context.setDefaultTimeout(DEADLINE);
     this.contexts.push(context);
     // Files have a port of their own.
-    const hosts = new Set(this.cluster.urls.flatMap((url) => {
-      const { host, hostname, port } = new URL(url);
-      return [host, `${hostname}:${Number(port) + 300}`];
-    }));
+    const hosts = new Set(
+      this.cluster.urls.flatMap((url) => {
+        const { host, hostname, port } = new URL(url);
+        return [host, `${hostname}:${Number(port) + 300}`];
+      }),
+    );
     const check = (/** @type {string} */ address) => {
       const { protocol, host } = new URL(address);
       if (/^(http|ws)/.test(protocol) && !hosts.has(host)) this.faults.push(`request to another host: ${address}`);
@@ -201,24 +211,30 @@ export async function talkTo(page, user) {
 }
 
 /** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
-export const installed = (page) => eventually(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"));
+export const installed = (page) =>
+  eventually(() =>
+    page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"),
+  );
 
 /** Returns the rows of one table, or of all, in the databases of a page, each as JSON. @param {Page} page @param {string} [table] */
-const stored = (page, table) => page.evaluate(async (wanted) => {
-  /** @param {IDBRequest} request @returns {Promise<any>} */
-  const result = (request) => new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error);
-  });
-  const range = wanted ? IDBKeyRange.bound([wanted], [wanted, []]) : undefined;
-  const rows = [];
-  for (const { name = "" } of await indexedDB.databases()) {
-    const db = await result(indexedDB.open(name));
-    for (const store of db.objectStoreNames) rows.push(...await result(db.transaction(store).objectStore(store).getAll(range)));
-    db.close();
-  }
-  return rows.map((row) => JSON.stringify(row));
-}, table);
+const stored = (page, table) =>
+  page.evaluate(async (wanted) => {
+    /** @param {IDBRequest} request @returns {Promise<any>} */
+    const result = (request) =>
+      new Promise((resolve, reject) => {
+        request.onsuccess = () => resolve(request.result);
+        request.onerror = () => reject(request.error);
+      });
+    const range = wanted ? IDBKeyRange.bound([wanted], [wanted, []]) : undefined;
+    const rows = [];
+    for (const { name = "" } of await indexedDB.databases()) {
+      const db = await result(indexedDB.open(name));
+      for (const store of db.objectStoreNames)
+        rows.push(...(await result(db.transaction(store).objectStore(store).getAll(range))));
+      db.close();
+    }
+    return rows.map((row) => JSON.stringify(row));
+  }, table);
 
 /** Returns whether a text is in one table, or in any. @param {Page} page @param {string} text @param {string} [table] */
 export const isStored = async (page, text, table) => (await stored(page, table)).some((row) => row.includes(text));

@@ -21,18 +21,38 @@ export const program = find();
 /** Features of Chromium that are off. The browser reads only the last such list, so this one replaces Playwright's. */
 const DISABLED_FEATURES = [
   // Each profile would load pages for its address bar and start a spare process: over a second of processor time.
-  "WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "WebUIOmniboxFullPopup", "InitialWebUI", "WebUIReloadButton",
-  "PreloadTopChromeWebUI", "SpareRendererForSitePerProcess",
+  "WebUIOmniboxPopup",
+  "WebUIOmniboxAimPopup",
+  "WebUIOmniboxFullPopup",
+  "InitialWebUI",
+  "WebUIReloadButton",
+  "PreloadTopChromeWebUI",
+  "SpareRendererForSitePerProcess",
   // Requests of the browser itself.
-  "AimEnabled", "LensOverlay", "MediaRouter", "NetworkTimeServiceQuerying", "OptimizationHints", "PreconnectToSearch",
+  "AimEnabled",
+  "LensOverlay",
+  "MediaRouter",
+  "NetworkTimeServiceQuerying",
+  "OptimizationHints",
+  "PreconnectToSearch",
   // Playwright's input, routes and profiles need these to be off.
-  "AvoidCorsURLLoaderRestartOnRedirect", "AvoidUnnecessaryBeforeUnloadCheckSync", "DestroyProfileOnBrowserClose",
-  "HttpsFirstBalancedModeAutoEnable", "HttpsUpgrades", "PaintHolding", "SuppressFullscreenFromUnfocusedView",
+  "AvoidCorsURLLoaderRestartOnRedirect",
+  "AvoidUnnecessaryBeforeUnloadCheckSync",
+  "DestroyProfileOnBrowserClose",
+  "HttpsFirstBalancedModeAutoEnable",
+  "HttpsUpgrades",
+  "PaintHolding",
+  "SuppressFullscreenFromUnfocusedView",
   "ThirdPartyStoragePartitioning",
 ];
 
 /** Switches that keep the browser from making requests and doing work of its own. */
 export const QUIET = [
-  "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run", "--disable-quic",
-  "--disable-gpu", `--disable-features=${DISABLED_FEATURES.join(",")}`,
+  "--disable-background-networking",
+  "--disable-component-update",
+  "--disable-sync",
+  "--no-first-run",
+  "--disable-quic",
+  "--disable-gpu",
+  `--disable-features=${DISABLED_FEATURES.join(",")}`,
 ];

@@ -23,17 +23,24 @@ function run(files, options = () => []) {
   try {
     writeFileSync(log, "");
     for (const [name, code] of Object.entries(files)) {
-      writeFileSync(path(name), `import { test } from "node:test";
+      writeFileSync(
+        path(name),
+        `import { test } from "node:test";
         import { appendFileSync, readFileSync } from "node:fs";
         import { eventually } from ${JSON.stringify(import.meta.resolve("../../tests/support/eventually.js"))};
         const log = () => readFileSync(${JSON.stringify(log)}, "utf8");
         appendFileSync(${JSON.stringify(log)}, "+${name} ");
         process.on("exit", () => appendFileSync(${JSON.stringify(log)}, "-${name} "));
-        ${code}`);
+        ${code}`,
+      );
     }
     // With this variable of `node --test`, the files would report to that program.
     const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
-    const { status, stdout } = spawnSync(process.execPath, [runner, ...options(path), ...Object.keys(files).map(path)], { env, encoding: "utf8" });
+    const { status, stdout } = spawnSync(
+      process.execPath,
+      [runner, ...options(path), ...Object.keys(files).map(path)],
+      { env, encoding: "utf8" },
+    );
     const skipped = stdout.split("\n").filter((line) => line.startsWith("SKIPPED"));
     return { status, skipped, events: readFileSync(log, "utf8").split(" ").filter(Boolean) };
   } finally {
@@ -60,8 +67,12 @@ test("two files run at the same time, and those with calls or uploads alone", ()
 
 test("each skipped test has one line, and a test that is left out has none", () => {
   const skips = `test("one", { skip: "no relay" }, () => {}); test("two", (t) => t.skip("no python")); ${FAILS}`;
-  const { status, skipped } = run({ a: skips, b: 'test("one", () => { throw new Error("excluded"); });' },
-    (path) => ["--exclude", path("b"), "--test-name-pattern", "one|two"]);
+  const { status, skipped } = run({ a: skips, b: 'test("one", () => { throw new Error("excluded"); });' }, (path) => [
+    "--exclude",
+    path("b"),
+    "--test-name-pattern",
+    "one|two",
+  ]);
   assert.deepEqual(skipped, ["SKIPPED one: no relay", "SKIPPED two: no python"]);
   assert.equal(status, 0);
 });
