@@ -86,3 +86,6 @@ export class LiveElement extends HTMLElement {
     for (const end of this.#ends.splice(0)) end();
   }
 }
+
+/** Returns a name in an element that keeps its writing direction apart from the text around it. @param {string} name */
+export const bdi = (name) => el("bdi", {}, name);
