@@ -19,9 +19,6 @@ const STORY_OVER = 23 * 3_600_000;
  */
 const turns = new WeakMap();
 
-/** Leader that has got each encrypted content. @type {WeakMap<object, object>} */
-const submittedTo = new WeakMap();
-
 /**
  * Encrypts a message of the outbox, stores the result, and submits it. The caller imports this file for each message, and
  * browsers finish these imports in any order. So each call takes the oldest message that is not encrypted.
@@ -39,12 +36,10 @@ export function close(chat, cid, leader) {
     last.then(async () => {
       // An earlier turn can have encrypted this message, and given it to an earlier leader.
       const own = chat.data.tables.outbox.get(cid);
-      if (own?.sealed && submittedTo.get(own.sealed) !== leader) leader.submit(own);
+      if (own?.sealed) leader.submit(own);
       const next = oldest(chat, conv) ?? (own?.sealed ? undefined : cid);
       const row = next && (await encrypt(chat, next));
-      if (!row) return;
-      if (row.sealed) submittedTo.set(row.sealed, leader);
-      leader.submit(row);
+      if (row) leader.submit(row);
     }),
   );
 }

@@ -485,6 +485,7 @@ test("messages are encrypted in their order, whatever the order of the calls", a
   const leader = { submit: (/** @type {any} */ row) => submitted.push(row.sealed.body) };
   const chat = /** @type {any} */ ({ options: { seal }, data: { tables: { outbox }, commit } });
   for (const cid of ["c", "a", "b"]) close(chat, cid, leader);
-  await eventually(() => submitted.length === 3);
-  assert.deepEqual(submitted, ["a!", "b", "c!"]);
+  await eventually(() => submitted.includes("c!"));
+  // A call also submits its own message if an earlier call has encrypted it. The `cid` makes the repetition harmless.
+  assert.deepEqual([...new Set(submitted)], ["a!", "b", "c!"]);
 });
