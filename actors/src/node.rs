@@ -190,7 +190,7 @@ impl Node {
         let (Located { me, map, store, recovery }, origin) = restored_data::open(&options).await?;
         let (boot, map) = (BootId(rand::rng().random()), Arc::new(map));
         let clock = Arc::clone(&options.settings.clock);
-        let router = Router::new((me, boot), options.shards, std::iter::empty(), clock);
+        let router = Router::new(me, boot, options.shards, std::iter::empty(), clock);
         let (progress, records) = Progress::start(&router, &options.data)?;
         router.introduce(introduction::of(&options, &map, (&store, &recovery), records));
         router.set_contact(options.cluster.clone(), options.contact().clone());

@@ -20,7 +20,7 @@ pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChanged, ProfilesRequest};
 pub use push::Push;
-pub use questions::{Answer, Question};
+pub use questions::{Answer, Question, Requester};
 pub use signal::Signal;
 
 use bytes::Bytes;

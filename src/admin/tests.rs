@@ -87,7 +87,7 @@ fn config(address: &str, settings: &str) -> Config {
 
 /// Returns the routes of a node whose shards have no leader.
 fn routes(config: &Config, ready: bool, handle: Recorder) -> Router {
-    let shards = actors::router::Router::new((NodeId(1), BootId(1)), 4, empty(), clock::system());
+    let shards = actors::router::Router::new(NodeId(1), BootId(1), 4, empty(), clock::system());
     let tokens = Arc::new(Tokens::of(config).unwrap());
     let rest = Arc::new(Rest::new(config, Arc::new(shards), tokens));
     let guard = Guard::new(config, &config.nodes[0]);

@@ -259,10 +259,10 @@ impl Backend for Router {
         session: SessionId,
         request: u32,
         by: UserId,
-        message: (Conversation, MessageId),
+        (conv, mid): (Conversation, MessageId),
         within: Duration,
     ) {
-        self.erase_for(session, request, by, message, within);
+        self.erase_for(session, request, by, conv, mid, within);
     }
 
     fn watch(&self, session: SessionId, shard: ShardId) {

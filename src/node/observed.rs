@@ -427,10 +427,10 @@ impl rest::Backend for Router {
     fn erase<'a>(
         &'a self,
         by: &'a actors::ids::UserId,
-        message: (&'a actors::ids::Conversation, actors::ids::MessageId),
+        (conv, mid): (&'a actors::ids::Conversation, actors::ids::MessageId),
         within: Duration,
     ) -> Pending<'a, Result<(), Refusal>> {
-        Box::pin(self.erase(by, message, within))
+        Box::pin(self.erase(by, conv, mid, within))
     }
 
     fn send_once(

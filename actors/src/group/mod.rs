@@ -23,7 +23,7 @@
 //!
 //! The message itself is sent once to each node that leads a shard of members
 //! (`router::group_messages`), for the connected members. Members who connect later get it from any
-//! replica of the group's shard (`shard::leader::fetching`).
+//! replica of the group's shard (`shard::leader::group_fetch`).
 //!
 //! Measured on two cores with 100 members: 270,000 deliveries per second instead of 118,000. With
 //! all members offline: 4,200 messages per second instead of 1,300. The price: if no replica of the

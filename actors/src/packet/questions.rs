@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Presence, Signal, backup};
-use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, UserId};
+use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, UserId};
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
@@ -158,6 +158,15 @@ pub enum Question {
     ChangeMap(Box<ClusterMap>),
     /// One step of a backup of the shard.
     Backup(Box<backup::Request>),
+}
+
+/// Sender of a `Question`, who receives its answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Requester {
+    /// Session that has sent the question.
+    pub session: SessionId,
+    /// Request id that the answer repeats.
+    pub request: u32,
 }
 
 /// Answer to a `Question`.

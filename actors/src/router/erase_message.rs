@@ -26,13 +26,14 @@ impl Router {
     pub async fn erase(
         &self,
         by: &UserId,
-        (conv, mid): (&Conversation, MessageId),
+        conv: &Conversation,
+        mid: MessageId,
         within: Duration,
     ) -> Result<(), Refusal> {
         let question = Question::EraseMessage { by: by.clone(), mid };
         match self.ask(&conv.owner(), question, within).await {
             // The author's copy of a new message can arrive after the recipient's.
-            Err(Refusal::NotFound) if self.has_message(by, (conv, mid), within).await => {
+            Err(Refusal::NotFound) if self.has_message(by, conv, mid, within).await => {
                 return Err(Refusal::MayNotErase);
             }
             answer => answer?,
@@ -45,7 +46,7 @@ impl Router {
             if erased != Err(Refusal::NotFound) || left < pause {
                 return Ok(());
             }
-            if pause == NO_COPY_WAIT && !self.has_message(by, (conv, mid), left).await {
+            if pause == NO_COPY_WAIT && !self.has_message(by, conv, mid, left).await {
                 return Ok(());
             }
             sleep(pause).await;
@@ -57,7 +58,8 @@ impl Router {
     async fn has_message(
         &self,
         user: &UserId,
-        (conv, mid): (&Conversation, MessageId),
+        conv: &Conversation,
+        mid: MessageId,
         within: Duration,
     ) -> bool {
         let conv = Some(conv.clone());
@@ -72,12 +74,13 @@ impl Router {
         session: SessionId,
         request: u32,
         by: UserId,
-        (conv, mid): (Conversation, MessageId),
+        conv: Conversation,
+        mid: MessageId,
         within: Duration,
     ) {
         let router = self.clone();
         tokio::spawn(async move {
-            let result = router.erase(&by, (&conv, mid), within).await;
+            let result = router.erase(&by, &conv, mid, within).await;
             router.put(session.count, Inbound::Erased { request, result });
         });
     }

@@ -153,7 +153,7 @@ mod tests {
 
     fn router(me: u16) -> Router {
         let others = (1..=3).map(NodeId).filter(|node| *node != NodeId(me));
-        Router::new((NodeId(me), BootId(1)), 4, others, clock::system())
+        Router::new(NodeId(me), BootId(1), 4, others, clock::system())
     }
 
     #[test]

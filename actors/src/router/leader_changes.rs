@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn a_closed_session_watches_no_shard() {
-        let router = Router::new((NodeId(1), BootId(1)), 4, std::iter::empty(), clock::system());
+        let router = Router::new(NodeId(1), BootId(1), 4, std::iter::empty(), clock::system());
         let (sender, mut inbox) = crate::inbox::inbox();
         let (stays, goes) = (router.open_session(sender.clone()), router.open_session(sender));
         for session in [stays, goes] {
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn a_recent_leader_change_is_reported_to_new_watchers() {
-        let router = Router::new((NodeId(1), BootId(1)), 4, std::iter::empty(), clock::system());
+        let router = Router::new(NodeId(1), BootId(1), 4, std::iter::empty(), clock::system());
         let (sender, mut inbox) = crate::inbox::inbox();
         let session = router.open_session(sender);
         router.serves(ShardId(1), 5, true);
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn late_presence_reports_of_a_previous_leader_are_dropped() {
-        let router = Router::new((NodeId(1), BootId(1)), 4, std::iter::empty(), clock::system());
+        let router = Router::new(NodeId(1), BootId(1), 4, std::iter::empty(), clock::system());
         let (sender, mut inbox) = crate::inbox::inbox();
         let (session, user) = (router.open_session(sender), UserId::parse("bob").unwrap());
         let shard = router.shard_of(&user);

@@ -209,7 +209,7 @@ mod tests {
     #[tokio::test]
     async fn a_request_ends_with_its_session() {
         const WITHIN: Duration = Duration::from_secs(20);
-        let router = Router::new((NodeId(1), BootId(1)), 4, empty(), clock::system());
+        let router = Router::new(NodeId(1), BootId(1), 4, empty(), clock::system());
         let bob = UserId::parse("bob").unwrap();
         let begun = clock::monotonic();
         let (asked, ()) = tokio::join!(router.ask(&bob, Question::Devices, WITHIN), async {

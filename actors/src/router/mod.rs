@@ -9,25 +9,25 @@
 //! Fails by  nothing of its own, because it is only shared memory.
 
 mod admission;
-mod asking;
 mod backup;
 pub mod cluster_clock;
-mod erasing;
+mod erase_message;
 pub mod group_messages;
 mod heartbeats;
 mod inbound;
-mod listing;
+mod leader_changes;
+mod leader_requests;
 mod membership;
 mod peers;
 mod profile_cache;
 mod signals;
-mod watching;
+mod user_list;
 
 pub use admission::Introduction;
 pub use heartbeats::Peer;
 pub use inbound::Inbound;
-pub use listing::UserPage;
 pub use profile_cache::ProfilePurpose;
+pub use user_list::UserPage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -128,7 +128,8 @@ impl Router {
     /// call of `adopt`.
     #[must_use]
     pub fn new(
-        (me, boot): (NodeId, BootId),
+        me: NodeId,
+        boot: BootId,
         shards: u16,
         peers: impl Iterator<Item = NodeId>,
         clock: Arc<dyn Clock>,

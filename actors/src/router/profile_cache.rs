@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout_at;
 
-use super::asking::Registered;
+use super::leader_requests::Registered;
 use super::{Inbound, Router, read, write};
 use crate::clock;
 use crate::cluster::Class;

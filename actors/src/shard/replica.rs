@@ -11,20 +11,20 @@
 //! Source: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm". The library
 //! is raft-rs. The calls below follow the order that its asynchronous `Ready` requires.
 
-pub(crate) mod hearing;
-mod lacking;
+mod batch;
+mod empty_state;
 pub mod members;
 mod outputs;
-mod proposed;
-mod proposing;
+mod pace;
+mod proposals;
+pub(crate) mod raft_input;
 #[cfg(test)]
 mod tests;
-mod timing;
 
 pub use outputs::{Outputs, Write};
-pub use proposed::Origin;
-use proposed::Proposals;
-pub use timing::Pace;
+pub use pace::Pace;
+pub use proposals::Origin;
+use proposals::Proposals;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -200,7 +200,7 @@ impl Replica {
 
     /// Proposes pending commands and takes all steps that do not depend on the host. `now` is
     /// monotonic time, `wall` the wall clock.
-    pub fn advance(&mut self, (now, wall): (Duration, Timestamp), out: &mut Outputs) {
+    pub fn advance(&mut self, now: Duration, wall: Timestamp, out: &mut Outputs) {
         self.now = now;
         self.counted = self.counted.or(Some(now));
         self.propose_pending(wall, out);

@@ -3,8 +3,8 @@
 //! It is deterministic: the same commands in the same order produce the same state on every
 //! replica. Time, ids and random numbers enter only as parts of commands.
 
-mod cleaning;
 mod memory;
+mod purge;
 #[cfg(test)]
 mod tests;
 

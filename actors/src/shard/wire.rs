@@ -242,7 +242,7 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     for entry in &message.entries {
         let _any = super::state::fuzz(&entry.data) || super::replica::members::fuzz(&entry.context);
     }
-    super::replica::hearing::fuzz(&message);
+    super::replica::raft_input::fuzz(&message);
     true
 }
 

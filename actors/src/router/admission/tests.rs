@@ -68,7 +68,7 @@ impl End {
     fn new(me: NodeId, own: Introduction) -> Self {
         let other = if me == A { B } else { A };
         let clock = Arc::new(Fast(clock::monotonic(), Mutex::new(0)));
-        let router = Router::new((me, BootId(u64::from(me.0))), 4, [other].into_iter(), clock);
+        let router = Router::new(me, BootId(u64::from(me.0)), 4, [other].into_iter(), clock);
         let wire = Wire::default();
         router.introduce(own);
         router.set_links(Box::new(wire.clone()));

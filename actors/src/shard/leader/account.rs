@@ -1,11 +1,11 @@
 //! Profile, privacy settings, blocked users and keys: answers questions about them.
 
 use super::{Asked, ShardLeader};
-use crate::ids::{SessionId, UserId};
+use crate::ids::UserId;
 use crate::mailbox::change::Change;
 use crate::message::people::Call;
 use crate::message::{Refusal, keys};
-use crate::packet::{Answer, Question};
+use crate::packet::{Answer, Question, Requester};
 use crate::shard::replica::Replica;
 
 impl ShardLeader {
@@ -13,7 +13,7 @@ impl ShardLeader {
     /// client expects them. Otherwise a plain confirmation.
     pub(super) fn asked_by(
         user: &UserId,
-        (session, request): (SessionId, u32),
+        Requester { session, request }: Requester,
         change: &Change,
     ) -> Asked {
         let shown = match change {

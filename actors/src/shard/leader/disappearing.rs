@@ -32,7 +32,8 @@ impl ShardLeader {
     pub fn end_messages(
         &mut self,
         replica: &mut Replica,
-        (now, wall): (Duration, Timestamp),
+        now: Duration,
+        wall: Timestamp,
         out: &mut Vec<Output>,
     ) {
         // Checkpoints of level 1 do not store erasures.

@@ -5,9 +5,10 @@
 
 use super::history::refuse;
 use super::{Asked, Output, ShardLeader};
-use crate::ids::{Conversation, MessageId, SessionId, Timestamp, UserId, millis};
+use crate::ids::{Conversation, MessageId, Timestamp, UserId, millis};
 use crate::mailbox::change::Change;
 use crate::message::{Entry, EntryKind, Refusal};
+use crate::packet::Requester;
 use crate::shard::replica::Replica;
 
 /// Request to erase a message that the ledger does not know any more.
@@ -26,7 +27,7 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         owner: UserId,
-        asker: (SessionId, u32),
+        asker: Requester,
         (by, mid): (UserId, MessageId),
         wall: Timestamp,
         out: &mut Vec<Output>,
@@ -50,7 +51,7 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         owner: UserId,
-        (session, request): (SessionId, u32),
+        Requester { session, request }: Requester,
         change: Change,
         out: &mut Vec<Output>,
     ) {
@@ -60,7 +61,7 @@ impl ShardLeader {
     /// Continues after the search for a message that the ledger does not know.
     pub(super) fn found_to_erase(
         owner: UserId,
-        asker: (SessionId, u32),
+        asker: Requester,
         ToErase { by, mid, since, is_admin }: &ToErase,
         found: Option<&Entry>,
         out: &mut Vec<Output>,
@@ -94,7 +95,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::ids::{BootId, Cid, DeviceId, GroupId, Kind, NodeId, Number, Seq};
+    use crate::ids::{BootId, Cid, DeviceId, GroupId, Kind, NodeId, Number, Seq, SessionId};
     use crate::message::{Content, Extra};
     use crate::packet::ShardEvent;
 
@@ -118,7 +119,13 @@ mod tests {
         let erases = ToErase { by: user(by), mid: MessageId(1), since: SINCE, is_admin };
         let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
         let (entry, mut out) = (Entry { n: Number(1), at, what }, Vec::new());
-        ShardLeader::found_to_erase(owner, (session, 1), &erases, Some(&entry), &mut out);
+        ShardLeader::found_to_erase(
+            owner,
+            Requester { session, request: 1 },
+            &erases,
+            Some(&entry),
+            &mut out,
+        );
         match out.pop() {
             Some(Output::Erase(_, _, change)) => match *change {
                 Change::EraseMessage { since, place: Some(Seq(7)), .. } => Ok(since),

@@ -10,21 +10,21 @@
 //! Unanswered requests are repeated. Each reply serves every reader that waits for one of its
 //! messages, even if it arrives late or answers another request.
 
-mod giving;
-mod waiting;
+mod pending_readers;
+mod server;
 
 use std::time::Duration;
 
-use giving::Serving;
-use waiting::{Waiters, Waiting, Whom};
+use pending_readers::{Waiters, Waiting, Whom};
+use server::Serving;
 
 use super::history::{Search, WAITING_MAX, refuse};
-use super::reading::paged;
+use super::log_pages::paged;
 use super::{Output, PageRequest, ShardLeader};
 use crate::ids::{Conversation, GroupId, MessageId, Number, Seq, SessionId, UserId};
 use crate::mailbox::log::page;
 use crate::message::{Entry, EntryKind, Refusal};
-use crate::packet::{DetachReason, FetchReply, ShardEvent};
+use crate::packet::{DetachReason, FetchReply, Requester, ShardEvent};
 use crate::router::group_messages::{is_reference, wanted};
 use crate::shard::replica::Replica;
 
@@ -57,7 +57,7 @@ impl Lacking {
         match self {
             Self::Page(_, read, _) => Whom::Session(read.session, read.pull),
             Self::Search(search) => {
-                let (session, request) = search.asker();
+                let Requester { session, request } = search.asker();
                 Whom::Asker(session, request)
             }
         }
@@ -269,5 +269,4 @@ fn refused(lacking: Lacking, out: &mut Vec<Output>) {
 }
 
 #[cfg(test)]
-#[path = "fetching_tests.rs"]
 mod tests;

@@ -7,15 +7,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::erasing::ToErase;
-use super::fetching::Lacking;
+use super::erase_message::ToErase;
+use super::group_fetch::Lacking;
 use super::{Output, RunPurpose, ShardLeader};
-use crate::ids::{Epoch, Number, SessionId, Timestamp, UserId};
+use crate::ids::{Epoch, Number, Timestamp, UserId};
 use crate::mailbox::log::{ReadResult, SealedRun};
 use crate::mailbox::rules::Mailbox;
 use crate::message::history::{ConversationSummary, HistoryFilter, LIMIT_MAX};
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, Question, ShardEvent};
+use crate::packet::{Answer, Question, Requester, ShardEvent};
 use crate::shard::replica::Replica;
 
 /// Maximum number of questions waiting for the disk, and of questions waiting for messages of large
@@ -50,7 +50,7 @@ enum Asked {
 
 /// Pending question.
 pub(super) struct Search {
-    asker: (SessionId, u32),
+    asker: Requester,
     user: UserId,
     head: Number,
     asked: Asked,
@@ -74,7 +74,7 @@ impl ShardLeader {
         &mut self,
         replica: &Replica,
         user: UserId,
-        asker: (SessionId, u32),
+        asker: Requester,
         question: Question,
         out: &mut Vec<Output>,
     ) {
@@ -114,7 +114,7 @@ impl ShardLeader {
         &mut self,
         replica: &Replica,
         (owner, mailbox): (UserId, &Mailbox),
-        asker: (SessionId, u32),
+        asker: Requester,
         erases: ToErase,
         out: &mut Vec<Output>,
     ) {
@@ -128,7 +128,7 @@ impl ShardLeader {
         replica: &Replica,
         (user, mailbox): (UserId, &Mailbox),
         asked: Asked,
-        asker: (SessionId, u32),
+        asker: Requester,
         out: &mut Vec<Output>,
     ) {
         let head = mailbox.log().head();
@@ -212,7 +212,7 @@ impl Search {
         &self.user
     }
 
-    pub(super) const fn asker(&self) -> (SessionId, u32) {
+    pub(super) const fn asker(&self) -> Requester {
         self.asker
     }
 
@@ -331,7 +331,7 @@ impl Search {
                 }
             }
         };
-        let (session, request) = self.asker;
+        let Requester { session, request } = self.asker;
         out.push(Output::Tell(session, ShardEvent::Answer { request, answer: Ok(answer) }));
     }
 }
@@ -350,7 +350,7 @@ fn messages(wanted: HistoryFilter, mailbox: &Mailbox, erases: Option<ToErase>) -
 }
 
 pub(super) fn refuse(
-    (session, request): (SessionId, u32),
+    Requester { session, request }: Requester,
     refusal: Refusal,
     out: &mut Vec<Output>,
 ) {
@@ -362,7 +362,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::ids::{BootId, DeviceId, GroupId, Kind, MessageId, NodeId, Seq};
+    use crate::ids::{BootId, DeviceId, GroupId, Kind, MessageId, NodeId, Seq, SessionId};
     use crate::message::{Content, EntryKind, Extra};
 
     /// Returns a search in the log of bob that will examine these entries next.
@@ -376,7 +376,7 @@ mod tests {
             erases: None,
         };
         Search {
-            asker: (session, 1),
+            asker: Requester { session, request: 1 },
             user: UserId::parse("bob").unwrap(),
             head: Number(9_000),
             asked,

@@ -1,6 +1,6 @@
 //! Log pages: reads a user's log from memory or disk for the `User` actor.
 
-use super::fetching::Lacking;
+use super::group_fetch::Lacking;
 use super::{Output, PageRequest, RunPurpose, ShardLeader};
 use crate::ids::{Number, UserId};
 use crate::mailbox::log::{ReadResult, page};

@@ -6,29 +6,29 @@
 //! Never     changes the replicated state directly: it proposes Raft commands.
 //! Fails by  losing its volatile state: sessions attach again, and envelopes are sent again.
 
-mod ending;
-mod erasing;
-mod fetching;
+mod account;
+mod disappearing;
+mod erase_message;
+mod group_fetch;
 mod group_send_queue;
 mod history;
+mod log_pages;
 mod outcomes;
 mod outputs;
 mod own_writes;
 mod pending_cids;
-mod people;
 mod presence;
 mod push;
 mod questions;
 mod quota;
-mod reading;
 pub mod retention;
 mod timers;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fetching::Fetches;
-pub use fetching::Source;
+use group_fetch::Fetches;
+pub use group_fetch::Source;
 use group_send_queue::GroupSendQueue;
 use history::Searches;
 pub use outputs::{Output, PageRequest, RunPurpose};
@@ -52,7 +52,7 @@ use crate::mailbox::send_queue;
 use crate::message::people::AccountPart;
 use crate::message::{Entry, Refusal, Resumed, Send};
 use crate::packet::{
-    Envelope, LeaderRequest, Question, ShardEvent, ShardRequest, Start, StreamPosition,
+    Envelope, LeaderRequest, Question, Requester, ShardEvent, ShardRequest, Start, StreamPosition,
 };
 use crate::router::group_messages::GroupMessageCache;
 use crate::user::rules as user;
@@ -75,7 +75,7 @@ enum Asked {
     /// Change whose reply is the answer to the given question, read after the change is applied.
     Shown(SessionId, u32, Box<(UserId, Question)>),
     /// Question of a user about the own mailbox, answered after everything before it is applied.
-    Own((SessionId, u32), Box<(UserId, Question)>),
+    Own(Requester, Box<(UserId, Question)>),
 }
 
 /// Newest entry that each device has acknowledged, perhaps not yet committed.
@@ -158,7 +158,8 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         ask: LeaderRequest,
-        (now, wall): (Duration, Timestamp),
+        now: Duration,
+        wall: Timestamp,
         chance: u128,
         out: &mut Vec<Output>,
     ) {
@@ -202,11 +203,11 @@ impl ShardLeader {
                 out.push(Output::HasRead(ask.user, ask.session, conv, seq));
             }
             ShardRequest::Question { request, question: Question::EraseMessage { by, mid } } => {
-                let asker = (ask.session, request);
+                let asker = Requester { session: ask.session, request };
                 self.erase_message(replica, ask.user, asker, (by, mid), wall, out);
             }
             ShardRequest::Question { request, question } => {
-                let asker = (ask.session, request);
+                let asker = Requester { session: ask.session, request };
                 self.question(replica, ask.user, asker, question, (wall, chance), out);
             }
             ShardRequest::PresenceRequest(request) => {
@@ -469,7 +470,7 @@ impl ShardLeader {
             out.push(Output::Taken(from, applied));
         } else if self.outbox_sender.admit(from, first, count, applied) {
             self.pending_cids.arrived(from, first, &envelopes);
-            if replica.state().level() < 2 && envelopes.iter().any(ending::needs_level_2) {
+            if replica.state().level() < 2 && envelopes.iter().any(disappearing::needs_level_2) {
                 // The other shard has risen, so all nodes know the level. If this proposal is lost, so
                 // is the next one.
                 let _before_the_envelopes = replica.propose(Command::level(2), Origin::Shard);
@@ -486,7 +487,8 @@ impl ShardLeader {
     pub fn taken(
         &mut self,
         replica: &mut Replica,
-        (by, upto): (ShardId, u64),
+        by: ShardId,
+        upto: u64,
         now: Duration,
         out: &mut Vec<Output>,
     ) {

@@ -4,7 +4,7 @@ use super::{Asked, Output, ShardLeader};
 use crate::ids::ShardId;
 use crate::mailbox::change::Outcome;
 use crate::mailbox::send_queue;
-use crate::packet::{Answer, ShardEvent, ShardRequest};
+use crate::packet::{Answer, Requester, ShardEvent, ShardRequest};
 use crate::shard::replica::{Origin, Replica};
 
 impl ShardLeader {
@@ -73,7 +73,7 @@ impl ShardLeader {
                         Asked::Question(session, _)
                         | Asked::Send(session, ..)
                         | Asked::Shown(session, ..)
-                        | Asked::Own((session, _), _),
+                        | Asked::Own(Requester { session, .. }, _),
                     ) => session,
                     None => return,
                 };

@@ -9,7 +9,7 @@ use crate::mailbox::send_queue;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
 use crate::message::{DeviceInfo, Entry};
-use crate::packet::{Fetch, FetchReply, PresenceRequest, ShardEvent, Signal};
+use crate::packet::{Fetch, FetchReply, PresenceRequest, Requester, ShardEvent, Signal};
 use crate::shard::outbox_sender::EnvelopeBatch;
 use crate::user::rules as user;
 
@@ -42,9 +42,9 @@ pub enum Output {
     /// Presence request or typing event from a session, about or for this user.
     PresenceRequest(UserId, SessionId, PresenceRequest),
     /// Question whether the first user, who has a mailbox here, is online. The last user asked it.
-    IsThere(UserId, (SessionId, u32), UserId),
+    IsThere(UserId, Requester, UserId),
     /// Signal for the connected devices of this user, and the session that asks for their number.
-    Signal(UserId, (SessionId, u32), Box<Signal>),
+    Signal(UserId, Requester, Box<Signal>),
     /// Reply or event for a session.
     Tell(SessionId, ShardEvent),
     /// Batch of envelopes for the leader of another shard.
@@ -64,7 +64,7 @@ pub enum Output {
     Fetch(Fetch, Source),
     /// Erasure of a message that a search has found, for the question of this session. The worker
     /// calls `propose_erasure`.
-    Erase(UserId, (SessionId, u32), Box<Change>),
+    Erase(UserId, Requester, Box<Change>),
     /// Group messages for the node and shard that requested them.
     Fetched(NodeId, FetchReply),
     /// New entry of the user with an urgent message. Afterwards the worker calls `hurry`.
@@ -76,7 +76,7 @@ pub enum Output {
     /// Revoked tokens of the user. The user's sessions are told.
     Revoked(UserId, Box<Access>),
     /// The user's devices, for the session that asked. The worker knows which are connected.
-    Devices(UserId, (SessionId, u32), Vec<DeviceInfo>),
+    Devices(UserId, Requester, Vec<DeviceInfo>),
     /// Change in who can see this user: the given user, or everyone if `None`. The watching
     /// sessions are told.
     Visibility(UserId, Option<UserId>),

@@ -13,11 +13,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Asked, Output, ShardLeader};
-use crate::ids::{Conversation, DeviceId, Seq, SessionId, UserId};
+use crate::ids::{Conversation, DeviceId, Seq, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{CidUse, Refusal};
-use crate::packet::{Answer, Question, ShardEvent};
+use crate::packet::{Answer, Question, Requester, ShardEvent};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::{Command, State};
 
@@ -82,7 +82,7 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(1);
 /// Question that waits for the user's sessions, or for copies of their messages.
 struct OwnQuestion {
     user: UserId,
-    asker: (SessionId, u32),
+    asker: Requester,
     question: Question,
     /// Number of sessions that have not answered.
     sessions: usize,
@@ -105,7 +105,8 @@ impl ShardLeader {
         &mut self,
         user: &UserId,
         conv: &Conversation,
-        (seq, device): (Seq, Option<DeviceId>),
+        seq: Seq,
+        device: Option<DeviceId>,
     ) {
         self.read_reports.arrived(user, conv, (seq, device));
     }
@@ -114,7 +115,7 @@ impl ShardLeader {
     pub(super) fn settle(
         &mut self,
         user: UserId,
-        asker: (SessionId, u32),
+        asker: Requester,
         question: Question,
         out: &mut Vec<Output>,
     ) {
@@ -130,7 +131,8 @@ impl ShardLeader {
     pub fn settling(
         &mut self,
         replica: &mut Replica,
-        (ticket, sessions): (u64, usize),
+        ticket: u64,
+        sessions: usize,
         now: Duration,
         out: &mut Vec<Output>,
     ) {
@@ -204,7 +206,7 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         user: UserId,
-        asker: (SessionId, u32),
+        asker: Requester,
         question: Question,
         out: &mut Vec<Output>,
     ) {
@@ -213,8 +215,10 @@ impl ShardLeader {
         let is_on_disk = replica.state().cold(&user).is_some();
         if is_on_disk || !self.pending_cids.is_complete() && !is_list_of_groups {
             // The asker repeats the question.
-            return out
-                .push(Output::Tell(asker.0, ShardEvent::NotLeader { shard: replica.shard() }));
+            return out.push(Output::Tell(
+                asker.session,
+                ShardEvent::NotLeader { shard: replica.shard() },
+            ));
         }
         let reads = self.read_reports.unapplied(replica.state(), &user);
         if reads.is_empty() && !self.pending_cids.concerns(&user) {
@@ -235,11 +239,11 @@ impl ShardLeader {
         &mut self,
         replica: &Replica,
         (user, question): (UserId, Question),
-        (session, request): (SessionId, u32),
+        Requester { session, request }: Requester,
         out: &mut Vec<Output>,
     ) {
         if !matches!(question, Question::Groups) {
-            return self.search(replica, user, (session, request), question, out);
+            return self.search(replica, user, Requester { session, request }, question, out);
         }
         let mailbox = replica.state().mailbox(&user);
         let answer = mailbox.map(|mailbox| Answer::Groups(mailbox.groups()));
@@ -249,5 +253,4 @@ impl ShardLeader {
 }
 
 #[cfg(test)]
-#[path = "own_writes_tests.rs"]
 mod tests;

@@ -7,7 +7,9 @@ use crate::mailbox::cids::Cids;
 use crate::mailbox::rules::Mailbox;
 use crate::map::{self, ClusterMap};
 use crate::message::{CidUse, Refusal};
-use crate::packet::{Answer, LeaderRequest, PresenceRequest, Question, ShardEvent, ShardRequest};
+use crate::packet::{
+    Answer, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
+};
 use crate::shard::replica::Replica;
 use crate::shard::state::Command;
 
@@ -186,7 +188,7 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         user: UserId,
-        asker @ (session, request): (SessionId, u32),
+        asker @ Requester { session, request }: Requester,
         question: Question,
         (wall, chance): (Timestamp, u128),
         out: &mut Vec<Output>,
@@ -266,7 +268,7 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         user: UserId,
-        (session, request): (SessionId, u32),
+        Requester { session, request }: Requester,
         change: Change,
         out: &mut Vec<Output>,
     ) {
@@ -274,7 +276,7 @@ impl ShardLeader {
             let answer = Err(Refusal::Upgrading);
             return out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
         }
-        let asked = Self::asked_by(&user, (session, request), &change);
+        let asked = Self::asked_by(&user, Requester { session, request }, &change);
         self.propose(replica, user, change, asked, out);
     }
 
@@ -282,7 +284,7 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         map: Box<ClusterMap>,
-        (session, request): (SessionId, u32),
+        Requester { session, request }: Requester,
         out: &mut Vec<Output>,
     ) {
         if replica.state().level() < map::LEVEL {

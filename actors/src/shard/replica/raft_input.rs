@@ -91,7 +91,7 @@ fn elect(replica: &mut Replica) {
 fn settle(replica: &mut Replica) {
     for _ in 0..4 {
         let mut out = Outputs::default();
-        replica.advance((Duration::ZERO, Timestamp(0)), &mut out);
+        replica.advance(Duration::ZERO, Timestamp(0), &mut out);
         for write in std::mem::take(&mut out.writes) {
             replica.persisted(write.ticket, &mut out);
         }

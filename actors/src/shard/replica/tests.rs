@@ -41,7 +41,7 @@ impl Trio {
             let mut messages = Vec::new();
             for (replica, node) in self.replicas.iter_mut().zip(ALL) {
                 let mut out = Outputs::default();
-                replica.advance((Duration::ZERO, Timestamp(0)), &mut out);
+                replica.advance(Duration::ZERO, Timestamp(0), &mut out);
                 self.writes += out.writes.len();
                 for write in std::mem::take(&mut out.writes) {
                     replica.persisted(write.ticket, &mut out);
@@ -109,13 +109,13 @@ fn a_step_without_a_write_waits_for_the_write_before_it() {
     trio.replicas[at].propose(command, Origin::Shard).expect("the leader accepts proposals");
     trio.replicas[at].release();
     let mut out = Outputs::default();
-    trio.replicas[at].advance((Duration::ZERO, Timestamp(0)), &mut out);
+    trio.replicas[at].advance(Duration::ZERO, Timestamp(0), &mut out);
     let of_follower = out.messages.iter().filter(|m| ReplicaId(m.to).node() == follower);
     let append: Vec<_> = of_follower.cloned().collect();
     let replica = &mut trio.replicas[usize::from(follower.0) - 1];
     let mut out = Outputs::default();
     append.into_iter().for_each(|message| replica.step(message));
-    replica.advance((Duration::ZERO, Timestamp(0)), &mut out);
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
     let written = out.writes.last().expect("entries are written").ticket;
     // The reply to a heartbeat belongs to a step without a write.
     let (from, to) = (u64::from(leader.0), u64::from(follower.0));
@@ -123,7 +123,7 @@ fn a_step_without_a_write_waits_for_the_write_before_it() {
     let mut heartbeat = Message { from, to, term, ..Message::default() };
     heartbeat.set_msg_type(MessageType::MsgHeartbeat);
     replica.step(heartbeat);
-    replica.advance((Duration::ZERO, Timestamp(0)), &mut out);
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
     assert_eq!(out.messages, [], "no reply before the earlier write is on disk");
     replica.persisted(written, &mut out);
     assert_eq!(out.messages.len(), 2);
@@ -162,7 +162,7 @@ fn a_leader_without_links_to_a_majority_steps_down_at_once() {
     for other in ALL.into_iter().filter(|node| *node != leader) {
         replica.link_lost(other, |_| false);
     }
-    replica.advance((Duration::ZERO, Timestamp(0)), &mut Outputs::default());
+    replica.advance(Duration::ZERO, Timestamp(0), &mut Outputs::default());
     assert!(!replica.role().leads && !replica.role().serves);
 }
 
@@ -212,7 +212,7 @@ fn a_leader_that_stepped_down_sends_no_checkpoint() {
     let replica = &mut trio.replicas[usize::from(follower.0) - 1];
     replica.lose_state();
     replica.tick();
-    replica.advance((Duration::ZERO, Timestamp(0)), &mut out);
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
     let replica = &mut trio.replicas[usize::from(leader.0) - 1];
     let asks = |message: &Message| message.request_snapshot > 0;
     let (index, term) = replica.state().applied();
@@ -224,7 +224,7 @@ fn a_leader_that_stepped_down_sends_no_checkpoint() {
     newer.set_msg_type(MessageType::MsgHeartbeat);
     replica.step(newer);
     let mut out = Outputs::default();
-    replica.advance((Duration::ZERO, Timestamp(0)), &mut out);
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
     let written = out.writes.last().expect("the term is written").ticket;
     replica.persisted(written, &mut out);
     let kinds: Vec<_> = out.messages.iter().map(Message::get_msg_type).collect();
@@ -268,7 +268,7 @@ impl Trio {
         let log = RaftLog::restore(hard_state, members, start, entries);
         let mut replica =
             Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
-        replica.advance((Duration::ZERO, Timestamp(0)), &mut Outputs::default());
+        replica.advance(Duration::ZERO, Timestamp(0), &mut Outputs::default());
         assert_eq!(replica.state().applied().0, commit);
         replica.state
     }
@@ -331,7 +331,7 @@ fn an_entry_of_a_newer_level_stops_a_replica_without_a_panic() {
     // Followers learn the new commit index with the next heartbeat.
     trio.tick(4);
     let mut out = Outputs::default();
-    trio.replicas[follower].advance((Duration::ZERO, Timestamp(0)), &mut out);
+    trio.replicas[follower].advance(Duration::ZERO, Timestamp(0), &mut out);
     let unknown = out.unknown_level.expect("the replica reports the level");
     assert_eq!((unknown.found, unknown.newest), (NEWEST + 1, NEWEST));
     let replica = &trio.replicas[follower];
@@ -361,7 +361,7 @@ fn the_time_between_batches_counts_once() {
         user += 1;
         let command = register(user, "hash".into());
         trio.replicas[at].propose(command, Origin::Shard).expect("the leader accepts proposals");
-        trio.replicas[at].advance((seconds(now), Timestamp(now * 1_000)), &mut Outputs::default());
+        trio.replicas[at].advance(seconds(now), Timestamp(now * 1_000), &mut Outputs::default());
     }
     let batches = trio.entries(at).into_iter().filter_map(|entry| decode_batch(&entry).ok()?);
     let elapsed: Vec<u64> = batches.map(|batch| batch.elapsed.as_secs()).collect();
@@ -376,7 +376,7 @@ fn the_only_voter_leads_after_its_first_tick() {
     replica.tick();
     while replica.has_steps() {
         let mut out = Outputs::default();
-        replica.advance((Duration::ZERO, Timestamp(0)), &mut out);
+        replica.advance(Duration::ZERO, Timestamp(0), &mut out);
         for write in std::mem::take(&mut out.writes) {
             replica.persisted(write.ticket, &mut out);
         }

@@ -1,11 +1,11 @@
 //! Account events: tells the connected sessions of a user about changes of the account.
 
 use super::Core;
-use crate::ids::{DeviceId, SessionId, UserId};
+use crate::ids::{DeviceId, UserId};
 use crate::message::DeviceInfo;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
-use crate::packet::{Answer, ShardEvent};
+use crate::packet::{Answer, Requester, ShardEvent};
 
 impl Core {
     /// Tells the sessions of a user, except on the device `by`, that a part of the account has
@@ -30,7 +30,7 @@ impl Core {
     pub(super) fn tell_devices(
         &mut self,
         user: &UserId,
-        (session, request): (SessionId, u32),
+        Requester { session, request }: Requester,
         mut devices: Vec<DeviceInfo>,
     ) {
         let connected = self.children.sessions_of(user);

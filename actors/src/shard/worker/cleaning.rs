@@ -3,10 +3,11 @@
 //! The runs are read between two checkpoints, and the next checkpoint writes them again.
 
 use super::{Core, Hosted};
-use crate::ids::{SessionId, ShardId, Timestamp, UserId};
+use crate::ids::{ShardId, Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::log::SealedRun;
 use crate::message::Entry;
+use crate::packet::Requester;
 use crate::shard::leader::{RunPurpose, ShardLeader};
 
 /// Returns the runs of a shard that are on disk and may contain content to remove. Only the leader
@@ -26,7 +27,7 @@ impl Core {
         &mut self,
         shard: ShardId,
         owner: UserId,
-        asker: (SessionId, u32),
+        asker: Requester,
         change: Change,
     ) {
         let Some(hosted) = self.shards.get_mut(&shard) else { return };

@@ -110,7 +110,7 @@ impl Core {
             hosted.leader.acknowledged(&ask.user, device, n);
         }
         let mut out = Vec::new();
-        hosted.leader.ask(&mut hosted.replica, ask, (now, wall), self.host.random(), &mut out);
+        hosted.leader.ask(&mut hosted.replica, ask, now, wall, self.host.random(), &mut out);
         self.touch_if_due(shard);
         self.carry_out(shard, out);
     }
@@ -131,7 +131,7 @@ impl Core {
                 Packet::EnvelopesTaken { from, to, upto } => {
                     let Some(hosted) = self.shards.get_mut(&from) else { continue };
                     let mut out = Vec::new();
-                    hosted.leader.taken(&mut hosted.replica, (to, upto), now, &mut out);
+                    hosted.leader.taken(&mut hosted.replica, to, upto, now, &mut out);
                     self.carry_out(from, out);
                 }
                 Packet::Fetch(fetch) => self.fetch(from, *fetch),
@@ -184,7 +184,7 @@ impl Core {
         let (now, wall) = (self.now(), self.wall());
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let mut done = Outputs::default();
-        hosted.replica.advance((now, wall), &mut done);
+        hosted.replica.advance(now, wall, &mut done);
         hosted.backups.observe(hosted.replica.state());
         if let Some(unknown) = done.unknown_level {
             self.refused = Some(storing::newer_log(shard, unknown));
@@ -358,7 +358,7 @@ impl Core {
     ) {
         let device = self.children.device_of(&user, session);
         if let Some(hosted) = self.shards.get_mut(&shard) {
-            hosted.leader.has_read(&user, &conv, (seq, device.clone()));
+            hosted.leader.has_read(&user, &conv, seq, device.clone());
         }
         let input = send_queue::Input::Read { device, conv, seq };
         self.children.mailbox(shard, term, user, input);
@@ -371,7 +371,7 @@ impl Core {
         let now = self.now();
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let mut out = Vec::new();
-        hosted.leader.hurry(&hosted.replica, (user, n), &connected, now, &mut out);
+        hosted.leader.hurry(&hosted.replica, user, n, &connected, now, &mut out);
         self.carry_out(shard, out);
     }
 
@@ -384,7 +384,7 @@ impl Core {
         let now = self.now();
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let mut out = Vec::new();
-        hosted.leader.settling(&mut hosted.replica, (ticket, sessions.len()), now, &mut out);
+        hosted.leader.settling(&mut hosted.replica, ticket, sessions.len(), now, &mut out);
         self.touch(shard);
         self.carry_out(shard, out);
     }

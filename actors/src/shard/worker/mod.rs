@@ -340,7 +340,7 @@ impl Core {
                 .fold(false, |due, _| hosted.replica.tick() | due);
             let mut out = Vec::new();
             hosted.leader.tick(&mut hosted.replica, now, || policies(&self.router), &mut out);
-            hosted.leader.end_messages(&mut hosted.replica, (now, wall), &mut out);
+            hosted.leader.end_messages(&mut hosted.replica, now, wall, &mut out);
             if ticked || hosted.replica.has_pending() {
                 self.touch(shard);
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Core;
 use crate::ids::{Conversation, NodeId, SessionId, ShardId, UserId};
 use crate::message::Refusal;
-use crate::packet::{Answer, Packet, Presence, PresenceRequest, ShardEvent, Typing};
+use crate::packet::{Answer, Packet, Presence, PresenceRequest, Requester, ShardEvent, Typing};
 use crate::shard::leader::{presence_of, was_there_lately};
 use crate::user::presence::{Change, Observation, TooManyWatchers};
 use crate::user::rules as user;
@@ -166,7 +166,7 @@ impl Core {
         &mut self,
         shard: ShardId,
         user: &UserId,
-        (session, request): (SessionId, u32),
+        Requester { session, request }: Requester,
         by: &UserId,
     ) {
         let (wall, now) = (self.wall(), self.now());

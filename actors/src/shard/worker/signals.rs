@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use super::Core;
 use crate::ids::{DeviceId, SessionId, ShardId, UserId};
-use crate::packet::{Answer, ShardEvent, Signal};
+use crate::packet::{Answer, Requester, ShardEvent, Signal};
 
 /// Number of signals remembered. A request is repeated after less than a second without an answer.
 const REMEMBERED: usize = 4_096;
@@ -32,7 +32,7 @@ impl Core {
         &mut self,
         shard: ShardId,
         user: &UserId,
-        (asker, request): (SessionId, u32),
+        Requester { session: asker, request }: Requester,
         signal: &Signal,
     ) {
         let told = self.signals.find(signal.id).unwrap_or_else(|| {
@@ -58,10 +58,9 @@ impl Core {
             }
         }
         if signal.urgent {
-            let now = (self.now(), self.wall());
+            let (now, wall) = (self.now(), self.wall());
             let Some(hosted) = self.shards.get_mut(&shard) else { return told };
-            let mut out = Vec::new();
-            hosted.leader.ring(&hosted.replica, (user, signal), &connected, now, &mut out);
+            let out = hosted.leader.ring(&hosted.replica, user, signal, &connected, now, wall);
             self.carry_out(shard, out);
         }
         told

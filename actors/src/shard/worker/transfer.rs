@@ -91,7 +91,7 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     let Some(note) = codec::open_anyway::<Note>(VERSION, bytes) else { return false };
     if let Note::Piece { pairs, end: Some((head, message)), .. } = note {
         let _any =
-            wire::decode(&message).map(|message| crate::shard::replica::hearing::fuzz(&message));
+            wire::decode(&message).map(|message| crate::shard::replica::raft_input::fuzz(&message));
         let _state = crate::shard::state::fuzz(head.get(2..).unwrap_or_default());
         for (key, value) in pairs {
             let _any =

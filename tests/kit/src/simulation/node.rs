@@ -134,7 +134,7 @@ impl Node {
         run_program(program);
         let (micros, ms) = (AtomicU64::new(env.now), AtomicU64::new(env.wall(wall).0));
         let clock = Arc::new(NodeClock { start: env.start, micros, wall: ms });
-        let router = Router::new((me, BootId(boot)), env.shards, std::iter::empty(), clock.clone());
+        let router = Router::new(me, BootId(boot), env.shards, std::iter::empty(), clock.clone());
         let actors = Actors::new(seed, env.plant);
         let links = Links::new(mix(seed), env.plant);
         let address = actors.clone();

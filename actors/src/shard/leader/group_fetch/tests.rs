@@ -7,7 +7,7 @@ use proptest::prelude::{any, prop};
 use proptest::{prop_assert_eq, proptest};
 use raft::eraftpb::{ConfState, HardState};
 
-use super::giving::SERVING_MAX;
+use super::server::SERVING_MAX;
 use super::*;
 use crate::ids::{BootId, Cid, DeviceId, Epoch, Kind, NodeId, ReplicaId, ShardId, Timestamp};
 use crate::mailbox::change::Change;
@@ -92,7 +92,7 @@ impl Bench {
         let mut out = Outputs::default();
         self.replica.release();
         loop {
-            self.replica.advance((Duration::ZERO, Timestamp(1)), &mut out);
+            self.replica.advance(Duration::ZERO, Timestamp(1), &mut out);
             let writes = std::mem::take(&mut out.writes);
             if writes.is_empty() {
                 return;
@@ -147,12 +147,12 @@ impl Bench {
     fn say(&mut self, at: u64, ask: ShardRequest) -> Vec<Output> {
         let mut out = Vec::new();
         let ask = LeaderRequest { shard: ShardId(0), user: user("bob"), session: session(at), ask };
-        self.leader.ask(&mut self.replica, ask, (self.now, Timestamp(1)), 1, &mut out);
+        self.leader.ask(&mut self.replica, ask, self.now, Timestamp(1), 1, &mut out);
         if let Some(Output::Settle(_, ticket)) = out.last() {
             let ticket = *ticket;
             out.pop();
             // No session is attached.
-            self.leader.settling(&mut self.replica, (ticket, 0), self.now, &mut out);
+            self.leader.settling(&mut self.replica, ticket, 0, self.now, &mut out);
         }
         self.leader.fetches.waiters.check();
         out

@@ -6,7 +6,8 @@ use raft::eraftpb::{ConfState, HardState};
 
 use super::*;
 use crate::ids::{
-    BootId, Cid, DeviceId, GroupId, Kind, MessageId, NodeId, ReplicaId, ShardId, Timestamp,
+    BootId, Cid, DeviceId, GroupId, Kind, MessageId, NodeId, ReplicaId, SessionId, ShardId,
+    Timestamp,
 };
 use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, LinkHash, News};
@@ -17,7 +18,7 @@ use crate::shard::leader::Quota;
 use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::replica::{Outputs, Pace};
 
-const AT: (Duration, Timestamp) = (Duration::ZERO, Timestamp(1));
+const WALL: Timestamp = Timestamp(1);
 
 fn user(name: &str) -> UserId {
     UserId::parse_owner(name).unwrap()
@@ -97,7 +98,7 @@ impl Bench {
     fn apply(&mut self) -> Vec<Result<Answer, Refusal>> {
         let mut done = Outputs::default();
         loop {
-            self.replica.advance(AT, &mut done);
+            self.replica.advance(Duration::ZERO, WALL, &mut done);
             let writes = std::mem::take(&mut done.writes);
             if writes.is_empty() {
                 break;
@@ -121,12 +122,17 @@ impl Bench {
     fn say(&mut self, who: &str, ask: ShardRequest) -> Vec<Output> {
         let request = LeaderRequest { shard: ShardId(0), user: user(who), session: session(), ask };
         let mut out = Vec::new();
-        self.leader.ask(&mut self.replica, request, AT, 1, &mut out);
+        self.leader.ask(&mut self.replica, request, Duration::ZERO, WALL, 1, &mut out);
         if let Some(Output::Settle(_, ticket)) = out.last() {
             let ticket = *ticket;
             out.pop();
-            let asked = (ticket, self.sessions);
-            self.leader.settling(&mut self.replica, asked, Duration::ZERO, &mut out);
+            self.leader.settling(
+                &mut self.replica,
+                ticket,
+                self.sessions,
+                Duration::ZERO,
+                &mut out,
+            );
         }
         out
     }
@@ -236,7 +242,7 @@ fn a_list_has_the_unread_count_after_all_reports() {
     // The mailbox's queue proposes the report later. A number above the newest message is allowed.
     let out = bench.say("bob", ShardRequest::Read { conv, seq: Seq(7) });
     let [Output::HasRead(reader, _, conv, seq)] = &out[..] else { panic!("{out:?}") };
-    bench.leader.has_read(reader, conv, (*seq, None));
+    bench.leader.has_read(reader, conv, *seq, None);
     assert_eq!(bench.ask("bob", conversations()), []);
     assert_eq!(unread(&bench.apply()), 0);
     assert_eq!(unread(&bench.ask("bob", conversations())), 0, "the report is applied");

@@ -100,27 +100,28 @@ impl ShardLeader {
         devices
     }
 
-    /// Sends the notifications about an urgent signal, except to connected devices.
+    /// Returns the notifications about an urgent signal, except to connected devices.
     pub fn ring(
         &mut self,
         replica: &Replica,
-        (user, signal): (&UserId, &Signal),
+        user: &UserId,
+        signal: &Signal,
         connected: &[DeviceId],
-        now: (Duration, Timestamp),
-        out: &mut Vec<Output>,
-    ) {
-        if let Some(mailbox) = replica.state().mailbox(user) {
-            let devices = self.asleep((user, mailbox), connected);
-            let notices = self.push.ring((user, mailbox), signal, &devices, now);
-            out.extend(notices.into_iter().map(|notice| Output::Wake(Box::new(notice))));
-        }
+        now: Duration,
+        wall: Timestamp,
+    ) -> Vec<Output> {
+        let Some(mailbox) = replica.state().mailbox(user) else { return Vec::new() };
+        let devices = self.asleep((user, mailbox), connected);
+        let notices = self.push.ring((user, mailbox), signal, &devices, (now, wall));
+        notices.into_iter().map(|notice| Output::Wake(Box::new(notice))).collect()
     }
 
     /// Sends the notifications about the urgent message in entry `n`, except to connected devices.
     pub fn hurry(
         &mut self,
         replica: &Replica,
-        (user, n): (&UserId, Number),
+        user: &UserId,
+        n: Number,
         connected: &[DeviceId],
         now: Duration,
         out: &mut Vec<Output>,
