@@ -7,11 +7,13 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promise
 import { dirname, extname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { catalogueFiles, readCatalogues } from "./catalogues.js";
 import { APP, Groups } from "./groups.js";
 import { licencesOf } from "./licences.js";
 import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 
 /** @import { BuildOptions, Plugin } from "esbuild" */
+/** @import { Catalogues } from "./catalogues.js" */
 
 /** Folder of the sources. */
 export const WEB = fileURLToPath(new URL("../", import.meta.url));
@@ -71,6 +73,19 @@ class Bundle {
   inputs = new Set();
   /** Built paths of the sources that are bundled alone. @type {Map<string, Promise<string>>} */
   #alone = new Map();
+  /** Constants that are replaced in all sources. @type {Record<string, string>} */
+  #constants;
+
+  /** @param {Catalogues} [catalogues] Translations. The sources get their addresses as `globalThis.CATALOGUES`. */
+  constructor(catalogues = {}) {
+    /** @type {Record<string, string>} */
+    const addresses = {};
+    for (const { language, name, text } of catalogueFiles(catalogues)) {
+      this.files.set(`${ASSETS}/${name}`, text);
+      addresses[language] = `/${ASSETS}/${name}`;
+    }
+    this.#constants = { "globalThis.CATALOGUES": JSON.stringify(addresses) };
+  }
 
   /**
    * Bundles a source. Returns its built path, followed by those of its static imports.
@@ -81,6 +96,7 @@ class Bundle {
     const { metafile, outputFiles, warnings } = await build({
       ...OPTIONS,
       ...options,
+      define: { ...this.#constants, ...options?.define },
       entryPoints: [source],
       metafile: true,
       write: false,
@@ -149,7 +165,8 @@ async function addPage(bundle) {
     const [built = "", ...imports] = await (source === APP
       ? addApp(bundle)
       : bundle.add(source, isClassic ? CLASSIC : {}));
-    const preloads = imports.map((path) => `\n  <link rel="modulepreload" href="${addressOf(path)}">`);
+    const delayed = tag.includes(" data-delayed") ? " data-delayed" : "";
+    const preloads = imports.map((path) => `\n  <link rel="modulepreload" href="${addressOf(path)}"${delayed}>`);
     page = page.replace(tag, tag.replace(`"${name}"`, `"${addressOf(built)}"`) + preloads.join(""));
   }
   bundle.files.set("chat/index.html", page);
@@ -162,7 +179,8 @@ const addServiceWorker = (bundle) =>
     entryNames: "[name]",
     format: "iife",
     banner: { js: FILE_LIST },
-    define: { "import.meta.url": "location.href" },
+    // Without a document, no top-level `await` is left, which a classic script cannot have.
+    define: { "import.meta.url": "location.href", "globalThis.document": "undefined" },
   });
 
 /** Adds the encryption at its documented address, as one file with the licences of its libraries. @param {Bundle} bundle */
@@ -186,16 +204,16 @@ async function addCopies(bundle, folder, wanted) {
   }
 }
 
-/** Returns the text of the service worker. */
-export async function buildServiceWorker() {
-  const bundle = new Bundle();
+/** Returns the text of the service worker. @param {Catalogues} [catalogues] */
+export async function buildServiceWorker(catalogues) {
+  const bundle = new Bundle(catalogues);
   await addServiceWorker(bundle);
   return Buffer.from(bundle.files.get("chat/sw.js") ?? "").toString();
 }
 
-/** Returns the contents of all served files by their paths. */
-export async function buildPages() {
-  const bundle = new Bundle();
+/** Returns the contents of all served files by their paths. @param {Catalogues} [further] Catalogues beside those of the source. */
+export async function buildPages(further) {
+  const bundle = new Bundle({ ...(await readCatalogues()), ...further });
   const served = /(?<!\.md|\.ts)$/;
   await Promise.all([
     addPage(bundle),
@@ -209,9 +227,13 @@ export async function buildPages() {
   return bundle.files.set("chat/licences.txt", await licencesOf(WEB, bundle.inputs));
 }
 
-/** Writes the pages into a directory, and removes the assets of earlier builds. A node may serve it meanwhile. @param {string} directory */
-export async function writePages(directory) {
-  const files = await buildPages();
+/**
+ * Writes the pages into a directory, and removes the assets of earlier builds. A node may serve it meanwhile.
+ *
+ * @param {string} directory @param {Catalogues} [further] Catalogues beside those of the source.
+ */
+export async function writePages(directory, further) {
+  const files = await buildPages(further);
   const isLast = (/** @type {string} */ path) => Number(path === "chat/index.html" || path === "chat/sw.js");
   for (const [path, content] of [...files].sort(([one], [other]) => isLast(one) - isLast(other))) {
     const file = join(directory, path);

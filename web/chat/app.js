@@ -1,6 +1,7 @@
 // Start of the chat: opens the library, shows the sign-in or the conversations, and handles addresses and keys.
 
 import { openChat } from "../client/chat.js";
+import { t } from "./i18n/translation.js";
 import { forgetFaces } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
 import { el } from "./ui/element.js";
@@ -14,6 +15,25 @@ import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
 
 /** Time in which the sign-in form has the network for itself, in milliseconds. */
 const FORM_FIRST_MS = 1_000;
+
+/**
+ * Modules of the sheets by name. Each defines the element `<{name}-sheet>`.
+ *
+ * @type {Record<string, () => Promise<unknown>>}
+ */
+const SHEETS = {
+  export: () => import("./archive/export-sheet.js"),
+  forward: () => import("./conversation/forward-sheet.js"),
+  group: () => import("./people/group-sheet.js"),
+  import: () => import("./archive/import-sheet.js"),
+  "new-group": () => import("./people/new-group-sheet.js"),
+  "new-talk": () => import("./list/new-talk-sheet.js"),
+  payment: () => import("./payments/sheet.js"),
+  person: () => import("./people/person-sheet.js"),
+  search: () => import("./list/search-sheet.js"),
+  settings: () => import("./account/settings-sheet.js"),
+  "story-audience": () => import("./stories/audience-sheet.js"),
+};
 
 let loadRest = () => {};
 /** Resolves when the list or the sign-in form is shown. Other modules would delay them. @type {Promise<void>} */
@@ -158,15 +178,15 @@ function show() {
     return;
   }
   view = conv && View && Object.assign(new View(), { chat, conv });
-  const command = /Mac/.test(navigator.userAgent) ? "⌘" : "Ctrl+";
+  const shortcut = /Mac/.test(navigator.userAgent) ? "⌘K" : t("Ctrl+K");
   place.replaceChildren(
     view ??
       el(
         "div",
         { class: "empty" },
         el("img", { src: "icon.svg", alt: "", width: 88, height: 88 }),
-        el("b", { text: "Choose a conversation" }),
-        el("span", { text: `${command}K finds people and groups.` }),
+        el("b", { text: t("Choose a conversation") }),
+        el("span", { text: t("{shortcut} finds people and groups.", { shortcut }) }),
       ),
   );
   // A phone would cover half of the messages with its keyboard.
@@ -196,12 +216,17 @@ window.addEventListener("unhandledrejection", ({ reason }) => {
 
 document.addEventListener("open-sheet", (event) => {
   const { detail } = /** @type {CustomEvent} */ (event);
-  import("./ui/sheet.js").then(({ openSheet }) => openSheet(chat, detail)).catch(toastError);
+  Promise.all([import("./ui/sheet.js"), SHEETS[detail.name]()])
+    .then(([{ openSheet }]) => openSheet(chat, detail))
+    .catch(toastError);
 });
 document.addEventListener("load-face", (event) => {
   const { avatar, large, show } = /** @type {CustomEvent} */ (event).detail;
-  // Without the picture, the initials stay.
-  import("./ui/avatar-cache.js").then(({ loadFace }) => loadFace(chat, avatar, large)).then(show, () => {});
+  import("./ui/avatar-cache.js")
+    .then(({ loadFace }) => loadFace(chat, avatar, large))
+    .then(show, () => {
+      // Without the picture, the initials stay.
+    });
 });
 document.addEventListener("open-talk", (event) => {
   const { conv, mid } = /** @type {CustomEvent} */ (event).detail;
@@ -245,18 +270,19 @@ document.addEventListener("keydown", (event) => {
 async function loadModules() {
   const stories = import("./stories/strip.js").catch(notLoaded);
   void encryption();
-  const [{ notify }, { followInvites }, { install }, { receiveCalls }, { shareChoices }] = await Promise.all([
-    import("./notifications/notifications.js"),
-    import("./people/invite-links.js"),
-    import("./updates.js"),
-    import("./calls/loader.js"),
-    import("./messages/disappearing.js"),
-  ]);
+  const [{ notify }, { followInvites }, { registerServiceWorker }, { receiveCalls }, { shareChoices }] =
+    await Promise.all([
+      import("./notifications/notifications.js"),
+      import("./people/invite-links.js"),
+      import("./updates.js"),
+      import("./calls/loader.js"),
+      import("./messages/disappearing.js"),
+    ]);
   notify(chat);
   receiveCalls(chat);
   followInvites(chat);
   shareChoices(chat);
-  await install(chat).catch((error) => console.warn("cannot register the service worker:", error));
+  await registerServiceWorker(chat).catch((error) => console.warn("cannot register the service worker:", error));
   await Promise.all([
     stories,
     // Deletes the opened files of erased messages, even if the user opens no other file.

@@ -4,10 +4,10 @@
 (function () {
   /** Set when the user has chosen to go on without encryption. */
   var ACCEPTED = "unencrypted-accepted";
-  var BROWSERS =
-    "Update it, or use another one: Chrome or Edge 137, Firefox 130, Safari or iOS 17.5, Samsung Internet 30, or newer.";
-  var WITHOUT =
-    "Without encryption, the server can read what you write, and your encrypted conversations do not work here.";
+  /** Addresses of the catalogues by language tag. The bundler defines the constant. @type {Record<string, string>} */
+  var ADDRESSES = /** @type {any} */ (globalThis).CATALOGUES;
+  /** Texts of the user's language. Only a notice loads them. @type {Record<string, string>} */
+  var catalogue = {};
 
   var start = function () {};
   // app.js waits for this.
@@ -29,8 +29,8 @@
         "Segmenter" in Intl &&
         "unicodeSets" in RegExp.prototype
       );
+      // eslint-disable-next-line no-unused-vars -- This syntax needs the name.
     } catch (ignored) {
-      // eslint-disable-line no-unused-vars -- This syntax needs the name.
       // One of the objects is missing.
       return false;
     }
@@ -53,10 +53,12 @@
   }
 
   /** Shows the notice, and returns its card. @param {string} title @param {string[]} texts */
-  function show(title, texts) {
+  function showNotice(title, texts) {
     var card = add(add(document.body, "div", "welcome browser-notice"), "main", "welcome-card");
     var alert = add(card, "div", "");
     alert.setAttribute("role", "alert");
+    // In an old browser, no module has set the direction of the page.
+    card.dir = "auto";
     add(alert, "h1", "", title);
     texts.forEach(function (text) {
       add(alert, "p", "", text);
@@ -64,25 +66,73 @@
     return card;
   }
 
-  /** Reads or changes the choice of the user. @param {(storage: Storage) => unknown} use */
+  /** Reads or changes a choice of the user. @param {(storage: Storage) => unknown} use */
   function withStorage(use) {
     try {
       return use(localStorage);
     } catch (error) {
-      console.warn("cannot keep the choice about the encryption:", error);
+      console.warn("cannot use the storage of the browser:", error);
     }
   }
 
+  /** Returns the language of the chat. Follows `chooseLanguage` of i18n/language.js, which old browsers cannot parse. */
+  function chooseLanguage() {
+    var offered = ["en"].concat(Object.keys(ADDRESSES));
+    var setting = withStorage(function (storage) {
+      return storage.getItem("language");
+    });
+    var wishes = [String(setting || "")].concat(navigator.languages || navigator.language);
+    for (var index = 0; index < wishes.length; index++) {
+      var wish = wishes[index].toLowerCase();
+      var related = offered.filter(function (tag) {
+        return tag.toLowerCase().split("-")[0] === wish.split("-")[0];
+      });
+      var exact = related.filter(function (tag) {
+        return tag.toLowerCase() === wish;
+      });
+      if (related.length) return exact[0] || related[0];
+    }
+    return "en";
+  }
+
+  /** Loads the catalogue of the user's language, and goes on. After a failure, texts stay English. @param {() => void} next */
+  function loadCatalogue(next) {
+    var language = chooseLanguage();
+    if (!ADDRESSES[language]) return next();
+    var request = new XMLHttpRequest();
+    request.open("GET", ADDRESSES[language]);
+    request.onloadend = function () {
+      if (request.status === 200) {
+        catalogue = JSON.parse(request.responseText);
+        document.documentElement.lang = language;
+      }
+      next();
+    };
+    request.send();
+  }
+
+  /** Returns a phrase without placeholders in the user's language. @param {string} phrase */
+  function t(phrase) {
+    return catalogue[phrase] || phrase;
+  }
+
+  function browserAdvice() {
+    return t(
+      "Update it, or use another one: Chrome or Edge 137, Firefox 130, Safari or iOS 17.5, Samsung Internet 30, or newer.",
+    );
+  }
+
   /** Starts the chat if the user agrees to use it without encryption. @param {string} title @param {string[]} texts */
-  function ask(title, texts) {
-    if (
-      withStorage(function (storage) {
-        return storage.getItem(ACCEPTED);
-      })
-    )
-      return start();
-    var card = show(title, texts.concat(WITHOUT));
-    add(card, "button", "button plain", "Continue without encryption").onclick = function () {
+  function offerUnencrypted(title, texts) {
+    var isAccepted = withStorage(function (storage) {
+      return storage.getItem(ACCEPTED);
+    });
+    if (isAccepted) return start();
+    var warning = t(
+      "Without encryption, the server can read what you write, and your encrypted conversations do not work here.",
+    );
+    var card = showNotice(title, texts.concat(warning));
+    add(card, "button", "button plain", t("Continue without encryption")).onclick = function () {
       withStorage(function (storage) {
         storage.setItem(ACCEPTED, "yes");
       });
@@ -91,19 +141,32 @@
     };
   }
 
-  if (!canRun()) {
-    show("This browser is too old", ["Rookery needs features that this browser lacks.", BROWSERS]);
-  } else if (!window.isSecureContext) {
-    ask("This address is not secure", [
-      "The address begins with http://. There, browsers turn off encryption, photos, files, calls and notifications.",
-      "Open Rookery with https://, or ask its operator for such an address. On the server itself, http://localhost works, too.",
-    ]);
-  } else {
-    tryCurves().then(start, function () {
-      ask("This browser cannot encrypt", [
-        "This browser is too old for the end-to-end encryption of Rookery.",
-        BROWSERS,
-      ]);
-    });
+  function reportOldBrowser() {
+    showNotice(t("This browser is too old"), [t("Rookery needs features that this browser lacks."), browserAdvice()]);
   }
+
+  function reportInsecureAddress() {
+    offerUnencrypted(t("This address is not secure"), [
+      t(
+        "The address begins with http://. There, browsers turn off encryption, photos, files, calls and notifications.",
+      ),
+      t(
+        "Open Rookery with https://, or ask its operator for such an address. On the server itself, http://localhost works, too.",
+      ),
+    ]);
+  }
+
+  function reportMissingCurves() {
+    offerUnencrypted(t("This browser cannot encrypt"), [
+      t("This browser is too old for the end-to-end encryption of Rookery."),
+      browserAdvice(),
+    ]);
+  }
+
+  if (!canRun()) loadCatalogue(reportOldBrowser);
+  else if (!window.isSecureContext) loadCatalogue(reportInsecureAddress);
+  else
+    tryCurves().then(start, function () {
+      loadCatalogue(reportMissingCurves);
+    });
 })();

@@ -1,6 +1,7 @@
-// First paint: the colours that the user has chosen, and the conversation list as it was when the page was left. The
+// First paint: the user's colours and language, and the conversation list as it was when the page was left. The
 // real list replaces it when the stored data is read.
 
+import { chooseLanguage, ENGLISH, languageSetting, loadCatalogue, markPageLanguage } from "./i18n/language.js";
 import { applyTheme } from "./ui/theme.js";
 
 const LIST = "last-list";
@@ -83,11 +84,24 @@ function start() {
 
 /** Loads the scripts that the service worker has delayed. */
 function loadRest() {
-  const rest = document.querySelector("template");
-  if (rest) document.head.append(rest.content);
+  for (const { content } of document.head.querySelectorAll("template")) document.head.append(content);
+}
+
+/** Marks the language of the page, and translates its only text. The app finds the catalogue in the cache. */
+async function applyLanguage() {
+  const language = chooseLanguage(languageSetting());
+  if (language === ENGLISH) return;
+  markPageLanguage(language);
+  const text = document.querySelector(".loading")?.lastChild;
+  if (!text) return;
+  text.textContent = "";
+  const catalogue = await loadCatalogue(language);
+  const t = (/** @type {string} */ phrase) => catalogue?.[phrase] || phrase;
+  text.textContent = t("Loading Rookery …");
 }
 
 applyTheme();
+void applyLanguage();
 const isShown = start();
 // Without the last list, and in a hidden page, there is nothing to paint before.
 if (document.hidden || !isShown) loadRest();

@@ -12,13 +12,16 @@ delete FILES["/chat/index.html"];
 /** Folder of the bundled files. */
 const ASSETS = "/chat/assets/";
 
-/** Begin of the addresses of films. They exist only here. */
-const FILMS = "/chat/film/";
+/** Prefix of the addresses of videos. They exist only here. */
+const VIDEOS = "/chat/film/";
+
+/** Successive tags of the page that have the attribute `data-delayed`. */
+const DELAYED_TAGS = /(?:<(?:link|script) [^>]*\bdata-delayed>(?:<\/script>)?\s*)+/g;
 
 /** Each version has a cache, so that files of two versions never mix. */
 const CACHE = `files ${checksum(JSON.stringify(FILES))}`;
 /* The types of workers exclude those of pages, which all other files need. */
-const worker = /** @type {{ addEventListener(name: string, hear: (event: any) => void): void, clients: any,
+const worker = /** @type {{ addEventListener(name: string, listener: (event: any) => void): void, clients: any,
   registration: any, skipWaiting(): Promise<void> }} */ (/** @type {unknown} */ (self));
 
 worker.addEventListener("install", (event) => {
@@ -30,23 +33,30 @@ worker.addEventListener("install", (event) => {
         source: { cacheName: CACHE },
       })),
     )
-    .catch(() => {});
-  event.waitUntil(store());
+    .catch(() => {
+      // The handler of `fetch` serves the same files.
+    });
+  event.waitUntil(storeAllFiles());
 });
-worker.addEventListener("activate", (event) => event.waitUntil(clean()));
+worker.addEventListener("activate", (event) => event.waitUntil(deleteOtherCaches()));
 worker.addEventListener("message", (event) => {
   const { data } = event;
   if (data === "activate") void worker.skipWaiting();
   // Its policy names the nodes, and these change without a new version.
-  if (data === "refresh") event.waitUntil(refresh(PAGE).catch(() => {}));
-  if (data === "films") event.ports[0].postMessage(FILMS);
+  if (data === "refresh")
+    event.waitUntil(
+      storeFile(PAGE).catch(() => {
+        // The device is offline, or the node has another version. The stored page stays until the next visit.
+      }),
+    );
+  if (data === "films") event.ports[0].postMessage(VIDEOS);
 });
 worker.addEventListener("fetch", (event) => {
   const { origin, pathname } = new URL(event.request.url);
-  if (origin === location.origin && pathname.startsWith(FILMS))
-    return event.respondWith(play(event, pathname.slice(FILMS.length)));
+  if (origin === location.origin && pathname.startsWith(VIDEOS))
+    return event.respondWith(streamVideo(event, pathname.slice(VIDEOS.length)));
   if (event.request.method !== "GET" || origin !== location.origin || !FILES[pathname]) return;
-  event.respondWith(serve(pathname, event.request));
+  event.respondWith(serveFile(pathname, event.request));
 });
 
 /** @param {string} text */
@@ -57,14 +67,14 @@ function checksum(text) {
 }
 
 /** Takes the unchanged files from the caches of earlier versions, and gets the others. All or none are stored. */
-async function store() {
+async function storeAllFiles() {
   const cache = await caches.open(CACHE);
   await Promise.all(
     Object.keys(FILES).map(async (path) => {
       const known = await caches.match(path);
       if (known && isPresent(path, known)) await cache.put(path, known);
       // The next chance after a failure is the next visit, so a broken connection gets a second try.
-      else await refresh(path).catch(() => refresh(path));
+      else await storeFile(path).catch(() => storeFile(path));
     }),
   );
 }
@@ -82,26 +92,26 @@ function isPresent(path, answer) {
  *
  * @param {string} path
  */
-async function refresh(path) {
+async function storeFile(path) {
   // The name of an asset changes with its content, so the copy that the page has loaded is good.
   const answer = await fetch(path, { cache: path.startsWith(ASSETS) ? "default" : "no-cache" });
   // During an upgrade, some nodes still have the files of another version.
   if (!isPresent(path, answer)) throw new Error(`${path} has another version`);
-  await (await caches.open(CACHE)).put(path, path === PAGE ? await delayed(answer) : answer);
+  await (await caches.open(CACHE)).put(path, path === PAGE ? await withDelayedTags(answer) : answer);
 }
 
 /**
- * Returns the page with the files in a `<template>` that the first paint does not need. Their loading would delay it, so
+ * Returns the page with its delayed tags in a `<template>`. Their loading would delay the first paint, so
  * first-paint.js adds them later. The first visit has no service worker, and loads everything at once.
  *
  * @param {Response} answer
  */
-async function delayed(answer) {
+async function withDelayedTags(answer) {
   const text = await answer.text();
-  return new Response(text.replace(/<!-- Not needed[^]*(?=<\/head>)/, "<template>$&</template>"), answer);
+  return new Response(text.replace(DELAYED_TAGS, "<template>$&</template>"), answer);
 }
 
-async function clean() {
+async function deleteOtherCaches() {
   for (const name of await caches.keys()) if (name !== CACHE) await caches.delete(name);
 }
 
@@ -109,17 +119,17 @@ async function clean() {
  * @param {string} path
  * @param {Request} request
  */
-async function serve(path, request) {
+async function serveFile(path, request) {
   return (await caches.match(path, { cacheName: CACHE })) ?? fetch(request);
 }
 
 /**
- * Answers the request of a player. The page loads the film and decrypts it, part by part as the player needs it.
+ * Answers the request of a player. The page loads the video and decrypts it, part by part as the player needs it.
  *
  * @param {{ clientId: string, request: Request }} event
- * @param {string} film
+ * @param {string} video
  */
-async function play({ clientId, request }, film) {
+async function streamVideo({ clientId, request }, video) {
   const page = await worker.clients.get(clientId);
   if (!page) return Response.error();
   const { port1: port, port2 } = new MessageChannel();
@@ -129,7 +139,7 @@ async function play({ clientId, request }, film) {
     });
   const answer = next();
   const range = request.headers.get("range");
-  page.postMessage({ film, range }, [port2]);
+  page.postMessage({ film: video, range }, [port2]);
   const { size, type, from, to } = await answer;
   if (!size) return Response.error();
   if (from >= to) return new Response(null, { status: 416, headers: { "content-range": `bytes */${size}` } });
@@ -166,7 +176,7 @@ worker.addEventListener("push", (event) => event.waitUntil(showPush(worker.regis
 
 worker.addEventListener("notificationclick", (event) => {
   event.notification.close();
-  event.waitUntil(open(event.notification.data?.conv));
+  event.waitUntil(showConversation(event.notification.data?.conv));
 });
 
 /**
@@ -174,7 +184,7 @@ worker.addEventListener("notificationclick", (event) => {
  *
  * @param {string | undefined} conv
  */
-async function open(conv) {
+async function showConversation(conv) {
   const address = `/chat/#${conv ?? ""}`;
   const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
   const chat = windows.find((/** @type {{ url: string }} */ { url }) => new URL(url).pathname === "/chat/");

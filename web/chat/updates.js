@@ -1,5 +1,6 @@
-// Registers the service worker, and changes to another version of the page when no tab is busy.
+// Updates: registers the service worker, and changes to another version of the page when no tab is busy.
 
+import { t } from "./i18n/translation.js";
 import { beginBusy, idle, isAnyBusy } from "./ui/busy-tabs.js";
 import { toast } from "./ui/toast.js";
 
@@ -17,7 +18,7 @@ const TYPING = 1_500;
 const pause = () => new Promise((resolve) => setTimeout(resolve, LOOK_EVERY));
 
 /** Without a service worker (plain `http` under a name), the page works, but not offline. @param {Chat} chat */
-export async function install(chat) {
+export async function registerServiceWorker(chat) {
   const { serviceWorker } = navigator;
   if (!serviceWorker) return;
   watchUnsent(/** @type {Client} */ (chat));
@@ -36,17 +37,19 @@ export async function install(chat) {
         if (next.state !== "installed") return;
         // A page that has just been opened changes at once. Later, this would disturb its user.
         if (performance.now() < JUST_OPENED) void updateOrOffer(registration);
-        else offer(registration);
+        else offerUpdate(registration);
       });
     });
   }
   let asked = Date.now();
   document.addEventListener("visibilitychange", () => {
     if (document.hidden) return;
-    offer(registration);
+    offerUpdate(registration);
     if (Date.now() - asked < HOUR) return;
     asked = Date.now();
-    registration.update().catch(() => {});
+    registration.update().catch(() => {
+      // The device is offline. A later return to the tab asks again.
+    });
   });
 }
 
@@ -82,19 +85,19 @@ async function reload(chat) {
 
 /** @param {ServiceWorkerRegistration} registration */
 async function updateOrOffer(registration) {
-  if (await isAnyBusy()) offer(registration);
+  if (await isAnyBusy()) offerUpdate(registration);
   else registration.waiting?.postMessage("activate");
 }
 
 /** @param {ServiceWorkerRegistration} registration */
-function offer(registration) {
+function offerUpdate(registration) {
   if (registration.waiting && !document.hidden)
-    toast("Rookery was updated.", { label: "Reload", run: () => void update(registration) });
+    toast(t("Rookery was updated."), { label: t("Reload"), run: () => void update(registration) });
 }
 
 /** The next version deletes the files of this one, and a busy tab may still need them. @param {ServiceWorkerRegistration} registration */
 async function update(registration) {
-  if (await isAnyBusy()) toast("Rookery reloads when your call, recording or upload is over.");
+  if (await isAnyBusy()) toast(t("Rookery reloads when your call, recording or upload is over."));
   while (await isAnyBusy()) await pause();
   registration.waiting?.postMessage("activate");
 }

@@ -11,7 +11,10 @@ const pages = await builtPages();
 const assets = await readdir(join(pages, "chat/assets"));
 const read = (/** @type {string} */ path) => readFile(join(pages, path), "utf8");
 
-/** Returns the sources of some assets and of their static imports. @param {string[]} names */
+/** Paths of the library for translations and of its dependencies. The first page needs no other library. */
+const ICU_LIBRARY = /node_modules\/(intl-messageformat|@formatjs\/[\w-]+|tslib)\//;
+
+/** Returns the sources of some assets and of their static imports, without the ICU library. @param {string[]} names */
 async function sourcesOf(names) {
   const loaded = new Set(names);
   const sources = [];
@@ -20,7 +23,7 @@ async function sourcesOf(names) {
       loaded.add(other);
     sources.push(...JSON.parse(await read(`chat/assets/${name}.map`)).sources);
   }
-  return sources.join(" ");
+  return sources.filter((path) => !ICU_LIBRARY.test(path)).join(" ");
 }
 
 test("the library is served as it is written", async () => {

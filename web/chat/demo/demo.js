@@ -1,5 +1,6 @@
 // Demonstration: invented accounts that the node offers, and a second window to chat with oneself.
 
+import { t } from "../i18n/translation.js";
 import { toast } from "../ui/toast.js";
 
 /** @typedef {{ user: string, name: string, password: string }} Account */
@@ -29,6 +30,7 @@ export async function demoAccounts() {
     const answer = await fetch("demo.json", { signal: AbortSignal.timeout(WAIT_MS) });
     return answer.ok ? (await answer.json()).accounts : [];
   } catch {
+    // The node is slow or unreachable. The sign-in form works without these accounts.
     return [];
   }
 }
@@ -52,8 +54,8 @@ export async function offerOther(user) {
   const other = (await demoAccounts()).find((account) => account.user !== user);
   if (!other) return;
   const name = other.name.split(" ")[0];
-  toast(`Open ${name} in a second window, and chat with yourself.`, {
-    label: "Open",
+  toast(t("Open {name} in a second window, and chat with yourself.", { name }), {
+    label: t("Open"),
     run: () => {
       window.open(`#demo/${other.user}`, "_blank", `popup,width=440,height=${Math.min(820, screen.availHeight)}`);
     },

@@ -1,16 +1,38 @@
 // Translation: gives each text of the chat in the user's language.
+//
+// A phrase is an English text in ICU message syntax, and is its own key. `npm run phrases` collects the phrases of the source
+// into `en.json`. Each other file `TAG.json` in this folder is the catalogue of a language, and the bundler finds it by itself.
+// A phrase that a catalogue lacks stays English.
+//
+// A page loads its catalogue before any importer of this module runs, so constants may call `t`. The service worker cannot wait
+// at its start: it calls `useLanguage` for each notification, and its modules call `t` only inside functions.
+// first-paint.js and browser-check.js run without this module, and look up their few plain phrases themselves.
 
 import { IntlMessageFormat } from "intl-messageformat";
+import { chooseLanguage, ENGLISH, languageSetting, loadCatalogue, markPageLanguage } from "./language.js";
 
-/** @type {Map<string, IntlMessageFormat>} */
+/** Tag of the language in use. */
+export let language = ENGLISH;
+
+/** @type {import("./language.js").Catalogue} */
+let catalogue = {};
+
+/** Parsed texts by their keys. @type {Map<string, IntlMessageFormat>} */
 const formats = new Map();
 
-/** @param {string} phrase @param {string} [context] */
-function formatOf(phrase, context) {
-  const key = context ? `${context}|${phrase}` : phrase;
-  const format = formats.get(key) ?? new IntlMessageFormat(phrase, "en", undefined, { ignoreTag: true });
-  formats.set(key, format);
-  return format;
+// The bundler removes this block from the service worker, which is a classic script.
+if (globalThis.document) {
+  await useLanguage(chooseLanguage(languageSetting()));
+  markPageLanguage(language);
+}
+
+/** Loads a language for all further texts. They are English if its catalogue does not arrive. @param {string} wanted */
+export async function useLanguage(wanted) {
+  if (wanted === language) return;
+  const loaded = await loadCatalogue(wanted);
+  language = loaded ? wanted : ENGLISH;
+  catalogue = loaded ?? {};
+  formats.clear();
 }
 
 /**
@@ -31,4 +53,17 @@ export const t = (phrase, values, context) => String(formatOf(phrase, context).f
 export const tNodes = (phrase, values) => [/** @type {Node | string} */ (formatOf(phrase).format(values))].flat();
 
 /** Returns names as a list without a conjunction. @param {string[]} items */
-export const formatList = (items) => new Intl.ListFormat("en", { type: "unit", style: "short" }).format(items);
+export const formatList = (items) => new Intl.ListFormat(language, { type: "unit", style: "short" }).format(items);
+
+/** @param {string} phrase @param {string} [context] */
+function formatOf(phrase, context) {
+  const key = context ? `${context}|${phrase}` : phrase;
+  let format = formats.get(key);
+  if (!format) {
+    // Translation tools write an empty text for a missing one. An English phrase needs the English rules for plurals.
+    const text = Object.hasOwn(catalogue, key) ? catalogue[key] : "";
+    format = new IntlMessageFormat(text || phrase, text ? language : ENGLISH, undefined, { ignoreTag: true });
+    formats.set(key, format);
+  }
+  return format;
+}

@@ -1,5 +1,6 @@
 // Pages inside a sheet: a further page with a button that leads back, and pages that change while they are read.
 
+import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 import { icon } from "./icon.js";
 
@@ -25,7 +26,7 @@ export function showPage(sheet, title, back, ...content) {
   dialog?.addEventListener("cancel", cancel);
   const button = el(
     "button",
-    { type: "button", class: "icon-button", "aria-label": "Back", onclick: leave },
+    { type: "button", class: "icon-button", "aria-label": t("Back"), onclick: leave },
     icon("back"),
   );
   sheet.replaceChildren(

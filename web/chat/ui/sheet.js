@@ -1,39 +1,20 @@
 // Sheets and questions: dialogs for everything beside the conversations.
 
+import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 import { icon } from "./icon.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 
 /**
- * Modules of the sheets. A computed name would cost the first page a request, for a helper of the bundler.
- *
- * @type {Record<string, () => Promise<unknown>>}
- */
-const SHEETS = {
-  export: () => import("../archive/export-sheet.js"),
-  forward: () => import("../conversation/forward-sheet.js"),
-  group: () => import("../people/group-sheet.js"),
-  import: () => import("../archive/import-sheet.js"),
-  "new-group": () => import("../people/new-group-sheet.js"),
-  "new-talk": () => import("../list/new-talk-sheet.js"),
-  payment: () => import("../payments/sheet.js"),
-  person: () => import("../people/person-sheet.js"),
-  search: () => import("../list/search-sheet.js"),
-  settings: () => import("../account/settings-sheet.js"),
-  "story-audience": () => import("../stories/audience-sheet.js"),
-};
-
-/**
- * Shows the element `<{name}-sheet>` of the module `{name}-sheet.js` in a dialog. Its properties `chat` and `detail` are
+ * Shows the element `<{name}-sheet>` in a dialog. Its properties `chat` and `detail` are
  * set before it is connected. A sheet closes with the `close` event of its dialog: see {@link closeSheet}.
  *
  * @param {Chat} chat
  * @param {{ name: string }} detail
- * @returns {Promise<HTMLDialogElement>}
+ * @returns {HTMLDialogElement}
  */
-export async function openSheet(chat, detail) {
-  await SHEETS[detail.name]();
+export function openSheet(chat, detail) {
   const content = Object.assign(document.createElement(`${detail.name}-sheet`), { chat, detail });
   const dialog = el("dialog", { class: "sheet" }, content);
   dialog.addEventListener("click", (event) => event.target === dialog && dialog.close());
@@ -94,7 +75,7 @@ export function sheetBar(title, ...buttons) {
     {
       type: "button",
       class: "icon-button",
-      "aria-label": "Close",
+      "aria-label": t("Close"),
       onclick: (/** @type {Event} */ event) => closeSheet(/** @type {Element} */ (event.currentTarget)),
     },
     icon("close"),
@@ -111,7 +92,7 @@ export function sheetBar(title, ...buttons) {
  * @returns {Promise<string>}
  */
 export function ask({ title, text, choices, content, ready = () => true }) {
-  const buttons = [{ value: "", label: "Cancel" }, ...choices].map((choice, index, all) =>
+  const buttons = [{ value: "", label: t("Cancel") }, ...choices].map((choice, index, all) =>
     el("button", {
       type: "button",
       class: `button${"danger" in choice && choice.danger ? " danger" : ""}${index === all.length - 1 ? " primary" : " plain"}`,
