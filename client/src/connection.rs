@@ -42,11 +42,11 @@ pub enum Happened {
     Replied { ticket: u64, result: Result<Value, Fault> },
 }
 
-type Dialing = Pin<Box<dyn Future<Output = Result<(Socket, String), DialError>> + Send>>;
+type DialFuture = Pin<Box<dyn Future<Output = Result<(Socket, String), DialError>> + Send>>;
 
 enum Transport {
     None,
-    Dialing(Dialing),
+    DialFuture(DialFuture),
     Open(Box<Socket>),
     /// The client has closed the connection. The close frame still has to be sent.
     Closing(Box<Socket>),
@@ -285,7 +285,7 @@ impl Connection {
             format: self.options.format,
         };
         self.unsent.clear();
-        self.transport = Transport::Dialing(Box::pin(dial.open()));
+        self.transport = Transport::DialFuture(Box::pin(dial.open()));
     }
 
     fn hang_up(&mut self) {
@@ -337,7 +337,7 @@ impl Connection {
     fn poll_transport(&mut self, cx: &mut Context<'_>) -> bool {
         match &mut self.transport {
             Transport::None => false,
-            Transport::Dialing(dialing) => match dialing.as_mut().poll(cx) {
+            Transport::DialFuture(dialing) => match dialing.as_mut().poll(cx) {
                 Poll::Pending => false,
                 Poll::Ready(outcome) => {
                     self.dialed(outcome);

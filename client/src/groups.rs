@@ -52,7 +52,7 @@ impl From<Fault> for GroupRefused {
 
 /// Reply with the id of a group.
 #[derive(serde::Deserialize)]
-struct Named {
+struct GroupIdReply {
     group: String,
 }
 
@@ -84,7 +84,7 @@ impl Client {
         members: &[&str],
     ) -> Result<String, GroupRefused> {
         let d = json!({"title": title, "members": members, "cid": cid});
-        let created: Named = self.request_as("group.create", d).await?;
+        let created: GroupIdReply = self.request_as("group.create", d).await?;
         Ok(created.group)
     }
 
@@ -141,7 +141,7 @@ impl Client {
     /// The link was replaced or ended, an admin has removed the user since it was created, or the
     /// group is full.
     pub async fn join_group(&self, secret: &str) -> Result<String, GroupRefused> {
-        let joined: Named = self.request_as("group.join", json!({"secret": secret})).await?;
+        let joined: GroupIdReply = self.request_as("group.join", json!({"secret": secret})).await?;
         Ok(joined.group)
     }
 

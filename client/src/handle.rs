@@ -144,10 +144,10 @@ impl Client {
     /// The error of the node, or `unavailable` if the connection was lost.
     pub async fn watch(&self, users: &[&str]) -> Result<Vec<Presence>, Fault> {
         #[derive(Deserialize)]
-        struct Watched {
+        struct WatchReply {
             presence: Vec<Presence>,
         }
-        let watched: Watched = self.ask_as("watch", json!({"users": users})).await?;
+        let watched: WatchReply = self.ask_as("watch", json!({"users": users})).await?;
         Ok(watched.presence)
     }
 

@@ -20,7 +20,7 @@ const REPLY_WAIT: Duration = Duration::from_secs(10);
 
 /// Unanswered message.
 #[derive(Debug)]
-struct Pending {
+struct PendingMessage {
     letter: Arc<Letter>,
     /// Id of the last request with this message on this connection. For older requests, only an
     /// acceptance counts.
@@ -70,7 +70,7 @@ pub(super) enum Refusal {
 #[derive(Debug)]
 pub(super) struct Outbox {
     window: usize,
-    pending: BTreeMap<u64, Pending>,
+    pending: BTreeMap<u64, PendingMessage>,
     conversations: BTreeMap<String, Conversation>,
     next: u64,
     wake: Option<Duration>,
@@ -115,7 +115,7 @@ impl Outbox {
             }
         }
         let letter = Arc::new(letter);
-        self.pending.insert(number, Pending { letter, request: None, sent_at: None });
+        self.pending.insert(number, PendingMessage { letter, request: None, sent_at: None });
         number
     }
 

@@ -5,9 +5,9 @@
 //! Promises  to return all effects in the order in which they must happen.
 //! Never     performs an effect. `connection` does that.
 
-mod connecting;
-mod receiving;
-mod sending;
+mod connection_state;
+mod inbound;
+mod outbound;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use super::reconnect::{After, Backoff, Pause, after};
 use super::reorder::ReorderBuffer;
 use super::request_queue::RequestQueue;
 use super::watermarks::{Marks, ReadReports, Watermarks};
-pub(super) use receiving::unreadable_reply;
+pub(super) use inbound::unreadable_reply;
 
 /// Timeout for `hello` after connecting, and for the reply to `auth`.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);

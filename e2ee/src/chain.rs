@@ -138,7 +138,7 @@ fn hash(entry: &str) -> String {
 
 /// Device that the chain has added.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Listed {
+pub(crate) struct ListedDevice {
     pub(crate) device: String,
     pub(crate) key: PublicKey,
     pub(crate) active: bool,
@@ -148,7 +148,7 @@ pub(crate) struct Listed {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Chain {
     entries: Vec<String>,
-    devices: Vec<Listed>,
+    devices: Vec<ListedDevice>,
 }
 
 impl Chain {
@@ -188,7 +188,9 @@ impl Chain {
             Change::Add(device, key) if self.key(&device).is_some() || self.has_had(&key) => {
                 return Err(ChainError::Device(n));
             }
-            Change::Add(device, key) => self.devices.push(Listed { device, key, active: true }),
+            Change::Add(device, key) => {
+                self.devices.push(ListedDevice { device, key, active: true })
+            }
             Change::Remove(device) => {
                 let mut devices = self.devices.iter_mut();
                 let listed = devices.find(|listed| listed.active && listed.device == device);
@@ -208,7 +210,7 @@ impl Chain {
         self.active().any(|listed| entry.is_signed(index, &listed.device, &listed.key))
     }
 
-    pub(crate) fn active(&self) -> impl Iterator<Item = &Listed> {
+    pub(crate) fn active(&self) -> impl Iterator<Item = &ListedDevice> {
         self.devices.iter().filter(|listed| listed.active)
     }
 

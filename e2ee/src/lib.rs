@@ -1,7 +1,36 @@
 //! End-to-end encryption for clients of rookery chat servers.
 #![doc = include_str!("../README.md")]
 //!
-//! # Design
+//! # The whole feature
+//!
+//! Only devices hold keys. Nodes keep a directory of public keys, and treat an encrypted message
+//! like any other. `docs/encryption.md` has the formats and the limits of the protection.
+//!
+//! 1. **Devices.** Each user has a *device chain*: a signed list in which an active device approves
+//!    each new one. Nodes store the chain, and every client checks it, so a node cannot add a device
+//!    unnoticed.
+//! 2. **Key packages.** Each device uploads public keys, so that others can invite it while it is
+//!    offline. The mailbox of its user gives out each single-use package once.
+//! 3. **Sending.** The sender loads the chains of all participants. If their devices have changed,
+//!    it creates a new MLS group for the *stream*, and sends an invitation first. Groups are replaced
+//!    and never changed, so senders need no agreement about an order of changes.
+//! 4. **Receiving.** A device joins a group by its invitation, checks the sender against the chain,
+//!    and stores its keys before it acknowledges the message.
+//! 5. **Earlier messages.** A device asks for a message that it cannot decrypt. Another device of its
+//!    user, or the sender, sends the content again in a current group.
+//!
+//! | part | place |
+//! |---|---|
+//! | decisions and cryptography for Rust clients | this crate |
+//! | their requests, timers and order of sending | `client/src/encryption` |
+//! | the same format for browsers, with `ts-mls` | `web/e2ee` |
+//! | its calls from the JavaScript library | `web/client/seal.js` |
+//! | approval, safety numbers and locks on the screen | `web/chat/encryption` |
+//! | chains and key packages on the nodes | `actors/src/mailbox/key_directory.rs` |
+//! | their HTTP calls | `src/rest/keys.rs` |
+//! | recorded conversations that both implementations must read | `tests/e2ee` |
+//!
+//! # This crate
 //!
 //! Owns      the keys of one device, and all decisions about them.
 //! Promises  that a message leaves only after its key state is on disk. No key encrypts two

@@ -213,7 +213,7 @@ fn unusable(error: &KeyPackageVerifyError, now_s: u64) -> Unusable {
 }
 
 /// New group with its invitation. Without other members, there is no invitation.
-pub(crate) struct Created {
+pub(crate) struct NewGroup {
     pub(crate) secrets: Secrets,
     pub(crate) welcome: Option<String>,
 }
@@ -231,7 +231,7 @@ pub(crate) fn create(
     me: Identity<'_>,
     packages: &[ValidPackage],
     now: Duration,
-) -> Result<Created, MlsError> {
+) -> Result<NewGroup, MlsError> {
     let provider = OpenMlsRustCrypto::default();
     let builder = MlsGroup::builder()
         .with_group_id(GroupId::from_slice(id.as_bytes()))
@@ -250,7 +250,7 @@ pub(crate) fn create(
         group.merge_pending_commit(&provider).map_err(failed)?;
         welcome = Some(encoded(&message)?);
     }
-    Ok(Created { secrets: Secrets::save(&provider)?, welcome })
+    Ok(NewGroup { secrets: Secrets::save(&provider)?, welcome })
 }
 
 /// Encrypts a message. Returns the next state of the group, and the message in Base64.
@@ -279,7 +279,7 @@ fn encoded(message: &MlsMessageOut) -> Result<String, MlsError> {
 }
 
 /// Group that this device has joined.
-pub(crate) struct Joined {
+pub(crate) struct JoinedGroup {
     pub(crate) id: String,
     pub(crate) secrets: Secrets,
     pub(crate) members: Members,
@@ -288,7 +288,7 @@ pub(crate) struct Joined {
 }
 
 /// Opens an invitation with the private keys of one key package.
-pub(crate) fn join(body: &Body, package: &Secrets) -> Result<Joined, MlsError> {
+pub(crate) fn join(body: &Body, package: &Secrets) -> Result<JoinedGroup, MlsError> {
     let provider = package.load();
     let welcome = body.welcome().cloned().ok_or_else(|| failed("no invitation"))?;
     let config = MlsGroupJoinConfig::builder()
@@ -314,7 +314,7 @@ pub(crate) fn join(body: &Body, package: &Secrets) -> Result<Joined, MlsError> {
     }
     let id = String::from_utf8(group.group_id().as_slice().to_vec()).map_err(failed)?;
     let members = group.members().map(|member| named(&member)).collect::<Result<_, _>>()?;
-    Ok(Joined { id, secrets: Secrets::save(&provider)?, members, inviter })
+    Ok(JoinedGroup { id, secrets: Secrets::save(&provider)?, members, inviter })
 }
 
 fn named(member: &Member) -> Result<(String, PublicKey), MlsError> {
@@ -323,7 +323,7 @@ fn named(member: &Member) -> Result<(String, PublicKey), MlsError> {
 }
 
 /// Decrypted message.
-pub(crate) struct Decrypted {
+pub(crate) struct Plaintext {
     pub(crate) secrets: Secrets,
     pub(crate) content: Vec<u8>,
     /// Member that sent the message, as `USER/DEVICE` with its key.
@@ -331,7 +331,7 @@ pub(crate) struct Decrypted {
 }
 
 /// Decrypts a message. Its key is deleted from the returned state of the group.
-pub(crate) fn decrypt(id: &str, secrets: &Secrets, body: Body) -> Result<Decrypted, MlsError> {
+pub(crate) fn decrypt(id: &str, secrets: &Secrets, body: Body) -> Result<Plaintext, MlsError> {
     let provider = secrets.load();
     let mut group = load_group(&provider, id)?;
     let message = group.process_message(&provider, body.into_message()).map_err(failed)?;
@@ -342,7 +342,7 @@ pub(crate) fn decrypt(id: &str, secrets: &Secrets, body: Body) -> Result<Decrypt
     let ProcessedMessageContent::ApplicationMessage(content) = message.into_content() else {
         return Err(failed("the message has no readable content"));
     };
-    Ok(Decrypted {
+    Ok(Plaintext {
         secrets: Secrets::save(&provider)?,
         content: content.into_bytes(),
         sender: named(&sender)?,

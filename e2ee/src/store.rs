@@ -51,13 +51,13 @@ pub enum StoreError {
 }
 
 #[derive(Deserialize)]
-struct Stored {
+struct StoredState {
     version: u32,
     rules: Value,
 }
 
 #[derive(Serialize)]
-struct Storing<'a> {
+struct StateRef<'a> {
     version: u32,
     rules: &'a Rules,
 }
@@ -162,7 +162,8 @@ impl Store {
 fn parse(bytes: &[u8]) -> Result<Rules, String> {
     let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
     let first = lines.next().unwrap_or_default();
-    let Stored { version, mut rules } = serde_json::from_slice(first).map_err(|e| e.to_string())?;
+    let StoredState { version, mut rules } =
+        serde_json::from_slice(first).map_err(|e| e.to_string())?;
     if !(1..=VERSION).contains(&version) {
         return Err(format!("format {version} is unknown"));
     }
@@ -194,7 +195,7 @@ fn private_file(path: &Path) -> io::Result<File> {
 
 /// Writes the file anew. Returns the maximum length of the changes that are then added.
 fn rewrite(path: &Path, rules: &Rules) -> io::Result<usize> {
-    let mut bytes = serde_json::to_vec(&Storing { version: VERSION, rules })?;
+    let mut bytes = serde_json::to_vec(&StateRef { version: VERSION, rules })?;
     bytes.push(b'\n');
     replace(path, &bytes)?;
     Ok(bytes.len().max(CHANGES_MIN))

@@ -95,7 +95,7 @@ pub(crate) async fn report(stage: &Stage, nodes: &Nodes, arguments: &str) -> any
 }
 
 /// Report of a run, with the CPU time of the nodes.
-pub(crate) struct Measured {
+pub(crate) struct Measurement {
     pub(crate) report: Value,
     /// CPU time of all nodes for each message with a check mark, in microseconds.
     pub(crate) cpu_us: f64,
@@ -106,7 +106,7 @@ pub(crate) async fn measured(
     stage: &Stage,
     nodes: &Nodes,
     arguments: &str,
-) -> anyhow::Result<Measured> {
+) -> anyhow::Result<Measurement> {
     let mut generator = Generator::start(stage, nodes, arguments)?;
     generator.until("measuring").await?;
     let before = nodes.cpu()?;
@@ -114,7 +114,7 @@ pub(crate) async fn measured(
     let spent = nodes.cpu()? - before;
     let report = generator.finish().await?;
     let messages = number(&report, "/ticks_in_time_per_s") * number(&report, "/seconds");
-    Ok(Measured { report, cpu_us: spent * 1e6 / messages.max(1.0) })
+    Ok(Measurement { report, cpu_us: spent * 1e6 / messages.max(1.0) })
 }
 
 /// Returns a number of a report by its JSON pointer, or 0 if it is missing.

@@ -7,9 +7,9 @@ use rookery_client::{
 use tokio::sync::mpsc;
 
 use super::conversation::conversation_of;
+use super::deleted_messages::erase;
 use super::encryption;
-use super::erasing::erase;
-use super::files::Ended;
+use super::files::TransferEnd;
 use super::{Chat, Moment, one_line};
 
 /// Text of `/help`.
@@ -42,7 +42,7 @@ const HELP: &[&str] = &[
 ];
 
 /// Parsed input line.
-pub(super) enum Typed {
+pub(super) enum InputLine {
     Message(String),
     Command(Command),
     /// Invalid command, with an explanation.
@@ -92,7 +92,7 @@ pub(super) enum Outcome {
     Who(Group, Vec<Progress>),
     /// Text to show.
     Output(String),
-    Transferred(Ended),
+    Transferred(TransferEnd),
     Done,
     Refused(GroupRefused),
 }
@@ -104,22 +104,22 @@ impl From<GroupRefused> for Outcome {
 }
 
 /// Parses a line. A path such as `/etc/hosts` is a message, not a command.
-pub(super) fn read(line: &str) -> Typed {
+pub(super) fn read(line: &str) -> InputLine {
     if let Some(rest) = line.strip_prefix("//") {
-        return Typed::Message(format!("/{rest}"));
+        return InputLine::Message(format!("/{rest}"));
     }
     let word = line.split_whitespace().next().unwrap_or_default();
     let letters = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase());
     let Some(name) = word.strip_prefix('/').filter(|name| letters(name)) else {
-        return Typed::Message(line.to_owned());
+        return InputLine::Message(line.to_owned());
     };
     let rest = line[word.len()..].trim();
     match command(name, rest) {
-        Some(command) => Typed::Command(command),
+        Some(command) => InputLine::Command(command),
         None => {
             let known = HELP.iter().find(|help| help.split_whitespace().any(|part| part == word));
             let help = known.copied().unwrap_or("/help lists all commands; // sends a slash");
-            Typed::Wrong(format!("invalid command {word}: {help}"))
+            InputLine::Wrong(format!("invalid command {word}: {help}"))
         }
     }
 }
@@ -243,7 +243,7 @@ impl Chat {
                 self.ask(client, moments, |client| erase(client, conv, mid))
             }
             Command::Vanish(seconds, text) => {
-                self.send((&text, Some(seconds)), client, moments);
+                self.send(&text, Some(seconds), client, moments);
                 Ok(Vec::new())
             }
             Command::File(path) => Ok(self.send_file(&path, client, moments)),
@@ -491,18 +491,18 @@ mod tests {
 
     #[test]
     fn digits_can_contain_spaces() {
-        let Typed::Command(Command::Trust(device, digits)) = read("/trust phone 4821 0937 1")
+        let InputLine::Command(Command::Trust(device, digits)) = read("/trust phone 4821 0937 1")
         else {
             panic!("not understood");
         };
         assert_eq!((device.as_str(), digits.as_str()), ("phone", "4821 0937 1"));
-        assert!(matches!(read("/trust phone"), Typed::Wrong(why) if why.contains("DIGITS")));
+        assert!(matches!(read("/trust phone"), InputLine::Wrong(why) if why.contains("DIGITS")));
     }
 
     #[test]
     fn a_contact_is_verified_only_with_a_second_word() {
         let verify = |line| match read(line) {
-            Typed::Command(Command::Verify(user, is_same)) => Some((user, is_same)),
+            InputLine::Command(Command::Verify(user, is_same)) => Some((user, is_same)),
             _ => None,
         };
         assert_eq!(verify("/verify bob"), Some(("bob".to_owned(), false)));

@@ -6,7 +6,7 @@ use rookery_client::encryption::Next;
 use rookery_client::said::conversation_id;
 use rookery_client::{Accepted, Change, Fault, Marks, News, Posters, Role};
 
-use super::files::Shared;
+use super::files::MessageFile;
 use super::one_line;
 
 /// Maximum number of lines kept for scrolling back.
@@ -58,7 +58,7 @@ pub(super) struct Conversation {
     /// Whether the cluster has a new log, which repeats messages of `items`.
     pub(super) is_restored: bool,
     /// Files of the messages, in their order.
-    pub(super) files: Vec<Shared>,
+    pub(super) files: Vec<MessageFile>,
 }
 
 /// Returns the id of the conversation with a user or a group. The prefixes `u:` and `g:` are

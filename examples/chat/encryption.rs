@@ -10,7 +10,7 @@ use rookery_client::{Accepted, Client, Event, Fault, Letter, http};
 use tokio::sync::mpsc;
 
 use super::conversation::Item;
-use super::erasing::DELETED;
+use super::deleted_messages::DELETED;
 use super::{Arguments, Chat, Moment, one_line};
 
 /// News about keys.
@@ -21,7 +21,7 @@ pub(super) enum News {
 }
 
 /// Result of a sent message.
-pub(super) type Sending = Pin<Box<dyn Future<Output = Result<Accepted, Fault>> + Send>>;
+pub(super) type SendFuture = Pin<Box<dyn Future<Output = Result<Accepted, Fault>> + Send>>;
 
 /// Opens the keys of this device, and reports news about them.
 pub(super) fn start(
@@ -122,7 +122,7 @@ fn marked(kind: &str, body: &str) -> String {
 }
 
 /// Sends a message, encrypted if possible.
-pub(super) fn post(client: &Client, encryption: Option<Encryption>, letter: Letter) -> Sending {
+pub(super) fn post(client: &Client, encryption: Option<Encryption>, letter: Letter) -> SendFuture {
     match encryption {
         Some(encryption) => Box::pin(async move { encryption.send(letter).await }),
         None => Box::pin(client.send_letter(letter)),

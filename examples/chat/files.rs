@@ -11,8 +11,8 @@ use tokio::task::JoinSet;
 
 use super::commands::Outcome;
 use super::conversation::{Conversation, Fate, Item};
+use super::deleted_messages::DELETED;
 use super::encryption::post;
-use super::erasing::DELETED;
 use super::paths::{Place, typed};
 use super::{Chat, Moment, clean, one_line};
 
@@ -24,7 +24,7 @@ const PRINT_AGAIN_MS: u64 = 3_000;
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// File of a message.
-pub(super) struct Shared {
+pub(super) struct MessageFile {
     /// Index of the message in the conversation.
     item: usize,
     file: Attachment,
@@ -50,13 +50,13 @@ struct Line {
 }
 
 /// End of a transfer.
-pub(super) struct Ended {
+pub(super) struct TransferEnd {
     conv: String,
     item: usize,
-    result: Result<Moved, String>,
+    result: Result<TransferResult, String>,
 }
 
-enum Moved {
+enum TransferResult {
     Sent(Box<Attachment>, Accepted),
     Stored(PathBuf),
 }
@@ -96,13 +96,13 @@ impl Conversation {
 
     fn share(&mut self, item: usize, file: Attachment) -> String {
         let text = described(self.files.len() + 1, &file);
-        self.files.push(Shared { item, file });
+        self.files.push(MessageFile { item, file });
         text
     }
 
     /// Returns the file of a command like `2 ~/Downloads` or `nest.jpg`, and the rest of the command.
     fn find<'a>(&self, command: &'a str) -> Result<(&Attachment, &'a str), String> {
-        let is_there = |file: &&Shared| match &self.items[file.item] {
+        let is_there = |file: &&MessageFile| match &self.items[file.item] {
             Item::Mine { body, .. } | Item::Theirs { body, .. } => body != DELETED,
             Item::Note(_) => false,
         };
@@ -130,7 +130,7 @@ impl Conversation {
                 "no file with the name {command} here: /save takes its number, too"
             ));
         }
-        let received = |file: &&Shared| matches!(self.items[file.item], Item::Theirs { .. });
+        let received = |file: &&MessageFile| matches!(self.items[file.item], Item::Theirs { .. });
         let newest = self.files.iter().rev().filter(is_there).find(received);
         let newest = newest.ok_or("nobody has sent a file here")?;
         Ok((&newest.file, command))
@@ -155,7 +155,10 @@ impl Chat {
             let file = line.follow(upload, cancel).await?;
             let letter = Letter { ttl_s, ..client.letter(&line.conv, KIND, &file.body()) };
             let accepted = post(&client, encryption, letter).await;
-            Ok(Moved::Sent(Box::new(file), accepted.map_err(|fault: Fault| fault.to_string())?))
+            Ok(TransferResult::Sent(
+                Box::new(file),
+                accepted.map_err(|fault: Fault| fault.to_string())?,
+            ))
         });
         shown
     }
@@ -176,7 +179,7 @@ impl Chat {
         self.transfer(line.clone(), async move |cancel: watch::Receiver<()>| {
             line.follow(download, cancel).await?;
             let path = place.keep().map_err(|error| explained(&to, &error))?;
-            Ok(Moved::Stored(path))
+            Ok(TransferResult::Stored(path))
         });
         Ok(shown)
     }
@@ -201,13 +204,13 @@ impl Chat {
 
     fn transfer<F>(&mut self, line: Line, work: impl FnOnce(watch::Receiver<()>) -> F)
     where
-        F: Future<Output = Result<Moved, String>> + Send + 'static,
+        F: Future<Output = Result<TransferResult, String>> + Send + 'static,
     {
         self.asking += 1;
         let work = work(self.transfers.cancel.subscribe());
         self.transfers.tasks.spawn(async move {
             let result = work.await.map_err(|why| format!("{}: {why}", line.name));
-            let ended = Ended { conv: line.conv, item: line.item, result };
+            let ended = TransferEnd { conv: line.conv, item: line.item, result };
             let _ = line.moments.send(Moment::Done(Outcome::Transferred(ended))).await;
         });
     }
@@ -220,14 +223,14 @@ impl Chat {
     }
 
     /// Handles the end of a transfer. Returns the lines to print, or the reason of a failure.
-    pub(super) fn transferred(&mut self, ended: Ended) -> Result<Vec<String>, String> {
-        let Ended { conv, item, result } = ended;
+    pub(super) fn transferred(&mut self, ended: TransferEnd) -> Result<Vec<String>, String> {
+        let TransferEnd { conv, item, result } = ended;
         let line = match result {
             Err(why) => {
                 self.of(&conv).items[item] = Item::Note("transfer failed".to_owned());
                 return Err(why);
             }
-            Ok(Moved::Sent(file, accepted)) => {
+            Ok(TransferResult::Sent(file, accepted)) => {
                 let conversation = self.of(&conv);
                 let body = conversation.share(item, *file);
                 let line = format!("✓ {} {body}", accepted.seq);
@@ -236,7 +239,7 @@ impl Chat {
                 conversation.learn(accepted.mid, item);
                 line
             }
-            Ok(Moved::Stored(path)) => {
+            Ok(TransferResult::Stored(path)) => {
                 let text = format!("stored: {}", one_line(&path.display().to_string()));
                 self.of(&conv).items[item] = Item::Note(text.clone());
                 format!("* {text}")

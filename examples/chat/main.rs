@@ -11,15 +11,15 @@
 mod clock;
 mod commands;
 mod conversation;
+mod deleted_messages;
 mod encryption;
-mod erasing;
 mod files;
-mod lines;
 mod paths;
+mod pipe_mode;
+mod presence;
 mod restore;
 mod screen;
 mod timers;
-mod watching;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
@@ -39,10 +39,10 @@ use tokio::sync::mpsc;
 
 use self::commands::{Outcome, learn_titles};
 use self::conversation::{Conversation, Fate, Item, conversation_of};
-use self::erasing::DELETED;
+use self::deleted_messages::DELETED;
 use self::files::Transfers;
+use self::presence::Watch;
 use self::timers::StoredTimers;
-use self::watching::Watch;
 
 /// Terminal chat. Type /help in it to list all commands.
 #[derive(Parser, Clone)]
@@ -98,7 +98,7 @@ enum Moment {
     },
     Key(KeyEvent),
     Resized,
-    Typed(String),
+    InputLine(String),
     NoMoreInput,
 }
 
@@ -180,7 +180,7 @@ async fn conversation(arguments: Arguments, offset: UtcOffset) -> anyhow::Result
     if !chat.arguments.plain {
         screen::run(chat, &client, &moments, &mut inbox).await
     } else {
-        lines::run(chat, &client, &moments, &mut inbox).await
+        pipe_mode::run(chat, &client, &moments, &mut inbox).await
     }
 }
 
@@ -239,7 +239,8 @@ impl Chat {
     /// Sends a message. `ttl_s` replaces the timer of the conversation.
     fn send(
         &mut self,
-        (body, ttl_s): (&str, Option<u32>),
+        body: &str,
+        ttl_s: Option<u32>,
         client: &Client,
         moments: &mpsc::Sender<Moment>,
     ) -> usize {

@@ -12,7 +12,7 @@ use ratatui::widgets::{Block, Paragraph};
 use rookery_client::Client;
 use tokio::sync::mpsc;
 
-use super::commands::{Typed, read};
+use super::commands::{InputLine, read};
 use super::conversation::{Fate, Item};
 use super::{Chat, Moment, disconnect};
 
@@ -58,7 +58,7 @@ pub(super) async fn run(
             Some(Moment::Seen { user, online, last_seen_ms }) => {
                 chat.of(&format!("u:{user}")).seen(online, last_seen_ms);
             }
-            Some(Moment::Typed(text)) => chat.insert(&text),
+            Some(Moment::InputLine(text)) => chat.insert(&text),
             // The last lines stay visible until the user presses a key.
             Some(Moment::Ended) => drop(chat.conversation.note("press Esc to leave".to_owned())),
             Some(Moment::Key(_) | Moment::Resized | Moment::NoMoreInput) => {}
@@ -75,7 +75,7 @@ fn read_keys(moments: &mpsc::Sender<Moment>) {
     while let Ok(input) = event::read() {
         let moment = match input {
             Input::Key(key) if key.is_press() => Moment::Key(key),
-            Input::Paste(text) => Moment::Typed(text),
+            Input::Paste(text) => Moment::InputLine(text),
             Input::Resize(..) => Moment::Resized,
             _ => continue,
         };
@@ -126,12 +126,12 @@ impl Chat {
 
     fn take(&mut self, line: &str, client: &Client, moments: &mpsc::Sender<Moment>) {
         match read(line) {
-            Typed::Message(body) => drop(self.send((&body, None), client, moments)),
-            Typed::Command(command) => {
+            InputLine::Message(body) => drop(self.send(&body, None, client, moments)),
+            InputLine::Command(command) => {
                 let output = self.execute(command, client, moments);
                 self.explain(output);
             }
-            Typed::Wrong(why) => self.explain(Err(why)),
+            InputLine::Wrong(why) => self.explain(Err(why)),
         }
     }
 

@@ -37,7 +37,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Kind of request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Asked {
+enum RequestKind {
     List,
     Page,
 }
@@ -118,8 +118,8 @@ pub(crate) async fn prepare(clients: &Rc<Clients>) -> anyhow::Result<Rc<Readers>
         async move {
             let _permit = places.acquire().await?;
             write(clients, i).await?;
-            readers.settle(i, Asked::List).await?;
-            readers.settle(i, Asked::Page).await
+            readers.settle(i, RequestKind::List).await?;
+            readers.settle(i, RequestKind::Page).await
         }
     }))
     .await?;
@@ -179,7 +179,7 @@ pub(crate) async fn measure(readers: Rc<Readers>) {
         let intended = due as u64;
         tokio::time::sleep_until((clients.begin + Duration::from_micros(intended)).into()).await;
         let i = if cold { turn } else { turn / 2 } % count;
-        let asked = if turn.is_multiple_of(2) { Asked::List } else { Asked::Page };
+        let asked = if turn.is_multiple_of(2) { RequestKind::List } else { RequestKind::Page };
         asking.spawn_local(Rc::clone(&readers).time(i, asked, intended));
         while asking.try_join_next().is_some() {}
         turn += 1;
@@ -189,7 +189,7 @@ pub(crate) async fn measure(readers: Rc<Readers>) {
 }
 
 impl Readers {
-    async fn time(self: Rc<Self>, i: usize, asked: Asked, intended: u64) {
+    async fn time(self: Rc<Self>, i: usize, asked: RequestKind, intended: u64) {
         let answer = tokio::time::timeout(ANSWERED_WITHIN, self.ask(i, asked)).await;
         let answer = answer.unwrap_or_else(|_| Err("unanswered".to_owned()));
         let clients = &self.clients;
@@ -198,8 +198,8 @@ impl Readers {
         } else if clients.is_measured(intended) {
             let mut answers = clients.answers.borrow_mut();
             let histogram = match asked {
-                Asked::List => &mut answers.lists,
-                Asked::Page => &mut answers.pages,
+                RequestKind::List => &mut answers.lists,
+                RequestKind::Page => &mut answers.pages,
             };
             let _ = histogram.record(clients.now_us() - intended);
         }
@@ -207,7 +207,7 @@ impl Readers {
 
     /// Repeats a request until the answer is complete. Sent messages appear in the sender's own log
     /// a moment later.
-    async fn settle(&self, i: usize, asked: Asked) -> anyhow::Result<()> {
+    async fn settle(&self, i: usize, asked: RequestKind) -> anyhow::Result<()> {
         let settled = async {
             while let Err(code) = self.ask(i, asked).await {
                 anyhow::ensure!(code == "incomplete", "a reader's request failed: {code}");
@@ -219,7 +219,7 @@ impl Readers {
     }
 
     /// Makes one request, and checks that the answer is complete. Otherwise returns an error code.
-    async fn ask(&self, i: usize, asked: Asked) -> Result<(), String> {
+    async fn ask(&self, i: usize, asked: RequestKind) -> Result<(), String> {
         let node = i % self.idle.len();
         let idle = self.idle[node].borrow_mut().pop();
         let mut connection = match idle {
@@ -227,8 +227,8 @@ impl Readers {
             None => self.connect(node).await.map_err(|_| "unreachable".to_owned())?,
         };
         let (path, wanted) = match asked {
-            Asked::List => (format!("/v1/conversations?limit={CHATS}"), CHATS),
-            Asked::Page => {
+            RequestKind::List => (format!("/v1/conversations?limit={CHATS}"), CHATS),
+            RequestKind::Page => {
                 let with = other(&self.clients, i, i % LONG);
                 (format!("/v1/conversations/u:{with}/messages?limit={PAGE}"), PAGE)
             }

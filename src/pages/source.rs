@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use axum::body::Bytes;
-use rookery_pages::listing;
+use rookery_pages::file_list;
 
 /// The page of the web chat.
 pub(super) const PAGE: &str = "chat/index.html";
@@ -50,7 +50,7 @@ impl Source {
     /// Returns the paths of all files of the chat and of the library.
     pub(super) fn list(&self) -> Vec<String> {
         match self.chat_directory() {
-            Some(directory) => listing::list(&directory, &["chat", "client"]),
+            Some(directory) => file_list::list(&directory, &["chat", "client"]),
             None => self.embedded.iter().map(|(path, _)| (*path).to_owned()).collect(),
         }
     }

@@ -4,7 +4,7 @@
 
 mod bundle;
 #[allow(unreachable_pub, reason = "the library exports this module")]
-mod listing;
+mod file_list;
 
 use std::env;
 use std::path::PathBuf;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use crate::listing;
+use crate::file_list;
 
 /// Environment variable with the directory of a bundle that was built before.
 pub(crate) const BUNDLE_VARIABLE: &str = "ROOKERY_WEB_BUNDLE";
@@ -69,7 +69,7 @@ impl Build {
             return Ok(instructions);
         }
         // Cargo would search a watched folder with its tests, so each file is named.
-        let mut sources = listing::list(&self.web, &SOURCES);
+        let mut sources = file_list::list(&self.web, &SOURCES);
         sources.extend(MANIFESTS.into_iter().chain([LOCK]).map(str::to_owned));
         instructions.extend(sources.iter().map(|path| watch(&self.web.join(path))));
         let copy = self.copy(&sources)?;
@@ -211,7 +211,7 @@ impl Build {
     ) -> io::Result<()> {
         let row =
             |path: &String| format!("({path:?}, include_bytes!({:?})),\n", directory.join(path));
-        let rows: String = listing::list(directory, folders).iter().map(row).collect();
+        let rows: String = file_list::list(directory, folders).iter().map(row).collect();
         fs::write(self.out.join("files.rs"), format!("&[\n{rows}]"))?;
         fs::write(self.out.join("missing.rs"), format!("{missing:?}"))
     }

@@ -10,7 +10,7 @@
 
 #[cfg(test)]
 mod bundle;
-pub mod listing;
+pub mod file_list;
 #[cfg(test)]
 mod tests;
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 use crate::bundle::Build;
-use crate::{CHAT_MISSING, FILES, listing};
+use crate::{CHAT_MISSING, FILES, file_list};
 
 /// Small working tree, with `OUT_DIR` and a search path beside it.
 struct Machine {
@@ -96,9 +96,9 @@ fn packages_are_installed_again_only_for_another_lock_file() {
 #[test]
 fn a_build_watches_only_the_sources_and_leaves_them_unchanged() {
     let machine = Machine::new(&["node", "npm"]);
-    let before = listing::list(machine.root.path(), &["web", "web/node_modules"]);
+    let before = file_list::list(machine.root.path(), &["web", "web/node_modules"]);
     let instructions = machine.build.run().unwrap();
-    assert_eq!(listing::list(machine.root.path(), &["web", "web/node_modules"]), before);
+    assert_eq!(file_list::list(machine.root.path(), &["web", "web/node_modules"]), before);
     let sources = "chat/app.js chat/package.json client/rookery.js operator/index.html \
                    package.json package-lock.json";
     for path in sources.split_whitespace() {

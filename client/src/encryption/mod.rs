@@ -9,19 +9,19 @@
 //! | module | job |
 //! |---|---|
 //! | `devices` | registration and approval of devices |
-//! | `sending`, `receiving` | encryption and decryption of messages |
-//! | `earlier` | requests for unreadable messages, and the answers |
-//! | `supply` | loads keys that the rules need |
+//! | `outbound`, `inbound` | encryption and decryption of messages |
+//! | `earlier_messages` | requests for unreadable messages, and the answers |
+//! | `key_supply` | loads keys that the rules need |
 //! | `directory` | HTTP calls |
 //! | `cluster_clock` | time of the cluster |
 
 mod cluster_clock;
 mod devices;
 mod directory;
-mod earlier;
-mod receiving;
-mod sending;
-mod supply;
+mod earlier_messages;
+mod inbound;
+mod key_supply;
+mod outbound;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -168,7 +168,7 @@ impl Encryption {
         });
         tokio::spawn(devices::keep(Arc::downgrade(&shared)));
         let registered = shared.registered.subscribe();
-        tokio::spawn(earlier::keep(Arc::downgrade(&shared), registered));
+        tokio::spawn(earlier_messages::keep(Arc::downgrade(&shared), registered));
         Ok((Self(shared), for_application))
     }
 

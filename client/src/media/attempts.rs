@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use hyper::Method;
 use serde::Deserialize;
 
-use super::exchange::Interrupted;
+use super::exchange::Interruption;
 use super::{Media, MediaError};
 use crate::clock::monotonic;
 use crate::reconnect::Backoff;
@@ -70,7 +70,7 @@ impl Attempts {
         }
     }
 
-    async fn find(&mut self) -> Result<Node, Interrupted> {
+    async fn find(&mut self) -> Result<Node, Interruption> {
         #[derive(Deserialize)]
         struct Service {
             url: String,
@@ -78,25 +78,25 @@ impl Attempts {
         }
         let (urls, token) = match &self.login {
             Login::Token { urls, token } => (urls.clone(), token.clone()),
-            Login::Client(client) => client.access().await.map_err(Interrupted::Refused)?,
+            Login::Client(client) => client.access().await.map_err(Interruption::Refused)?,
         };
         let Some(url) = urls.get(self.failures % urls.len().max(1)) else {
-            return Err(Interrupted::Broken("no address of a node".to_owned()));
+            return Err(Interruption::Broken("no address of a node".to_owned()));
         };
         let service = http::call(url, Method::GET, "/v1/media", Some(&token), None).await;
-        match service.map_err(Interrupted::from) {
+        match service.map_err(Interruption::from) {
             Ok(Service { url, size_max }) => {
                 self.without_media = 0;
                 Ok(Node { url, token, size_max })
             }
-            Err(Interrupted::Refused(fault)) if fault.code == "not_found" => {
+            Err(Interruption::Refused(fault)) if fault.code == "not_found" => {
                 self.without_media += 1;
                 let why = format!("{url} has no media service");
                 let all = self.without_media >= urls.len();
                 Err(if all {
-                    Interrupted::Refused(crate::Fault::here("not_found", &why, false))
+                    Interruption::Refused(crate::Fault::here("not_found", &why, false))
                 } else {
-                    Interrupted::Broken(why)
+                    Interruption::Broken(why)
                 })
             }
             Err(interrupted) => Err(interrupted),
@@ -111,12 +111,12 @@ impl Attempts {
     }
 
     /// Waits before the next attempt. Fails if there is no hope.
-    pub(super) async fn failed(&mut self, interrupted: Interrupted) -> Result<(), MediaError> {
+    pub(super) async fn failed(&mut self, interrupted: Interruption) -> Result<(), MediaError> {
         self.failures += 1;
         let mut required = Duration::ZERO;
         let error = match interrupted {
-            Interrupted::Broken(why) => MediaError::Unreachable(why),
-            Interrupted::Refused(fault) => {
+            Interruption::Broken(why) => MediaError::Unreachable(why),
+            Interruption::Refused(fault) => {
                 let renews = matches!(self.login, Login::Client(_));
                 let expired = fault.code == "unauthenticated" && renews;
                 self.refused_tokens += u32::from(expired);

@@ -52,7 +52,7 @@ impl From<Vec<u8>> for Content {
 
 /// Content with its key, as it is uploaded.
 #[derive(Debug)]
-pub(super) struct Prepared {
+pub(super) struct UploadSource {
     content: Content,
     pub(super) key: FileKey,
     pub(super) pack: Option<Pack>,
@@ -133,14 +133,14 @@ fn saves_enough(after: u64, before: u64) -> bool {
 }
 
 /// Reader that reports its progress, and ends when the transfer is cancelled.
-struct Watched<R> {
+struct ProgressReader<R> {
     content: R,
     done: u64,
     total: u64,
     reporter: Reporter,
 }
 
-impl<R: Read> Read for Watched<R> {
+impl<R: Read> Read for ProgressReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.reporter.is_cancelled() {
             return Err(io::Error::other("cancelled"));
@@ -157,7 +157,7 @@ pub(super) fn prepare(
     content: &Content,
     size_max: u64,
     reporter: &Reporter,
-) -> Result<Prepared, MediaError> {
+) -> Result<UploadSource, MediaError> {
     let length = content.length()?;
     if content.is_compressible(length)? {
         let prepared = hash(content, Some(Pack::Gzip), length, reporter)?;
@@ -177,9 +177,10 @@ fn hash(
     pack: Option<Pack>,
     total: u64,
     reporter: &Reporter,
-) -> io::Result<Prepared> {
+) -> io::Result<UploadSource> {
     let key = FileKey::random()?;
-    let plain = Watched { content: content.open(0)?, done: 0, total, reporter: reporter.clone() };
+    let plain =
+        ProgressReader { content: content.open(0)?, done: 0, total, reporter: reporter.clone() };
     let mut sealer = Sealer::new(packed(plain, pack), &key)?;
     let mut hash = digest::Context::new(&digest::SHA256);
     while let Some(chunk) = sealer.chunk()? {
@@ -189,7 +190,7 @@ fn hash(
     let mut sha256 = [0; 32];
     sha256.copy_from_slice(hash.finish().as_ref());
     let (content, length) = (content.clone(), format::stored_length(size));
-    Ok(Prepared { content, key, pack, size, sha256, length })
+    Ok(UploadSource { content, key, pack, size, sha256, length })
 }
 
 fn packed(plain: impl Read + Send + 'static, pack: Option<Pack>) -> Box<dyn Read + Send> {
@@ -199,7 +200,7 @@ fn packed(plain: impl Read + Send + 'static, pack: Option<Pack>) -> Box<dyn Read
     }
 }
 
-impl Prepared {
+impl UploadSource {
     fn within(self, size_max: u64) -> Result<Self, MediaError> {
         if self.length > size_max { Err(MediaError::TooLarge { size_max }) } else { Ok(self) }
     }
@@ -249,12 +250,12 @@ impl Prepared {
 }
 
 /// Writer that decompresses, if necessary.
-pub(super) enum Unpacked<W: Write> {
+pub(super) enum Decompressor<W: Write> {
     Plain(W),
     Gzip(Box<flate2::write::GzDecoder<W>>),
 }
 
-impl<W: Write> Unpacked<W> {
+impl<W: Write> Decompressor<W> {
     pub(super) fn new(out: W, pack: Option<Pack>) -> Self {
         match pack {
             None => Self::Plain(out),
@@ -273,7 +274,7 @@ impl<W: Write> Unpacked<W> {
     }
 }
 
-impl<W: Write> Write for Unpacked<W> {
+impl<W: Write> Write for Decompressor<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Self::Plain(out) => out.write(bytes),

@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::attempts::Node;
-use super::content::Unpacked;
-use super::exchange::{Interrupted, Link, SILENCE_MAX, accepted, header, nothing};
+use super::content::Decompressor;
+use super::exchange::{Interruption, Link, SILENCE_MAX, accepted, header, nothing};
 use super::format::{Opener, stored_length};
 use super::transfer::{self, Phase, Reporter, Transfer};
 use super::{Attachment, Media, MediaError};
@@ -55,7 +55,7 @@ async fn receive(
         let before = offset;
         let progress = |offset| reporter.report(Phase::Moving, offset, total);
         progress(offset);
-        let result = fetch(&node, &file.id, (&mut offset, total), to, progress).await;
+        let result = fetch(&node, &file.id, &mut offset, total, to, progress).await;
         if offset > before {
             attempts.progressed();
         }
@@ -71,16 +71,17 @@ async fn receive(
 async fn fetch(
     node: &Node,
     id: &str,
-    (offset, total): (&mut u64, u64),
+    offset: &mut u64,
+    total: u64,
     to: &mpsc::Sender<Bytes>,
     progress: impl Fn(u64),
-) -> Result<(), Interrupted> {
+) -> Result<(), Interruption> {
     let mut link = Link::open(node).await?;
     let path = format!("/v1/media/{id}?redirect=false");
     let range = [(RANGE, format!("bytes={offset}-"))];
-    let response = link.send((Method::GET, &path), &range, nothing(), || 0).await?;
+    let response = link.send(Method::GET, &path, &range, nothing(), || 0).await?;
     let response = accepted(response).await?;
-    let broken = |why: &str| Interrupted::Broken(format!("{}: {why}", node.url));
+    let broken = |why: &str| Interruption::Broken(format!("{}: {why}", node.url));
     let start = match response.status() {
         StatusCode::OK => 0,
         StatusCode::PARTIAL_CONTENT => {
@@ -121,13 +122,13 @@ fn write<W: Write>(
     file: &Attachment,
     out: W,
 ) -> Result<W, MediaError> {
-    let mut opener = Opener::new(Unpacked::new(out, file.pack), &file.key, file.size);
+    let mut opener = Opener::new(Decompressor::new(out, file.pack), &file.key, file.size);
     let mut hash = digest::Context::new(&digest::SHA256);
     while let Some(part) = parts.blocking_recv() {
         hash.update(&part);
         opener.write(&part).map_err(damaged_or_local)?;
     }
-    let out = opener.finish().and_then(Unpacked::finish).map_err(damaged_or_local)?;
+    let out = opener.finish().and_then(Decompressor::finish).map_err(damaged_or_local)?;
     if hash.finish().as_ref() != file.sha256 {
         return Err(MediaError::Damaged("the file is not the one of the message".to_owned()));
     }

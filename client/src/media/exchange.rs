@@ -31,7 +31,7 @@ pub(super) type Body = UnsyncBoxBody<Bytes, io::Error>;
 
 /// Reason why a request had no result. Another attempt may succeed.
 #[derive(Debug)]
-pub(super) enum Interrupted {
+pub(super) enum Interruption {
     Broken(String),
     Refused(Fault),
 }
@@ -56,13 +56,13 @@ pub(super) fn nothing() -> Body {
 }
 
 impl Link {
-    pub(super) async fn open(node: &Node) -> Result<Self, Interrupted> {
+    pub(super) async fn open(node: &Node) -> Result<Self, Interruption> {
         let broken = |why: &dyn std::fmt::Display| {
-            Interrupted::Broken(format!("cannot reach {}: {why}", node.url))
+            Interruption::Broken(format!("cannot reach {}: {why}", node.url))
         };
         let host = host_of(&node.url).ok_or_else(|| {
             let why = format!("{} is no address of a media service", node.url);
-            Interrupted::Refused(Fault::here("bad_request", &why, false))
+            Interruption::Refused(Fault::here("bad_request", &why, false))
         })?;
         let stream = timeout(CONNECT_TIMEOUT, stream::connect(&node.url)).await;
         let stream = stream.map_err(|_| broken(&"no reply within 5 s"))?.map_err(|e| broken(&e))?;
@@ -77,12 +77,13 @@ impl Link {
     /// that the body has delivered: while it grows, there is no timeout.
     pub(super) async fn send(
         &mut self,
-        (method, path): (Method, &str),
+        method: Method,
+        path: &str,
         headers: &[(HeaderName, String)],
         body: Body,
         moved: impl Fn() -> u64,
-    ) -> Result<Response<Incoming>, Interrupted> {
-        let broken = |e: hyper::Error| Interrupted::Broken(format!("{}: {e}", self.host));
+    ) -> Result<Response<Incoming>, Interruption> {
+        let broken = |e: hyper::Error| Interruption::Broken(format!("{}: {e}", self.host));
         let mut request = Request::builder()
             .method(method)
             .uri(path)
@@ -92,7 +93,7 @@ impl Link {
             request = request.header(name, value);
         }
         let request = request.body(body);
-        let request = request.map_err(|e| Interrupted::Broken(e.to_string()))?;
+        let request = request.map_err(|e| Interruption::Broken(e.to_string()))?;
         self.sender.ready().await.map_err(broken)?;
         let mut response = Box::pin(self.sender.send_request(request));
         let mut before = moved();
@@ -102,7 +103,7 @@ impl Link {
                 Err(_) if moved() > before => before = moved(),
                 Err(_) => {
                     let why = format!("{}: no reply within 30 s", self.host);
-                    return Err(Interrupted::Broken(why));
+                    return Err(Interruption::Broken(why));
                 }
             }
         }
@@ -112,7 +113,7 @@ impl Link {
 /// Returns a successful response unchanged, and the error of any other one.
 pub(super) async fn accepted(
     response: Response<Incoming>,
-) -> Result<Response<Incoming>, Interrupted> {
+) -> Result<Response<Incoming>, Interruption> {
     let status = response.status();
     if status.is_success() {
         return Ok(response);
@@ -122,7 +123,7 @@ pub(super) async fn accepted(
         Ok(Ok(problem)) => problem.to_bytes(),
         Ok(Err(_)) | Err(_) => Bytes::new(),
     };
-    Err(Interrupted::Refused(fault_of(status, &problem)))
+    Err(Interruption::Refused(fault_of(status, &problem)))
 }
 
 /// Returns a header of a response, parsed.

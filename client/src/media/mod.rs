@@ -18,7 +18,7 @@
 //! | `transfer` | handle of a running transfer |
 //! | `attempts` | choice of the node, retries |
 //! | `exchange` | HTTP requests with streamed bodies |
-//! | `plain` | files that are encrypted already |
+//! | `plain_files` | files that are encrypted already |
 
 mod attachment;
 mod attempts;
@@ -27,7 +27,7 @@ mod download;
 mod exchange;
 mod format;
 #[cfg(feature = "encryption")]
-mod plain;
+mod plain_files;
 #[cfg(test)]
 mod tests;
 mod transfer;
@@ -156,7 +156,7 @@ impl Media {
     }
 }
 
-impl From<Failed> for exchange::Interrupted {
+impl From<Failed> for exchange::Interruption {
     fn from(failed: Failed) -> Self {
         match failed {
             Failed::Refused(fault) => Self::Refused(fault),

@@ -20,8 +20,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::attempts::Node;
-use super::content::{Content, Prepared, prepare};
-use super::exchange::{Body, Interrupted, Link, accepted, header, nothing};
+use super::content::{Content, UploadSource, prepare};
+use super::exchange::{Body, Interruption, Link, accepted, header, nothing};
 use super::transfer::{self, Phase, Reporter, Transfer};
 use super::{Attachment, Media, MediaError};
 
@@ -98,7 +98,7 @@ async fn first_pass(
     media: &Media,
     content: Content,
     reporter: &Reporter,
-) -> Result<Prepared, MediaError> {
+) -> Result<UploadSource, MediaError> {
     let size_max = media.attempts().node().await?.size_max;
     let reporter = reporter.clone();
     let preparing = tokio::task::spawn_blocking(move || prepare(&content, size_max, &reporter));
@@ -110,7 +110,7 @@ impl Upload {
     async fn run(
         &mut self,
         media: &Media,
-        file: &Arc<Prepared>,
+        file: &Arc<UploadSource>,
         reporter: &Reporter,
     ) -> Result<String, MediaError> {
         let mut attempts = media.attempts();
@@ -139,10 +139,10 @@ impl Upload {
     async fn attempt(
         &mut self,
         node: &Node,
-        file: &Arc<Prepared>,
+        file: &Arc<UploadSource>,
         sent: &Arc<Sent>,
         reporter: &Reporter,
-    ) -> Result<String, Interrupted> {
+    ) -> Result<String, Interruption> {
         let mut link = Link::open(node).await?;
         loop {
             let path = match &self.path {
@@ -166,7 +166,7 @@ impl Upload {
             let body = body(file, offset, sent, reporter);
             let moved = || sent.bytes.load(Ordering::Relaxed);
             self.offset = None;
-            let response = link.send((Method::PATCH, &path), &headers, body, moved).await?;
+            let response = link.send(Method::PATCH, &path, &headers, body, moved).await?;
             if response.status() == StatusCode::CONFLICT {
                 // The nodes have more or fewer bytes. After this answer, the connection may be
                 // unusable, because the body was not sent completely.
@@ -182,7 +182,11 @@ impl Upload {
     }
 
     /// Creates the upload, or finds it if a node has already created it.
-    async fn create(&mut self, link: &mut Link, file: &Prepared) -> Result<String, Interrupted> {
+    async fn create(
+        &mut self,
+        link: &mut Link,
+        file: &UploadSource,
+    ) -> Result<String, Interruption> {
         let metadata = format!("sha256 {},sealed", BASE64.encode(&file.sha256));
         let headers = [
             (RESUMABLE, "1.0.0".to_owned()),
@@ -191,11 +195,11 @@ impl Upload {
             (CONTENT_LENGTH, "0".to_owned()),
         ];
         self.requested = true;
-        let request = (Method::POST, "/v1/uploads");
-        let response = accepted(link.send(request, &headers, nothing(), || 0).await?).await?;
+        let response = link.send(Method::POST, "/v1/uploads", &headers, nothing(), || 0).await?;
+        let response = accepted(response).await?;
         let path = header::<String>(&response, LOCATION.as_str()).and_then(|url| path_of(&url));
         let path = path.ok_or_else(|| {
-            Interrupted::Broken("the node named no address for the upload".to_owned())
+            Interruption::Broken("the node named no address for the upload".to_owned())
         })?;
         self.path = Some(path.clone());
         self.offset = header(&response, OFFSET.as_str()).or(Some(0));
@@ -203,9 +207,9 @@ impl Upload {
     }
 
     /// Asks for the offset. Returns the id of the file if the upload is complete.
-    async fn query(&mut self, link: &mut Link, path: &str) -> Result<Option<String>, Interrupted> {
+    async fn query(&mut self, link: &mut Link, path: &str) -> Result<Option<String>, Interruption> {
         let headers = [(RESUMABLE, "1.0.0".to_owned())];
-        let response = link.send((Method::HEAD, path), &headers, nothing(), || 0).await?;
+        let response = link.send(Method::HEAD, path, &headers, nothing(), || 0).await?;
         if response.status() == StatusCode::NOT_FOUND {
             // The upload has expired, or no node has stored it. It is created again.
             self.path = None;
@@ -214,13 +218,13 @@ impl Upload {
         let response: Response<Incoming> = accepted(response).await?;
         self.offset = header(&response, OFFSET.as_str());
         if self.offset.is_none() {
-            return Err(Interrupted::Broken("the node named no offset of the upload".to_owned()));
+            return Err(Interruption::Broken("the node named no offset of the upload".to_owned()));
         }
         Ok(header(&response, "media-id"))
     }
 
     /// Deletes the upload from the nodes.
-    async fn delete(mut self, media: &Media, file: &Prepared) -> Result<(), MediaError> {
+    async fn delete(mut self, media: &Media, file: &UploadSource) -> Result<(), MediaError> {
         let mut attempts = media.attempts();
         while self.requested {
             let node = attempts.node().await?;
@@ -232,7 +236,7 @@ impl Upload {
         Ok(())
     }
 
-    async fn try_delete(&mut self, node: &Node, file: &Prepared) -> Result<(), Interrupted> {
+    async fn try_delete(&mut self, node: &Node, file: &UploadSource) -> Result<(), Interruption> {
         let mut link = Link::open(node).await?;
         let path = match &self.path {
             Some(path) => path.clone(),
@@ -240,7 +244,7 @@ impl Upload {
             None => self.create(&mut link, file).await?,
         };
         let headers = [(RESUMABLE, "1.0.0".to_owned())];
-        let response = link.send((Method::DELETE, &path), &headers, nothing(), || 0).await?;
+        let response = link.send(Method::DELETE, &path, &headers, nothing(), || 0).await?;
         if matches!(response.status(), StatusCode::NOT_FOUND | StatusCode::GONE) {
             return Ok(());
         }
@@ -258,7 +262,7 @@ fn path_of(url: &str) -> Option<String> {
 }
 
 /// Encrypts the file from `offset` on, as fast as the connection takes it.
-fn body(file: &Arc<Prepared>, offset: u64, sent: &Arc<Sent>, reporter: &Reporter) -> Body {
+fn body(file: &Arc<UploadSource>, offset: u64, sent: &Arc<Sent>, reporter: &Reporter) -> Body {
     let (sender, mut chunks) = mpsc::channel::<io::Result<Bytes>>(CHUNKS_MAX);
     let (file, sent, reporter) = (file.clone(), sent.clone(), reporter.clone());
     let total = file.length;

@@ -7,7 +7,7 @@ mod properties;
 mod recorder;
 mod scripts;
 mod simulation;
-mod unreadable;
+mod unreadable_frames;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::Rules;
-use super::earlier::Earlier;
+use super::earlier_messages::Earlier;
 
 /// New value of a part of the rules: `[["messages", "9f31…"], {…}]`. `null` deletes the part.
 #[derive(Debug, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Loaded, Need, Rules, Trust};
+use super::{LoadedChain, Need, Rules, Trust};
 use crate::chain::{Chain, ChainError, Change, Entry};
 use crate::digits;
 use crate::keys::DeviceKey;
@@ -104,7 +104,7 @@ impl Rules {
             self.trust.insert(user.to_owned(), trust);
         }
         let result = chain.as_ref().map(|_| keys).map_err(Clone::clone);
-        self.chains.insert(user.to_owned(), Loaded { chain, served: entries.len(), at: now });
+        self.chains.insert(user.to_owned(), LoadedChain { chain, served: entries.len(), at: now });
         if user == self.user {
             self.renew_removed_key();
             if self.approval() == Approval::Active
@@ -141,7 +141,9 @@ impl Rules {
 
     /// Creates new keys if another device has removed this one. A chain accepts each key only once.
     fn renew_removed_key(&mut self) {
-        let Some(Loaded { chain: Ok(chain), .. }) = self.chains.get(&self.user) else { return };
+        let Some(LoadedChain { chain: Ok(chain), .. }) = self.chains.get(&self.user) else {
+            return;
+        };
         let key = self.key.public();
         if chain.key(&self.device) != Some(&key) && chain.has_had(&key) {
             self.key = Arc::new(DeviceKey::generate());
@@ -154,7 +156,7 @@ impl Rules {
     #[must_use]
     pub fn lost_entries(&self) -> Vec<String> {
         match self.chain(&self.user) {
-            Some(Loaded { chain: Ok(chain), served, .. }) => {
+            Some(LoadedChain { chain: Ok(chain), served, .. }) => {
                 chain.entries().iter().skip(*served).cloned().collect()
             }
             _ => Vec::new(),
@@ -164,7 +166,7 @@ impl Rules {
     /// Returns the state of this device in the user's chain.
     #[must_use]
     pub fn approval(&self) -> Approval {
-        let Some(Loaded { chain: Ok(chain), .. }) = self.chain(&self.user) else {
+        let Some(LoadedChain { chain: Ok(chain), .. }) = self.chain(&self.user) else {
             return Approval::Unknown;
         };
         if chain.key(&self.device) == Some(&self.key.public()) {
@@ -218,7 +220,7 @@ impl Rules {
     /// Returns the names of the devices that wait for approval.
     #[must_use]
     pub fn requesting_devices(&self) -> Vec<String> {
-        let Some(Loaded { chain: Ok(chain), .. }) = self.chain(&self.user) else {
+        let Some(LoadedChain { chain: Ok(chain), .. }) = self.chain(&self.user) else {
             return Vec::new();
         };
         let is_new = |request: &str| match Entry::parse(request).map(|entry| entry.change) {
@@ -268,7 +270,7 @@ impl Rules {
 
     fn active_chain(&self) -> Result<&Chain, ApproveError> {
         match self.chain(&self.user) {
-            Some(Loaded { chain: Ok(chain), .. }) if self.approval() == Approval::Active => {
+            Some(LoadedChain { chain: Ok(chain), .. }) if self.approval() == Approval::Active => {
                 Ok(chain)
             }
             _ => Err(ApproveError::NotActive),
@@ -279,7 +281,7 @@ impl Rules {
     #[must_use]
     pub fn active_devices(&self, user: &str) -> Vec<String> {
         match self.chain(user) {
-            Some(Loaded { chain: Ok(chain), .. }) => {
+            Some(LoadedChain { chain: Ok(chain), .. }) => {
                 chain.active().map(|listed| listed.device.clone()).collect()
             }
             _ => Vec::new(),

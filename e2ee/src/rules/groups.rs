@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use data_encoding::BASE64;
 
-use super::sending::{INVITATION, padded};
+use super::outbound::{INVITATION, padded};
 use super::{CHAIN_FRESH, Group, Need, Refusal, Rules, identity};
 use crate::mls::{self, Members, Unusable, ValidPackage};
 use crate::streams::GroupName;
@@ -126,14 +126,15 @@ impl Rules {
         let mut members = devices.clone();
         members.retain(|name, _| !left_out.contains_key(name));
         let invited: Vec<ValidPackage> = packages.into_values().collect();
-        self.create_group(stream, (members, left_out), &invited, now)
+        self.create_group(stream, members, left_out, &invited, now)
     }
 
     /// Creates the next generation of a stream, with the message that invites its members.
     fn create_group(
         &mut self,
         stream: &str,
-        (members, left_out): (Members, BTreeMap<String, Duration>),
+        members: Members,
+        left_out: BTreeMap<String, Duration>,
         invited: &[ValidPackage],
         now: Duration,
     ) -> Result<(), Refusal> {

@@ -10,16 +10,16 @@
 //!           random numbers.
 //! Fails by  a refusal with a text for the user.
 
-mod answers;
 mod changes;
 mod devices;
-mod earlier;
+mod earlier_answers;
+mod earlier_messages;
 mod groups;
+mod inbound;
+mod key_packages;
 mod memberships;
-mod packages;
+mod outbound;
 mod readers;
-mod receiving;
-mod sending;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,17 +30,17 @@ use serde::{Deserialize, Serialize};
 use crate::chain::{Chain, ChainError};
 use crate::keys::DeviceKey;
 use crate::mls::{Identity, Members, Secrets, Unusable, ValidPackage};
-use earlier::Earlier;
+use earlier_messages::Earlier;
 use memberships::Membership;
 
-pub use answers::split_answer;
 pub(crate) use changes::Change;
 pub use devices::{Approval, ApproveError, Contact, Keys};
-pub use earlier::{Readable, Task};
-pub use packages::{Supply, Upload};
+pub use earlier_answers::split_answer;
+pub use earlier_messages::{Readable, Task};
+pub use inbound::{Incoming, Opened, Unreadable};
+pub use key_packages::{Supply, Upload};
+pub use outbound::{Outgoing, Refusal, Sealed};
 pub use readers::{Readers, Unencrypted};
-pub use receiving::{Incoming, Opened, Unreadable};
-pub use sending::{Outgoing, Refusal, Sealed};
 
 /// Time for which a device chain is used without asking a node again.
 const CHAIN_FRESH: Duration = Duration::from_secs(60 * 60);
@@ -97,10 +97,10 @@ pub struct Rules {
     epoch: Option<String>,
     /// Device chains that a node has sent, by user.
     #[serde(skip)]
-    chains: BTreeMap<String, Loaded>,
+    chains: BTreeMap<String, LoadedChain>,
     /// Key packages for the next group, by user.
     #[serde(skip)]
-    fetched: BTreeMap<String, Fetched>,
+    fetched: BTreeMap<String, FetchedPackages>,
     /// Contents of files with a Welcome, by the id of the file. Missing contents are unavailable.
     #[serde(skip)]
     welcomes: BTreeMap<String, Option<Vec<u8>>>,
@@ -118,7 +118,7 @@ struct Trust {
 
 /// Key packages that a node has given out for the next group.
 #[derive(Debug, Clone)]
-struct Fetched {
+struct FetchedPackages {
     packages: Vec<ValidPackage>,
     /// Devices with a package that a wrong clock makes unusable, by `USER/DEVICE`.
     unusable: BTreeMap<String, Unusable>,
@@ -127,7 +127,7 @@ struct Fetched {
 
 /// Device chain with the time at which a node sent it.
 #[derive(Debug, Clone)]
-struct Loaded {
+struct LoadedChain {
     chain: Result<Chain, ChainError>,
     /// Number of entries that the node has. It can lose some, for example with a disk.
     served: usize,
@@ -256,7 +256,7 @@ impl Rules {
         name_of(&self.user, &self.device)
     }
 
-    fn chain(&self, user: &str) -> Option<&Loaded> {
+    fn chain(&self, user: &str) -> Option<&LoadedChain> {
         self.chains.get(user)
     }
 }

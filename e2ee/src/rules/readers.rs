@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{CHAIN_FRESH, Loaded, NO_CHAIN_FRESH, Need, Refusal, Rules, name_of};
+use super::{CHAIN_FRESH, LoadedChain, NO_CHAIN_FRESH, Need, Refusal, Rules, name_of};
 use crate::keys::PublicKey;
 use crate::mls::Members;
 
@@ -90,7 +90,7 @@ impl Rules {
     }
 
     fn stale_chains(&self, users: &[String], now: Duration) -> Vec<Need> {
-        let is_fresh = |loaded: &Loaded| {
+        let is_fresh = |loaded: &LoadedChain| {
             let has_devices =
                 loaded.chain.as_ref().is_ok_and(|chain| chain.active().next().is_some());
             let fresh = if has_devices { CHAIN_FRESH } else { NO_CHAIN_FRESH };

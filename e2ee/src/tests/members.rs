@@ -6,15 +6,15 @@ use std::time::Duration;
 use proptest::prelude::*;
 use serde_json::json;
 
-use super::earlier::work;
+use super::earlier_messages::work;
 use super::{Letter, World};
 use crate::rules::Rules;
 
-const GROUP: &str = "g:club";
+const GROUP: &str = "g:group";
 const USERS: [&str; 4] = ["ann", "bob", "cem", "dan"];
 
 /// Group whose messages and changes reach its members in one order.
-struct Club {
+struct TestGroup {
     world: World,
     devices: [Rules; 4],
     members: BTreeSet<usize>,
@@ -24,7 +24,7 @@ struct Club {
     received: [Vec<Letter>; 4],
 }
 
-impl Club {
+impl TestGroup {
     /// Creates a group of the first two users.
     fn new() -> Self {
         let mut world = World::new();
@@ -96,33 +96,33 @@ impl Club {
 
 #[test]
 fn a_member_who_joins_before_a_message_arrives_gets_it_and_a_later_one_does_not() {
-    let mut club = Club::new();
-    let letter = club.write(1);
-    club.change(2);
-    club.deliver(&letter);
-    club.change(3);
+    let mut group = TestGroup::new();
+    let letter = group.write(1);
+    group.change(2);
+    group.deliver(&letter);
+    group.change(3);
     // The sender leaves, so the questions must reach it directly.
-    club.change(1);
-    assert!(!club.can_read(2, &letter));
+    group.change(1);
+    assert!(!group.can_read(2, &letter));
     let body = json!({"mids": [letter.mid]}).to_string();
-    let question = club.world.post(&mut club.devices[3], "u:bob", &[], (".missing", &body));
-    club.deliver(&question);
-    assert!(work(&mut club.world, &mut club.devices[1], &[]).is_empty(), "an answer to dan");
-    club.settle();
-    assert!(club.can_read(2, &letter));
+    let question = group.world.post(&mut group.devices[3], "u:bob", &[], ".missing", &body);
+    group.deliver(&question);
+    assert!(work(&mut group.world, &mut group.devices[1], &[]).is_empty(), "an answer to dan");
+    group.settle();
+    assert!(group.can_read(2, &letter));
 }
 
 #[test]
 fn a_node_that_repeats_an_old_message_gets_it_for_no_later_member() {
-    let mut club = Club::new();
-    let letter = club.write(1);
-    club.deliver(&letter);
-    club.change(3);
-    club.devices[1].placed(GROUP, &letter.mid);
+    let mut group = TestGroup::new();
+    let letter = group.write(1);
+    group.deliver(&letter);
+    group.change(3);
+    group.devices[1].placed(GROUP, &letter.mid);
     let body = json!({"mids": [letter.mid]}).to_string();
-    let question = club.world.post(&mut club.devices[3], "u:bob", &[], (".missing", &body));
-    club.deliver(&question);
-    assert!(work(&mut club.world, &mut club.devices[1], &[]).is_empty(), "an answer to dan");
+    let question = group.world.post(&mut group.devices[3], "u:bob", &[], ".missing", &body);
+    group.deliver(&question);
+    assert!(work(&mut group.world, &mut group.devices[1], &[]).is_empty(), "an answer to dan");
 }
 
 proptest! {
@@ -133,19 +133,19 @@ proptest! {
     fn no_message_stays_unreadable_while_members_change(
         steps in prop::collection::vec((0_usize..4, prop::collection::vec(1_usize..4, 0..3)), 1..7),
     ) {
-        let mut club = Club::new();
+        let mut group = TestGroup::new();
         for (writer, changes) in steps {
-            if !club.members.contains(&writer) {
-                club.change(writer);
+            if !group.members.contains(&writer) {
+                group.change(writer);
             }
-            let letter = club.write(writer);
-            changes.into_iter().for_each(|distance| club.change((writer + distance) % USERS.len()));
-            club.deliver(&letter);
+            let letter = group.write(writer);
+            changes.into_iter().for_each(|distance| group.change((writer + distance) % USERS.len()));
+            group.deliver(&letter);
         }
-        club.settle();
-        for (at, letters) in club.received.clone().into_iter().enumerate() {
+        group.settle();
+        for (at, letters) in group.received.clone().into_iter().enumerate() {
             for letter in letters {
-                prop_assert!(club.can_read(at, &letter), "{} cannot read {letter:?}", USERS[at]);
+                prop_assert!(group.can_read(at, &letter), "{} cannot read {letter:?}", USERS[at]);
             }
         }
     }

@@ -3,12 +3,12 @@
 mod attacks;
 mod chains;
 mod crashes;
-mod earlier;
+mod earlier_messages;
 mod groups;
-mod large;
+mod large_groups;
 mod members;
 mod messages;
-mod recorded;
+mod recorded_streams;
 mod restore;
 mod time;
 
@@ -205,7 +205,7 @@ impl World {
         members: &[&str],
         text: &str,
     ) -> Letter {
-        self.post(rules, to, members, ("text", text))
+        self.post(rules, to, members, "text", text)
     }
 
     /// Sends a message of any kind.
@@ -214,7 +214,8 @@ impl World {
         rules: &mut Rules,
         to: &str,
         members: &[&str],
-        (kind, body): (&str, &str),
+        kind: &str,
+        body: &str,
     ) -> Letter {
         let cid = format!("{}-{}", rules.device(), self.sent);
         let members: Vec<String> = members.iter().map(|name| (*name).to_owned()).collect();

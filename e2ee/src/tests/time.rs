@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::earlier::work;
+use super::earlier_messages::work;
 use super::{DAY, HOUR, World, text};
 use crate::rules::{Outgoing, Refusal, Sealed};
 

@@ -1,20 +1,20 @@
 //! Benchmark parts: measurements that can run separately.
 
 mod backup;
-mod compare;
-mod crowd;
+mod comparison;
+mod connections;
 mod events;
 mod failures;
-mod file_floors;
-mod floors;
+mod file_limits;
+mod machine_limits;
 mod media;
-mod talk;
+mod messages;
 
 use clap::ValueEnum;
 
 use crate::Stage;
 use crate::figures::{Found, short};
-pub(crate) use compare::talk;
+pub(crate) use comparison::messages;
 
 /// Number of open files for the largest measurement, with one for each user.
 pub(crate) const FILES_WANTED: u64 = 15_000 + 512;
@@ -179,20 +179,20 @@ impl Part {
 
     pub(crate) async fn measure(self, stage: &Stage) -> anyhow::Result<Found> {
         match self {
-            Self::Throughput => talk::throughput(stage).await,
-            Self::Latency => talk::latency(stage).await,
-            Self::Offline => talk::offline(stage).await,
-            Self::Groups => talk::groups(stage).await,
-            Self::Cpu => crowd::cpu(stage).await,
+            Self::Throughput => messages::throughput(stage).await,
+            Self::Latency => messages::latency(stage).await,
+            Self::Offline => messages::offline(stage).await,
+            Self::Groups => messages::groups(stage).await,
+            Self::Cpu => connections::cpu(stage).await,
             Self::Events => events::events(stage).await,
-            Self::Idle => crowd::idle(stage).await,
+            Self::Idle => connections::idle(stage).await,
             Self::Storm => failures::storm(stage).await,
             Self::Failover => failures::failover(stage).await,
             Self::Restart => failures::restart(stage).await,
-            Self::Compare => compare::compare(stage).await,
+            Self::Compare => comparison::compare(stage).await,
             Self::Media => media::media(stage).await,
             Self::Backup => backup::backup(stage).await,
-            Self::Floors => floors::floors(stage).await,
+            Self::Floors => machine_limits::floors(stage).await,
         }
     }
 }

@@ -107,7 +107,7 @@ const fn numbered<D: ToSchema>(name: &'static str, text: &'static str) -> Event 
 pub(crate) const COMMON_ERRORS: [Code; 3] =
     [Code::BadRequest, Code::RateLimited, Code::Unauthenticated];
 
-/// All requests. `tests/cluster/documents.rs` sends the examples as user `alice`, who has a second
+/// All requests. `tests/cluster/connections/api_documents.rs` sends the examples as user `alice`, who has a second
 /// device `tablet` and one message from `bob`. The user `carol` exists, too.
 pub(crate) const OPS: &[Op] = &[
     op::<AuthRequest, AuthResponse>(

@@ -12,7 +12,7 @@
 //! Compares message ids and texts by 64-bit hashes. Two million messages contain a collision with a
 //! probability of 1 in 10⁷.
 
-mod ending;
+mod final_checks;
 mod groups;
 mod logs;
 mod messages;
@@ -22,7 +22,7 @@ mod tests;
 use std::collections::{BTreeMap, HashMap};
 use std::io::BufRead;
 
-use crate::chaos::history::{Event, Line, What};
+use crate::chaos::history::{Event, Line, Occurrence};
 use groups::{Change, Groups};
 use logs::{Log, Seen};
 use messages::{Message, MessagePosition, Messages, Users, hash};
@@ -243,20 +243,21 @@ impl Pass {
     fn line(&mut self, line: Line) {
         let at = line.at;
         match line.what {
-            What::Run { users, expiry_ms, .. } => self.run(at, &users, expiry_ms),
-            What::Invoke { user, device, cid, to, body } => {
+            Occurrence::Run { users, expiry_ms, .. } => self.run(at, &users, expiry_ms),
+            Occurrence::Invoke { user, device, cid, to, body } => {
                 let (from, to) = (self.users.id(&user), self.users.conv(&to));
-                let to = (to, self.users.is_group(to));
-                let message = Message::new(from, to, cid.into(), (hash(&device), hash(&body), at));
+                let is_post = self.users.is_group(to);
+                let message =
+                    Message::new(from, to, is_post, cid.into(), hash(&device), hash(&body), at);
                 self.invoke(message);
             }
-            What::Ok { user, cid, mid, seq, dup, tries, .. } => {
+            Occurrence::Ok { user, cid, mid, seq, dup, tries, .. } => {
                 self.verdict.counts.dup_replies += u64::from(dup);
                 self.verdict.counts.retries += u64::from(tries.saturating_sub(1));
                 self.mark(at, &user, &cid, MessagePosition { mid: hash(&mid), seq });
             }
-            What::Refused { user, cid, code } => self.refuse(at, &user, &cid, &code),
-            What::Attached { user, device, epoch, n, .. } => {
+            Occurrence::Refused { user, cid, code } => self.refuse(at, &user, &cid, &code),
+            Occurrence::Attached { user, device, epoch, n, .. } => {
                 self.verdict.counts.connections += 1;
                 let (restarted, gap) = self.log(&user).attach(&device, &epoch, n);
                 if restarted {
@@ -269,11 +270,15 @@ impl Pass {
                     self.verdict.add(Kind::Gap, at, text);
                 }
             }
-            What::Event { user, device, n, event } => self.event(at, (&user, &device), n, &event),
-            What::Acked { user, device, n } => self.log(&user).device(&device).ack(n, at),
-            What::Read { user, conv, seq, .. } => self.read(at, &user, &conv, seq),
-            What::Closed { .. } | What::Fault { .. } | What::Healed { .. } | What::Whole { .. } => {
+            Occurrence::Event { user, device, n, event } => {
+                self.event(at, &user, &device, n, &event)
             }
+            Occurrence::Acked { user, device, n } => self.log(&user).device(&device).ack(n, at),
+            Occurrence::Read { user, conv, seq, .. } => self.read(at, &user, &conv, seq),
+            Occurrence::Closed { .. }
+            | Occurrence::Fault { .. }
+            | Occurrence::Healed { .. }
+            | Occurrence::Whole { .. } => {}
         }
     }
 
@@ -367,7 +372,7 @@ impl Pass {
         self.verdict.counts.posts_refused += is_first * u64::from(message.is_post);
     }
 
-    fn event(&mut self, at: u64, (user, device): (&str, &str), n: u64, event: &Event) {
+    fn event(&mut self, at: u64, user: &str, device: &str, n: u64, event: &Event) {
         self.verdict.counts.events += 1;
         let owner = self.users.id(user);
         let seen = self.seen(owner, event);

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-use crate::chaos::history::{Event, What};
+use crate::chaos::history::{Event, Occurrence};
 use crate::chaos::recorder::Recorder;
 use crate::rng::SimRng;
 pub(crate) use groups::{Groups, NewGroup};
@@ -179,7 +179,7 @@ pub(crate) async fn live(person: Person, shared: Shared, seed: u64) {
             let code = device.serve(socket).await;
             assert_ne!(code, Some(TOKEN_EXPIRED), "{} ended a valid session", device.via());
             let (user, device_name) = device.name();
-            device.shared.recorder.write(What::Closed { user, device: device_name, code });
+            device.shared.recorder.write(Occurrence::Closed { user, device: device_name, code });
             device.person.done.store(false, Ordering::SeqCst);
         }
         device.node = device.shared.member_after(device.node);
@@ -245,7 +245,7 @@ impl Device {
             d["resume"] = json!({"n": self.last, "epoch": epoch});
             // A resume acknowledges all entries up to `n`.
             let ((user, device), n) = (self.name(), self.last);
-            self.shared.recorder.write(What::Acked { user, device, n });
+            self.shared.recorder.write(Occurrence::Acked { user, device, n });
         }
         write(&mut socket, &json!({"id": "auth", "op": "auth", "d": d})).await?;
         let ok = loop {
@@ -262,7 +262,7 @@ impl Device {
         let resumed = ok["resumed"].as_bool()? || self.epoch.is_none();
         self.head = ok["head"].as_u64()?;
         let via = self.via();
-        self.shared.recorder.write(What::Attached {
+        self.shared.recorder.write(Occurrence::Attached {
             user,
             device,
             via,
@@ -313,7 +313,7 @@ impl Device {
     async fn turn(&mut self, socket: &mut Socket) -> Option<()> {
         if self.last > self.acked {
             let ((user, device), n) = (self.name(), self.last);
-            self.shared.recorder.write(What::Acked { user, device, n });
+            self.shared.recorder.write(Occurrence::Acked { user, device, n });
             self.acked = n;
             write(socket, &json!({"op": "ack", "d": {"n": n}})).await?;
             if let Some((conv, seq)) = self.unread.take()
@@ -321,7 +321,7 @@ impl Device {
             {
                 let d = json!({"conv": conv, "seq": seq});
                 let (user, device) = self.name();
-                self.shared.recorder.write(What::Read { user, device, conv, seq });
+                self.shared.recorder.write(Occurrence::Read { user, device, conv, seq });
                 write(socket, &json!({"op": "read", "d": d})).await?;
             }
         }
@@ -366,7 +366,7 @@ impl Device {
         let cid = self.cid(self.count);
         let filling = self.rng.below(200);
         let body = format!("{cid} {}", "x".repeat(filling));
-        self.shared.recorder.write(What::Invoke {
+        self.shared.recorder.write(Occurrence::Invoke {
             user,
             device,
             cid,
@@ -420,7 +420,7 @@ impl Device {
                 if n > self.last {
                     self.groups.heard(&event);
                 }
-                self.shared.recorder.write(What::Event { user, device, n, event });
+                self.shared.recorder.write(Occurrence::Event { user, device, n, event });
             }
             self.last = self.last.max(n);
         } else if frame["ev"] == "pong" {
@@ -445,7 +445,7 @@ impl Device {
             let text = |name: &str| ok[name].as_str().unwrap_or_default().to_owned();
             let (mid, seq) = (text("mid"), ok["seq"].as_u64().unwrap_or(0));
             let (dup, tries) = (ok["dup"].as_bool().unwrap_or(false), message.tries);
-            self.shared.recorder.write(What::Ok { user, cid, mid, seq, dup, tries, via });
+            self.shared.recorder.write(Occurrence::Ok { user, cid, mid, seq, dup, tries, via });
             self.shared.tally.acknowledged.fetch_add(1, Ordering::Relaxed);
             self.unanswered.remove(&number);
             return;
@@ -459,7 +459,7 @@ impl Device {
             return;
         }
         let code = err["code"].as_str().unwrap_or("?").to_owned();
-        self.shared.recorder.write(What::Refused { user, cid, code });
+        self.shared.recorder.write(Occurrence::Refused { user, cid, code });
         self.unanswered.remove(&number);
     }
 }

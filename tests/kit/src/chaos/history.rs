@@ -14,13 +14,13 @@ pub(crate) struct Line {
     pub(crate) at: u64,
     /// Content of the line.
     #[serde(flatten)]
-    pub(crate) what: What,
+    pub(crate) what: Occurrence,
 }
 
 /// Kind of line.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "snake_case")]
-pub(crate) enum What {
+pub(crate) enum Occurrence {
     /// Start of the run.
     Run {
         /// Seed of the random numbers.

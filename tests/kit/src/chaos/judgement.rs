@@ -6,7 +6,7 @@ use std::io::BufReader;
 use std::path::Path;
 
 use crate::chaos::checker::{self, Verdict};
-use crate::chaos::report::{self, Judged};
+use crate::chaos::report::{self, CheckResult};
 
 /// Result of a run and of its check.
 pub struct Judgement {
@@ -52,7 +52,7 @@ pub fn judge(
     let lines = checker::read(BufReader::new(file)).map_err(|error| named(history, &error))?;
     let figures = report::figures(&lines);
     let verdict = checker::check(lines);
-    let mut judged = Judged {
+    let mut judged = CheckResult {
         anomalies: checker::Kind::ALL
             .iter()
             .map(|kind| {

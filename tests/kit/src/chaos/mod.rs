@@ -6,7 +6,7 @@
 mod checker;
 mod client;
 mod cluster;
-mod encrypted;
+mod encrypted_client;
 mod history;
 mod judgement;
 mod nemesis;

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::chaos::cluster::Cluster;
-use crate::chaos::history::What;
+use crate::chaos::history::Occurrence;
 use crate::chaos::proxy::LinkCondition;
 use crate::chaos::recorder::Recorder;
 use crate::cluster::disks::{SmallDisk, slowed};
@@ -268,11 +268,11 @@ impl Nemesis {
         let nodes: Vec<String> = hit.iter().map(|index| cluster.name(*index)).collect();
         let detail = format!("{} {} for {} ms", fault.name(), nodes.join(" "), span.as_millis());
         let kind = fault.name().to_owned();
-        self.recorder.write(What::Fault { id, kind, detail: detail.clone(), nodes });
+        self.recorder.write(Occurrence::Fault { id, kind, detail: detail.clone(), nodes });
         self.act(cluster, fault, &hit, span).await?;
-        self.recorder.write(What::Healed { id });
+        self.recorder.write(Occurrence::Healed { id });
         cluster.whole().await.map_err(|why| format!("after {detail}: {why}"))?;
-        self.recorder.write(What::Whole { id });
+        self.recorder.write(Occurrence::Whole { id });
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use std::time::Instant;
 use actors::clock;
 
 use crate::chaos::checker;
-use crate::chaos::history::{Line, What};
+use crate::chaos::history::{Line, Occurrence};
 
 /// Writer of a history. Clones write to the same file.
 #[derive(Clone)]
@@ -30,7 +30,7 @@ impl Recorder {
     }
 
     /// Writes one line. The timestamps ascend from line to line.
-    pub(crate) fn write(&self, what: What) {
+    pub(crate) fn write(&self, what: Occurrence) {
         let mut file = self.0.file.lock().unwrap_or_else(PoisonError::into_inner);
         let at = u64::try_from(self.0.began.elapsed().as_micros()).unwrap_or(u64::MAX);
         let line = serde_json::to_string(&Line { at, what }).expect("plain data has a JSON form");

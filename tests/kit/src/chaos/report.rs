@@ -8,7 +8,7 @@ use figures::{FaultEffect, Impacts, Kind, Spread, Way};
 pub(crate) use figures::{Figures, figures};
 
 /// Result of the checker.
-pub(crate) struct Judged {
+pub(crate) struct CheckResult {
     /// Number of anomalies of each kind.
     pub(crate) anomalies: Vec<(String, u64)>,
     /// Descriptions of anomalies.
@@ -35,7 +35,7 @@ pub(crate) fn pictures(figures: &Figures) -> Vec<(String, String, String)> {
 /// Returns the report. `pictures` contains file names and titles.
 pub(crate) fn markdown(
     figures: &Figures,
-    judged: &Judged,
+    judged: &CheckResult,
     pictures: &[(String, String)],
 ) -> String {
     let mut parts = vec![
@@ -68,7 +68,7 @@ const LIMITS: &str = "\
 - A run without anomalies is no proof. The upper bounds hold for similar runs, if messages fail independently.
 ";
 
-fn summary(figures: &Figures, judged: &Judged) -> String {
+fn summary(figures: &Figures, judged: &CheckResult) -> String {
     let anomalies =
         judged.anomalies.iter().fold(0_u64, |sum, (_, count)| sum.saturating_add(*count));
     let faults = many(figures.faults.len(), "fault", "faults");
@@ -118,7 +118,7 @@ fn repeat(figures: &Figures) -> String {
     )
 }
 
-fn found(figures: &Figures, judged: &Judged) -> String {
+fn found(figures: &Figures, judged: &CheckResult) -> String {
     let acknowledged = figures.acknowledged;
     let bound = match acknowledged / 3 {
         0 => "–".to_owned(),
@@ -244,7 +244,7 @@ fn waits(figures: &Figures) -> String {
     )
 }
 
-fn counts(judged: &Judged) -> String {
+fn counts(judged: &CheckResult) -> String {
     if judged.counts.is_empty() {
         return String::new();
     }

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::chaos::client::{NewGroup, Person, Phase, Shared, Tally, USUAL_GROUP, live};
 use crate::chaos::cluster::{Cluster, Version};
-use crate::chaos::encrypted::{self, Book, GUEST};
-use crate::chaos::history::What;
+use crate::chaos::encrypted_client::{self, Book, GUEST};
+use crate::chaos::history::Occurrence;
 use crate::chaos::nemesis::{Fault, Nemesis};
 use crate::chaos::recorder::Recorder;
 use crate::cluster::disks::SmallDisk;
@@ -97,7 +97,7 @@ pub async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32, Strin
         .map(|person| {
             let (shared, seed) = (shared.clone(), mix(rng.next()));
             if plan.encrypted {
-                tokio::spawn(encrypted::live(person, shared, seed, Arc::clone(&book)))
+                tokio::spawn(encrypted_client::live(person, shared, seed, Arc::clone(&book)))
             } else {
                 tokio::spawn(live(person, shared, seed))
             }
@@ -130,12 +130,12 @@ async fn start(plan: &Plan, seed: u64) -> Result<Cluster, String> {
 }
 
 /// Returns the first line of the history. Guests are not in it, because they leave during the run.
-fn first_line(plan: &Plan, people: &[Person]) -> What {
+fn first_line(plan: &Plan, people: &[Person]) -> Occurrence {
     let mut users: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for person in people.iter().filter(|person| person.device != GUEST) {
         users.entry(person.user.clone()).or_default().push(person.device.clone());
     }
-    What::Run {
+    Occurrence::Run {
         seed: plan.seed,
         command: plan.command.clone(),
         nodes: u16::try_from(plan.nodes).unwrap_or(u16::MAX),

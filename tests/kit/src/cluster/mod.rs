@@ -8,7 +8,7 @@ pub mod probe;
 mod process;
 mod program;
 pub mod resource_limits;
-mod shared;
+mod shared_cluster;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -30,7 +30,7 @@ use crate::deadline::eventually;
 use ports::Block;
 pub use process::NodeProcess;
 pub use program::Program;
-pub use shared::{Shared, SharedCluster};
+pub use shared_cluster::{Shared, SharedCluster};
 pub use testbase::ports;
 
 /// Secret that signs the tokens of the test clusters.

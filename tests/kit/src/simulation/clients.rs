@@ -13,7 +13,7 @@ use actors::packet::Answer;
 use actors::session::{Output, RequestRef};
 
 use super::environment::{At, Environment, Event, Plant, Up};
-use super::oracle::Sending;
+use super::oracle::SentMessage;
 
 const WAKE: (u64, u64) = (20_000, 200_000);
 /// Time without a reply after which a client disconnects, in microseconds.
@@ -260,7 +260,7 @@ impl Client {
         let cid = Cid::parse(&format!("{}-{}-{}", self.user, self.device, self.written)).unwrap();
         env.counts.cut_off += u64::from(env.cut_off(self.node.0).is_some());
         let (from, at) = (self.user.clone(), env.now);
-        let sending = Sending { from, to: to.clone(), accepted: None, at, refused: false };
+        let sending = SentMessage { from, to: to.clone(), accepted: None, at, refused: false };
         env.oracle.sendings.insert(cid.clone(), sending);
         self.outbox.push_back((cid.clone(), to.clone()));
         if !self.held.contains(&to) {

@@ -21,7 +21,7 @@ use crate::rng::SimRng;
 
 /// Actor with a waiting message.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Who {
+pub(crate) enum Recipient {
     Worker,
     Mailbox(ActorId),
     User(ActorId),
@@ -56,7 +56,7 @@ struct Inner {
     plant: Plant,
     rng: SimRng,
     /// One item for each waiting message.
-    ready: Vec<Who>,
+    ready: Vec<Recipient>,
     worker: VecDeque<Msg>,
     timers: Vec<(Duration, Timer)>,
     mailboxes: BTreeMap<ActorId, MailboxActor>,
@@ -87,7 +87,7 @@ impl Actors {
     }
 
     /// Returns the actors that have got messages since the last call, once for each message.
-    pub(crate) fn take_ready(&self) -> Vec<Who> {
+    pub(crate) fn take_ready(&self) -> Vec<Recipient> {
         std::mem::take(&mut self.inner().ready)
     }
 
@@ -113,7 +113,7 @@ impl Actors {
         let mut inner = self.inner();
         if let Some(actor) = inner.mailboxes.get_mut(&id) {
             actor.inbox.push_back(message);
-            inner.ready.push(Who::Mailbox(id));
+            inner.ready.push(Recipient::Mailbox(id));
         }
     }
 
@@ -121,7 +121,7 @@ impl Actors {
         let mut inner = self.inner();
         if let Some(actor) = inner.users.get_mut(&id) {
             actor.inbox.push_back(message);
-            inner.ready.push(Who::User(id));
+            inner.ready.push(Recipient::User(id));
         }
     }
 
@@ -212,7 +212,7 @@ impl Host for Actors {
             lose_some(packets, inner.plant);
         }
         inner.worker.push_back(message);
-        inner.ready.push(Who::Worker);
+        inner.ready.push(Recipient::Worker);
     }
 
     fn send_after(&self, wait: Duration, message: fn() -> Msg) {
@@ -231,7 +231,7 @@ impl Host for Actors {
         let id = ActorId::Local(inner.started);
         let inbox = VecDeque::new();
         inner.mailboxes.insert(id, MailboxActor { owner, port, send_queue, inbox });
-        Some(Box::new(Running { actors: self.clone(), id }))
+        Some(Box::new(ChildHandle { actors: self.clone(), id }))
     }
 
     fn start_user(&self, arguments: user::Arguments) -> Option<Box<dyn Child<user::Msg>>> {
@@ -240,17 +240,17 @@ impl Host for Actors {
         inner.started += 1;
         let id = ActorId::Local(inner.started);
         inner.users.insert(id, UserActor { user, port, rules: known, inbox: VecDeque::new() });
-        Some(Box::new(Running { actors: self.clone(), id }))
+        Some(Box::new(ChildHandle { actors: self.clone(), id }))
     }
 }
 
 /// Handle of the worker to a child actor.
-struct Running {
+struct ChildHandle {
     actors: Actors,
     id: ActorId,
 }
 
-impl Child<mailbox::Msg> for Running {
+impl Child<mailbox::Msg> for ChildHandle {
     fn id(&self) -> ActorId {
         self.id
     }
@@ -264,7 +264,7 @@ impl Child<mailbox::Msg> for Running {
     }
 }
 
-impl Child<user::Msg> for Running {
+impl Child<user::Msg> for ChildHandle {
     fn id(&self) -> ActorId {
         self.id
     }

@@ -14,12 +14,12 @@ mod network;
 mod node;
 mod operator;
 mod oracle;
-mod planted;
+mod planted_bugs;
 mod sockets;
 mod world;
 
 pub use campaign::{Failure, Summary, all_but, campaign, outcome, shrink};
 pub use environment::{Counts, Plant};
 pub use faults::{Fault, TURNS};
-pub use planted::{PlantedBug, planted};
+pub use planted_bugs::{PlantedBug, planted};
 pub use world::{Report, Scenario};

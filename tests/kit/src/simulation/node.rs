@@ -31,7 +31,7 @@ use actors::user::{self, rules as user_rules};
 
 use super::disk::{Drive, cold_users};
 use super::environment::{At, Clock, DiskAge, Environment, Event, Plant};
-use super::host::{Actors, Links, Who};
+use super::host::{Actors, Links, Recipient};
 use super::network::Network;
 use super::operator::{Changes, commit};
 use super::sockets::{Frame, Socket};
@@ -78,7 +78,7 @@ pub(crate) struct Node {
     drive: Drive,
     incarnations: Rules,
     pub(crate) sockets: BTreeMap<u64, Socket>,
-    pub(crate) ready: Vec<Who>,
+    pub(crate) ready: Vec<Recipient>,
     running: bool,
     /// Time at which the last scheduled change of a checkpoint reaches the disk.
     written_at: u64,
@@ -375,7 +375,7 @@ impl Node {
             let waiting = socket.events.len();
             let new = waiting - socket.counted;
             socket.counted = waiting;
-            self.ready.extend((0..new).map(|_| Who::Event(*count)));
+            self.ready.extend((0..new).map(|_| Recipient::Event(*count)));
         }
         self.ready.extend(self.actors.take_ready());
         if !self.ready.is_empty() && !self.running {
@@ -431,11 +431,11 @@ impl Node {
             }
             let at = env.rng.below(self.ready.len());
             match self.ready.swap_remove(at) {
-                Who::Worker => self.worker_turn(env),
-                Who::Mailbox(id) => self.actors.mailbox_turn(id, self.now()),
-                Who::User(id) => self.actors.user_turn(id),
-                Who::Frame(count) => self.frame_turn(count, env),
-                Who::Event(count) => self.event_turn(count, env),
+                Recipient::Worker => self.worker_turn(env),
+                Recipient::Mailbox(id) => self.actors.mailbox_turn(id, self.now()),
+                Recipient::User(id) => self.actors.user_turn(id),
+                Recipient::Frame(count) => self.frame_turn(count, env),
+                Recipient::Event(count) => self.event_turn(count, env),
             }
             self.ready.extend(self.actors.take_ready());
         }

@@ -17,7 +17,7 @@ use crate::rng::mix;
 
 /// Message from the point of view of its sender.
 #[derive(Debug, Clone)]
-pub(crate) struct Sending {
+pub(crate) struct SentMessage {
     pub(crate) from: UserId,
     pub(crate) to: UserId,
     pub(crate) accepted: Option<Accepted>,
@@ -37,7 +37,7 @@ pub(crate) struct Oracle {
     cursors: BTreeMap<UserId, BTreeMap<DeviceId, (u64, Number)>>,
     /// Ids of committed messages.
     pub(crate) committed: BTreeSet<MessageId>,
-    pub(crate) sendings: BTreeMap<Cid, Sending>,
+    pub(crate) sendings: BTreeMap<Cid, SentMessage>,
     /// Log of each user, as first received by any device.
     pub(crate) logs: BTreeMap<UserId, Vec<Entry>>,
     epochs: BTreeMap<UserId, Epoch>,
@@ -60,7 +60,7 @@ fn hash(bytes: &[u8]) -> u64 {
     })
 }
 
-fn sent_as<'a>(sendings: &'a BTreeMap<Cid, Sending>, cid: &Cid) -> &'a Sending {
+fn sent_as<'a>(sendings: &'a BTreeMap<Cid, SentMessage>, cid: &Cid) -> &'a SentMessage {
     sendings.get(cid).unwrap_or_else(|| panic!("no client sent {cid}"))
 }
 
@@ -191,7 +191,7 @@ impl Oracle {
                 }
             }
             EntryKind::Receipt { by: Some(by), delivered, read, .. } => {
-                self.receipt((user.clone(), by.clone()), *delivered, *read);
+                self.receipt(user.clone(), by.clone(), *delivered, *read);
             }
             EntryKind::Expired { .. } => panic!("a message expired too early"),
             EntryKind::Referred { .. } => {
@@ -262,7 +262,7 @@ impl Oracle {
         }
     }
 
-    fn receipt(&mut self, (user, by): (UserId, UserId), delivered: Seq, read: Seq) {
+    fn receipt(&mut self, user: UserId, by: UserId, delivered: Seq, read: Seq) {
         let had = self.had.get(&(by.clone(), user.clone())).copied().unwrap_or_default();
         assert!(
             read <= delivered && delivered <= had,

@@ -11,7 +11,7 @@ use actors::router::Inbound;
 use actors::session::{Output as Told, RequestRef, Session};
 
 use super::environment::{At, Environment, Event, Plant, Up};
-use super::host::Who;
+use super::host::Recipient;
 use super::node::Node;
 
 /// Interval of the checks of a session, in microseconds.
@@ -57,7 +57,7 @@ impl Node {
     pub(crate) fn frame(&mut self, count: u64, frame: Frame) {
         if let Some(socket) = self.sockets.get_mut(&count) {
             socket.frames.push_back(frame);
-            self.ready.push(Who::Frame(count));
+            self.ready.push(Recipient::Frame(count));
         }
     }
 

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::ending::absent;
+use super::final_checks::absent;
+use super::logs::Place;
 use super::messages::{MessagePosition, Users};
 use super::{Kind, Pass, Verdict};
 
@@ -95,13 +96,7 @@ struct Tick {
 impl Group {
     /// Records an entry in a user's log. Returns whether the user already had it, whether it came
     /// after a later one, and whether other users saw a different order.
-    fn see(
-        &mut self,
-        user: usize,
-        (n, at): (u64, u64),
-        seq: u64,
-        fact: Fact,
-    ) -> (bool, bool, bool) {
+    fn see(&mut self, Place { user, n, at }: Place, seq: u64, fact: Fact) -> (bool, bool, bool) {
         let known = self.order.entry(seq).or_insert((fact, at));
         known.1 = at.min(known.1);
         let known = known.0;
@@ -164,15 +159,10 @@ impl Group {
 
 impl Pass {
     /// Records the next group entry of a user's log. Returns whether the user already had it.
-    pub(super) fn saw(
-        &mut self,
-        (user, group): (usize, usize),
-        (n, at): (u64, u64),
-        seq: u64,
-        fact: Fact,
-    ) -> bool {
+    pub(super) fn saw(&mut self, place: Place, group: usize, seq: u64, fact: Fact) -> bool {
         let known = self.groups.all.entry(group).or_default();
-        let (again, late, differs) = known.see(user, (n, at), seq, fact);
+        let Place { user, n, at } = place;
+        let (again, late, differs) = known.see(place, seq, fact);
         let (name, conv) = (self.users.name(user), self.users.name(group));
         if differs && !again {
             let text = || format!("entry {n} of {name} differs from others at {seq} of {conv}");
@@ -185,12 +175,7 @@ impl Pass {
     }
 
     /// Records a receipt that a user got for messages to a group.
-    pub(super) fn told_of_group(
-        &mut self,
-        (user, group): (usize, usize),
-        at: u64,
-        marks: (u64, u64),
-    ) {
+    pub(super) fn told_of_group(&mut self, user: usize, group: usize, at: u64, marks: (u64, u64)) {
         let known = self.groups.all.entry(group).or_default();
         let seen = known.views.get(&user).map_or(0, |view| view.newest);
         known.ticks.entry(user).or_default().push(Tick { marks, at, seen });

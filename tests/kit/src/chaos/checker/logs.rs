@@ -4,6 +4,14 @@ use std::collections::BTreeMap;
 
 use super::messages::MessagePosition;
 
+/// Entry number `n` of a user's log, with the time at which a device received it.
+#[derive(Clone, Copy)]
+pub(super) struct Place {
+    pub(super) user: usize,
+    pub(super) n: u64,
+    pub(super) at: u64,
+}
+
 /// Event with numbers and hashes instead of texts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Seen {

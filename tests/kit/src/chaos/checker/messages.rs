@@ -87,13 +87,15 @@ pub(super) struct Message {
 }
 
 impl Message {
-    /// Creates a message. The tuples are: recipient and whether it is a group; hash of the device,
-    /// hash of the text and time.
+    /// Creates a message. `device` and `body` are hashes, and `is_post` marks a message to a group.
     pub(super) fn new(
         from: usize,
-        (to, is_post): (usize, bool),
+        to: usize,
+        is_post: bool,
         cid: Box<str>,
-        (device, body, invoked_at): (u64, u64, u64),
+        device: u64,
+        body: u64,
+        invoked_at: u64,
     ) -> Self {
         Self {
             cid,

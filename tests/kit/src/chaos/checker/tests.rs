@@ -71,12 +71,12 @@ fn a_missing_sent_event_is_a_loss() {
 #[test]
 fn a_device_that_never_connects_lacks_all_messages() {
     let list = |devices: Option<&'static str>| {
-        move |what: &mut What| {
-            let What::Run { users, .. } = what else { unreachable!() };
+        move |what: &mut Occurrence| {
+            let Occurrence::Run { users, .. } = what else { unreachable!() };
             users.insert(text("bob"), devices.map(text).into_iter().collect());
         }
     };
-    let is_run = |what: &What| matches!(what, What::Run { .. });
+    let is_run = |what: &Occurrence| matches!(what, Occurrence::Run { .. });
     finds(&[Kind::Lost], |h| h.each(is_run, list(Some("watch"))));
     finds(&[Kind::Lost], |h| h.each(is_run, list(None)));
 }
@@ -94,14 +94,14 @@ fn a_message_without_a_reply_may_be_missing() {
         h.each(
             |what| is_event(what, "alice", None, 10),
             |what| {
-                let What::Event { n, .. } = what else { unreachable!() };
+                let Occurrence::Event { n, .. } = what else { unreachable!() };
                 *n = 9;
             },
         );
         h.each(
             |what| is_event(what, "bob", None, 6),
             |what| {
-                let What::Event { n, .. } = what else { unreachable!() };
+                let Occurrence::Event { n, .. } = what else { unreachable!() };
                 *n = 5;
             },
         );
@@ -183,7 +183,7 @@ fn a_message_to_another_recipient_is_unexpected() {
         h.each(
             |what| is_invoke(what, "t-1"),
             |what| {
-                let What::Invoke { to, .. } = what else { unreachable!() };
+                let Occurrence::Invoke { to, .. } = what else { unreachable!() };
                 *to = text("u:carol");
             },
         );
@@ -195,15 +195,17 @@ fn a_message_to_another_recipient_is_unexpected() {
 fn a_history_has_one_run_and_unique_cids() {
     finds(&[Kind::Unexpected], |h| h.add(invoke("alice", "tablet", "p-1", "u:bob")));
     finds(&[Kind::Unexpected], |h| h.add(run()));
-    finds(&[Kind::Lost, Kind::Unexpected], |h| h.drop(|what| matches!(what, What::Run { .. })));
+    finds(&[Kind::Lost, Kind::Unexpected], |h| {
+        h.drop(|what| matches!(what, Occurrence::Run { .. }))
+    });
 }
 
 fn expiry(ms: u64) -> impl Fn(&mut History) {
     move |h| {
         h.each(
-            |what| matches!(what, What::Run { .. }),
+            |what| matches!(what, Occurrence::Run { .. }),
             |what| {
-                let What::Run { expiry_ms, .. } = what else { unreachable!() };
+                let Occurrence::Run { expiry_ms, .. } = what else { unreachable!() };
                 *expiry_ms = ms;
             },
         );
@@ -257,7 +259,7 @@ fn receipts_must_not_decrease_or_exceed_the_sent_messages() {
 #[test]
 fn a_receipt_must_follow_the_acknowledgement() {
     finds(&[Kind::TickRegressed], |h| {
-        h.drop(|what| matches!(what, What::Acked { user, n: 4, .. } if user == "bob"));
+        h.drop(|what| matches!(what, Occurrence::Acked { user, n: 4, .. } if user == "bob"));
     });
 }
 
@@ -269,9 +271,8 @@ fn an_entry_missing_on_one_device_is_a_gap() {
 /// Returns a change of the entry after which the second socket of alice's phone resumes.
 fn goes_on(after: u64, epoch: &str) -> impl FnOnce(&mut History) {
     move |h| {
-        let is_second =
-            |what: &What| matches!(what, What::Attached { device, n: 4, .. } if device == "phone");
-        let changed = What::Attached {
+        let is_second = |what: &Occurrence| matches!(what, Occurrence::Attached { device, n: 4, .. } if device == "phone");
+        let changed = Occurrence::Attached {
             user: text("alice"),
             device: text("phone"),
             via: text("n2"),
@@ -294,7 +295,8 @@ fn resuming_after_entries_never_received_is_a_gap() {
 fn entries_missing_after_a_resume_are_a_gap() {
     let skips = |h: &mut History| {
         goes_on(4, "e1")(h);
-        let second = h.0.iter().position(|line| matches!(line.what, What::Fault { .. })).unwrap();
+        let second =
+            h.0.iter().position(|line| matches!(line.what, Occurrence::Fault { .. })).unwrap();
         let mut line = 0;
         h.0.retain(|said| {
             line += 1;
@@ -377,9 +379,9 @@ fn every_kind_has_a_unique_name() {
 fn a_parsed_history_equals_the_written_one() {
     let mut history = good();
     history.0.extend(group_history().0);
-    history.add(What::Healed { id: 1 });
-    history.add(What::Whole { id: 1 });
-    history.add(What::Closed { user: text("bob"), device: text("laptop"), code: Some(4305) });
+    history.add(Occurrence::Healed { id: 1 });
+    history.add(Occurrence::Whole { id: 1 });
+    history.add(Occurrence::Closed { user: text("bob"), device: text("laptop"), code: Some(4305) });
     let file: String =
         history.0.iter().map(|line| serde_json::to_string(line).unwrap() + "\n").collect();
     let tag = |line: &Line| serde_json::to_value(line).unwrap()["what"].to_string();
@@ -486,7 +488,7 @@ fn group_entries_from_before_a_membership_are_leaks() {
 #[test]
 fn an_acknowledged_message_missing_for_a_member_is_lost() {
     group_finds(&[Kind::Lost], |h| h.omit("carol", 13));
-    let on_one = |what: &What| is_event(what, "alice", Some("tablet"), 17);
+    let on_one = |what: &Occurrence| is_event(what, "alice", Some("tablet"), 17);
     group_finds(&[Kind::Lost], |h| h.drop(on_one));
     group_finds(&[Kind::Lost, Kind::GroupGap], |h| {
         let added = change(15, "alice", "added", &["dave"]);
@@ -566,10 +568,11 @@ fn group_receipts_must_not_decrease_or_exceed_the_sent_messages() {
 
 #[test]
 fn a_group_receipt_must_follow_all_acknowledgements() {
-    let is_acked = |what: &What, by: &str, to: u64| matches!(what, What::Acked { user, n, .. } if user == by && *n == to);
+    let is_acked = |what: &Occurrence, by: &str, to: u64| matches!(what, Occurrence::Acked { user, n, .. } if user == by && *n == to);
     for by in ["bob", "carol"] {
         group_finds(&[Kind::TickRegressed], |h| h.drop(|what| is_acked(what, by, 5)));
-        let is_read = |what: &What| matches!(what, What::Read { user, .. } if user == by);
+        let is_read =
+            |what: &Occurrence| matches!(what, Occurrence::Read { user, .. } if user == by);
         group_finds(&[Kind::TickRegressed], |h| h.drop(is_read));
     }
     group_finds(&[Kind::TickRegressed], |h| h.drop(|what| is_acked(what, "bob", 7)));
@@ -583,7 +586,7 @@ fn a_group_receipt_must_follow_all_acknowledgements() {
 fn a_group_receipt_waits_until_the_sender_sees_a_member_leave() {
     let told_at = |n: u64| {
         move |h: &mut History| {
-            h.drop(|what| matches!(what, What::Acked { user, n: 7, .. } if user == "bob"));
+            h.drop(|what| matches!(what, Occurrence::Acked { user, n: 7, .. } if user == "bob"));
             h.omit("alice", 10);
             h.insert("alice", n, &marks(7, 5));
         }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Nemesis;
 use crate::chaos::cluster::{Cluster, WHOLE_WITHIN};
-use crate::chaos::history::{Event, Line, What};
+use crate::chaos::history::{Event, Line, Occurrence};
 use crate::client::web::{self, Answer};
 use crate::deadline::PATIENCE;
 
@@ -91,7 +91,7 @@ fn expected(lines: &[Line], confirmed: usize) -> Expected {
     let (mut expected, mut targets, mut moved) = (Expected::new(), HashMap::new(), BTreeSet::new());
     for line in lines {
         // Former members cannot read the messages of a large group.
-        if let What::Event { event: Event::Group { conv, seq: 2.., by, users, .. }, .. } =
+        if let Occurrence::Event { event: Event::Group { conv, seq: 2.., by, users, .. }, .. } =
             &line.what
         {
             moved.extend(users.iter().chain([by]).map(|user| (user, conv)));
@@ -102,15 +102,16 @@ fn expected(lines: &[Line], confirmed: usize) -> Expected {
             expected.entry(user.to_owned()).or_default().insert(mid.clone());
         };
         match &line.what {
-            What::Invoke { user, cid, to, .. } => drop(targets.insert((user, cid), to)),
-            What::Ok { user, cid, mid, .. } => match targets[&(user, cid)].strip_prefix("u:") {
+            Occurrence::Invoke { user, cid, to, .. } => drop(targets.insert((user, cid), to)),
+            Occurrence::Ok { user, cid, mid, .. } => match targets[&(user, cid)].strip_prefix("u:")
+            {
                 Some(to) => [user, to].into_iter().for_each(|user| expect(user, mid)),
                 None if moved.contains(&(user, targets[&(user, cid)])) => {}
                 None => expect(user, mid),
             },
-            What::Event { user, event: Event::Message { mid, conv: Some(conv), .. }, .. }
-                if !moved.contains(&(user, conv)) =>
-            {
+            Occurrence::Event {
+                user, event: Event::Message { mid, conv: Some(conv), .. }, ..
+            } if !moved.contains(&(user, conv)) => {
                 expect(user, mid);
             }
             _ => {}

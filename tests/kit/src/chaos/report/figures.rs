@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use crate::chaos::history::{Event, Line, What};
+use crate::chaos::history::{Event, Line, Occurrence};
 
 /// Microseconds per second.
 pub(crate) const SECOND: u64 = 1_000_000;
@@ -224,7 +224,7 @@ pub(crate) fn figures(lines: &[Line]) -> Figures {
 impl Figures {
     fn count(&mut self, line: &Line) {
         match &line.what {
-            What::Run { seed, command, nodes, users, .. } => {
+            Occurrence::Run { seed, command, nodes, users, .. } => {
                 self.run = Some(Run {
                     seed: *seed,
                     command: command.clone(),
@@ -233,7 +233,7 @@ impl Figures {
                     devices: users.values().map(Vec::len).sum(),
                 });
             }
-            What::Event { .. } => {
+            Occurrence::Event { .. } => {
                 self.seconds.entry(line.at / SECOND).or_default().delivered += 1;
             }
             _ => {}
@@ -259,7 +259,7 @@ impl Figures {
         let (mut letters, mut posts) = (0, 0);
         let (mut groups, mut changes) = (BTreeSet::new(), BTreeSet::new());
         for line in lines {
-            let What::Event { event, .. } = &line.what else { continue };
+            let Occurrence::Event { event, .. } = &line.what else { continue };
             match event {
                 Event::Message { conv: None, .. } => letters += 1,
                 Event::Message { .. } => posts += 1,
@@ -298,7 +298,7 @@ fn messages(lines: &[Line], end: u64) -> Vec<Message<'_>> {
     let mut messages: Vec<Message<'_>> = Vec::new();
     for line in lines {
         let (user, cid, fate) = match &line.what {
-            What::Invoke { user, cid, to, .. } => {
+            Occurrence::Invoke { user, cid, to, .. } => {
                 indexes.entry((user, cid)).or_insert_with(|| {
                     let (is_post, fate) = (to.starts_with("g:"), Fate::Unknown);
                     messages.push(Message { is_post, invoked: line.at, end, fate });
@@ -306,8 +306,8 @@ fn messages(lines: &[Line], end: u64) -> Vec<Message<'_>> {
                 });
                 continue;
             }
-            What::Ok { user, cid, via, .. } => (user, cid, Fate::Marked(via)),
-            What::Refused { user, cid, .. } => (user, cid, Fate::Refused),
+            Occurrence::Ok { user, cid, via, .. } => (user, cid, Fate::Marked(via)),
+            Occurrence::Refused { user, cid, .. } => (user, cid, Fate::Refused),
             _ => continue,
         };
         let index = indexes.get(&(user.as_str(), cid.as_str()));
@@ -327,7 +327,7 @@ fn faults(lines: &[Line], end: u64) -> Vec<FaultEffect> {
     for line in lines {
         let begin = line.at;
         match &line.what {
-            What::Fault { id, kind, detail, nodes } => {
+            Occurrence::Fault { id, kind, detail, nodes } => {
                 indexes.insert(*id, faults.len());
                 faults.push(FaultEffect {
                     id: *id,
@@ -342,12 +342,12 @@ fn faults(lines: &[Line], end: u64) -> Vec<FaultEffect> {
                     elsewhere: None,
                 });
             }
-            What::Healed { id } => {
+            Occurrence::Healed { id } => {
                 if let Some(fault) = indexes.get(id).and_then(|index| faults.get_mut(*index)) {
                     fault.healed.get_or_insert(line.at);
                 }
             }
-            What::Whole { id } => {
+            Occurrence::Whole { id } => {
                 if let Some(fault) = indexes.get(id).and_then(|index| faults.get_mut(*index)) {
                     fault.whole.get_or_insert(line.at);
                 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::chaos::history::{Event, Line, What};
+use crate::chaos::history::{Event, Line, Occurrence};
 
 const MS: u64 = 1_000;
 
@@ -13,39 +13,39 @@ fn run() -> Line {
         ("bob".to_owned(), vec!["phone".to_owned()]),
     ]);
     let command = "chaos --seed 7".to_owned();
-    Line { at: 0, what: What::Run { seed: 7, command, nodes: 3, users, expiry_ms: 1 } }
+    Line { at: 0, what: Occurrence::Run { seed: 7, command, nodes: 3, users, expiry_ms: 1 } }
 }
 
 fn invoke(ms: u64, cid: &str) -> Line {
     let [user, device, to, body] = ["ann", "phone", "u:bob", "hi"].map(str::to_owned);
-    Line { at: ms * MS, what: What::Invoke { user, device, cid: cid.to_owned(), to, body } }
+    Line { at: ms * MS, what: Occurrence::Invoke { user, device, cid: cid.to_owned(), to, body } }
 }
 
 fn ok(ms: u64, cid: &str, via: &str) -> Line {
     let [user, cid, mid, via] = ["ann", cid, "m", via].map(str::to_owned);
-    let what = What::Ok { user, cid, mid, seq: 1, dup: false, tries: 1, via };
+    let what = Occurrence::Ok { user, cid, mid, seq: 1, dup: false, tries: 1, via };
     Line { at: ms * MS, what }
 }
 
 fn refused(ms: u64, cid: &str) -> Line {
     let [user, cid, code] = ["ann", cid, "too_large"].map(str::to_owned);
-    Line { at: ms * MS, what: What::Refused { user, cid, code } }
+    Line { at: ms * MS, what: Occurrence::Refused { user, cid, code } }
 }
 
 fn event(ms: u64) -> Line {
     let [user, device, conv] = ["bob", "phone", "u:ann"].map(str::to_owned);
     let event = Event::Receipt { conv, delivered: 1, read: 0 };
-    Line { at: ms * MS, what: What::Event { user, device, n: 1, event } }
+    Line { at: ms * MS, what: Occurrence::Event { user, device, n: 1, event } }
 }
 
 fn posted(ms: u64, cid: &str) -> Line {
     let [user, device, to, body] = ["ann", "phone", "g:club", "hi"].map(str::to_owned);
-    Line { at: ms * MS, what: What::Invoke { user, device, cid: cid.to_owned(), to, body } }
+    Line { at: ms * MS, what: Occurrence::Invoke { user, device, cid: cid.to_owned(), to, body } }
 }
 
 fn heard(ms: u64, event: Event) -> Line {
     let [user, device] = ["bob", "phone"].map(str::to_owned);
-    Line { at: ms * MS, what: What::Event { user, device, n: 1, event } }
+    Line { at: ms * MS, what: Occurrence::Event { user, device, n: 1, event } }
 }
 
 fn message(ms: u64, conv: Option<&str>) -> Line {
@@ -61,15 +61,15 @@ fn change(ms: u64, seq: u64) -> Line {
 fn fault(ms: u64, id: u32, kind: &str, nodes: &[&str]) -> Line {
     let nodes: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     let (kind, detail) = (kind.to_owned(), format!("{kind} {}", nodes.join(" ")));
-    Line { at: ms * MS, what: What::Fault { id, kind, detail, nodes } }
+    Line { at: ms * MS, what: Occurrence::Fault { id, kind, detail, nodes } }
 }
 
 fn healed(ms: u64, id: u32) -> Line {
-    Line { at: ms * MS, what: What::Healed { id } }
+    Line { at: ms * MS, what: Occurrence::Healed { id } }
 }
 
 fn whole(ms: u64, id: u32) -> Line {
-    Line { at: ms * MS, what: What::Whole { id } }
+    Line { at: ms * MS, what: Occurrence::Whole { id } }
 }
 
 fn told(mut lines: Vec<Line>) -> Figures {
@@ -87,8 +87,8 @@ fn stalls(figures: &Figures) -> Vec<(Option<u64>, Option<u64>)> {
     figures.faults.iter().map(|fault| (stall(&fault.all), stall(&fault.elsewhere))).collect()
 }
 
-fn judged() -> Judged {
-    Judged {
+fn judged() -> CheckResult {
+    CheckResult {
         anomalies: vec![("lost".to_owned(), 0), ("out_of_order".to_owned(), 2)],
         texts: vec!["3 before 2\nat bob".to_owned()],
         counts: vec![("reconnects".to_owned(), 12_345)],
@@ -280,7 +280,7 @@ fn a_history_without_faults_or_messages_has_a_report() {
     let calm = vec![run(), invoke(10, "a"), ok(12, "a", "n1")];
     for lines in [vec![], vec![run()], calm] {
         let figures = told(lines);
-        let none = Judged { anomalies: vec![], texts: vec![], counts: vec![] };
+        let none = CheckResult { anomalies: vec![], texts: vec![], counts: vec![] };
         for judged in [none, judged()] {
             let text = markdown(&figures, &judged, &[]);
             assert!(text.contains("No faults were injected."), "{text}");
@@ -315,7 +315,8 @@ fn the_report_contains_all_figures() {
     ] {
         assert!(text.contains(part), "{part:?} is missing in:\n{text}");
     }
-    let clean = Judged { anomalies: vec![("lost".to_owned(), 0)], texts: vec![], counts: vec![] };
+    let clean =
+        CheckResult { anomalies: vec![("lost".to_owned(), 0)], texts: vec![], counts: vec![] };
     let text = markdown(&told(one_fault()), &clean, &[]);
     assert!(text.starts_with("# Chaos: 0 anomalies\n"), "{text}");
 }

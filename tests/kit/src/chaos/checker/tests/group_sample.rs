@@ -3,7 +3,7 @@
 use super::sample::{
     History, acked, attached, invoke, is_event, ok, refused, run, sent, text, ticks,
 };
-use crate::chaos::history::{Event, Line, What};
+use crate::chaos::history::{Event, Line, Occurrence};
 
 pub(super) const GROUP: &str = "g:club";
 
@@ -22,8 +22,8 @@ pub(super) fn change(seq: u64, by: &str, change: &str, users: &[&str]) -> Event 
     Event::Group { conv: text(GROUP), seq, by: text(by), change: text(change), users, says }
 }
 
-pub(super) fn read(user: &str, seq: u64) -> What {
-    What::Read { user: text(user), device: text("laptop"), conv: text(GROUP), seq }
+pub(super) fn read(user: &str, seq: u64) -> Occurrence {
+    Occurrence::Read { user: text(user), device: text("laptop"), conv: text(GROUP), seq }
 }
 
 pub(super) fn marks(delivered: u64, read: u64) -> Event {
@@ -55,7 +55,8 @@ impl History {
 
     fn renumber(&mut self, whose: &str, number: impl Fn(u64) -> u64) {
         for line in &mut self.0 {
-            if let What::Event { user, n, .. } | What::Acked { user, n, .. } = &mut line.what
+            if let Occurrence::Event { user, n, .. } | Occurrence::Acked { user, n, .. } =
+                &mut line.what
                 && user == whose
             {
                 *n = number(*n);
@@ -68,9 +69,11 @@ impl History {
 /// nor is bob from 10 on.
 pub(super) fn group_history() -> History {
     let mut h = History(Vec::new());
-    let What::Run { seed, command, nodes, mut users, expiry_ms } = run() else { unreachable!() };
+    let Occurrence::Run { seed, command, nodes, mut users, expiry_ms } = run() else {
+        unreachable!()
+    };
     users.insert(text("carol"), vec![text("laptop")]);
-    h.add(What::Run { seed, command, nodes, users, expiry_ms });
+    h.add(Occurrence::Run { seed, command, nodes, users, expiry_ms });
     for (user, device) in
         [("alice", "phone"), ("alice", "tablet"), ("bob", "laptop"), ("carol", "laptop")]
     {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::chaos::history::{Event, Line, What};
+use crate::chaos::history::{Event, Line, Occurrence};
 
 pub(super) const EXPIRY_MS: u64 = 60_000;
 
@@ -30,38 +30,38 @@ pub(super) fn expired(mid: &str, seq: u64) -> Event {
     Event::Expired { conv: text("u:bob"), mid: text(mid), seq }
 }
 
-pub(super) fn run() -> What {
+pub(super) fn run() -> Occurrence {
     let users = [("alice", vec!["phone", "tablet"]), ("bob", vec!["laptop"])];
     let users = users.map(|(user, devices)| (text(user), devices.into_iter().map(text).collect()));
     let users = BTreeMap::from(users);
-    What::Run { seed: 1, command: text("run it"), nodes: 3, users, expiry_ms: EXPIRY_MS }
+    Occurrence::Run { seed: 1, command: text("run it"), nodes: 3, users, expiry_ms: EXPIRY_MS }
 }
 
-pub(super) fn invoke(user: &str, device: &str, cid: &str, to: &str) -> What {
+pub(super) fn invoke(user: &str, device: &str, cid: &str, to: &str) -> Occurrence {
     let (user, device, body) = (text(user), text(device), format!("{cid} hello"));
-    What::Invoke { user, device, cid: text(cid), to: text(to), body }
+    Occurrence::Invoke { user, device, cid: text(cid), to: text(to), body }
 }
 
-pub(super) fn ok(user: &str, cid: &str, mid: &str, seq: u64) -> What {
+pub(super) fn ok(user: &str, cid: &str, mid: &str, seq: u64) -> Occurrence {
     let (user, cid, mid, via) = (text(user), text(cid), text(mid), text("n1"));
-    What::Ok { user, cid, mid, seq, dup: false, tries: 1, via }
+    Occurrence::Ok { user, cid, mid, seq, dup: false, tries: 1, via }
 }
 
-pub(super) fn refused(user: &str, cid: &str) -> What {
-    What::Refused { user: text(user), cid: text(cid), code: text("blocked") }
+pub(super) fn refused(user: &str, cid: &str) -> Occurrence {
+    Occurrence::Refused { user: text(user), cid: text(cid), code: text("blocked") }
 }
 
-pub(super) fn attached(user: &str, device: &str, n: u64, resumed: bool) -> What {
+pub(super) fn attached(user: &str, device: &str, n: u64, resumed: bool) -> Occurrence {
     let (user, device, via, epoch) = (text(user), text(device), text("n1"), text("e1"));
-    What::Attached { user, device, via, epoch, n, resumed }
+    Occurrence::Attached { user, device, via, epoch, n, resumed }
 }
 
-pub(super) fn event(user: &str, device: &str, n: u64, event: Event) -> What {
-    What::Event { user: text(user), device: text(device), n, event }
+pub(super) fn event(user: &str, device: &str, n: u64, event: Event) -> Occurrence {
+    Occurrence::Event { user: text(user), device: text(device), n, event }
 }
 
-pub(super) fn acked(user: &str, device: &str, n: u64) -> What {
-    What::Acked { user: text(user), device: text(device), n }
+pub(super) fn acked(user: &str, device: &str, n: u64) -> Occurrence {
+    Occurrence::Acked { user: text(user), device: text(device), n }
 }
 
 pub(super) fn devices(user: &str) -> &'static [&'static str] {
@@ -72,7 +72,7 @@ pub(super) fn devices(user: &str) -> &'static [&'static str] {
 pub(super) struct History(pub(super) Vec<Line>);
 
 impl History {
-    pub(super) fn add(&mut self, what: What) {
+    pub(super) fn add(&mut self, what: Occurrence) {
         let at = self.0.last().map_or(0, |line| line.at + 1_000);
         self.0.push(Line { at, what });
     }
@@ -89,7 +89,11 @@ impl History {
     }
 
     /// Changes all matching lines. Panics if no line matches.
-    pub(super) fn each(&mut self, is: impl Fn(&What) -> bool, change: impl Fn(&mut What)) {
+    pub(super) fn each(
+        &mut self,
+        is: impl Fn(&Occurrence) -> bool,
+        change: impl Fn(&mut Occurrence),
+    ) {
         let found: Vec<_> = self.0.iter_mut().filter(|line| is(&line.what)).collect();
         assert!(!found.is_empty(), "no line matches");
         for line in found {
@@ -97,7 +101,7 @@ impl History {
         }
     }
 
-    pub(super) fn drop(&mut self, is: impl Fn(&What) -> bool) {
+    pub(super) fn drop(&mut self, is: impl Fn(&Occurrence) -> bool) {
         let before = self.0.len();
         self.0.retain(|line| !is(&line.what));
         assert!(self.0.len() < before, "no line matches");
@@ -107,7 +111,7 @@ impl History {
         self.each(
             |what| is_event(what, user, None, n),
             |what| {
-                let What::Event { event, .. } = what else { unreachable!() };
+                let Occurrence::Event { event, .. } = what else { unreachable!() };
                 *event = said.clone();
             },
         );
@@ -122,17 +126,17 @@ impl History {
     }
 }
 
-pub(super) fn is_event(what: &What, whose: &str, on: Option<&str>, number: u64) -> bool {
-    matches!(what, What::Event { user, device, n, .. }
+pub(super) fn is_event(what: &Occurrence, whose: &str, on: Option<&str>, number: u64) -> bool {
+    matches!(what, Occurrence::Event { user, device, n, .. }
         if user == whose && on.is_none_or(|on| on == device) && *n == number)
 }
 
-pub(super) fn is_invoke(what: &What, which: &str) -> bool {
-    matches!(what, What::Invoke { cid, .. } if cid == which)
+pub(super) fn is_invoke(what: &Occurrence, which: &str) -> bool {
+    matches!(what, Occurrence::Invoke { cid, .. } if cid == which)
 }
 
-pub(super) fn is_ok(what: &What, which: &str) -> bool {
-    matches!(what, What::Ok { cid, .. } if cid == which)
+pub(super) fn is_ok(what: &Occurrence, which: &str) -> bool {
+    matches!(what, Occurrence::Ok { cid, .. } if cid == which)
 }
 
 /// Returns the history. Of alice's messages to bob, message 3 is delivered without a reply, and
@@ -154,7 +158,7 @@ pub(super) fn good() -> History {
     h.each(
         |what| is_ok(what, "p-2"),
         |what| {
-            let What::Ok { dup, tries, .. } = what else { unreachable!() };
+            let Occurrence::Ok { dup, tries, .. } = what else { unreachable!() };
             (*dup, *tries) = (true, 3);
         },
     );
@@ -170,8 +174,13 @@ pub(super) fn good() -> History {
     h.tell("bob", 4, &message("m3", "alice", 3, "t-1 hello"));
     h.add(acked("bob", "laptop", 4));
     h.tell("alice", 6, &receipt(3, 2));
-    h.add(What::Closed { user: text("alice"), device: text("phone"), code: None });
-    h.add(What::Fault { id: 1, kind: text("kill"), detail: text("n1"), nodes: vec![text("n1")] });
+    h.add(Occurrence::Closed { user: text("alice"), device: text("phone"), code: None });
+    h.add(Occurrence::Fault {
+        id: 1,
+        kind: text("kill"),
+        detail: text("n1"),
+        nodes: vec![text("n1")],
+    });
     h.add(attached("alice", "phone", 4, true));
     h.add(event("alice", "phone", 5, sent("m3", "u:bob", 3, "t-1")));
     h.add(event("alice", "phone", 6, receipt(3, 2)));

@@ -1,0 +1,173 @@
+//! Inbound: decrypts the messages of events.
+
+use std::sync::PoisonError;
+use std::time::Duration;
+
+use rookery_e2ee::{Incoming, Opened, Rules};
+
+use super::{Encryption, Notice, Protection, REQUEST, Shared};
+use crate::events::Event;
+use crate::protocol::{Change, News};
+
+/// Kinds of contents that are only for devices.
+const SILENT: [&str; 3] = [".welcome", ".missing", ".earlier"];
+
+/// Fields of a message that the nodes see.
+struct Header<'a> {
+    mid: &'a str,
+    conv: &'a str,
+    from: &'a str,
+    at: u64,
+    ttl_s: Option<u32>,
+}
+
+impl Encryption {
+    /// Decrypts the message of an event. Returns other events unchanged. `None` for messages that
+    /// contain only keys.
+    pub async fn open(&self, event: Event) -> Option<(Event, Protection)> {
+        self.0.open(event).await
+    }
+}
+
+impl Shared {
+    async fn open(&self, mut event: Event) -> Option<(Event, Protection)> {
+        let protection = match &mut event {
+            // A node could pass clear text off as an erased message, which is not checked.
+            Event::Message { message, .. } if message.erased => {
+                message.body.clear();
+                Protection::None
+            }
+            Event::Sent { sent, .. } if sent.erased => {
+                sent.body.iter_mut().for_each(String::clear);
+                Protection::None
+            }
+            Event::Message { message, .. } => {
+                let header = Header {
+                    mid: &message.mid,
+                    conv: &message.conv,
+                    from: &message.from,
+                    at: message.at,
+                    ttl_s: message.ttl_s,
+                };
+                self.open_body(header, &mut message.kind, &mut message.body).await?
+            }
+            Event::Sent { sent, .. } => {
+                let user = self.lock().rules().user().to_owned();
+                let header = Header {
+                    mid: &sent.mid,
+                    conv: &sent.conv,
+                    from: &user,
+                    at: sent.at,
+                    ttl_s: sent.ttl_s,
+                };
+                // The sending device gets no body. Other devices can ask for the message before the
+                // reply with its id arrives.
+                let (Some(kind), Some(body)) = (&mut sent.kind, &mut sent.body) else {
+                    self.record(|rules| {
+                        rules.accepted(&sent.cid, &sent.mid);
+                        rules.placed(&sent.conv, &sent.mid);
+                    });
+                    return Some((event, Protection::None));
+                };
+                let protection = self.open_body(header, kind, body).await?;
+                if sent.conv.starts_with("g:") {
+                    self.record(|rules| rules.placed(&sent.conv, &sent.mid));
+                }
+                protection
+            }
+            Event::Erased { erased, .. } => {
+                let forgotten = self.erase(|rules| rules.forget(&erased.mid, self.now()));
+                if let Err(fault) = forgotten {
+                    self.notify(Notice::Failed(fault.message));
+                }
+                Protection::None
+            }
+            Event::Group { change, .. } => {
+                self.members.lock().unwrap_or_else(PoisonError::into_inner).remove(&change.conv);
+                self.regrouped(change);
+                Protection::None
+            }
+            Event::Connected { .. } => {
+                // Changes of groups may have been missed.
+                self.members.lock().unwrap_or_else(PoisonError::into_inner).clear();
+                self.connected.notify_one();
+                Protection::None
+            }
+            _ => Protection::None,
+        };
+        Some((event, protection))
+    }
+
+    /// Changes the rules, and tells the application of a failure.
+    fn record(&self, change: impl FnOnce(&mut Rules)) {
+        if let Err(fault) = self.change(change) {
+            self.notify(Notice::Failed(fault.message));
+        }
+    }
+
+    fn regrouped(&self, Change { conv, at, by, news, .. }: &Change) {
+        let at = Duration::from_millis(*at);
+        match news {
+            News::Added { users, .. } => self.record(|rules| rules.joined(conv, users, at)),
+            News::Removed { users } => self.record(|rules| rules.left(conv, users, at)),
+            News::Left => self.record(|rules| rules.left(conv, std::slice::from_ref(by), at)),
+            _ => {}
+        }
+    }
+
+    /// Replaces type and body of a message by its content.
+    async fn open_body(
+        &self,
+        Header { mid, conv, from, at, ttl_s }: Header<'_>,
+        kind: &mut String,
+        body: &mut String,
+    ) -> Option<Protection> {
+        if kind == REQUEST {
+            self.requested(conv, from, body);
+            return None;
+        }
+        if kind != "mls" && kind != ".mls" {
+            let was_encrypted = self.lock().rules().was_encrypted(conv);
+            return Some(if was_encrypted { Protection::Missing } else { Protection::None });
+        }
+        if !self.directory.clock.is_set() {
+            self.read_clock().await;
+        }
+        let mut received = self.now();
+        loop {
+            // A clock that is set back would make each loaded chain too old.
+            received = received.min(self.now());
+            let incoming = Incoming {
+                mid,
+                conv,
+                from,
+                kind,
+                body,
+                at: Duration::from_millis(at),
+                ttl: ttl_s.map(|seconds| Duration::from_secs(seconds.into())),
+                received,
+            };
+            let problem = match self.change(|rules| rules.open(&incoming, self.now())) {
+                Ok(Opened::Content { kind, .. }) if SILENT.contains(&kind.as_str()) => {
+                    self.work.notify_one();
+                    return None;
+                }
+                Ok(Opened::Content { kind: content_kind, body: content, .. }) => {
+                    (*kind, *body) = (content_kind, content);
+                    return Some(Protection::Encrypted);
+                }
+                Ok(Opened::Unreadable(_)) if kind == ".mls" => return None,
+                Ok(Opened::Unreadable(reason)) => {
+                    self.work.notify_one();
+                    reason.to_string()
+                }
+                Ok(Opened::Needs(needs)) => match self.supply(needs).await {
+                    Ok(()) => continue,
+                    Err(fault) => fault.message,
+                },
+                Err(fault) => fault.message,
+            };
+            return Some(Protection::Unreadable(problem));
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! Earlier answers: hands out messages to devices that cannot decrypt them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::earlier_messages::{AnswerMessage, EARLIER, IDS_MAX, Task, is_about_keys};
+use super::outbound::padded;
+use super::{Incoming, Kept, Rules, name_of};
+use crate::streams::stream;
+
+/// Time that each device of the answering user leaves to the one before it.
+const TURN: Duration = Duration::from_secs(3);
+/// Age of a request from which other devices have probably answered it. Their answers arrive next.
+const LATE: Duration = Duration::from_secs(60);
+/// Time in which these answers arrive.
+const CATCH_UP: Duration = Duration::from_secs(10);
+/// Time in which a user gets a message at most once. Less than the shortest pause between requests.
+const AGAIN: Duration = Duration::from_secs(30);
+/// Time between checks whether this user has accepted the new keys of an asking one.
+const ACCEPTED_AGAIN: Duration = Duration::from_secs(60 * 60);
+/// Maximum number of messages for an answer, if the servers store no files.
+const PARTS_MAX: usize = 20;
+/// Time in which a device gets all messages at most once.
+const ALL_AGAIN: Duration = Duration::from_secs(10 * 60);
+
+/// Request of another device for messages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Request {
+    conv: String,
+    user: String,
+    device: String,
+    /// Ids of the messages. `None` for all.
+    mids: Option<BTreeSet<String>>,
+    /// Messages that other devices have handed out.
+    answered: BTreeSet<String>,
+    /// Time at which the cluster has accepted the request.
+    pub(super) at: Duration,
+    /// Time at which this device answers.
+    pub(super) due: Duration,
+}
+
+/// Content of a request. It has one of the fields.
+#[derive(Deserialize)]
+struct RequestContent {
+    #[serde(default)]
+    mids: BTreeSet<String>,
+    #[serde(default)]
+    all: bool,
+}
+
+impl Rules {
+    /// Takes a request. Ignores invalid ones.
+    pub(super) fn take_request(
+        &mut self,
+        incoming: &Incoming<'_>,
+        device: &str,
+        body: &str,
+        now: Duration,
+    ) {
+        let is_own = incoming.from == self.user;
+        let mids = match serde_json::from_str(body) {
+            Ok(RequestContent { all: true, .. }) if is_own => None,
+            Ok(RequestContent { all: false, mids }) if (1..=IDS_MAX).contains(&mids.len()) => {
+                Some(mids)
+            }
+            _ => return,
+        };
+        // The device has key packages again, or still no group that it could read.
+        for group in self.groups.values_mut() {
+            group.left_out.remove(&name_of(incoming.from, device));
+        }
+        let mut devices = self.active_devices(&self.user);
+        devices.retain(|name| !(is_own && name == device));
+        devices.sort();
+        let turn = devices.iter().take_while(|name| **name != self.device).count();
+        let wait = TURN * u32::try_from(turn).unwrap_or(u32::MAX);
+        let is_late = now.saturating_sub(incoming.at) > LATE;
+        let request = Request {
+            conv: incoming.conv.to_owned(),
+            user: incoming.from.to_owned(),
+            device: device.to_owned(),
+            mids,
+            answered: BTreeSet::new(),
+            at: incoming.at,
+            due: now + wait + if is_late { CATCH_UP } else { Duration::ZERO },
+        };
+        self.earlier.requests.insert(incoming.mid.to_owned(), request);
+    }
+
+    /// Records that another device of this user has handed out messages to `user`.
+    pub(super) fn answered_by_other(
+        &mut self,
+        user: &str,
+        messages: &[AnswerMessage],
+        now: Duration,
+    ) {
+        let requests = self.earlier.requests.values_mut();
+        for request in requests.filter(|request| request.user == user) {
+            request.answered.extend(messages.iter().map(|message| message.mid.clone()));
+        }
+        let answered = messages.iter().map(|message| (key(user, &message.mid), now));
+        self.earlier.answered.extend(answered);
+    }
+
+    /// Records that another device of this user has answered all requests of `user`.
+    pub(super) fn answered_completely(&mut self, user: &str) {
+        self.earlier.requests.retain(|_, request| request.user != user);
+    }
+
+    /// Answers the requests of a user whose new keys this user has accepted.
+    pub(super) fn answer_soon(&mut self, user: &str) {
+        let requests = self.earlier.requests.values_mut();
+        requests
+            .filter(|request| request.user == user)
+            .for_each(|request| request.due = request.at);
+    }
+
+    /// Returns the answer to the next request that is due.
+    pub(super) fn answer(&mut self, now: Duration) -> Option<Task> {
+        loop {
+            let mut requests = self.earlier.requests.iter_mut();
+            let (mid, request) = requests.find(|(_, request)| request.due <= now)?;
+            // The device could belong to somebody with the password of the user.
+            if self.trust.get(&request.user).is_some_and(|trust| trust.new_keys) {
+                request.due = now + ACCEPTED_AGAIN;
+                continue;
+            }
+            let mid = mid.clone();
+            let request = self.earlier.requests.remove(&mid)?;
+            let messages = self.handed_out(&request, now);
+            if messages.is_empty() {
+                continue;
+            }
+            match &request.mids {
+                None => drop(self.earlier.answered.insert(all_key(&request), request.at)),
+                Some(_) => {
+                    let answered =
+                        messages.iter().map(|one| (key(&request.user, &one.mid), request.at));
+                    self.earlier.answered.extend(answered);
+                    self.renew_soon(&request.user, &messages);
+                }
+            }
+            let conv = format!("u:{}", request.user);
+            let body = json!({"messages": messages}).to_string();
+            if padded(EARLIER, &body).is_ok() {
+                return Some(Task::Send { conv, kind: EARLIER, body });
+            }
+            let lines = messages.iter().map(|message| json!(message).to_string() + "\n").collect();
+            return Some(Task::SendFile { conv, lines });
+        }
+    }
+
+    /// Lets the next messages begin new groups. The asking device has no keys for these messages, and
+    /// perhaps none for the answer.
+    fn renew_soon(&mut self, user: &str, messages: &[AnswerMessage]) {
+        let is_handed = |kept: &&Arc<Kept>| {
+            kept.mid.as_ref().is_some_and(|mid| messages.iter().any(|one| one.mid == *mid))
+        };
+        let streams = self.messages.values().filter(is_handed).map(|kept| kept.stream.clone());
+        let answers = stream(&format!("u:{user}"), &self.user, &self.user);
+        let streams: BTreeSet<String> = streams.chain([answers]).collect();
+        for group in self.groups.values_mut().filter(|group| streams.contains(&group.stream)) {
+            group.made_at = Duration::ZERO;
+        }
+    }
+
+    /// Returns the messages that this device hands out for a request, oldest first.
+    fn handed_out(&self, request: &Request, now: Duration) -> Vec<AnswerMessage> {
+        let is_again = |key: &str, pause: Duration| {
+            let before = self.earlier.answered.get(key);
+            before.is_some_and(|before| request.at.saturating_sub(*before) < pause)
+        };
+        if request.mids.is_none() && is_again(&all_key(request), ALL_AGAIN) {
+            return Vec::new();
+        }
+        let is_wanted = |mid: &str| match &request.mids {
+            _ if request.answered.contains(mid) => false,
+            Some(mids) => mids.contains(mid) && !is_again(&key(&request.user, mid), AGAIN),
+            None => true,
+        };
+        let mut found = BTreeMap::new();
+        for kept in self.messages.values().filter(|kept| now <= kept.until) {
+            let Some(mid) = kept.mid.as_deref().filter(|mid| is_wanted(mid)) else { continue };
+            if !is_about_keys(&kept.kind) && self.may_read(request, kept) {
+                found.insert(mid, (&kept.kind, &kept.body));
+            }
+        }
+        if request.user == self.user {
+            let contents = self.earlier.contents.iter();
+            let contents =
+                contents.filter(|(mid, one)| is_wanted(mid) && one.arrived && now <= one.until);
+            found.extend(contents.map(|(mid, one)| (mid.as_str(), (&one.kind, &one.body))));
+        }
+        let handed = |(mid, (kind, body)): (&str, (&String, &String))| AnswerMessage {
+            mid: mid.to_owned(),
+            kind: kind.clone(),
+            body: body.clone(),
+        };
+        found.into_iter().map(handed).collect()
+    }
+
+    /// Returns whether the asking user may read a message: one of their own devices, or a participant
+    /// at the time when this user has sent the message.
+    fn may_read(&self, request: &Request, kept: &Kept) -> bool {
+        if request.user == self.user {
+            return true;
+        }
+        if !kept.stream.starts_with("g:") {
+            return kept.stream == stream(&request.conv, &self.user, &self.user);
+        }
+        // After one of both has left the group, the request comes directly.
+        let is_direct = request.conv.strip_prefix("u:") == Some(&request.user);
+        // Only the user's own messages to a group have a list of members.
+        let members = kept.members.as_ref().and_then(|key| self.members.get(key));
+        (is_direct || kept.stream == request.conv)
+            && members.is_some_and(|all| all.contains(&request.user))
+    }
+}
+
+/// Splits the lines of a file into the contents of messages, for servers that store no files.
+///
+/// The newest lines come first. The oldest ones are left out if there are too many, and so are single
+/// lines that are too long.
+#[must_use]
+pub fn split_answer(lines: &str) -> Vec<String> {
+    let mut parts = Vec::new();
+    let mut part = String::new();
+    let body = |messages: &str| format!("{{\"messages\":[{messages}]}}");
+    let fits = |messages: &str| padded(EARLIER, &body(messages)).is_ok();
+    for line in lines.lines().rev().filter(|line| fits(line)) {
+        let longer = if part.is_empty() { line.to_owned() } else { format!("{part},{line}") };
+        if fits(&longer) {
+            part = longer;
+        } else {
+            parts.push(body(&part));
+            line.clone_into(&mut part);
+        }
+    }
+    if !part.is_empty() {
+        parts.push(body(&part));
+    }
+    parts.truncate(PARTS_MAX);
+    parts
+}
+
+fn key(user: &str, mid: &str) -> String {
+    format!("{user} {mid}")
+}
+
+fn all_key(request: &Request) -> String {
+    format!("{}/{} all", request.user, request.device)
+}

@@ -1,0 +1,402 @@
+//! Earlier messages: asks other devices for messages that this one cannot decrypt, and takes their
+//! answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::earlier_answers::Request;
+use super::{Approval, Incoming, KEPT, Kept, Opened, Rules, Unreadable};
+use crate::chain::{Change, Entry};
+
+/// Kind of a request for messages.
+pub(super) const MISSING: &str = ".missing";
+/// Kind of an answer with messages.
+pub(super) const EARLIER: &str = ".earlier";
+/// Kinds of messages that only devices read. No device hands them out.
+const ABOUT_KEYS: [&str; 4] = [".welcome", ".device", MISSING, EARLIER];
+
+/// Time in which unreadable messages are collected for one request.
+const COLLECTED: Duration = Duration::from_secs(2);
+/// Time in which an answer with all messages is likely to arrive. Until then, single messages are not
+/// requested.
+const ALL_ARRIVE: Duration = Duration::from_secs(30);
+/// Pauses after the requests for one message, in seconds. The last one ends the attempts.
+const ASK_AGAIN: [u64; 4] = [60, 10 * 60, 60 * 60, 60 * 60];
+/// Maximum number of messages in a request.
+pub(super) const IDS_MAX: usize = 100;
+/// Time between attempts to load a file.
+const LOAD_AGAIN: Duration = Duration::from_secs(10 * 60);
+
+/// Work that makes earlier messages readable, here or on another device.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Task {
+    /// Encrypt and send this message.
+    Send {
+        /// Conversation.
+        conv: String,
+        /// Type of the content.
+        kind: &'static str,
+        /// Content.
+        body: String,
+    },
+    /// Upload these lines as an encrypted file. Then send a message of the kind `.earlier` with the
+    /// content `{"file": ATTACHMENT}`. If the servers store no files, use
+    /// [`split_answer`](crate::split_answer).
+    SendFile {
+        /// Conversation.
+        conv: String,
+        /// Content of the file.
+        lines: String,
+    },
+    /// Download this file, and pass its content to [`Rules::learn_file`].
+    Load {
+        /// Id of the answer.
+        mid: String,
+        /// JSON of the encrypted file, as in a message of the kind `media`.
+        file: String,
+    },
+}
+
+/// Message that was unreadable before.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Readable {
+    /// Id from the cluster.
+    pub mid: String,
+    /// Conversation.
+    pub conv: String,
+    /// Sender.
+    pub from: String,
+    /// Type of the content.
+    pub kind: String,
+    /// Content.
+    pub body: String,
+}
+
+/// Unreadable messages, their contents from other devices, and requests of other devices.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Earlier {
+    /// Time at which this device has asked for all messages of its user.
+    pub(super) asked_all: Option<Duration>,
+    /// Unreadable messages by id.
+    pub(super) missing: BTreeMap<String, MissingMessage>,
+    /// Contents from other devices, by the id of the message.
+    pub(super) contents: BTreeMap<String, Arc<Content>>,
+    /// Answers in files that were not loaded yet, by the id of the answer.
+    pub(super) files: BTreeMap<String, AnswerFile>,
+    /// Ids of erased messages, with the time of their deletion.
+    pub(super) erased: BTreeMap<String, Duration>,
+    /// Requests that this device may answer, by their id.
+    pub(super) requests: BTreeMap<String, Request>,
+    /// Times of answers, by recipient and message.
+    pub(super) answered: BTreeMap<String, Duration>,
+    #[serde(skip)]
+    pub(super) readable: Vec<Readable>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct MissingMessage {
+    conv: String,
+    from: String,
+    /// Number of requests for the message.
+    asked: usize,
+    /// Time of the next request.
+    due: Duration,
+    /// Time at which the message disappears, or is given up.
+    until: Duration,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Content {
+    /// User whose device has sent the content.
+    pub(super) from: String,
+    pub(super) kind: String,
+    pub(super) body: String,
+    /// Whether the message itself has arrived here, so that the time of its end is known.
+    pub(super) arrived: bool,
+    pub(super) until: Duration,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct AnswerFile {
+    from: String,
+    /// JSON of the encrypted file.
+    file: String,
+    /// Time of the next attempt to load the file.
+    due: Duration,
+}
+
+/// Message in an answer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct AnswerMessage {
+    pub(super) mid: String,
+    pub(super) kind: String,
+    pub(super) body: String,
+}
+
+/// Content of an answer. It has one of the fields.
+#[derive(Deserialize)]
+struct Answer {
+    #[serde(default)]
+    messages: Vec<Value>,
+    file: Option<Value>,
+}
+
+/// Returns the beginning of the ids of messages from this time on. Nodes have deleted older messages,
+/// and never send them again.
+fn first_id(time: Duration) -> String {
+    const DIGITS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+    let digit = |place: u32| DIGITS[(time.as_millis() >> (5 * place)) as usize % 32];
+    (0..10).rev().map(|place| char::from(digit(place))).collect()
+}
+
+/// Returns whether messages of this kind are only for devices.
+pub(super) fn is_about_keys(kind: &str) -> bool {
+    ABOUT_KEYS.contains(&kind)
+}
+
+impl Earlier {
+    pub(super) fn forget(&mut self, mid: &str, now: Duration) {
+        self.missing.remove(mid);
+        self.contents.remove(mid);
+        self.erased.insert(mid.to_owned(), now);
+    }
+
+    pub(super) fn delete_old(&mut self, now: Duration) {
+        let is_recent = |at: &Duration| now.saturating_sub(*at) <= KEPT;
+        self.missing.retain(|_, missing| now <= missing.until);
+        self.contents.retain(|_, content| now <= content.until);
+        self.erased.retain(|_, at| is_recent(at));
+        self.answered.retain(|_, at| is_recent(at));
+        self.requests.retain(|_, request| is_recent(&request.at));
+    }
+}
+
+impl Rules {
+    /// Returns the next task, if one is due. The application can carry out several at the same time.
+    pub fn next_task(&mut self, now: Duration) -> Option<Task> {
+        if self.approval() != Approval::Active {
+            return None;
+        }
+        let load = self.load_next(now);
+        load.or_else(|| self.ask_for_all(now))
+            .or_else(|| self.ask(now))
+            .or_else(|| self.answer(now))
+    }
+
+    /// Returns the time at which the next task is due. A call of another method can change it.
+    #[must_use]
+    pub fn next_task_at(&self) -> Option<Duration> {
+        if self.approval() != Approval::Active {
+            return None;
+        }
+        let all = self.wants_all().then_some(Duration::ZERO);
+        let files = self.earlier.files.values().map(|file| file.due);
+        let requests = self.earlier.requests.values().map(|request| request.due);
+        let has_others = self.has_other_devices();
+        let missing = self.earlier.missing.values();
+        let missing = missing.filter(|missing| self.can_ask(missing, has_others));
+        all.into_iter().chain(files).chain(requests).chain(missing.map(|one| one.due)).min()
+    }
+
+    /// Returns messages that other devices have made readable since the last call.
+    pub fn take_readable(&mut self) -> Vec<Readable> {
+        std::mem::take(&mut self.earlier.readable)
+    }
+
+    /// Takes the content of a file from [`Task::Load`]. `None` if it cannot be loaded.
+    pub fn learn_file(&mut self, mid: &str, lines: Option<&str>, now: Duration) {
+        let Some(AnswerFile { from, .. }) = self.earlier.files.remove(mid) else { return };
+        let lines = lines.unwrap_or_default().lines();
+        let messages = lines.filter_map(|line| serde_json::from_str(line).ok());
+        self.learn(&from, messages.collect(), now);
+    }
+
+    /// Returns the content that another device has handed out for an undecryptable message. Without
+    /// any, asks for it later.
+    pub(super) fn open_earlier(
+        &mut self,
+        incoming: &Incoming<'_>,
+        stream: String,
+        digest: String,
+        now: Duration,
+    ) -> Opened {
+        let latest = incoming.received + KEPT;
+        let until = incoming.ttl.map_or(latest, |ttl| latest.min(incoming.at + ttl));
+        // The user's own devices hand out all messages, other users only their own ones.
+        let is_trusted =
+            |content: &&Arc<Content>| content.from == incoming.from || content.from == self.user;
+        let content = self.earlier.contents.get(incoming.mid).filter(is_trusted);
+        if let Some(Content { kind, body, .. }) = content.map(|content| Content::clone(content)) {
+            self.earlier.contents.remove(incoming.mid);
+            let mid = Some(incoming.mid.to_owned());
+            let (sent, device, members) = (None, String::new(), None);
+            let kept =
+                Kept { stream, mid, sent, device, kind, body, members, awaits_place: false, until };
+            let opened = super::inbound::content_of(&kept);
+            self.messages.insert(digest, Arc::new(kept));
+            return opened;
+        }
+        // Silent messages can be such requests themselves, and asking for them would never end.
+        if incoming.kind == "mls" && now <= until && !self.earlier.erased.contains_key(incoming.mid)
+        {
+            let all_arrive = self.earlier.asked_all.unwrap_or_default() + ALL_ARRIVE;
+            let missing = MissingMessage {
+                conv: incoming.conv.to_owned(),
+                from: incoming.from.to_owned(),
+                asked: 0,
+                due: all_arrive.max(now + COLLECTED),
+                until,
+            };
+            self.earlier.missing.entry(incoming.mid.to_owned()).or_insert(missing);
+        }
+        Opened::Unreadable(Unreadable::NoKey)
+    }
+
+    /// Takes an answer of another device, or of the user's own one to somebody else.
+    pub(super) fn take_answer(&mut self, incoming: &Incoming<'_>, body: &str, now: Duration) {
+        let Ok(Answer { messages, file }) = serde_json::from_str(body) else { return };
+        let messages = messages.into_iter().filter_map(|one| serde_json::from_value(one).ok());
+        let (from, messages): (_, Vec<AnswerMessage>) = (incoming.from, messages.collect());
+        if from == self.user && incoming.conv != format!("u:{from}") {
+            let recipient = incoming.conv.strip_prefix("u:").unwrap_or_default();
+            match file {
+                Some(_) => self.answered_completely(recipient),
+                None => self.answered_by_other(recipient, &messages, now),
+            }
+            return;
+        }
+        let mut missing = self.earlier.missing.values();
+        let is_wanted = from == self.user || missing.any(|missing| missing.from == from);
+        if let Some(file) = file.filter(|_| is_wanted) {
+            let file = AnswerFile { from: from.to_owned(), file: file.to_string(), due: now };
+            self.earlier.files.insert(incoming.mid.to_owned(), file);
+        }
+        self.learn(from, messages, now);
+    }
+
+    /// Stores the contents of messages that this device cannot read. Ignores messages that their
+    /// sender or the user's own devices have not handed out.
+    fn learn(&mut self, from: &str, messages: Vec<AnswerMessage>, now: Duration) {
+        if from == self.user {
+            self.answered_by_other(from, &messages, now);
+        }
+        let known = self.messages.values().filter_map(|kept| kept.mid.as_deref());
+        let known: BTreeSet<&str> = known.collect();
+        let earlier = &mut self.earlier;
+        let oldest = first_id(now.saturating_sub(KEPT));
+        for AnswerMessage { mid, kind, body } in messages {
+            let missing = earlier.missing.get(&mid);
+            let is_trusted =
+                from == self.user || missing.is_some_and(|missing| missing.from == from);
+            let is_known = known.contains(mid.as_str())
+                || earlier.contents.contains_key(&mid)
+                || earlier.erased.contains_key(&mid);
+            let is_deleted = missing.is_none() && mid < oldest;
+            if !is_trusted || is_known || is_deleted || is_about_keys(&kind) {
+                continue;
+            }
+            let missing = earlier.missing.remove(&mid);
+            let until = missing.as_ref().map_or(now + KEPT, |missing| missing.until);
+            let arrived = missing.is_some();
+            let content = Content { from: from.to_owned(), kind, body, arrived, until };
+            if let Some(MissingMessage { conv, from, .. }) = missing {
+                let Content { kind, body, .. } = content.clone();
+                earlier.readable.push(Readable { mid: mid.clone(), conv, from, kind, body });
+            }
+            earlier.contents.insert(mid, Arc::new(content));
+        }
+    }
+
+    fn load_next(&mut self, now: Duration) -> Option<Task> {
+        let (mid, file) = self.earlier.files.iter_mut().find(|(_, file)| file.due <= now)?;
+        file.due = now + LOAD_AGAIN;
+        Some(Task::Load { mid: mid.clone(), file: file.file.clone() })
+    }
+
+    /// Returns whether another device has approved this one, and it has not asked for all messages.
+    fn wants_all(&self) -> bool {
+        let has_asked = self.earlier.asked_all.is_some();
+        if has_asked || !self.can_be_invited() || !self.has_other_devices() {
+            return false;
+        }
+        let chain = self.chain(&self.user).and_then(|loaded| loaded.chain.as_ref().ok());
+        let first = chain.and_then(|chain| Entry::parse(chain.first()?));
+        let own = Change::Add(self.device.clone(), self.key.public());
+        first.is_some_and(|first| first.change != own)
+    }
+
+    fn ask_for_all(&mut self, now: Duration) -> Option<Task> {
+        if !self.wants_all() {
+            return None;
+        }
+        self.earlier.asked_all = Some(now);
+        for missing in self.earlier.missing.values_mut() {
+            missing.due = missing.due.max(now + ALL_ARRIVE);
+        }
+        let body = json!({"all": true}).to_string();
+        Some(Task::Send { conv: format!("u:{}", self.user), kind: MISSING, body })
+    }
+
+    /// Asks for the unreadable messages of one conversation.
+    fn ask(&mut self, now: Duration) -> Option<Task> {
+        let has_others = self.has_other_devices();
+        let can_ask = |missing: &&MissingMessage| self.can_ask(missing, has_others);
+        let next = self.earlier.missing.values().filter(can_ask).min_by_key(|missing| missing.due);
+        let conv = self.asked_in(next.filter(|next| next.due <= now)?);
+        let is_asked = |(_, missing): &(&String, &MissingMessage)| {
+            missing.due <= now + COLLECTED
+                && self.can_ask(missing, has_others)
+                && self.asked_in(missing) == conv
+        };
+        let asked = self.earlier.missing.iter().filter(is_asked).take(IDS_MAX);
+        let mids: Vec<String> = asked.map(|(mid, _)| mid.clone()).collect();
+        for mid in &mids {
+            if let Some(missing) = self.earlier.missing.get_mut(mid) {
+                let pause = ASK_AGAIN.get(missing.asked).copied().unwrap_or_default();
+                missing.asked += 1;
+                missing.due = now + Duration::from_secs(pause);
+            }
+        }
+        Some(Task::Send { conv, kind: MISSING, body: json!({"mids": mids}).to_string() })
+    }
+
+    fn can_ask(&self, missing: &MissingMessage, has_other_devices: bool) -> bool {
+        self.can_be_invited()
+            && missing.asked < ASK_AGAIN.len()
+            && (missing.from != self.user || has_other_devices)
+    }
+
+    /// Returns whether the nodes have key packages of this device. Without them, it cannot read an
+    /// answer.
+    fn can_be_invited(&self) -> bool {
+        self.upload.is_none() && !self.packages.is_empty()
+    }
+
+    /// Returns the conversation in which this device asks for a message.
+    fn asked_in(&self, missing: &MissingMessage) -> String {
+        let MissingMessage { conv, from, .. } = missing;
+        let is_direct = *from == self.user || self.is_apart(conv, from);
+        if is_direct { format!("u:{from}") } else { conv.clone() }
+    }
+
+    fn has_other_devices(&self) -> bool {
+        self.active_devices(&self.user).iter().any(|device| *device != self.device)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_begins_with_its_time() {
+        assert_eq!(first_id(Duration::ZERO), "0000000000");
+        // From the specification of ULIDs.
+        assert_eq!(first_id(Duration::from_millis(1_469_918_176_385)), "01ARYZ6S41");
+    }
+}

@@ -1,0 +1,294 @@
+//! Inbound: opens invitations and messages, and checks their senders.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::earlier_messages::{EARLIER, MISSING, is_about_keys};
+use super::groups::user_of;
+use super::outbound::digest;
+use super::{Approval, Group, KEPT, Kept, Need, Rules, name_of};
+use crate::body::Body;
+use crate::keys::PublicKey;
+use crate::mls::{self, JoinedGroup, Members};
+use crate::streams::{GroupName, stream};
+
+/// Encrypted message that has arrived.
+#[derive(Debug, Clone, Copy)]
+pub struct Incoming<'a> {
+    /// Id from the cluster.
+    pub mid: &'a str,
+    /// Conversation as this user names it: `u:<other user>` or `g:<group>`.
+    pub conv: &'a str,
+    /// Sender. This user for messages from the user's own devices.
+    pub from: &'a str,
+    /// Type of the message: `mls` or `.mls`.
+    pub kind: &'a str,
+    /// Encrypted content.
+    pub body: &'a str,
+    /// Time at which the cluster has accepted the message.
+    pub at: Duration,
+    /// Time after which the message disappears.
+    pub ttl: Option<Duration>,
+    /// Time at which this device has received the message, the same for each repeated call.
+    ///
+    /// A device chain that was loaded later is not requested again.
+    pub received: Duration,
+}
+
+/// Result of [`Rules::open`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Opened {
+    /// Content of the message. Store the changed rules before acknowledging the message.
+    Content {
+        /// Type of the content, such as `text`.
+        kind: String,
+        /// Content.
+        body: String,
+        /// Device that has sent the message, confirmed by its key. Empty if another device has handed
+        /// out the content.
+        device: String,
+    },
+    /// Load this data, and call again.
+    Needs(Vec<Need>),
+    /// This device cannot read the message.
+    Unreadable(Unreadable),
+}
+
+/// Reason why a message is unreadable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Unreadable {
+    /// The message is not in the format.
+    #[error("the message is damaged")]
+    Malformed,
+    /// This device has no key for the message.
+    #[error("this device has no key for the message, and asks other devices for the text")]
+    NoKey,
+    /// The key of the sender is not in the sender's device chain.
+    #[error("the message does not come from a device of its sender")]
+    WrongSender,
+}
+
+impl Rules {
+    /// Decrypts a message. The same message can be opened again for 30 days.
+    ///
+    /// Requests for messages, and answers to them, change the result of [`Rules::next_task`] and
+    /// [`Rules::take_readable`].
+    pub fn open(&mut self, incoming: &Incoming<'_>, now: Duration) -> Opened {
+        // An unreadable message counts, too: a new device must not answer it with clear text.
+        self.encrypted.insert(incoming.conv.to_owned());
+        let opened = self.open_body(incoming, now);
+        if !matches!(opened, Opened::Needs(_)) {
+            self.welcomes.clear();
+        }
+        opened
+    }
+
+    fn open_body(&mut self, incoming: &Incoming<'_>, now: Duration) -> Opened {
+        let stream = stream(incoming.conv, incoming.from, &self.user);
+        let digest = digest(incoming.body);
+        if let Some(kept) = self.messages.get_mut(&digest) {
+            return opened_before(kept, incoming.mid, &stream);
+        }
+        let Some(mut body) = Body::parse(incoming.body) else {
+            return Opened::Unreadable(Unreadable::Malformed);
+        };
+        if self.chain(incoming.from).is_none() {
+            return Opened::Needs(vec![Need::Chain(incoming.from.to_owned())]);
+        }
+        if let Some(file) = self.missing_file(&body, &stream) {
+            match self.welcomes.get(&file) {
+                None => return Opened::Needs(vec![Need::Welcome(file)]),
+                Some(Some(welcome)) if !body.add_welcome(welcome) => {
+                    return Opened::Unreadable(Unreadable::Malformed);
+                }
+                Some(_) => {}
+            }
+        }
+        if let Some(joined) = self.join(&body)
+            && let Err(answer) = self.enter(incoming, &body, joined, now)
+        {
+            return answer;
+        }
+        match self.decrypt(incoming, body, &stream, &digest, now) {
+            Opened::Unreadable(Unreadable::NoKey) => {
+                self.open_earlier(incoming, stream, digest, now)
+            }
+            opened => opened,
+        }
+    }
+
+    /// Returns the file with the Welcome of an invitation to an unknown group of this stream.
+    fn missing_file(&self, body: &Body, stream: &str) -> Option<String> {
+        let file = body.file()?;
+        let group = body.group()?;
+        let is_new = !self.groups.contains_key(&group);
+        (is_new && GroupName::parse(&group)?.stream == stream).then(|| file.to_owned())
+    }
+
+    /// Takes the content of a file with a Welcome, or `None` if it cannot be loaded. Then call
+    /// [`Rules::open`] again.
+    pub fn learn_welcome(&mut self, file: &str, welcome: Option<Vec<u8>>) {
+        self.welcomes.insert(file.to_owned(), welcome);
+    }
+
+    /// Checks the inviting device, and stores the group.
+    fn enter(
+        &mut self,
+        incoming: &Incoming<'_>,
+        body: &Body,
+        joined: JoinedGroup,
+        now: Duration,
+    ) -> Result<(), Opened> {
+        let stream = stream(incoming.conv, incoming.from, &self.user);
+        let name = GroupName::parse(&joined.id).filter(|name| name.stream == stream);
+        let Some(GroupName { generation, .. }) = name else {
+            return Err(Opened::Unreadable(Unreadable::WrongSender));
+        };
+        self.check_sender(incoming, &joined.inviter)?;
+        let JoinedGroup { id, secrets, members, .. } = joined;
+        let group = Group {
+            stream,
+            generation,
+            secrets,
+            members: Arc::new(members),
+            left_out: Default::default(),
+            invitation: None,
+            made_at: now.min(incoming.at),
+            seen_at: None,
+            replaced_at: None,
+        };
+        self.keep_joined(body, id, group, now);
+        Ok(())
+    }
+
+    /// Opens the invitation with the key package that it addresses, if there is one.
+    fn join(&self, body: &Body) -> Option<JoinedGroup> {
+        let invited = body.invited();
+        let mut packages = invited.iter().filter_map(|reference| self.packages.get(reference));
+        let joined = packages.find_map(|package| mls::join(body, &package.secrets).ok())?;
+        (!self.groups.contains_key(&joined.id)).then_some(joined)
+    }
+
+    /// Stores a group. Deletes the private keys of the single-use package that has opened it.
+    fn keep_joined(&mut self, body: &Body, id: String, group: Group, now: Duration) {
+        let invited = body.invited();
+        self.packages.retain(|reference, keys| keys.last_resort || !invited.contains(reference));
+        let newest = self.groups.values().filter(|other| other.stream == group.stream);
+        let newest = newest.map(|other| other.generation).max();
+        let replaced_at = newest.is_some_and(|newest| newest > group.generation).then_some(now);
+        self.keep_group(id, Group { replaced_at, ..group }, now);
+    }
+
+    fn decrypt(
+        &mut self,
+        incoming: &Incoming<'_>,
+        body: Body,
+        stream: &str,
+        digest: &str,
+        now: Duration,
+    ) -> Opened {
+        let id = body.group().unwrap_or_default();
+        let Some(group) = self.groups.get(&id).filter(|group| group.stream == stream) else {
+            return Opened::Unreadable(Unreadable::NoKey);
+        };
+        let Ok(decrypted) = mls::decrypt(&id, &group.secrets, body) else {
+            return Opened::Unreadable(Unreadable::NoKey);
+        };
+        if let Err(answer) = self.check_sender(incoming, &decrypted.sender) {
+            return answer;
+        }
+        let members = group.members.clone();
+        if let Some(group) = self.groups.get_mut(&id) {
+            group.secrets = decrypted.secrets;
+        }
+        let Ok(Content { kind, body }) = serde_json::from_slice(&decrypted.content) else {
+            return Opened::Unreadable(Unreadable::Malformed);
+        };
+        let device = device_of(&decrypted.sender.0).to_owned();
+        match kind.as_str() {
+            MISSING => self.take_request(incoming, &device, &body, now),
+            EARLIER => self.take_answer(incoming, &body, now),
+            _ => {}
+        }
+        // This device does not know members without keys at the time of the message.
+        let is_own = incoming.from == self.user;
+        let members = is_own.then(|| users_of(&members));
+        let members = members.and_then(|users| self.keep_members(incoming.conv, &users));
+        let latest = incoming.received + KEPT;
+        let kept = Kept {
+            stream: stream.to_owned(),
+            mid: Some(incoming.mid.to_owned()),
+            sent: None,
+            device: device.clone(),
+            kind: kind.clone(),
+            body: if is_about_keys(&kind) { String::new() } else { body.clone() },
+            awaits_place: members.is_some(),
+            members,
+            until: incoming.ttl.map_or(latest, |ttl| latest.min(incoming.at + ttl)),
+        };
+        self.messages.insert(digest.to_owned(), Arc::new(kept));
+        Opened::Content { kind, body, device }
+    }
+
+    /// Checks that a member of a group is a device of the message's sender.
+    fn check_sender(
+        &self,
+        incoming: &Incoming<'_>,
+        (name, key): &(String, PublicKey),
+    ) -> Result<(), Opened> {
+        let device = device_of(name);
+        if *name != name_of(incoming.from, device) {
+            return Err(Opened::Unreadable(Unreadable::WrongSender));
+        }
+        let loaded = self.chain(incoming.from);
+        let chain = loaded.and_then(|loaded| loaded.chain.as_ref().ok());
+        // A node can invent a chain of this user with a device of its own, but not with this one.
+        let is_own_chain = incoming.from != self.user || self.approval() == Approval::Active;
+        if is_own_chain && chain.is_some_and(|chain| chain.had(device, key)) {
+            return Ok(());
+        }
+        // The sender may have added the device after the chain was loaded.
+        let is_current = loaded.is_some_and(|loaded| loaded.at >= incoming.received);
+        Err(if is_current {
+            Opened::Unreadable(Unreadable::WrongSender)
+        } else {
+            Opened::Needs(vec![Need::Chain(incoming.from.to_owned())])
+        })
+    }
+}
+
+#[derive(Deserialize)]
+struct Content {
+    kind: String,
+    body: String,
+}
+
+fn users_of(members: &Members) -> Vec<String> {
+    let mut users: Vec<String> = members.keys().map(|name| user_of(name).to_owned()).collect();
+    users.dedup();
+    users
+}
+
+fn device_of(name: &str) -> &str {
+    name.split_once('/').map_or("", |(_, device)| device)
+}
+
+/// Returns the content of a message that this device has opened or sent before.
+///
+/// Its key is deleted. So a node cannot repeat a message under another id or in another place.
+fn opened_before(kept: &mut Arc<Kept>, mid: &str, stream: &str) -> Opened {
+    if kept.mid.is_none() {
+        Arc::make_mut(kept).mid = Some(mid.to_owned());
+    }
+    if kept.mid.as_deref() != Some(mid) || kept.stream != stream {
+        return Opened::Unreadable(Unreadable::NoKey);
+    }
+    content_of(kept)
+}
+
+pub(super) fn content_of(kept: &Kept) -> Opened {
+    let Kept { kind, body, device, .. } = kept.clone();
+    Opened::Content { kind, body, device }
+}

@@ -1,0 +1,130 @@
+//! Key packages: public keys with which other devices invite this one while it is offline.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use serde::{Deserialize, Serialize};
+
+use super::{FetchedPackages, KEPT, PackageKeys, Rules, identity};
+use crate::mls::{
+    CLOCK_TOLERANCE, MlsError, PACKAGE_LIFETIME, Purpose, Unusable, ValidPackage, new_package,
+};
+
+/// Number of single-use packages in an upload.
+const SINGLE: usize = 8;
+/// Number of remaining single-use packages below which a device uploads new ones.
+const SINGLE_MIN: usize = 4;
+/// Age at which the last-resort package and the long-lived one are replaced.
+const LAST_RENEWED: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// Key packages for `PUT /v1/devices/{device}/keys`, in Base64.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Upload {
+    /// Packages that a node gives out once.
+    pub single: Vec<String>,
+    /// Package for times when all others are used.
+    pub last: String,
+    /// Package for times when all others have expired.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub long: Option<String>,
+}
+
+/// Key packages that the cluster has of this device, from `GET /v1/devices/{device}/keys`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+pub struct Supply {
+    /// Number of single-use packages.
+    pub single: usize,
+    /// Whether the cluster has a last-resort package.
+    pub last: bool,
+    /// Whether the cluster has a long-lived package. `None` while it cannot store one.
+    pub long: Option<bool>,
+}
+
+impl Rules {
+    /// Like [`Rules::refill`], but never makes a long-lived package.
+    ///
+    /// # Errors
+    /// The MLS library has failed.
+    pub fn packages(
+        &mut self,
+        single: usize,
+        last: bool,
+        now: Duration,
+    ) -> Result<Option<Upload>, MlsError> {
+        self.refill(Supply { single, last, long: None }, now)
+    }
+
+    /// Returns key packages if the cluster needs new ones.
+    ///
+    /// Returns the same packages until [`Rules::uploaded`].
+    ///
+    /// # Errors
+    /// The MLS library has failed.
+    pub fn refill(&mut self, supply: Supply, now: Duration) -> Result<Option<Upload>, MlsError> {
+        let Supply { single, last, long } = supply;
+        let mut current = self.packages.values().filter(|keys| keys.unused_at.is_none());
+        // A package from the future was made by a wrong clock.
+        let recent = now.saturating_sub(LAST_RENEWED)..now + CLOCK_TOLERANCE;
+        let is_recent = current.any(|keys| recent.contains(&keys.made_at));
+        match &self.upload {
+            Some(upload) if is_recent && upload.long.is_some() == long.is_some() => {
+                return Ok(self.upload.clone());
+            }
+            None if is_recent && single >= SINGLE_MIN && last && long != Some(false) => {
+                return Ok(None);
+            }
+            _ => {}
+        }
+        for replaced in self.packages.values_mut().filter(|keys| keys.unused_at.is_none()) {
+            replaced.unused_at = Some(now);
+        }
+        let single = (0..SINGLE).map(|_| self.add_package(Purpose::Single, now));
+        let single = single.collect::<Result<_, _>>()?;
+        let last = self.add_package(Purpose::Last, now)?;
+        let long = long.map(|_| self.add_package(Purpose::Long, now)).transpose()?;
+        self.upload = Some(Upload { single, last, long });
+        Ok(self.upload.clone())
+    }
+
+    /// Records that a node has stored the key packages.
+    pub fn uploaded(&mut self) {
+        self.upload = None;
+    }
+
+    /// Takes key packages of a user: devices with their packages in Base64. Of several packages of a
+    /// device, the first valid one counts. So pass a long-lived package after the other one.
+    pub fn learn_packages(&mut self, user: &str, packages: &[(String, String)], now: Duration) {
+        let mut fetched =
+            FetchedPackages { packages: Vec::new(), unusable: BTreeMap::new(), at: now };
+        for (device, package) in packages {
+            let name = super::name_of(user, device);
+            if fetched.packages.iter().any(|valid| valid.name == name) {
+                continue;
+            }
+            let bytes = BASE64.decode(package.as_bytes()).map_err(|_| Unusable::Invalid);
+            match bytes.and_then(|bytes| ValidPackage::parse(&bytes, now)) {
+                Ok(valid) if valid.name == name => fetched.packages.push(valid),
+                Ok(_) | Err(Unusable::Invalid) => {}
+                Err(clock) => drop(fetched.unusable.insert(name, clock)),
+            }
+        }
+        self.fetched.insert(user.to_owned(), fetched);
+    }
+
+    /// Creates a key package, and keeps its private keys. Returns its public part in Base64.
+    fn add_package(&mut self, purpose: Purpose, now: Duration) -> Result<String, MlsError> {
+        let package = new_package(identity(&self.identity_name(), &self.key), purpose, now)?;
+        let last_resort = purpose != Purpose::Single;
+        let unused_at = (!last_resort).then_some(now + PACKAGE_LIFETIME);
+        let keys = PackageKeys { secrets: package.secrets, last_resort, made_at: now, unused_at };
+        self.packages.insert(package.reference, keys);
+        Ok(BASE64.encode(&package.public))
+    }
+
+    /// Deletes private keys that no invitation can need.
+    pub(super) fn delete_old_packages(&mut self, now: Duration) {
+        let is_old = |unused_at: Duration| now.saturating_sub(unused_at) > KEPT;
+        self.packages.retain(|_, keys| !keys.unused_at.is_some_and(is_old));
+    }
+}

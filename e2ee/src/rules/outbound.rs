@@ -1,0 +1,224 @@
+//! Outbound: encrypts messages, and keeps them until the cluster has them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use data_encoding::HEXLOWER;
+use serde_json::json;
+
+use super::earlier_messages::is_about_keys;
+use super::groups::long_welcome;
+use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, identity};
+use crate::chain::ChainError;
+use crate::keys::sha256;
+use crate::mls::{self, MlsError, Secrets};
+use crate::streams::stream;
+
+/// Maximum size of the content of a message, in bytes.
+const CONTENT_MAX: usize = 20 * 1_024;
+/// Type and body of the content of an invitation. Clients do not show it.
+pub(super) const INVITATION: (&str, &str) = (".welcome", "");
+/// Contents are padded to a multiple of this size, which hides their length.
+const PADDED: usize = 128;
+
+/// Number of hexadecimal digits that identify a list of members.
+const MEMBERS_KEY: usize = 32;
+
+/// Message to encrypt.
+#[derive(Debug, Clone, Copy)]
+pub struct Outgoing<'a> {
+    /// Id of the message. Each retry has the same one.
+    pub cid: &'a str,
+    /// Conversation: `u:<user>` or `g:<group>`.
+    pub conv: &'a str,
+    /// Members of the group. Ignored in one-to-one conversations.
+    pub members: &'a [String],
+    /// Type of the content, such as `text`.
+    pub kind: &'a str,
+    /// Content.
+    pub body: &'a str,
+    /// Time after which the message disappears.
+    pub ttl: Option<Duration>,
+}
+
+/// Result of [`Rules::seal`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Sealed {
+    /// Send this message, after the changed rules are stored.
+    Encrypted {
+        /// Type of the message: `mls`, or `.mls` for silent messages.
+        kind: &'static str,
+        /// Encrypted content.
+        body: String,
+    },
+    /// Send this message first, with kind `.mls`. It invites the other devices. After the cluster
+    /// has stored it, call [`Rules::accepted`], and then [`Rules::seal`] again.
+    Invitation {
+        /// Id of the invitation.
+        cid: String,
+        /// Encrypted content.
+        body: String,
+    },
+    /// Upload this Welcome as a file, because it is too long for a message. Then call
+    /// [`Rules::stored_welcome`], and [`Rules::seal`] again.
+    Welcome {
+        /// Id of the invitation.
+        cid: String,
+        /// Content of the file. It needs no further encryption.
+        welcome: Vec<u8>,
+    },
+    /// Send the message as it is, and tell the user why.
+    Unencrypted(Unencrypted),
+    /// Load this data, and call again.
+    Needs(Vec<Need>),
+}
+
+/// Reason why a message must not be sent.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// Another device must approve this one first.
+    #[error("this device is not approved yet: approve it on another of your devices")]
+    NotApproved,
+    /// The keys of a verified contact have changed.
+    #[error("the keys of {0} are new: compare your safety number with {0} before you send")]
+    NewKeys(String),
+    /// The device chain of a user is invalid.
+    #[error("the keys of {0} are invalid: {1}")]
+    InvalidChain(String, ChainError),
+    /// The conversation was encrypted before, and must stay so.
+    #[error("the message would not be encrypted, as earlier ones were ({0})")]
+    Downgrade(Unencrypted),
+    /// No device of the other users has a valid key package.
+    #[error("{0} has no valid keys at the moment: try again later")]
+    NoPackages(String),
+    /// The clock of this system is so wrong that it makes a valid key package unusable.
+    #[error("the clock of this computer is wrong: set it to the right date and time")]
+    OwnClock,
+    /// The key packages of the other users are valid only from a later time on.
+    #[error("the keys of {0} are not valid yet: {0} must correct the clock, or update the app")]
+    ForeignClock(String),
+    /// The text is too long.
+    #[error("the message is too long: encrypted messages have at most 20 KB")]
+    TooLong,
+    /// The MLS library has failed.
+    #[error("cannot encrypt the message: {0}")]
+    Failed(#[from] MlsError),
+}
+
+impl Rules {
+    /// Encrypts a message for all devices of the participants.
+    ///
+    /// Store the changed rules before the message leaves the device. A later call with the same
+    /// `cid` returns the same bytes.
+    ///
+    /// # Errors
+    /// The message must not be sent. The text is for the user.
+    pub fn seal(&mut self, outgoing: &Outgoing<'_>, now: Duration) -> Result<Sealed, Refusal> {
+        let kind = if outgoing.kind.starts_with('.') { ".mls" } else { "mls" };
+        let sent = self.messages.values().filter_map(|kept| kept.sent.as_ref());
+        if let Some((_, body)) = sent.into_iter().find(|(cid, _)| cid == outgoing.cid) {
+            return Ok(Sealed::Encrypted { kind, body: body.clone() });
+        }
+        let devices = match self.readers(outgoing.conv, outgoing.members, now)? {
+            Readers::Devices { devices, .. } => devices,
+            // The message contains keys or texts of encrypted conversations.
+            Readers::Unencrypted(reason) if is_about_keys(outgoing.kind) => {
+                return Err(Refusal::Downgrade(reason));
+            }
+            Readers::Unencrypted(reason) => return Ok(Sealed::Unencrypted(reason)),
+            Readers::Needs(needs) => return Ok(Sealed::Needs(needs)),
+        };
+        let content = padded(outgoing.kind, outgoing.body)?;
+        let stream = stream(outgoing.conv, &self.user, &self.user);
+        if self.usable_group(&stream, &devices, now).is_none() {
+            let needs = self.missing_packages(&devices, now);
+            if !needs.is_empty() {
+                return Ok(Sealed::Needs(needs));
+            }
+            self.renew_group(&stream, &devices, now)?;
+        }
+        let Some((id, group)) = self.usable_group(&stream, &devices, now) else {
+            return Ok(Sealed::Needs(self.missing_packages(&devices, now)));
+        };
+        if let Some((cid, body)) = group.invitation.clone() {
+            return Ok(match long_welcome(&body) {
+                Some(welcome) => Sealed::Welcome { cid, welcome },
+                None => Sealed::Invitation { cid, body },
+            });
+        }
+        let (id, group) = (id.clone(), group.clone());
+        let (secrets, body) = self.encrypt(&id, &group.secrets, &content)?;
+        self.keep_group(id, Group { secrets, ..group }, now);
+        self.encrypted.insert(outgoing.conv.to_owned());
+        // This device cannot decrypt its own message.
+        let members = self.keep_members(outgoing.conv, outgoing.members);
+        let kept = Kept {
+            stream,
+            mid: None,
+            sent: Some((outgoing.cid.to_owned(), body.clone())),
+            device: self.device.clone(),
+            kind: outgoing.kind.to_owned(),
+            body: outgoing.body.to_owned(),
+            awaits_place: members.is_some(),
+            members,
+            until: now + outgoing.ttl.unwrap_or(KEPT).min(KEPT),
+        };
+        self.messages.insert(digest(&body), Arc::new(kept));
+        Ok(Sealed::Encrypted { kind, body })
+    }
+
+    pub(super) fn encrypt(
+        &self,
+        id: &str,
+        secrets: &Secrets,
+        content: &[u8],
+    ) -> Result<(Secrets, String), MlsError> {
+        mls::encrypt(id, secrets, identity(&self.identity_name(), &self.key), content)
+    }
+
+    /// Records that the cluster has stored a message. Its encrypted body is then deleted here.
+    pub fn accepted(&mut self, cid: &str, mid: &str) {
+        for group in self.groups.values_mut() {
+            group.invitation.take_if(|(invitation, _)| invitation == cid);
+        }
+        let is_same = |kept: &Kept| kept.sent.as_ref().is_some_and(|(sent, _)| sent == cid);
+        let Some((digest, kept)) = self.messages.iter_mut().find(|(_, kept)| is_same(kept)) else {
+            return;
+        };
+        if is_about_keys(&kept.kind) {
+            let digest = digest.clone();
+            self.messages.remove(&digest);
+            return;
+        }
+        let kept = Arc::make_mut(kept);
+        kept.sent = None;
+        kept.mid = Some(mid.to_owned());
+    }
+
+    /// Stores the members of a group at the time of a message. Returns the key of the list.
+    pub(super) fn keep_members(&mut self, conv: &str, members: &[String]) -> Option<String> {
+        if !conv.starts_with("g:") {
+            return None;
+        }
+        let mut key = digest(&members.join(" "));
+        key.truncate(MEMBERS_KEY);
+        self.members.entry(key.clone()).or_insert_with(|| members.to_vec());
+        Some(key)
+    }
+}
+
+/// Returns the key of a message in [`Rules::messages`].
+pub(super) fn digest(body: &str) -> String {
+    HEXLOWER.encode(&sha256(body.as_bytes()))
+}
+
+/// Returns the content to encrypt: a JSON object, followed by spaces.
+pub(super) fn padded(kind: &str, body: &str) -> Result<Vec<u8>, Refusal> {
+    let content = json!({"kind": kind, "body": body}).to_string();
+    let mut content = content.into_bytes();
+    if content.len() > CONTENT_MAX {
+        return Err(Refusal::TooLong);
+    }
+    content.resize(content.len().next_multiple_of(PADDED), b' ');
+    Ok(content)
+}

@@ -1,0 +1,152 @@
+//! Key directory: the directory of device chains and key packages for end-to-end encryption.
+
+use std::collections::BTreeSet;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use futures_util::future::join_all;
+use hyper::Method;
+use serde_json::{Value, json};
+use testkit::client::web::{self, Answer};
+use testkit::cluster::{Cluster, User};
+
+use crate::program::{ROOKERY, shared};
+
+/// Returns an entry of a device chain. Nodes do not check the signature.
+fn entry(user: &User, n: u64, previous: Option<&str>, change: &str) -> String {
+    let before = previous.map_or_else(
+        || "0".repeat(64),
+        |previous| {
+            let hash = digest(&SHA256, previous.as_bytes());
+            hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+        },
+    );
+    let name = &user.name;
+    format!("rookery device 1\nuser {name}\nn {n}\nbefore {before}\n{change}\nsign phone AAAA\n")
+}
+
+pub(crate) async fn call(
+    url: &str,
+    method: Method,
+    path: &str,
+    by: &User,
+    body: Option<Value>,
+) -> Answer {
+    let answer = web::call(method, &format!("{url}{path}"), Some(&by.token), body.as_ref()).await;
+    answer.expect("an answer")
+}
+
+/// Adds the device `phone` and stores its packages.
+pub(crate) async fn publish(url: &str, user: &User, single: &[&str]) {
+    let first = entry(user, 1, None, "add phone ed25519:AAAA");
+    let added = call(url, Method::POST, "/v1/devices", user, Some(json!({"entry": first}))).await;
+    assert_eq!(added.status, 204, "{}", added.text);
+    let keys = json!({"single": single, "last": "TEFTVA=="});
+    let stored = call(url, Method::PUT, "/v1/devices/phone/keys", user, Some(keys)).await;
+    assert_eq!(stored.status, 204, "{}", stored.text);
+}
+
+/// Returns the body of an answer without the cluster's time, which it must have.
+fn without_time(Answer { mut body, .. }: Answer) -> Value {
+    let time = body.as_object_mut().unwrap().remove("server_time_ms");
+    assert!(time.and_then(|ms| ms.as_u64()).is_some_and(|ms| ms > 1_700_000_000_000), "{body}");
+    body
+}
+
+#[tokio::test]
+async fn a_device_chain_grows_in_one_order() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let url = cluster.url("a");
+    let append = async |entry: &str| {
+        let body = Some(json!({"entry": entry}));
+        let answer = call(&url, Method::POST, "/v1/devices", &ann, body).await;
+        (answer.status, answer.body["code"].as_str().unwrap_or_default().to_owned())
+    };
+    let path = format!("/v1/users/{}/devices", ann.name);
+    let chain = async |node| call(&cluster.url(node), Method::GET, &path, &bob, None).await.body;
+    assert_eq!(chain("b").await, json!({"entries": []}));
+
+    let first = entry(&ann, 1, None, "add phone ed25519:AAAA");
+    for _retry in 0..2 {
+        assert_eq!(append(&first).await, (204, String::new()));
+    }
+    let rival = entry(&ann, 1, None, "add tablet ed25519:AAAA");
+    assert_eq!(append(&rival).await, (409, "conflict".to_owned()));
+    let second = entry(&ann, 2, Some(&first), "add laptop ed25519:AAAA");
+    assert_eq!(append(&second).await.0, 204);
+    assert_eq!(chain("c").await, json!({"entries": [first, second]}));
+    assert_eq!(append(&entry(&bob, 3, Some(&second), "remove phone")).await.0, 400);
+    assert_eq!(append("remove phone").await, (400, "bad_request".to_owned()));
+}
+
+#[tokio::test]
+async fn key_packages_are_given_out_once_each() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let url = cluster.url("a");
+    let keys = "/v1/devices/phone/keys";
+    publish(&url, &ann, &["b25l", "dHdv"]).await;
+    let supply = format!("{keys}?time=true");
+    let left =
+        async || without_time(call(&cluster.url("b"), Method::GET, &supply, &ann, None).await);
+    assert_eq!(left().await, json!({"single": 2, "last": true, "long": false}));
+
+    let path = format!("/v1/users/{}/keys", ann.name);
+    let take = async || call(&cluster.url("c"), Method::POST, &path, &bob, None).await;
+    for package in ["b25l", "dHdv", "TEFTVA==", "TEFTVA=="] {
+        let expected = json!({"keys": [{"device": "phone", "package": package}]});
+        assert_eq!(without_time(take().await), expected);
+    }
+    assert_eq!(left().await, json!({"single": 0, "last": true, "long": false}));
+
+    let long = "A".repeat(8_000);
+    for bad in [
+        json!({"single": "b25l", "last": "TEFTVA=="}),
+        json!({"single": ["no base64"], "last": "TEFTVA=="}),
+        json!({"single": [long], "last": "TEFTVA=="}),
+        json!({"single": vec!["b25l"; 33], "last": "TEFTVA=="}),
+        json!({"single": []}),
+        json!({"single": [], "last": "TEFTVA==", "long": "no base64"}),
+    ] {
+        let refused = call(&url, Method::PUT, keys, &ann, Some(bad)).await;
+        assert_eq!((refused.status, &refused.body["code"]), (400, &json!("bad_request")));
+    }
+}
+
+#[tokio::test]
+async fn no_key_package_is_given_out_twice_after_a_crash() {
+    const USERS: usize = 9;
+    const PACKAGES: usize = 16;
+    let cluster = Cluster::start(ROOKERY, 3).await;
+    let bob = cluster.user("bob").await;
+    let names: Vec<String> = (10..10 + PACKAGES).map(|n| format!("cGFja{n}A")).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut users = Vec::new();
+    for n in 0..USERS {
+        let user = cluster.user(&format!("u{n}")).await;
+        publish(&cluster.url("b"), &user, &names).await;
+        users.push(user);
+    }
+    let survivors = [cluster.url("b"), cluster.url("c")];
+    // The directories have leaders on all nodes, so the killed one leads about three of them.
+    let take = async |user: &User| {
+        let (mut given, path) = (Vec::new(), format!("/v1/users/{}/keys", user.name));
+        for round in 0..PACKAGES {
+            let url = &survivors[round % survivors.len()];
+            let answer = call(url, Method::POST, &path, &bob, None).await;
+            given.extend(answer.body["keys"][0]["package"].as_str().map(str::to_owned));
+        }
+        given
+    };
+    let kill = async {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        cluster.kill9("a");
+    };
+    let (all, ()) = tokio::join!(join_all(users.iter().map(take)), kill);
+    for given in all {
+        let single: Vec<&String> = given.iter().filter(|package| *package != "TEFTVA==").collect();
+        let different: BTreeSet<_> = single.iter().collect();
+        assert_eq!(different.len(), single.len(), "{given:?}");
+        assert!(single.len() > PACKAGES / 2, "{given:?}");
+    }
+}

@@ -1,0 +1,9 @@
+//! Accounts: sign-in, devices, profiles and keys of users.
+
+mod auth;
+mod devices;
+mod export_and_deletion;
+pub(crate) mod key_directory;
+mod people;
+mod tokens;
+mod user_commands;

@@ -1,0 +1,11 @@
+//! Faults: dead nodes, damaged disks and wrong settings lose no data.
+
+mod cluster_sizes;
+mod damaged_data;
+mod edited_replicas;
+mod edited_settings;
+mod failover;
+mod lost_disk;
+mod mismatched_nodes;
+mod quorum;
+mod scarce_resources;

@@ -1,0 +1,8 @@
+//! Files: uploads, downloads and their copies.
+
+mod bucket;
+mod cache_and_scanner;
+pub(crate) mod copies;
+mod limits;
+mod plain_bucket;
+pub(crate) mod transfers;

@@ -1,0 +1,15 @@
+//! Messages: their storage, delivery and erasure, between two users and in groups.
+
+mod confirmations;
+mod delivery;
+mod encryption;
+mod erasure;
+mod group_access;
+mod groups;
+mod history;
+mod large_groups;
+mod presence;
+mod push;
+mod signals;
+mod silent_messages;
+mod web_push;
