@@ -13,7 +13,7 @@ use crate::mailbox::checkpoint::CheckpointIndex;
 use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::{Mailbox, Policy};
 use crate::mailbox::send_queue;
-use crate::packet::backup::Pinned;
+use crate::packet::backup::PinnedCheckpoint;
 use crate::packet::{LeaderRequest, Packet};
 use crate::router;
 use crate::shard::leader::{Notice, Quota, RunPurpose};
