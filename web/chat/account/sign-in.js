@@ -2,7 +2,8 @@
 
 import { avatar } from "../ui/avatar.js";
 import { demoAccounts, offerOther, recordLogin } from "../demo/demo.js";
-import { el, emit } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
+import { t, tNodes } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../demo/demo.js").Account} Account */
@@ -12,13 +13,13 @@ const USER = "[a-z0-9._\\-]{1,64}";
 /** Latin letters that Unicode does not divide into a letter and its mark. @type {Record<string, string>} */
 const LETTERS = { ı: "i", ß: "ss", æ: "ae", œ: "oe", ø: "o", ð: "d", đ: "d", ł: "l", þ: "th" };
 
-const EVICTED =
-  "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. " +
-  "Another device of yours can then bring your messages back.";
+const EVICTED = t(
+  "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. Another device of yours can then bring your messages back.",
+);
 
-const LOGGED_OUT =
-  "You were logged out, for example because of a new password. Sign in again: " +
-  "the messages that are stored on this device are kept.";
+const LOGGED_OUT = t(
+  "You were logged out, for example because of a new password. Sign in again: the messages that are stored on this device are kept.",
+);
 
 /** Fires `shown` when the form is there, and `signed-in` after a success. */
 export class SignIn extends HTMLElement {
@@ -40,18 +41,18 @@ export class SignIn extends HTMLElement {
         "main",
         { class: "welcome-card" },
         el("span", { class: "logo" }),
-        el("h1", { text: "Welcome to Rookery" }),
+        el("h1", { text: t("Welcome to Rookery") }),
         this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
         this.chat.link.value.refusal?.code === "unauthenticated" &&
           el("p", { class: "note", role: "status", text: LOGGED_OUT }),
-        accounts.length > 0 && this.#demo(accounts),
+        accounts.length > 0 && this.#demoSection(accounts),
         el(
           "div",
-          { class: "segments", role: "group", "aria-label": "Account" },
+          { class: "segments", role: "group", "aria-label": t("Account") },
           ...[false, true].map((creates) =>
             el("button", {
               type: "button",
-              text: creates ? "Create account" : "Sign in",
+              text: creates ? t("Create account") : t("Sign in"),
               onclick: () => this.#show(creates),
             }),
           ),
@@ -62,8 +63,9 @@ export class SignIn extends HTMLElement {
     this.#show(false);
     emit(this, "shown");
     if (/storage/.test(this.chat.link.value.refusal?.message ?? "")) {
-      this.#error.textContent =
-        "Your browser does not open the messages that it has stored. You can sign in without them.";
+      this.#error.textContent = t(
+        "Your browser does not open the messages that it has stored. You can sign in without them.",
+      );
     }
   }
 
@@ -86,7 +88,8 @@ export class SignIn extends HTMLElement {
       spellcheck: false,
       required: true,
       pattern: USER,
-      title: "Letters a to z, digits, dots and dashes",
+      dir: "ltr",
+      title: t("Letters a to z, digits, dots and dashes"),
       value: before.get("user") ?? "",
     });
     user.addEventListener("change", () => {
@@ -101,7 +104,7 @@ export class SignIn extends HTMLElement {
         required: true,
         value: before.get("name") ?? "",
       });
-    if (name) suggest(name, user);
+    if (name) suggestUserName(name, user);
     const form = el(
       "form",
       {
@@ -112,17 +115,17 @@ export class SignIn extends HTMLElement {
           this.#submit();
         },
       },
-      name && el("label", { class: "field" }, el("span", { text: "Your name" }), name),
+      name && el("label", { class: "field" }, el("span", { text: t("Your name") }), name),
       el(
         "label",
         { class: "field" },
-        el("span", { text: "User name" }),
+        el("span", { text: t("User name") }),
         user,
-        creates && el("p", { class: "note", text: "Others find you by this name." }),
+        creates && el("p", { class: "note", text: t("Others find you by this name.") }),
       ),
       this.#passwordField(creates),
       this.#error,
-      el("button", { class: "button primary wide", text: creates ? "Create account" : "Sign in" }),
+      el("button", { class: "button primary wide", text: creates ? t("Create account") : t("Sign in") }),
     );
     this.#error.textContent = "";
     this.#form.replaceWith(form);
@@ -140,20 +143,25 @@ export class SignIn extends HTMLElement {
       autocomplete: creates ? "new-password" : "current-password",
       id: "password",
     });
-    const show = el("button", { type: "button", text: "Show", "aria-pressed": "false", "aria-label": "Show password" });
+    const show = el("button", {
+      type: "button",
+      text: t("Show"),
+      "aria-pressed": "false",
+      "aria-label": t("Show password"),
+    });
     show.addEventListener("click", () => {
       const shown = input.type === "password";
       input.type = shown ? "text" : "password";
-      show.textContent = shown ? "Hide" : "Show";
+      show.textContent = shown ? t("Hide") : t("Show");
       show.setAttribute("aria-pressed", String(shown));
       input.focus();
     });
     return el(
       "div",
       { class: "field" },
-      el("label", { for: "password", text: "Password" }),
+      el("label", { for: "password", text: t("Password") }),
       el("div", { class: "with-button" }, input, show),
-      creates && el("p", { class: "note", text: "At least 8 characters." }),
+      creates && el("p", { class: "note", text: t("At least 8 characters.") }),
     );
   }
 
@@ -165,15 +173,15 @@ export class SignIn extends HTMLElement {
     const password = String(fields.get("password"));
     const wrong =
       this.#creates && !name
-        ? ["name", "Enter your name."]
+        ? ["name", t("Enter your name.")]
         : !new RegExp(`^${USER}$`).test(user)
-          ? ["user", user ? "Use only letters a to z, digits, dots and dashes." : "Enter your user name."]
+          ? ["user", user ? t("Use only letters a to z, digits, dots and dashes.") : t("Enter your user name.")]
           : !password
-            ? ["password", "Enter your password."]
+            ? ["password", t("Enter your password.")]
             : this.#creates && password.length < 8
-              ? ["password", "This password is too short. Use at least 8 characters."]
+              ? ["password", t("This password is too short. Use at least 8 characters.")]
               : undefined;
-    if (wrong) return this.#refuse(wrong[1] ?? "", wrong[0]);
+    if (wrong) return this.#showError(wrong[1] ?? "", wrong[0]);
     await this.#signIn({ user, password, name });
   }
 
@@ -188,7 +196,7 @@ export class SignIn extends HTMLElement {
   async #send({ user, password, name }) {
     const creates = this.#creates;
     this.#error.textContent = "";
-    this.#busy(true);
+    this.#setBusy(true);
     try {
       recordLogin({ user, password });
       await this.chat.signIn({ user, password, register: creates });
@@ -197,15 +205,15 @@ export class SignIn extends HTMLElement {
       emit(this, "signed-in");
       return true;
     } catch (error) {
-      if (this.isConnected) this.#refuse(...reason(error, user, creates));
+      if (this.isConnected) this.#showError(...errorOf(error, user, creates));
       return false;
     } finally {
-      this.#busy(false);
+      this.#setBusy(false);
     }
   }
 
   /** @param {boolean} busy */
-  #busy(busy) {
+  #setBusy(busy) {
     this.toggleAttribute("aria-busy", busy);
     for (const button of this.querySelectorAll("button")) button.disabled = busy;
   }
@@ -214,7 +222,7 @@ export class SignIn extends HTMLElement {
    * @param {string} text
    * @param {string} [field] Name of the input to correct.
    */
-  #refuse(text, field) {
+  #showError(text, field) {
     // Beside the field, as the text does not always name it.
     if (field) this.#form.querySelector(`.field:has([name="${field}"])`)?.after(this.#error);
     else this.#form.lastElementChild?.before(this.#error);
@@ -229,11 +237,11 @@ export class SignIn extends HTMLElement {
   }
 
   /** @param {readonly Account[]} accounts */
-  #demo(accounts) {
+  #demoSection(accounts) {
     return el(
       "div",
       { class: "welcome-demo" },
-      el("p", { text: "This is a demonstration with invented people." }),
+      el("p", { text: t("This is a demonstration with invented people.") }),
       ...accounts.map((account) =>
         el(
           "button",
@@ -246,10 +254,14 @@ export class SignIn extends HTMLElement {
             },
           },
           avatar({ title: account.name, id: account.user, size: 44 }),
-          el("span", {}, "Look around as ", el("b", { text: account.name.split(" ")[0] ?? account.name })),
+          el(
+            "span",
+            {},
+            ...tNodes("Look around as {name}", { name: el("b", {}, bdi(account.name.split(" ")[0] ?? account.name)) }),
+          ),
         ),
       ),
-      el("p", { class: "divider", text: "or use your own account" }),
+      el("p", { class: "divider", text: t("or use your own account") }),
     );
   }
 }
@@ -263,26 +275,30 @@ customElements.define("sign-in", SignIn);
  * @param {boolean} creates
  * @returns {[text: string, field?: string]}
  */
-function reason(error, user, creates) {
+function errorOf(error, user, creates) {
   /** @type {Partial<import("../../client/rookery.js").Refusal>} */
   const { code, message = "", retryAfterMs = 0 } = Object(error);
   switch (code) {
     case "conflict":
-      return [`The user name “${user}” is taken. Choose another one.`, "user"];
+      return [t("The user name “{user}” is taken. Choose another one.", { user }), "user"];
     case "unauthenticated":
       return creates
-        ? [`The user name “${user}” is taken. Choose another one.`, "user"]
-        : ["Wrong user name or password.", "password"];
+        ? [t("The user name “{user}” is taken. Choose another one.", { user }), "user"]
+        : [t("Wrong user name or password."), "password"];
     case "forbidden":
-      return [creates ? "This server does not accept new accounts. Ask its operator for one." : message];
+      return [creates ? t("This server does not accept new accounts. Ask its operator for one.") : message];
     case "gone":
-      return ["This account was deleted.", "user"];
+      return [t("This account was deleted."), "user"];
     case "rate_limited":
-      return [`Too many attempts. Try again in ${Math.max(1, Math.ceil(retryAfterMs / 1000))} seconds.`];
+      return [
+        t("{seconds, plural, other {Too many attempts. Try again in {seconds} seconds.}}", {
+          seconds: Math.max(1, Math.ceil(retryAfterMs / 1000)),
+        }),
+      ];
     case "unavailable":
-      return ["The server cannot be reached. Check your connection and try again."];
+      return [t("The server cannot be reached. Check your connection and try again.")];
     default:
-      return [message || "This did not work. Try again."];
+      return [message || t("This did not work. Try again.")];
   }
 }
 
@@ -309,7 +325,7 @@ function userFrom(text, keep = "") {
  * @param {HTMLInputElement} name
  * @param {HTMLInputElement} user
  */
-function suggest(name, user) {
+function suggestUserName(name, user) {
   let suggested = user.value;
   name.addEventListener("input", () => {
     if (user.value !== suggested) return;

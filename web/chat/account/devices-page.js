@@ -1,0 +1,87 @@
+// Page of the settings with the user's devices: their approval and their logout.
+
+import { DeviceApproval } from "../encryption/device-approval.js";
+import { checkRequests, encryption } from "../encryption/encryption.js";
+import { t } from "../i18n/translation.js";
+import { presence } from "../ui/dates.js";
+import { bdi, el } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { ask } from "../ui/sheet.js";
+import { refill } from "../ui/sheet-page.js";
+import { logOutEverywhere, logOutOthers } from "./logout.js";
+import { attempt, logoutRow } from "./settings-controls.js";
+
+/** @import { SettingsSheet } from "./settings-sheet.js" */
+
+/** @param {SettingsSheet} sheet */
+export function openDevicesPage(sheet) {
+  const page = el("div", {}, el("p", { class: "note padded", text: t("Loading …") }));
+  const show = async () => {
+    // The list has at least this device, so an empty one shows the failure.
+    const devices = [...(await sheet.chat.devices().catch(() => []))];
+    if (!devices.length)
+      return refill(page, el("p", { class: "note padded", text: t("This list needs a connection.") }));
+    devices.sort((a, b) => Number(b.current) - Number(a.current) || b.lastSeen - a.lastSeen);
+    refill(
+      page,
+      ...devices.map((device) =>
+        el(
+          "div",
+          { class: "item" },
+          el("span", { class: "round-icon" }, icon("device")),
+          el(
+            "span",
+            { class: "item-text" },
+            el("b", {}, bdi(device.label || device.device)),
+            el("small", {
+              class: device.current ? "online" : "",
+              text: device.current ? t("This device") : presence({ ...device, online: device.connected }),
+            }),
+          ),
+          device.current
+            ? null
+            : el("button", {
+                type: "button",
+                class: "button small danger",
+                text: t("Log out"),
+                "aria-label": t("Log out {device}", { device: device.label || device.device }),
+                onclick: () => void removeDevice(sheet, device).then(show),
+              }),
+        ),
+      ),
+      // A login of a program may be missing in the list.
+      el(
+        "section",
+        { class: "card" },
+        logoutRow(t("Log out all other devices"), () => void logOutOthers(sheet).then(show)),
+        logoutRow(t("Log out on all devices"), () => void logOutEverywhere(sheet)),
+      ),
+      el("p", { class: "note padded", text: t("You can use up to 8 devices.") }),
+    );
+  };
+  sheet.showPage(t("Devices"), Object.assign(new DeviceApproval(), { chat: sheet.chat }), page);
+  void show();
+  // A device that has logged out waits no longer.
+  void checkRequests(sheet.chat);
+  let before = sheet.chat.link.value.state;
+  sheet.watch(sheet.chat.link, ({ state }) => {
+    // A device without a place is in the list once it has connected.
+    if (state === "live" && before !== state && page.isConnected) void show();
+    before = state;
+  });
+}
+
+/** Removes another device, after a warning. @param {SettingsSheet} sheet @param {import("../../client/rookery.js").Device} device */
+async function removeDevice(sheet, { device, label }) {
+  const text = t(
+    "If it is online, it deletes its messages and keys. Messages that only it has are then lost. It needs your password and your approval to read new ones.",
+  );
+  const choices = [{ value: "out", label: t("Log out"), danger: true }];
+  if (!(await ask({ title: t("Log out {device}?", { device: label || device }), text, choices }))) return;
+  await attempt(async () => {
+    await sheet.chat.removeDevice(device);
+    await encryption.value?.remove(device);
+  });
+  // This device may have waited for the place.
+  if (sheet.chat.link.value.state === "connecting") sheet.chat.reconnect();
+}
