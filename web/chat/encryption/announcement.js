@@ -26,8 +26,11 @@ export async function announce(chat, running) {
   for (const [index, conv] of others.slice(0, CONVERSATIONS).entries()) {
     for await (const { state } of running.state(conv)) {
       if (state === "checking") continue;
-      if (state === "encrypted")
-        await sendOnce(chat.talk(conv), { kind: ".welcome", body: "" }, `${id}-${index}`).catch(() => {});
+      if (state === "encrypted") {
+        await sendOnce(chat.talk(conv), { kind: ".welcome", body: "" }, `${id}-${index}`).catch(() => {
+          // The devices of this contact find the new one with their hourly check.
+        });
+      }
       break;
     }
   }

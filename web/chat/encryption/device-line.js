@@ -6,6 +6,7 @@ import { DeviceApproval } from "./device-approval.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { encryption, requests } from "./encryption.js";
 import { toast } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** Device for which the explanation was shown. */
 const EXPLAINED = "approval-explained";
@@ -55,12 +56,12 @@ export class DeviceLine extends LiveElement {
     /** @type {[text?: string, label?: string, run?: () => void]} */
     const [text, label, run] =
       state === "waiting"
-        ? ["This device is not approved yet.", "Show digits", open]
+        ? [t("This device is not approved yet."), t("Show digits"), open]
         : state !== "active"
           ? []
           : isAsked
-            ? ["A new device wants to read your messages.", "Approve it", open]
-            : this.#waiting(earlier);
+            ? [t("A new device wants to read your messages."), t("Approve it"), open]
+            : this.#earlierMessagesLine(earlier);
     this.classList.toggle("shown", text !== undefined);
     if (this.firstChild?.textContent !== text) {
       this.replaceChildren(
@@ -70,8 +71,8 @@ export class DeviceLine extends LiveElement {
     }
     if (state === "waiting") this.#explain();
     else this.#explanation?.close();
-    if (state === "active" && this.#before === "waiting") toast("This device is approved.");
-    if (earlier.state === "done" && /asked|loading/.test(this.#earlier)) toast("Your earlier messages are here.");
+    if (state === "active" && this.#before === "waiting") toast(t("This device is approved."));
+    if (earlier.state === "done" && /asked|loading/.test(this.#earlier)) toast(t("Your earlier messages are here."));
     this.#before = state;
     this.#earlier = earlier.state;
   }
@@ -82,21 +83,21 @@ export class DeviceLine extends LiveElement {
    * @param {import("../../e2ee/seal.js").EarlierState} earlier
    * @returns {[text?: string, label?: string, run?: () => void]}
    */
-  #waiting(earlier) {
+  #earlierMessagesLine(earlier) {
     const { state, since = 0 } = earlier;
     const { user = "", device = "" } = this.chat.me.value ?? {};
-    if (state === "loading") return ["Your earlier messages are on their way."];
+    if (state === "loading") return [t("Your earlier messages are on their way.")];
     // A visitor cannot open the browsers of other visitors.
     if (state !== "asked" || isPublicAccount(user) || localStorage.getItem(HIDDEN) === device) return [];
     const left = since + ANSWERED_WITHIN - Date.now();
     clearTimeout(this.#timer);
     if (left > 0) {
       this.#timer = setTimeout(() => this.#refresh(), left);
-      return ["Your earlier messages are on their way."];
+      return [t("Your earlier messages are on their way.")];
     }
     return [
-      "Open Rookery on another device of yours to get your earlier messages.",
-      "Hide",
+      t("Open Rookery on another device of yours to get your earlier messages."),
+      t("Hide"),
       () => {
         localStorage.setItem(HIDDEN, device);
         this.#refresh();
@@ -109,7 +110,7 @@ export class DeviceLine extends LiveElement {
     if (localStorage.getItem(EXPLAINED) === device || this.#explanation) return;
     const dialog = el(
       "dialog",
-      { class: "ask", "aria-label": "Approve this device" },
+      { class: "ask", "aria-label": t("Approve this device") },
       Object.assign(new DeviceApproval(), { chat: this.chat }),
       el(
         "div",
@@ -117,7 +118,7 @@ export class DeviceLine extends LiveElement {
         el("button", {
           type: "button",
           class: "button primary",
-          text: "Later",
+          text: t("Later"),
           autofocus: true,
           onclick: () => dialog.close(),
         }),

@@ -1,12 +1,13 @@
 // Encryption of a conversation: a note at its beginning, a notice about new keys, and a page with the safety number.
 
 import { digitBlocks } from "./device-approval.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { encryption, encryptionOf } from "./encryption.js";
 import { icon } from "../ui/icon.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { ask } from "../ui/sheet.js";
 import { reasonOf, toastError } from "../ui/toast.js";
+import { t, tNodes } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
@@ -20,7 +21,7 @@ export class EncryptionNote extends LiveElement {
 
   connectedCallback() {
     this.watch(encryptionOf(this.conv), ({ state }) => {
-      const text = isOpen(state) ? "Messages are not end-to-end encrypted" : "Messages are end-to-end encrypted";
+      const text = isOpen(state) ? t("Messages are not end-to-end encrypted") : t("Messages are end-to-end encrypted");
       this.replaceChildren(
         state === "checking"
           ? ""
@@ -49,13 +50,16 @@ function sheetOf(conv) {
  *
  * @param {string} user @param {string} name @param {boolean} isCompared
  */
-async function accept(user, name, isCompared) {
+async function acceptNewKeys(user, name, isCompared) {
   const answer = await ask({
-    title: "Send your messages of the last 30 days again?",
-    text: `The new device of ${name} cannot read what you wrote before. Send it again only if you are sure that this device belongs to ${name}.`,
+    title: t("Send your messages of the last 30 days again?"),
+    text: t(
+      "The new device of {name} cannot read what you wrote before. Send it again only if you are sure that this device belongs to {name}.",
+      { name },
+    ),
     choices: [
-      { value: "keep", label: "Do not send" },
-      { value: "send", label: "Send again" },
+      { value: "keep", label: t("Do not send") },
+      { value: "send", label: t("Send again") },
     ],
   });
   if (answer) await encryption.value?.verify(user, isCompared, { resend: answer === "send" });
@@ -89,13 +93,17 @@ export class KeyNotice extends LiveElement {
   #show(user, name) {
     this.replaceChildren(
       icon("key"),
-      el("span", { text: `${name} has new keys, for example because of a new phone.` }),
+      el("span", {}, ...tNodes("{name} has new keys, for example because of a new phone.", { name: bdi(name) })),
       el("button", {
         type: "button",
-        text: "Compare",
+        text: t("Compare"),
         onclick: () => emit(this, "open-sheet", { name: "person", user, page: "encryption" }),
       }),
-      el("button", { type: "button", text: "OK", onclick: () => void accept(user, name, false).catch(toastError) }),
+      el("button", {
+        type: "button",
+        text: t("OK"),
+        onclick: () => void acceptNewKeys(user, name, false).catch(toastError),
+      }),
     );
   }
 }
@@ -117,17 +125,17 @@ export class EncryptionCard extends LiveElement {
         state === "checking"
           ? ""
           : isOpen(state)
-            ? "Messages are not end-to-end encrypted."
+            ? t("Messages are not end-to-end encrypted.")
             : this.contact
-              ? "Messages are end-to-end encrypted. Compare the safety number."
-              : "Messages are end-to-end encrypted.";
+              ? t("Messages are end-to-end encrypted. Compare the safety number.")
+              : t("Messages are end-to-end encrypted.");
       refill(
         this,
         el(
           "button",
           { type: "button", class: "item", "data-for": "encryption", onclick: () => this.open() },
           icon(isOpen(state) ? "lock-open" : "lock"),
-          el("span", { class: "item-text wrap" }, el("b", { text: "Encryption" }), el("small", { text })),
+          el("span", { class: "item-text wrap" }, el("b", { text: t("Encryption") }), el("small", { text })),
           icon("forward"),
         ),
       );
@@ -137,7 +145,7 @@ export class EncryptionCard extends LiveElement {
   /** Shows the details. */
   open() {
     const page = Object.assign(new EncryptionPage(), { conv: this.conv, contact: this.contact });
-    showPage(/** @type {HTMLElement} */ (this.closest("dialog > *")), "Encryption", this.back, page);
+    showPage(/** @type {HTMLElement} */ (this.closest("dialog > *")), t("Encryption"), this.back, page);
   }
 }
 customElements.define("encryption-card", EncryptionCard);
@@ -155,6 +163,7 @@ class EncryptionPage extends LiveElement {
 
   /** @param {import("../../e2ee/seal.js").ConversationState} state */
   async #show({ state, reason, newKeys }) {
+    // Without the keys of the contact, the page has no safety number.
     const keys = this.contact && (await encryption.value?.contact(this.conv.slice(2)).catch(() => undefined));
     if (!this.isConnected) return;
     const isLocked = state === "encrypted";
@@ -162,26 +171,31 @@ class EncryptionPage extends LiveElement {
       this,
       el("span", { class: "round-icon large" }, icon(isLocked ? "lock" : "lock-open")),
       el("h3", {
-        text: isLocked ? "End-to-end encrypted" : state === "checking" ? "Checking …" : "Not end-to-end encrypted",
+        text: isLocked
+          ? t("End-to-end encrypted")
+          : state === "checking"
+            ? t("Checking …")
+            : t("Not end-to-end encrypted"),
       }),
       el("p", {
         text: reason
           ? reasonOf(new Error(reason))
           : isLocked
-            ? "Only the devices of the people in this conversation can read its messages. The server cannot."
+            ? t("Only the devices of the people in this conversation can read its messages. The server cannot.")
             : "",
       }),
-      ...(keys ? this.#number(keys, newKeys.length > 0) : []),
+      ...(keys ? this.#safetyNumber(keys, newKeys.length > 0) : []),
     );
   }
 
   /** @param {import("../../e2ee/seal.js").Contact} keys @param {boolean} areNew */
-  #number({ number, verified, devices }, areNew) {
+  #safetyNumber({ number, verified, devices }, areNew) {
     const box = el("input", { type: "checkbox", class: "switch", checked: verified, "data-for": "verified" });
     const user = this.conv.slice(2);
+    const name = this.contact ?? user;
     const verify = async () => {
       if (!areNew) await encryption.value?.verify(user, box.checked);
-      else if (!(await accept(user, this.contact ?? user, box.checked))) box.checked = verified;
+      else if (!(await acceptNewKeys(user, name, box.checked))) box.checked = verified;
     };
     box.addEventListener("change", () =>
       verify().catch((error) => {
@@ -190,24 +204,30 @@ class EncryptionPage extends LiveElement {
       }),
     );
     return [
-      el("h4", { text: "Safety number" }),
-      digitBlocks(number, "Safety number"),
-      el("p", {
-        class: "note",
-        text:
-          `Meet or call ${this.contact}, and compare this number with the one on their device. ` +
-          "If both are the same, nobody reads along.",
-      }),
+      el("h4", { text: t("Safety number") }),
+      digitBlocks(number, t("Safety number")),
+      el(
+        "p",
+        { class: "note" },
+        ...tNodes(
+          "Meet or call {name}, and compare this number with the one on their device. If both are the same, nobody reads along.",
+          { name: bdi(name) },
+        ),
+      ),
       el(
         "label",
         { class: "item switched" },
-        el("span", { class: "item-text wrap" }, el("b", { text: "I have compared it" })),
+        el("span", { class: "item-text wrap" }, el("b", { text: t("I have compared it") })),
         box,
       ),
-      el("p", {
-        class: "note",
-        text: `${this.contact} uses ${devices.length === 1 ? "1 device" : `${devices.length} devices`}.`,
-      }),
+      el(
+        "p",
+        { class: "note" },
+        ...tNodes("{count, plural, one {{name} uses # device.} other {{name} uses # devices.}}", {
+          name: bdi(name),
+          count: devices.length,
+        }),
+      ),
     ];
   }
 }

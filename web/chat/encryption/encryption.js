@@ -126,6 +126,7 @@ async function open(starting, message) {
 export async function checkRequests(chat) {
   for (const ms of PAUSES_MS) {
     const asking = encryption.value?.requests.value ?? [];
+    // A failure counts as an empty list, which leads to another attempt.
     const devices = asking.length ? await chat.devices().catch(() => []) : [];
     const present = asking
       .flatMap(({ device }) => devices.filter((each) => each.device === device))
@@ -141,17 +142,17 @@ export async function checkRequests(chat) {
  * State of a conversation, to be subscribed.
  *
  * @param {Conv} conv
- * @returns {{ subscribe(hear: (state: State) => void): () => void }}
+ * @returns {{ subscribe(listener: (state: State) => void): () => void }}
  */
 export function encryptionOf(conv) {
   return {
-    subscribe(hear) {
+    subscribe(listener) {
       let end = () => {};
       const endAll = encryption.subscribe((running) => {
         end();
         end = () => {};
-        if (running) end = running.state(conv).subscribe(hear);
-        else hear({ state: "checking", newKeys: [] });
+        if (running) end = running.state(conv).subscribe(listener);
+        else listener({ state: "checking", newKeys: [] });
       });
       return () => {
         endAll();

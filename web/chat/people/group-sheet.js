@@ -2,17 +2,18 @@
 
 import { avatar } from "../ui/avatar.js";
 import { pictureButton } from "./picture-button.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionCard } from "../encryption/encryption-card.js";
 import { GalleryCard } from "../media/gallery.js";
 import { icon } from "../ui/icon.js";
-import { copyLink, forgetInvite, inviteAddress, storedInvite, storeInvite } from "./invite-links.js";
+import { copyLink, forgetInvite, inviteAddress, shareLink, storedInvite, storeInvite } from "./invite-links.js";
 import { openMenu } from "../ui/menu.js";
 import { PeoplePicker } from "./people-picker.js";
 import { largeButton, muteButton, profileHead } from "./profile-head.js";
 import { ask, closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Group} Group */
 /** @typedef {Group["members"][number]} Member */
@@ -38,9 +39,9 @@ export class GroupSheet extends LiveElement {
     const members = () => this.#talk.group.value.members;
     const nameOf = (/** @type {string} */ user) => members().find((member) => member.user === user)?.name || user;
     this.#gallery.context = { chat, talk: this.#talk, me: chat.me.value?.user ?? "", group: true, nameOf };
-    this.#gallery.back = () => this.#home();
-    Object.assign(this.#encryption, { conv: this.detail.conv, back: () => this.#home() });
-    this.#home();
+    this.#gallery.back = () => this.#showHome();
+    Object.assign(this.#encryption, { conv: this.detail.conv, back: () => this.#showHome() });
+    this.#showHome();
     const show = () => this.#show();
     this.watch(this.#talk.group, show);
     this.watch(this.chat.conversations, show);
@@ -55,8 +56,8 @@ export class GroupSheet extends LiveElement {
     return this.chat.talk(this.detail.conv);
   }
 
-  #home() {
-    this.replaceChildren(sheetBar("Group info"), this.#body);
+  #showHome() {
+    this.replaceChildren(sheetBar(t("Group info")), this.#body);
   }
 
   #show() {
@@ -66,17 +67,17 @@ export class GroupSheet extends LiveElement {
     const count = group.members.length;
     const lines = [
       group.myRole === "gone"
-        ? "You are not a member of this group"
-        : `Group · ${count} ${count === 1 ? "member" : "members"}`,
+        ? t("You are not a member of this group")
+        : t("{count, plural, one {Group · {count} member} other {Group · {count} members}}", { count }),
     ];
     const head = profileHead(
       { title: group.title, id: conv.slice(2), avatar: group.icon, group: true, lines },
       muteButton(this.chat, conv),
-      largeButton("search", "Search", () => {
+      largeButton("search", t("Search"), () => {
         closeSheet(this);
         emit(document.body, "open-sheet", { name: "search", conv });
       }),
-      admin && largeButton("edit", "Edit", () => this.#edit()),
+      admin && largeButton("edit", t("Edit"), () => this.#openEdit()),
     );
     if (group.myRole === "gone") return refill(this.#body, head, this.#gallery);
     refill(
@@ -86,22 +87,22 @@ export class GroupSheet extends LiveElement {
         ? el(
             "section",
             { class: "card" },
-            el("h4", { text: "Description" }),
+            el("h4", { text: t("Description") }),
             el("p", { text: group.status, dir: "auto" }),
           )
         : null,
       this.#gallery,
       this.#encryption,
       admin
-        ? this.#rules(group)
+        ? this.#settingsCard(group)
         : group.post === "admins"
           ? el(
               "section",
               { class: "card" },
-              el("p", { class: "hint" }, icon("megaphone"), "Only admins can write in this group."),
+              el("p", { class: "hint" }, icon("megaphone"), t("Only admins can write in this group.")),
             )
           : null,
-      this.#members(group, admin),
+      this.#membersCard(group, admin),
       el(
         "section",
         { class: "card" },
@@ -114,21 +115,23 @@ export class GroupSheet extends LiveElement {
             onclick: () => this.#leave(group),
           },
           icon("leave"),
-          el("span", { class: "item-text" }, el("b", { text: "Leave group" })),
+          el("span", { class: "item-text" }, el("b", { text: t("Leave group") })),
         ),
       ),
     );
   }
 
   /** @param {Group} group */
-  #rules(group) {
+  #settingsCard(group) {
     const post = el("input", {
       type: "checkbox",
       class: "switch",
       checked: group.post === "admins",
       "data-for": "post",
     });
-    post.addEventListener("change", () => this.#do(() => this.#talk.update({ post: post.checked ? "admins" : "all" })));
+    post.addEventListener("change", () =>
+      this.#attempt(() => this.#talk.update({ post: post.checked ? "admins" : "all" })),
+    );
     return el(
       "section",
       { class: "card" },
@@ -139,8 +142,8 @@ export class GroupSheet extends LiveElement {
         el(
           "span",
           { class: "item-text" },
-          el("b", { text: "Only admins can write" }),
-          el("small", { text: "Everyone can still react and vote." }),
+          el("b", { text: t("Only admins can write") }),
+          el("small", { text: t("Everyone can still react and vote.") }),
         ),
         post,
       ),
@@ -151,8 +154,8 @@ export class GroupSheet extends LiveElement {
         el(
           "span",
           { class: "item-text" },
-          el("b", { text: "Invite link" }),
-          el("small", { text: group.link ? "Everyone with the link can join." : "Off" }),
+          el("b", { text: t("Invite link") }),
+          el("small", { text: group.link ? t("Everyone with the link can join.") : t("Off") }),
         ),
         icon("forward"),
       ),
@@ -163,14 +166,14 @@ export class GroupSheet extends LiveElement {
    * @param {Group} group
    * @param {boolean} admin
    */
-  #members({ members }, admin) {
+  #membersCard({ members }, admin) {
     const me = this.chat.me.value?.user;
     const rank = (/** @type {Member} */ { user, role }) => (user === me ? 0 : role === "admin" ? 1 : 2);
     const sorted = [...members].sort((a, b) => rank(a) - rank(b) || (a.name || a.user).localeCompare(b.name || b.user));
     return el(
       "section",
       { class: "card" },
-      el("h4", { text: `${members.length} ${members.length === 1 ? "member" : "members"}` }),
+      el("h4", { text: t("{count, plural, one {{count} member} other {{count} members}}", { count: members.length }) }),
       el(
         "ul",
         { class: "list" },
@@ -180,14 +183,14 @@ export class GroupSheet extends LiveElement {
             {},
             el(
               "button",
-              { type: "button", class: "item", "data-for": "add", onclick: () => this.#add(members) },
+              { type: "button", class: "item", "data-for": "add", onclick: () => this.#openAddPeople(members) },
               el("span", { class: "round-icon" }, icon("add")),
-              el("span", { class: "item-text" }, el("b", { text: "Add people" })),
+              el("span", { class: "item-text" }, el("b", { text: t("Add people") })),
             ),
           ),
         ...sorted.slice(0, this.#all ? Infinity : MEMBERS).map((member) => {
           const title = member.name || member.user;
-          const face = { title, id: member.user, size: 44, avatar: this.chat.person(member.user).value.avatar };
+          const { avatar: picture } = this.chat.person(member.user).value;
           return el(
             "li",
             {},
@@ -200,14 +203,14 @@ export class GroupSheet extends LiveElement {
                 onclick: (/** @type {Event} */ event) =>
                   this.#openMember(/** @type {Element} */ (event.currentTarget), member, admin),
               },
-              avatar(face),
+              avatar({ title, id: member.user, size: 44, avatar: picture }),
               el(
                 "span",
                 { class: "item-text" },
-                el("b", { text: member.user === me ? "You" : title }),
-                el("small", { text: `@${member.user}` }),
+                el("b", {}, member.user === me ? t("You") : bdi(title)),
+                el("small", {}, bdi(`@${member.user}`)),
               ),
-              member.role === "admin" && el("span", { class: "role", text: "Admin" }),
+              member.role === "admin" && el("span", { class: "role", text: t("Admin") }),
             ),
           );
         }),
@@ -228,7 +231,10 @@ export class GroupSheet extends LiveElement {
                 },
               },
               icon("down"),
-              el("span", { class: "item-text", text: `Show all ${sorted.length} members` }),
+              el("span", {
+                class: "item-text",
+                text: t("{count, plural, other {Show all {count} members}}", { count: sorted.length }),
+              }),
             ),
           ),
       ),
@@ -249,55 +255,56 @@ export class GroupSheet extends LiveElement {
     if (user === this.chat.me.value?.user) return info();
     openMenu(row, [
       {
-        label: `Message ${title}`,
+        label: t("Message {name}", { name: title }, "verb"),
         icon: "message",
         run: () => {
           closeSheet(this);
           emit(document.body, "open-talk", { conv: `u:${user}` });
         },
       },
-      { label: "Info", icon: "person", run: info },
+      { label: t("Info"), icon: "person", run: info },
       admin && "-",
       admin && {
-        label: role === "admin" ? "End admin role" : "Make admin",
+        label: role === "admin" ? t("End admin role") : t("Make admin"),
         icon: "key",
-        run: () => this.#do(() => this.#talk.role(user, role === "admin" ? "member" : "admin")),
+        run: () => this.#attempt(() => this.#talk.role(user, role === "admin" ? "member" : "admin")),
       },
       admin && {
-        label: "Remove from group",
+        label: t("Remove from group"),
         icon: "leave",
         danger: true,
         run: async () => {
-          const choices = [{ value: "remove", label: "Remove", danger: true }];
-          const answer = await ask({ title: `Remove ${title} from the group?`, choices });
-          if (answer) await this.#do(() => this.#talk.remove(user));
+          const choices = [{ value: "remove", label: t("Remove"), danger: true }];
+          const answer = await ask({ title: t("Remove {name} from the group?", { name: title }), choices });
+          if (answer) await this.#attempt(() => this.#talk.remove(user));
         },
       },
     ]);
   }
 
   /** @param {readonly Member[]} members */
-  #add(members) {
+  #openAddPeople(members) {
     const picker = Object.assign(new PeoplePicker(), {
       chat: this.chat,
       many: true,
       without: new Set(members.map(({ user }) => user)),
     });
-    const add = el("button", { type: "button", class: "button primary wide", text: "Add", disabled: true });
+    const add = el("button", { type: "button", class: "button primary wide", text: t("Add"), disabled: true });
     picker.addEventListener("choose", () => {
       add.disabled = !picker.chosen.size;
-      add.textContent = picker.chosen.size > 1 ? `Add ${picker.chosen.size} people` : "Add";
+      add.textContent =
+        picker.chosen.size > 1 ? t("{count, plural, other {Add # people}}", { count: picker.chosen.size }) : t("Add");
     });
-    const back = showPage(this, "Add people", () => this.#home(), picker);
+    const back = showPage(this, t("Add people"), () => this.#showHome(), picker);
     this.append(el("footer", { class: "sheet-foot" }, add));
     add.addEventListener("click", async () => {
       add.disabled = true;
-      if (await this.#do(() => this.#talk.add(...picker.chosen.keys()))) back();
+      if (await this.#attempt(() => this.#talk.add(...picker.chosen.keys()))) back();
       add.disabled = false;
     });
   }
 
-  #edit() {
+  #openEdit() {
     const group = this.#talk.group.value;
     const title = el("input", { value: group.title, required: true, maxLength: 80 });
     const status = el("textarea", { value: group.status ?? "", rows: 3, maxLength: 300 });
@@ -311,8 +318,8 @@ export class GroupSheet extends LiveElement {
     });
     const back = showPage(
       this,
-      "Edit group",
-      () => this.#home(),
+      t("Edit group"),
+      () => this.#showHome(),
       el("div", { class: "profile-head" }, picture),
       el(
         "form",
@@ -326,12 +333,12 @@ export class GroupSheet extends LiveElement {
               ...(next.title !== group.title && { title: next.title }),
               ...(next.status !== (group.status ?? "") && { status: next.status }),
             };
-            if (!Object.keys(changes).length || (await this.#do(() => this.#talk.update(changes)))) back();
+            if (!Object.keys(changes).length || (await this.#attempt(() => this.#talk.update(changes)))) back();
           },
         },
-        el("label", { class: "field" }, el("span", { text: "Group name" }), title),
-        el("label", { class: "field" }, el("span", { text: "Description" }), status),
-        el("button", { class: "button primary wide", text: "Save" }),
+        el("label", { class: "field" }, el("span", { text: t("Group name") }), title),
+        el("label", { class: "field" }, el("span", { text: t("Description") }), status),
+        el("button", { class: "button primary wide", text: t("Save") }),
       ),
     );
     title.focus();
@@ -341,7 +348,7 @@ export class GroupSheet extends LiveElement {
     const page = el("div", { class: "inset" });
     const { conv } = this.detail;
     const create = async () => {
-      await this.#do(async () => {
+      await this.#attempt(async () => {
         const link = await this.#talk.link(true);
         this.#invite = link?.secret;
         storeInvite(this.chat, conv, link?.secret);
@@ -356,10 +363,10 @@ export class GroupSheet extends LiveElement {
         el("p", {
           text:
             on || address
-              ? "Everyone who has this link can join the group and read messages from then on."
-              : "With an invite link, people can join the group by themselves.",
+              ? t("Everyone who has this link can join the group and read messages from then on.")
+              : t("With an invite link, people can join the group by themselves."),
         }),
-        address ? el("output", { class: "address", text: address }) : null,
+        address ? el("output", { class: "address", dir: "ltr", text: address }) : null,
         address
           ? el(
               "div",
@@ -368,7 +375,7 @@ export class GroupSheet extends LiveElement {
                 "button",
                 { type: "button", class: "button primary", onclick: () => copyLink(address) },
                 icon("copy"),
-                "Copy link",
+                t("Copy link"),
               ),
               "share" in navigator
                 ? el(
@@ -376,10 +383,10 @@ export class GroupSheet extends LiveElement {
                     {
                       type: "button",
                       class: "button",
-                      onclick: () => void navigator.share({ url: address }).catch(() => {}),
+                      onclick: () => void shareLink({ url: address }),
                     },
                     icon("forward"),
-                    "Share",
+                    t("Share"),
                   )
                 : null,
             )
@@ -388,21 +395,21 @@ export class GroupSheet extends LiveElement {
               class: "button primary",
               "data-for": "create",
               onclick: create,
-              text: on ? "Create another link" : "Create invite link",
+              text: on ? t("Create another link") : t("Create invite link"),
             }),
         on && !address
           ? el("p", {
               class: "note",
-              text: "The present link can only be seen where it was created. Another link replaces it.",
+              text: t("The present link can only be seen where it was created. Another link replaces it."),
             })
           : null,
         on
           ? el("button", {
               type: "button",
               class: "button danger plain",
-              text: "Turn off the link",
+              text: t("Turn off the link"),
               onclick: async () => {
-                await this.#do(() => this.#talk.link(false));
+                await this.#attempt(() => this.#talk.link(false));
                 forgetInvite(this.chat, conv);
                 this.#invite = undefined;
                 show();
@@ -412,15 +419,15 @@ export class GroupSheet extends LiveElement {
       );
     };
     show();
-    showPage(this, "Invite link", () => this.#home(), page);
+    showPage(this, t("Invite link"), () => this.#showHome(), page);
   }
 
   /** @param {Group} group */
   async #leave(group) {
-    const choices = [{ value: "leave", label: "Leave", danger: true }];
-    const text = "You keep the messages that you have received. Others see that you left.";
-    if (!(await ask({ title: `Leave “${group.title}”?`, text, choices }))) return;
-    if (await this.#do(() => this.#talk.leave())) closeSheet(this);
+    const choices = [{ value: "leave", label: t("Leave"), danger: true }];
+    const text = t("You keep the messages that you have received. Others see that you left.");
+    if (!(await ask({ title: t("Leave “{title}”?", { title: group.title }), text, choices }))) return;
+    if (await this.#attempt(() => this.#talk.leave())) closeSheet(this);
   }
 
   /**
@@ -428,7 +435,7 @@ export class GroupSheet extends LiveElement {
    *
    * @param {() => Promise<unknown>} change
    */
-  async #do(change) {
+  async #attempt(change) {
     try {
       await change();
       return true;

@@ -4,6 +4,7 @@
 import { emit } from "../ui/element.js";
 import { ask } from "../ui/sheet.js";
 import { copy, toast } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 
@@ -20,13 +21,21 @@ export function inviteAddress(secret) {
 export async function shareOwnLink(chat) {
   const url = new URL(`/chat/#u:${chat.me.value?.user}`, location.href).href;
   if ("share" in navigator && matchMedia("(pointer: coarse)").matches) {
-    await navigator.share({ title: "Rookery", text: "Chat with me on Rookery:", url }).catch(() => {});
+    await shareLink({ title: "Rookery", text: t("Chat with me on Rookery:"), url });
   } else await copyLink(url);
+}
+
+/** Offers a link to other apps. @param {ShareData} link */
+export async function shareLink(link) {
+  await navigator.share(link).catch((error) => {
+    // The browser also rejects when the user closes its dialog.
+    if (error.name !== "AbortError") console.warn("cannot share a link:", error);
+  });
 }
 
 /** @param {string} address */
 export async function copyLink(address) {
-  await copy(address, "Link copied", ` The link is ${address}`);
+  await copy(address, t("Link copied"), ` ${t("The link is {address}", { address })}`);
 }
 
 /**
@@ -35,7 +44,7 @@ export async function copyLink(address) {
  * @param {Chat} chat
  * @param {string} conv
  */
-function place(chat, conv) {
+function storageKey(chat, conv) {
   return `invite:${chat.me.value?.user}:${conv}`;
 }
 
@@ -46,7 +55,7 @@ function place(chat, conv) {
  * @param {string} conv
  */
 export async function storedInvite(chat, conv) {
-  const secret = localStorage.getItem(place(chat, conv)) ?? undefined;
+  const secret = localStorage.getItem(storageKey(chat, conv)) ?? undefined;
   if (!secret) return undefined;
   try {
     // For a member, this request changes nothing. It fails if the secret is out of date.
@@ -65,7 +74,7 @@ export async function storedInvite(chat, conv) {
  * @param {string | undefined} secret
  */
 export function storeInvite(chat, conv, secret) {
-  if (secret) localStorage.setItem(place(chat, conv), secret);
+  if (secret) localStorage.setItem(storageKey(chat, conv), secret);
 }
 
 /**
@@ -73,7 +82,7 @@ export function storeInvite(chat, conv, secret) {
  * @param {string} conv
  */
 export function forgetInvite(chat, conv) {
-  localStorage.removeItem(place(chat, conv));
+  localStorage.removeItem(storageKey(chat, conv));
 }
 
 /** Removes the secrets of all users from this device. */
@@ -101,9 +110,9 @@ export function followInvites(chat) {
   const join = async () => {
     if (!secret || asking || !chat.me.value || chat.link.value.state !== "live") return;
     asking = true;
-    const choices = [{ value: "join", label: "Join" }];
-    const text = "Members will see your name and can write to you.";
-    const answer = await ask({ title: "You are invited to a group", text, choices });
+    const choices = [{ value: "join", label: t("Join") }];
+    const text = t("Members will see your name and can write to you.");
+    const answer = await ask({ title: t("You are invited to a group"), text, choices });
     const invited = secret;
     secret = "";
     asking = false;
@@ -122,7 +131,7 @@ export function followInvites(chat) {
 
 /** @param {import("../../client/rookery.js").Refusal} error */
 function reason({ code, message }) {
-  if (code === "not_found") return "This invite link is no longer valid. Ask for another one.";
-  if (code === "forbidden") return "An admin has removed you from this group. Ask them to add you.";
-  return code === "too_large" ? "This group is full." : message;
+  if (code === "not_found") return t("This invite link is no longer valid. Ask for another one.");
+  if (code === "forbidden") return t("An admin has removed you from this group. Ask them to add you.");
+  return code === "too_large" ? t("This group is full.") : message;
 }

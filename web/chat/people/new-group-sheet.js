@@ -4,6 +4,7 @@ import { el, emit } from "../ui/element.js";
 import { PeoplePicker } from "./people-picker.js";
 import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 export class NewGroupSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -16,17 +17,19 @@ export class NewGroupSheet extends HTMLElement {
       required: true,
       maxLength: 80,
       autocomplete: "off",
-      placeholder: "Family, Friday football …",
+      placeholder: t("Family, Friday football …"),
       autofocus: true,
     });
-    const create = el("button", { class: "button primary wide", text: "Create group" });
+    const create = el("button", { class: "button primary wide", text: t("Create group") });
     const picker = Object.assign(new PeoplePicker(), { chat, many: true });
     picker.addEventListener("choose", () => {
       const { size } = picker.chosen;
-      create.textContent = `Create group${size ? ` with ${size} ${size === 1 ? "person" : "people"}` : ""}`;
+      create.textContent = size
+        ? t("{count, plural, one {Create group with # person} other {Create group with # people}}", { count: size })
+        : t("Create group");
     });
     this.replaceChildren(
-      sheetBar("New group"),
+      sheetBar(t("New group")),
       el(
         "form",
         {
@@ -49,7 +52,7 @@ export class NewGroupSheet extends HTMLElement {
         el(
           "div",
           { class: "sheet-body" },
-          el("div", { class: "inset" }, el("label", { class: "field" }, el("span", { text: "Group name" }), title)),
+          el("div", { class: "inset" }, el("label", { class: "field" }, el("span", { text: t("Group name") }), title)),
           picker,
         ),
         el("footer", { class: "sheet-foot" }, create),

@@ -1,9 +1,10 @@
 // List of people to choose from: known people, and everyone else by their exact user name.
 
 import { avatar } from "../ui/avatar.js";
-import { el, LiveElement } from "../ui/element.js";
+import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { moveInList } from "../ui/sheet.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {{ user: string, title: string, avatar?: string }} Known */
@@ -30,16 +31,16 @@ export class PeoplePicker extends LiveElement {
   #found = new Map();
   #search = el("input", {
     type: "search",
-    placeholder: "Name or user name",
-    "aria-label": "Find people",
+    placeholder: t("Name or user name"),
+    "aria-label": t("Find people"),
     autocapitalize: "none",
     autocomplete: "off",
     spellcheck: false,
     // On a phone, the keyboard would hide the people.
     autofocus: matchMedia("(hover: hover)").matches,
   });
-  #chips = el("ul", { class: "chips", "aria-label": "Chosen people" });
-  #list = el("ul", { class: "list", "aria-label": "People" });
+  #chips = el("ul", { class: "chips", "aria-label": t("Chosen people") });
+  #list = el("ul", { class: "list", "aria-label": t("People") });
   #note = el("p", { class: "note", role: "status" });
   #shown = "";
   #timer = 0;
@@ -49,7 +50,7 @@ export class PeoplePicker extends LiveElement {
       this.#show();
       this.#lookUp();
     });
-    this.addEventListener("keydown", (event) => this.#key(event));
+    this.addEventListener("keydown", (event) => this.#handleKey(event));
     this.replaceChildren(
       el("label", { class: "search-field" }, icon("search"), this.#search),
       this.#chips,
@@ -81,10 +82,10 @@ export class PeoplePicker extends LiveElement {
     if (this.lead) this.lead.hidden = words.length > 0;
     const me = this.chat.me.value?.user ?? "";
     let note = "";
-    if (!people.length && !words.length) note = `Ask others for their user name. Yours is “${me}”.`;
-    else if (!people.length && words.join(" ") === me) note = "This is your own user name.";
+    if (!people.length && !words.length) note = t("Ask others for their user name. Yours is “{user}”.", { user: me });
+    else if (!people.length && words.join(" ") === me) note = t("This is your own user name.");
     else if (!people.length && !USER.test(words.join(" ")))
-      note = "None of your contacts has this name. Find others by their user name.";
+      note = t("None of your contacts has this name. Find others by their user name.");
     this.#note.textContent = note;
     const now = people.map(({ user, title }) => `${user} ${title}`).join("\n");
     if (now === this.#shown) return;
@@ -96,7 +97,7 @@ export class PeoplePicker extends LiveElement {
   #row(person) {
     const content = [
       avatar({ title: person.title, id: person.user, avatar: person.avatar, size: 44 }),
-      el("span", { class: "item-text" }, el("b", { text: person.title }), el("small", { text: `@${person.user}` })),
+      el("span", { class: "item-text" }, el("b", {}, bdi(person.title)), el("small", {}, bdi(`@${person.user}`))),
     ];
     if (!this.many) {
       return el("button", { type: "button", class: "item", onclick: () => this.#choose(person) }, ...content);
@@ -130,11 +131,11 @@ export class PeoplePicker extends LiveElement {
             {
               type: "button",
               class: "chip",
-              "aria-label": `Remove ${one.title}`,
+              "aria-label": t("Remove {name}", { name: one.title }),
               onclick: () => this.#toggle(one, false),
             },
             avatar({ title: one.title, id: one.user, avatar: one.avatar, size: 28 }),
-            one.title,
+            bdi(one.title),
             icon("close"),
           ),
         ),
@@ -162,13 +163,13 @@ export class PeoplePicker extends LiveElement {
     this.#timer = window.setTimeout(async () => {
       /** @type {Known | undefined} */
       let person;
-      let problem = `No user is called “${user}”.`;
+      let problem = t("No user is called “{user}”.", { user });
       try {
         const { name, avatar: image } = await this.chat.call("GET /v1/users/{user}/profile", { user });
         person = { user, title: name || user, avatar: image ?? undefined };
       } catch (error) {
         const { code } = /** @type {{ code?: string }} */ (error);
-        if (code !== "not_found") problem = "People cannot be searched without a connection.";
+        if (code !== "not_found") problem = t("People cannot be searched without a connection.");
       }
       if (user !== this.#search.value.trim().toLowerCase().replace(/^@/, "")) return;
       if (person) this.#found.set(user, person);
@@ -178,7 +179,7 @@ export class PeoplePicker extends LiveElement {
   }
 
   /** @param {KeyboardEvent} event */
-  #key(event) {
+  #handleKey(event) {
     const rows = /** @type {HTMLElement[]} */ ([...this.querySelectorAll("button.item, .pick")]).filter((row) =>
       row.checkVisibility(),
     );

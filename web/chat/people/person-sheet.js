@@ -2,7 +2,7 @@
 
 import { avatar } from "../ui/avatar.js";
 import { presence } from "../ui/dates.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionCard } from "../encryption/encryption-card.js";
 import { GalleryCard } from "../media/gallery.js";
 import { icon } from "../ui/icon.js";
@@ -10,6 +10,7 @@ import { largeButton, muteButton, profileHead } from "./profile-head.js";
 import { ask, closeSheet, sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { toast, toastError } from "../ui/toast.js";
+import { formatList, t, tNodes } from "../i18n/translation.js";
 
 /** @typedef {`g:${string}`} GroupConv */
 
@@ -30,13 +31,13 @@ export class PersonSheet extends LiveElement {
     const me = chat.me.value?.user ?? "";
     const nameOf = (/** @type {string} */ each) => chat.person(each).value.name || each;
     this.#gallery.context = { chat, talk: chat.talk(`u:${user}`), me, group: false, nameOf };
-    this.#gallery.back = () => this.#home();
+    this.#gallery.back = () => this.#showHome();
     Object.assign(this.#encryption, {
       conv: `u:${user}`,
       contact: user === me ? undefined : nameOf(user),
-      back: () => this.#home(),
+      back: () => this.#showHome(),
     });
-    this.#home();
+    this.#showHome();
     const show = () => this.#show();
     this.watch(chat.person(user), show);
     this.watch(chat.blocked, show);
@@ -45,8 +46,8 @@ export class PersonSheet extends LiveElement {
     if (this.detail.page === "encryption" && this.#encryption.isConnected) this.#encryption.open();
   }
 
-  #home() {
-    this.replaceChildren(sheetBar("Info"), this.#body);
+  #showHome() {
+    this.replaceChildren(sheetBar(t("Info")), this.#body);
   }
 
   #groups() {
@@ -73,16 +74,16 @@ export class PersonSheet extends LiveElement {
     refill(
       this.#body,
       profileHead(
-        { title, id: user, avatar: person.avatar, lines: [`@${user}`, me ? "This is you" : presence(person)] },
-        largeButton("message", "Message", () => this.#open(`u:${user}`)),
+        { title, id: user, avatar: person.avatar, lines: [`@${user}`, me ? t("This is you") : presence(person)] },
+        largeButton("message", t("Message", {}, "verb"), () => this.#openTalk(`u:${user}`)),
         !me && chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && muteButton(chat, `u:${user}`),
-        largeButton("search", "Search", () => {
+        largeButton("search", t("Search"), () => {
           closeSheet(this);
           emit(document.body, "open-sheet", { name: "search", conv: `u:${user}` });
         }),
       ),
       person.about
-        ? el("section", { class: "card" }, el("h4", { text: "About" }), el("p", { text: person.about, dir: "auto" }))
+        ? el("section", { class: "card" }, el("h4", { text: t("About") }), el("p", { text: person.about, dir: "auto" }))
         : null,
       chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && this.#gallery,
       this.#encryption,
@@ -90,7 +91,9 @@ export class PersonSheet extends LiveElement {
         ? el(
             "section",
             { class: "card" },
-            el("h4", { text: common.length === 1 ? "1 group in common" : `${common.length} groups in common` }),
+            el("h4", {
+              text: t("{count, plural, one {# group in common} other {# groups in common}}", { count: common.length }),
+            }),
             el(
               "ul",
               { class: "list" },
@@ -104,14 +107,14 @@ export class PersonSheet extends LiveElement {
                       type: "button",
                       class: "item",
                       "data-for": conv,
-                      onclick: () => this.#open(conv),
+                      onclick: () => this.#openTalk(conv),
                     },
                     avatar({ title: group.title, id: conv.slice(2), avatar: group.icon, size: 40, group: true }),
                     el(
                       "span",
                       { class: "item-text" },
-                      el("b", { text: group.title }),
-                      el("small", { text: names(group.members) }),
+                      el("b", {}, bdi(group.title)),
+                      el("small", {}, bdi(firstNames(group.members))),
                     ),
                   ),
                 ),
@@ -133,14 +136,24 @@ export class PersonSheet extends LiveElement {
                 onclick: () => this.#block(title, !blocked),
               },
               icon("block"),
-              el("span", { class: "item-text" }, el("b", { text: `${blocked ? "Unblock" : "Block"} ${title}` })),
+              el(
+                "span",
+                { class: "item-text" },
+                el(
+                  "b",
+                  {},
+                  ...(blocked
+                    ? tNodes("Unblock {name}", { name: bdi(title) })
+                    : tNodes("Block {name}", { name: bdi(title) })),
+                ),
+              ),
             ),
           ),
     );
   }
 
   /** @param {import("../../client/rookery.js").Conv} conv */
-  #open(conv) {
+  #openTalk(conv) {
     closeSheet(this);
     emit(document.body, "open-talk", { conv });
   }
@@ -153,15 +166,15 @@ export class PersonSheet extends LiveElement {
     if (
       on &&
       !(await ask({
-        title: `Block ${title}?`,
-        text: "Blocked people cannot send you messages or see when you are online. They are not told.",
-        choices: [{ value: "block", label: "Block", danger: true }],
+        title: t("Block {name}?", { name: title }),
+        text: t("Blocked people cannot send you messages or see when you are online. They are not told."),
+        choices: [{ value: "block", label: t("Block"), danger: true }],
       }))
     )
       return;
     try {
       await this.chat.block(this.detail.user, on);
-      toast(`${title} is ${on ? "blocked" : "no longer blocked"}.`);
+      toast(on ? t("{name} is blocked.", { name: title }) : t("{name} is no longer blocked.", { name: title }));
     } catch (error) {
       toastError(error);
     }
@@ -170,6 +183,6 @@ export class PersonSheet extends LiveElement {
 customElements.define("person-sheet", PersonSheet);
 
 /** @param {import("../../client/rookery.js").Group["members"]} members */
-function names(members) {
-  return members.map(({ user, name }) => (name || user).split(" ")[0]).join(", ");
+function firstNames(members) {
+  return formatList(members.map(({ user, name }) => (name || user).split(" ")[0] ?? user));
 }

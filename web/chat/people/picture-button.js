@@ -9,6 +9,7 @@ import { openMenu } from "../ui/menu.js";
 import { ask } from "../ui/sheet.js";
 import { toast, toastError } from "../ui/toast.js";
 import { inside, WHOLE, zoomAt } from "../media/zoom.js";
+import { t } from "../i18n/translation.js";
 
 /** Size of a stored picture, and of the field in which it is cut, in pixels. */
 const SIDE = 640;
@@ -23,12 +24,12 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
   const button = el("button", {
     type: "button",
     class: "change-picture",
-    "aria-label": now ? "Change photo" : "Add a photo",
+    "aria-label": now ? t("Change photo") : t("Add a photo"),
     onclick: () =>
       now
         ? openMenu(button, [
-            { label: "Choose a photo", icon: "photo", run: choose },
-            { label: "Remove photo", icon: "trash", danger: true, run: () => void store("") },
+            { label: t("Choose a photo"), icon: "photo", run: choose },
+            { label: t("Remove photo"), icon: "trash", danger: true, run: () => void store("") },
           ])
         : choose(),
   });
@@ -42,7 +43,7 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
   /** @param {File} file */
   async function change(file) {
     const picture = await createImageBitmap(file).catch(() => undefined);
-    if (!picture) return toast("This browser cannot read this picture. Choose a JPEG or PNG file.");
+    if (!picture) return toast(t("This browser cannot read this picture. Choose a JPEG or PNG file."));
     const cut = await cutSquare(picture);
     picture.close();
     if (!cut) return;
@@ -63,7 +64,7 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
       await save(next);
       now = next;
       show();
-      toast(next ? "Photo changed" : "Photo removed");
+      toast(next ? t("Photo changed") : t("Photo removed"));
     } catch (error) {
       toastError(error);
     }
@@ -80,7 +81,7 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
 async function cutSquare(picture) {
   const canvas = el("canvas", { width: SIDE, height: SIDE, "aria-hidden": "true" });
   const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
-  const slider = el("input", { type: "range", min: "1", max: "4", step: "0.01", value: "1", "aria-label": "Size" });
+  const slider = el("input", { type: "range", min: "1", max: "4", step: "0.01", value: "1", "aria-label": t("Size") });
   const fit = FIELD / Math.min(picture.width, picture.height);
   const size = { width: picture.width * fit, height: picture.height * fit };
   let view = WHOLE;
@@ -116,7 +117,7 @@ async function cutSquare(picture) {
   });
   const field = el(
     "div",
-    { class: "cut", tabIndex: 0, role: "group", "aria-label": "Visible part. The arrow keys move the picture." },
+    { class: "cut", tabIndex: 0, role: "group", "aria-label": t("Visible part. The arrow keys move the picture.") },
     canvas,
   );
   field.addEventListener("keydown", (event) => {
@@ -126,9 +127,9 @@ async function cutSquare(picture) {
     move({ ...view, x: view.x + (step[0] ?? 0), y: view.y + (step[1] ?? 0) });
   });
   const answer = await ask({
-    title: "Move and size",
+    title: t("Move and size"),
     content: el("div", { class: "cut-field" }, field, slider),
-    choices: [{ value: "use", label: "Use photo" }],
+    choices: [{ value: "use", label: t("Use photo") }],
   });
   if (!answer) return undefined;
   return new Promise((resolve) => canvas.toBlob((blob) => resolve(blob ?? undefined), "image/jpeg", 0.86));

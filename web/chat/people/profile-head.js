@@ -1,9 +1,10 @@
 // Top of the sheets about a person or a group: picture, name, and the main actions as large buttons.
 
 import { avatar } from "../ui/avatar.js";
-import { el } from "../ui/element.js";
+import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { changeMuting, isMuted } from "../messages/talk-menu.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
@@ -18,7 +19,7 @@ export function profileHead({ title, id, avatar: image, group, lines, picture },
     "div",
     { class: "profile-head" },
     picture ?? avatar({ title, id, avatar: image, size: 112, group }),
-    el("h3", { text: title, dir: "auto" }),
+    el("h3", {}, bdi(title)),
     ...lines.filter(Boolean).map((text) => el("p", { text, dir: "auto" })),
     actions.length ? el("div", { class: "profile-actions" }, ...actions) : null,
   );
@@ -46,7 +47,7 @@ export function largeButton(image, label, run) {
  */
 export function muteButton(chat, conv) {
   const muted = isMuted(chat, conv);
-  return largeButton(muted ? "bell-off" : "bell", muted ? "Unmute" : "Mute", (event) =>
+  return largeButton(muted ? "bell-off" : "bell", muted ? t("Unmute") : t("Mute"), (event) =>
     changeMuting(chat, conv, /** @type {Element} */ (event.currentTarget)),
   );
 }
