@@ -5,18 +5,14 @@ import { SafeNames } from "./files.js";
 import { chooseTarget } from "./export-target.js";
 import { avatar } from "../ui/avatar.js";
 import { busyWith } from "../ui/busy-tabs.js";
-import { el } from "../ui/element.js";
+import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { reasonOf } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("./export.js").Progress} Progress */
-
-const number = new Intl.NumberFormat("en");
-
-/** @param {number} amount @param {string} one */
-const count = (amount, one) => `${number.format(amount)} ${one}${amount === 1 ? "" : "s"}`;
 
 export class ExportSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -28,8 +24,8 @@ export class ExportSheet extends HTMLElement {
   #stop = new AbortController();
 
   connectedCallback() {
-    this.replaceChildren(sheetBar("Export chat"), this.#body, this.#foot);
-    this.#start();
+    this.replaceChildren(sheetBar(t("Export chat")), this.#body, this.#foot);
+    this.#showOptions();
   }
 
   disconnectedCallback() {
@@ -38,18 +34,18 @@ export class ExportSheet extends HTMLElement {
 
   get #title() {
     const { conv } = this.detail;
-    if (conv === `u:${this.chat.me.value?.user}`) return "Notes to yourself";
+    if (conv === `u:${this.chat.me.value?.user}`) return t("Notes to yourself");
     return this.chat.conversations.value.find((each) => each.conv === conv)?.title ?? conv.slice(2);
   }
 
   /** @param {HTMLElement} image @param {string} text @param {(Node | false | undefined)[]} more */
-  #page(image, text, ...more) {
+  #showPage(image, text, ...more) {
     this.#body.replaceChildren(
       el(
         "div",
         { class: "transfer" },
         image,
-        el("h3", { text: this.#title, dir: "auto" }),
+        el("h3", {}, bdi(this.#title)),
         el("p", { role: "status", text }),
         ...more,
       ),
@@ -57,12 +53,12 @@ export class ExportSheet extends HTMLElement {
   }
 
   /** @param {unknown} [problem] */
-  #start(problem) {
+  #showOptions(problem) {
     const { conv } = this.detail;
     const withFiles = el("input", { type: "checkbox", class: "switch", checked: true });
-    this.#page(
+    this.#showPage(
       avatar({ title: this.#title, id: conv.slice(2), size: 88, group: conv.startsWith("g:") }),
-      "One ZIP file with a page that opens in any browser. You can also import it again, here or on another server.",
+      t("One ZIP file with a page that opens in any browser. You can also import it again, here or on another server."),
       problem
         ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: reasonOf(problem) }))
         : undefined,
@@ -72,18 +68,18 @@ export class ExportSheet extends HTMLElement {
         el(
           "span",
           { class: "item-text wrap" },
-          el("b", { text: "With photos and files" }),
-          el("small", { text: "Without them, the export is small." }),
+          el("b", { text: t("With photos and files") }),
+          el("small", { text: t("Without them, the export is small.") }),
         ),
         withFiles,
       ),
-      el("p", { class: "note", text: "The export is not encrypted: everyone who gets the file can read it." }),
+      el("p", { class: "note", text: t("The export is not encrypted: everyone who gets the file can read it.") }),
     );
     this.#foot.replaceChildren(
       el("button", {
         type: "button",
         class: "button primary wide",
-        text: "Export",
+        text: t("Export"),
         onclick: () => void this.#export(withFiles.checked),
       }),
     );
@@ -97,52 +93,69 @@ export class ExportSheet extends HTMLElement {
     if (!target || !this.isConnected) return void target?.cancel();
     this.#stop = new AbortController();
     const { signal } = this.#stop;
-    const bar = el("progress", { "aria-label": "Progress" });
+    const bar = el("progress", { "aria-label": t("Progress") });
     const amount = el("small");
-    this.#page(
+    this.#showPage(
       avatar({ title, id: this.detail.conv.slice(2), size: 88, group: this.detail.conv.startsWith("g:") }),
-      "Exporting …",
+      t("Exporting …"),
       bar,
       amount,
-      el("p", { class: "note", text: "Keep this open until the export is complete." }),
+      el("p", { class: "note", text: t("Keep this open until the export is complete.") }),
     );
     this.#foot.replaceChildren(
-      el("button", { type: "button", class: "button plain wide", text: "Cancel", onclick: () => this.#stop.abort() }),
+      el("button", {
+        type: "button",
+        class: "button plain wide",
+        text: t("Cancel"),
+        onclick: () => this.#stop.abort(),
+      }),
     );
     const onProgress = (/** @type {Progress} */ { step, done, total }) => {
       if (total) Object.assign(bar, { max: total, value: done });
       amount.textContent =
-        step === "messages" ? count(done, "message") : total ? `${number.format(done)} of ${count(total, "file")}` : "";
+        step === "messages"
+          ? t("{count, plural, one {# message} other {# messages}}", { count: done })
+          : total
+            ? t("{total, plural, one {{done, number} of # file} other {{done, number} of # files}}", { done, total })
+            : "";
     };
     try {
       const result = await busyWith(
         exportChat(this.chat, this.detail.conv, target, { title, withFiles, signal, onProgress }),
       );
       await target.end();
-      this.#done(result);
+      this.#showResult(result);
     } catch (problem) {
-      await target.cancel().catch(() => {});
-      if (this.isConnected) this.#start(signal.aborted ? undefined : problem);
+      await target.cancel().catch((error) => console.warn("cannot remove the incomplete export:", error));
+      if (this.isConnected) this.#showOptions(signal.aborted ? undefined : problem);
     }
   }
 
   /** @param {Awaited<ReturnType<typeof exportChat>>} result */
-  #done({ messages, files, missing }) {
-    this.#page(
+  #showResult({ messages, files, missing }) {
+    this.#showPage(
       el("span", { class: "round-icon large" }, icon("check")),
-      `${count(messages, "message")}${files ? ` and ${count(files, "file")}` : ""} exported.`,
+      files
+        ? t(
+            "{messages, plural, one {# message} other {# messages}} and {files, plural, one {# file} other {# files}} exported.",
+            { messages, files },
+          )
+        : t("{count, plural, one {# message exported.} other {# messages exported.}}", { count: messages }),
       missing
         ? el("p", {
             class: "note",
-            text: `${count(missing, "file")} ${missing === 1 ? "is" : "are"} missing: damaged, or deleted by the server.`,
+            text: t(
+              "{count, plural, one {# file is} other {# files are}} missing: damaged, or deleted by the server.",
+              { count: missing },
+            ),
           })
         : undefined,
-      el("p", { class: "note", text: "To read the export, unpack the ZIP file and open “chat.html”." }),
+      el("p", { class: "note", text: t("To read the export, unpack the ZIP file and open “chat.html”.") }),
     );
     const close = el("button", {
       type: "button",
       class: "button primary wide",
-      text: "Done",
+      text: t("Done"),
       onclick: () => closeSheet(this),
     });
     this.#foot.replaceChildren(close);

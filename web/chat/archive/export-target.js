@@ -1,5 +1,7 @@
 // Target of an export: a file that grows on the disk where the browser allows it, else a download at the end.
 
+import { t } from "../i18n/translation.js";
+
 /** @import { Sink } from "./zip-writer.js" */
 
 /**
@@ -24,7 +26,7 @@ export async function chooseTarget(name) {
   const choose = /** @type {any} */ (window).showSaveFilePicker;
   if (choose) {
     try {
-      const types = [{ description: "ZIP file", accept: { "application/zip": [".zip"] } }];
+      const types = [{ description: t("ZIP file"), accept: { "application/zip": [".zip"] } }];
       const file = await (await choose({ suggestedName: name, types })).createWritable();
       return { write: (piece) => file.write(piece), end: () => file.close(), cancel: () => file.abort() };
     } catch (error) {

@@ -9,6 +9,7 @@ import { SafeNames } from "./files.js";
 import { FORMAT } from "./own-format.js";
 import { pageOf } from "./page.js";
 import { ZipWriter } from "./zip-writer.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { Chat, Conv, MediaFile, Message } from "../../client/rookery.js" */
 /** @import { ExportedFile, ExportedMessage } from "./page.js" */
@@ -140,7 +141,13 @@ function exported(message, nameOf, file) {
   // Nobody is `You` for the readers of an export.
   if (change) return { id: mid, from, at, kind: "note", text: changeText(change, nameOf, "") };
   if (isUnreadable(message))
-    return { id: mid, from, at, kind: "note", text: `${UNREADABLE}: a message from ${nameOf(from)}` };
+    return {
+      id: mid,
+      from,
+      at,
+      kind: "note",
+      text: t("{problem}: a message from {name}", { problem: UNREADABLE, name: nameOf(from) }),
+    };
   const isForwarded = /** @type {{ forwarded?: boolean } | undefined} */ (client)?.forwarded === true;
   return {
     id: mid,

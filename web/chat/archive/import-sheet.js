@@ -3,19 +3,18 @@
 import { openArchive } from "./reader.js";
 import { current, Import } from "./import.js";
 import { avatar } from "../ui/avatar.js";
-import { el, emit } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { toast, reasonOf } from "../ui/toast.js";
+import { t, tNodes } from "../i18n/translation.js";
 
 /** @typedef {import("./archive.js").Archive} Archive */
 /** @typedef {import("./archive.js").DateOrder} DateOrder */
 
 const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "long", year: "numeric" });
-const number = new Intl.NumberFormat("en");
-
-/** @param {number} amount @param {string} one @param {string} [many] */
-const count = (amount, one, many = `${one}s`) => `${number.format(amount)} ${amount === 1 ? one : many}`;
+/** @param {number} count */
+const messagesText = (count) => t("{count, plural, one {# message} other {# messages}}", { count });
 
 export class ImportSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -28,14 +27,14 @@ export class ImportSheet extends HTMLElement {
   #reading = new AbortController();
   /** @type {Import | undefined} */
   #running;
-  #show = () => this.#progress();
-  #bar = el("progress", { "aria-label": "Imported messages" });
+  #show = () => this.#showProgress();
+  #bar = el("progress", { "aria-label": t("Imported messages") });
   #amount = el("small");
   /** State of the import that the page shows. @type {Import["state"] | undefined} */
   #shown;
 
   connectedCallback() {
-    this.replaceChildren(sheetBar("Import a chat"), this.#body, this.#foot);
+    this.replaceChildren(sheetBar(t("Import a chat")), this.#body, this.#foot);
     this.addEventListener("dragover", (event) => event.preventDefault());
     this.addEventListener("drop", (event) => {
       event.preventDefault();
@@ -43,7 +42,7 @@ export class ImportSheet extends HTMLElement {
     });
     const isOwn = current?.user === this.chat.me.value?.user;
     if (isOwn && current && current.state !== "done") this.#follow(current);
-    else this.#choose();
+    else this.#showFileChoice();
   }
 
   disconnectedCallback() {
@@ -52,13 +51,13 @@ export class ImportSheet extends HTMLElement {
   }
 
   /** @param {(Node | false | undefined)[]} body @param {(Node | false | undefined)[]} foot */
-  #page(body, foot) {
+  #showPage(body, foot) {
     this.#body.replaceChildren(...body.filter((node) => node instanceof Node));
     this.#foot.replaceChildren(...foot.filter((node) => node instanceof Node));
   }
 
   /** @param {string} [problem] Reason why the last file cannot be imported. */
-  #choose(problem) {
+  #showFileChoice(problem) {
     const input = el("input", {
       type: "file",
       multiple: true,
@@ -67,27 +66,27 @@ export class ImportSheet extends HTMLElement {
     });
     const step = (/** @type {string} */ system, /** @type {string} */ text) =>
       el("li", {}, el("b", { text: system }), el("span", { text }));
-    this.#page(
+    this.#showPage(
       [
         el(
           "div",
           { class: "transfer" },
           el("span", { class: "round-icon large" }, icon("import")),
-          el("h3", { text: "Bring your chats with you" }),
-          el("p", { text: "Messages, photos and voice messages from WhatsApp, or from an export of this app." }),
+          el("h3", { text: t("Bring your chats with you") }),
+          el("p", { text: t("Messages, photos and voice messages from WhatsApp, or from an export of this app.") }),
           problem
             ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: problem }))
             : undefined,
           el(
             "ol",
             { class: "steps" },
-            step("WhatsApp on iPhone", "Open the chat, tap its name, then “Export chat”."),
-            step("WhatsApp on Android", "Open the chat, then ⋮, “More”, “Export chat”."),
-            step("This app", "Open the menu of the chat, then “Export chat”."),
+            step(t("WhatsApp on iPhone"), t("Open the chat, tap its name, then “Export chat”.")),
+            step(t("WhatsApp on Android"), t("Open the chat, then ⋮, “More”, “Export chat”.")),
+            step(t("This app"), t("Open the menu of the chat, then “Export chat”.")),
           ),
         ),
       ],
-      [el("label", { class: "button primary wide" }, "Choose the file", input)],
+      [el("label", { class: "button primary wide" }, t("Choose the file"), input)],
     );
   }
 
@@ -99,12 +98,12 @@ export class ImportSheet extends HTMLElement {
     // Small files are read before anybody could read this line.
     const late = setTimeout(
       () =>
-        this.#page(
+        this.#showPage(
           [
             el(
               "div",
               { class: "transfer", role: "status" },
-              el("p", { class: "dots", text: `Reading ${files[0]?.name}` }),
+              el("p", { class: "dots" }, ...tNodes("Reading {file}", { file: bdi(files[0]?.name ?? "") })),
             ),
           ],
           [],
@@ -113,16 +112,16 @@ export class ImportSheet extends HTMLElement {
     );
     try {
       const archive = await openArchive(files, { order, signal });
-      if (!signal.aborted) this.#preview(archive, files);
+      if (!signal.aborted) this.#showPreview(archive, files);
     } catch (error) {
-      if (!signal.aborted) this.#choose(reasonOf(error));
+      if (!signal.aborted) this.#showFileChoice(reasonOf(error));
     } finally {
       clearTimeout(late);
     }
   }
 
   /** @param {Archive} archive @param {readonly File[]} files */
-  #preview(archive, files) {
+  #showPreview(archive, files) {
     const { source, title, people, messages, missing, notes, dates } = archive;
     const me = this.chat.me.value?.user ?? "";
     const own = this.chat.person(me).value.name?.toLowerCase();
@@ -139,7 +138,7 @@ export class ImportSheet extends HTMLElement {
         .map((each) => each.name)
         .join(", ")
         .slice(0, 80) ||
-      "Imported chat";
+      t("Imported chat");
     const name = el("input", {
       name: "title",
       required: true,
@@ -151,7 +150,7 @@ export class ImportSheet extends HTMLElement {
     name.addEventListener("input", () => {
       isOwnTitle = true;
     });
-    const start = el("button", { type: "button", class: "button primary wide", text: "Import", disabled: !known });
+    const start = el("button", { type: "button", class: "button primary wide", text: t("Import"), disabled: !known });
     const fact = (/** @type {string} */ image, /** @type {string} */ text, /** @type {string} */ detail = "") =>
       el(
         "li",
@@ -166,7 +165,7 @@ export class ImportSheet extends HTMLElement {
         id
           ? avatar({ title: label, id: `~${label}`, size: 40 })
           : el("span", { class: "round-icon small" }, icon("block")),
-        el("span", { class: "item-text" }, el("b", { text: label, dir: "auto" }), el("small", { text: detail })),
+        el("span", { class: "item-text" }, el("b", {}, bdi(label)), el("small", { text: detail })),
         el("input", {
           type: "radio",
           name: "me",
@@ -185,45 +184,55 @@ export class ImportSheet extends HTMLElement {
       this.#follow(new Import(this.chat, archive, { title: name.value, me: chosen || undefined }));
       void this.#running?.start();
     });
-    this.#page(
+    this.#showPage(
       [
         el(
           "ul",
           { class: "facts" },
           fact(
             "message",
-            count(messages.length, "message"),
-            day.format(first) === day.format(last) ? day.format(first) : `${day.format(first)} to ${day.format(last)}`,
+            messagesText(messages.length),
+            day.format(first) === day.format(last)
+              ? day.format(first)
+              : t("{first} to {last}", { first: day.format(first), last: day.format(last) }),
           ),
-          archive.files.size ? fact("copy", count(archive.files.size, "file"), sizeText(size)) : "",
+          archive.files.size
+            ? fact(
+                "copy",
+                t("{count, plural, one {# file} other {# files}}", { count: archive.files.size }),
+                sizeText(size),
+              )
+            : "",
           missing
             ? fact(
                 "info",
-                `${count(missing, "file")} missing`,
+                t("{count, plural, one {# file missing} other {# files missing}}", { count: missing }),
                 source === "WhatsApp"
-                  ? "WhatsApp exports them only if you choose “Attach media” or “Include media”."
-                  : "They are not in this export.",
+                  ? t("WhatsApp exports them only if you choose “Attach media” or “Include media”.")
+                  : t("They are not in this export."),
               )
             : "",
           notes
-            ? fact("info", `${count(notes, "line")} left out`, "Deleted messages, and notes such as “Ann joined”.")
+            ? fact(
+                "info",
+                t("{count, plural, one {# line left out} other {# lines left out}}", { count: notes }),
+                t("Deleted messages, and notes such as “Ann joined”."),
+              )
             : "",
         ),
-        dates && this.#dates(archive, files),
+        dates && this.#dateOrderChoice(archive, files),
         el(
           "fieldset",
           { class: "card plain" },
-          el("legend", { text: "Which of these are you?" }),
-          ...people
-            .slice(0, 200)
-            .map(({ id, name: label, count: amount }) => person(id, label, count(amount, "message"))),
-          person("", "None of them", "All messages keep their authors."),
+          el("legend", { text: t("Which of these are you?") }),
+          ...people.slice(0, 200).map(({ id, name: label, count: amount }) => person(id, label, messagesText(amount))),
+          person("", t("None of them"), t("All messages keep their authors.")),
         ),
         el(
           "div",
           { class: "inset" },
-          el("label", { class: "field" }, el("span", { text: "Name of the chat" }), name),
-          el("p", { class: "note", text: "Only you see the imported chat. You can invite others to it later." }),
+          el("label", { class: "field" }, el("span", { text: t("Name of the chat") }), name),
+          el("p", { class: "note", text: t("Only you see the imported chat. You can invite others to it later.") }),
         ),
       ],
       [start],
@@ -231,14 +240,14 @@ export class ImportSheet extends HTMLElement {
   }
 
   /** Asks for the order of day and month. @param {Archive} archive @param {readonly File[]} files */
-  #dates({ dates, messages }, files) {
+  #dateOrderChoice({ dates, messages }, files) {
     const times = messages.map(({ at }) => new Date(at));
     const date = times.find((each) => each.getDate() !== each.getMonth() + 1) ?? new Date();
     const other = new Date(date.getFullYear(), date.getDate() - 1, date.getMonth() + 1);
     return el(
       "div",
-      { class: "inset", role: "group", "aria-label": "Order of day and month" },
-      el("p", { text: "Which date is right? The export does not say which number is the month." }),
+      { class: "inset", role: "group", "aria-label": t("Order of day and month") },
+      el("p", { text: t("Which date is right? The export does not say which number is the month.") }),
       el(
         "div",
         { class: "segments" },
@@ -261,30 +270,35 @@ export class ImportSheet extends HTMLElement {
     running.addEventListener("change", () => {
       if (this.isConnected || running.state === "running" || running !== current) return;
       toast(
-        running.state === "done" ? `“${running.title}” is imported.` : `The import of “${running.title}” has stopped.`,
+        running.state === "done"
+          ? t("“{title}” is imported.", { title: running.title })
+          : t("The import of “{title}” has stopped.", { title: running.title }),
         {
-          label: "Show",
+          label: t("Show"),
           run: () =>
-            running.state === "done" ? this.#open(running) : emit(document.body, "open-sheet", { name: "import" }),
+            running.state === "done" ? this.#openTalk(running) : emit(document.body, "open-sheet", { name: "import" }),
         },
       );
     });
-    this.#progress();
+    this.#showProgress();
   }
 
-  #progress() {
+  #showProgress() {
     const running = /** @type {Import} */ (this.#running);
     const { state, done, total, lost, problem, title, talk } = running;
     const isOver = state === "done";
     this.#bar.max = total;
     this.#bar.value = done;
-    this.#amount.textContent = `${number.format(done)} of ${count(total, "message")}`;
+    this.#amount.textContent = t(
+      "{total, plural, one {{done, number} of # message} other {{done, number} of # messages}}",
+      { done, total },
+    );
     if (state === this.#shown && talk) return;
     this.#shown = talk && state;
     const focused = this.contains(document.activeElement);
     const button = (/** @type {string} */ text, /** @type {string} */ kind, /** @type {() => void} */ run) =>
       el("button", { type: "button", class: `button wide ${kind}`, text, onclick: run });
-    this.#page(
+    this.#showPage(
       [
         el(
           "div",
@@ -292,14 +306,14 @@ export class ImportSheet extends HTMLElement {
           isOver
             ? el("span", { class: "round-icon large" }, icon("check"))
             : avatar({ title, id: talk?.conv.slice(2) ?? title, size: 88, group: true }),
-          el("h3", { text: title, dir: "auto" }),
+          el("h3", {}, bdi(title)),
           el("p", {
             role: "status",
             text: isOver
-              ? `${count(total, "message")} imported.`
+              ? t("{count, plural, one {# message imported.} other {# messages imported.}}", { count: total })
               : state === "running"
-                ? "Importing …"
-                : "The import has stopped.",
+                ? t("Importing …")
+                : t("The import has stopped."),
           }),
           isOver ? undefined : this.#bar,
           isOver ? undefined : this.#amount,
@@ -309,43 +323,49 @@ export class ImportSheet extends HTMLElement {
           lost
             ? el("p", {
                 class: "note",
-                text: `${count(lost, "file")} could not be imported: damaged, or larger than this server accepts.`,
+                text: t(
+                  "{count, plural, one {# file} other {# files}} could not be imported: damaged, or larger than this server accepts.",
+                  { count: lost },
+                ),
               })
             : undefined,
           state === "running"
             ? el("p", {
                 class: "note",
-                text: "You can go on chatting. If this page closes, choose the same file again: the import goes on where it has stopped.",
+                text: t(
+                  "You can go on chatting. If this page closes, choose the same file again: the import goes on where it has stopped.",
+                ),
               })
             : undefined,
         ),
       ],
       [
-        isOver && button("Open the chat", "primary", () => this.#open(running)),
+        isOver && button(t("Open the chat"), "primary", () => this.#openTalk(running)),
         isOver &&
           talk &&
-          button("Invite people", "plain", () => {
-            this.#open(running);
+          button(t("Invite people"), "plain", () => {
+            this.#openTalk(running);
             emit(document.body, "open-sheet", { name: "group", conv: talk.conv });
           }),
-        state === "running" && button("Stop", "plain", () => running.stop()),
-        (state === "stopped" || state === "failed") && button("Continue", "primary", () => void running.start()),
-        (state === "stopped" || state === "failed") && button("Choose another file", "plain", () => this.#leave()),
+        state === "running" && button(t("Stop"), "plain", () => running.stop()),
+        (state === "stopped" || state === "failed") && button(t("Continue"), "primary", () => void running.start()),
+        (state === "stopped" || state === "failed") &&
+          button(t("Choose another file"), "plain", () => this.#chooseAnotherFile()),
       ],
     );
     if (focused) this.#foot.querySelector("button")?.focus();
   }
 
   /** Lets the user choose another file. */
-  #leave() {
+  #chooseAnotherFile() {
     this.#running?.removeEventListener("change", this.#show);
     this.#running = undefined;
     this.#shown = undefined;
-    this.#choose();
+    this.#showFileChoice();
   }
 
   /** @param {Import} running */
-  #open({ talk }) {
+  #openTalk({ talk }) {
     if (this.isConnected) closeSheet(this);
     if (talk) emit(document.body, "open-talk", { conv: talk.conv });
   }
@@ -356,8 +376,8 @@ customElements.define("import-sheet", ImportSheet);
 function sizeText(bytes) {
   const size = bytes / 1_048_576;
   return size < 1
-    ? `${Math.ceil(bytes / 1_024)} KB`
+    ? t("{size} KB", { size: Math.ceil(bytes / 1_024) })
     : size < 1_000
-      ? `${Math.round(size)} MB`
-      : `${(size / 1_024).toFixed(1)} GB`;
+      ? t("{size} MB", { size: Math.round(size) })
+      : t("{size} GB", { size: (size / 1_024).toFixed(1) });
 }

@@ -7,7 +7,7 @@ import { allMessages, sendOnce } from "../../client/archive.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { importOf } from "../messages/imported-messages.js";
 import { typeOf } from "./files.js";
-import { divided, letterFor } from "./outgoing-messages.js";
+import { divideLongMessages, draftFor } from "./outgoing-messages.js";
 import { nameFor } from "./text-file.js";
 import { ArchiveError } from "./zip-reader.js";
 
@@ -72,7 +72,7 @@ export class Import extends EventTarget {
     this.#me = me;
     this.title = title;
     this.user = chat.me.value?.user;
-    this.#messages = divided(archive.messages);
+    this.#messages = divideLongMessages(archive.messages);
     this.total = this.#messages.length;
     current = this;
   }
@@ -124,7 +124,7 @@ export class Import extends EventTarget {
       this.#stop.signal.throwIfAborted();
       this.#uploadAhead();
       if (!this.#known.has(message.id)) {
-        const draft = letterFor(message, {
+        const draft = draftFor(message, {
           people: this.#archive.people,
           me: this.#me,
           now: Date.now(),
@@ -138,8 +138,9 @@ export class Import extends EventTarget {
         const sending = sendOnce(talk, draft, `im-${space}-${place}-${message.id}`);
         this.#known.set(message.id, sending);
         const answer = sending.catch(ignoreRepeated);
-        // The import learns of a failure when it waits for the answer.
-        answer.catch(() => {});
+        answer.catch(() => {
+          // The import learns of a failure when it waits for the answer.
+        });
         unanswered.push(answer);
         if (unanswered.length >= WINDOW) await unanswered.shift();
         count++;
@@ -186,6 +187,7 @@ export class Import extends EventTarget {
   /** @param {ArchivedMessage} message */
   async #target({ replyTo }) {
     const target = replyTo === undefined ? undefined : this.#known.get(replyTo);
+    // The answer to a refused message is imported without its quote.
     return typeof target === "string" ? target : (await target?.catch(() => undefined))?.mid;
   }
 
@@ -194,8 +196,9 @@ export class Import extends EventTarget {
       const message = /** @type {ArchivedMessage} */ (this.#messages[this.#ahead]);
       if (message.file === undefined || this.#known.has(message.id)) continue;
       const upload = this.#upload(message);
-      // The import learns of a failure when it is the turn of the message.
-      upload.catch(() => {});
+      upload.catch(() => {
+        // The import learns of a failure when it is the turn of the message.
+      });
       this.#uploads.set(message.id, upload);
     }
   }

@@ -1,4 +1,4 @@
-// Letters: what the cluster gets for each message of an archive.
+// Outgoing messages of an import: the draft that the cluster gets for each message of an archive.
 
 /** @import { Draft, MediaFile } from "../../client/rookery.js" */
 /** @import { Import } from "../messages/imported-messages.js" */
@@ -17,7 +17,7 @@ const sizeOf = (/** @type {string} */ text) => new TextEncoder().encode(text).le
  * @param {readonly ArchivedMessage[]} messages
  * @returns {ArchivedMessage[]}
  */
-export function divided(messages) {
+export function divideLongMessages(messages) {
   return messages.flatMap((message) => {
     if (message.text.length <= TEXT_MAX / 3 || sizeOf(message.text) <= TEXT_MAX) return [message];
     const { id, from, at } = message;
@@ -53,7 +53,7 @@ function partsOf(text) {
  *   of the importing user in `people`.
  * @returns {Draft}
  */
-export function letterFor(message, { people, me, file, replyTo, now }) {
+export function draftFor(message, { people, me, file, replyTo, now }) {
   const { id, from, at, text, edited, forwarded, expiresAt, reactions = [], poll } = message;
   // A name without visible letters would be taken for the user's own.
   const nameOf = (/** @type {string} */ person) =>

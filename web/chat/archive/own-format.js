@@ -100,7 +100,10 @@ function aboutOf({ name, type, ms, wave }) {
 function parse(json) {
   try {
     return JSON.parse(json);
-  } catch {}
+  } catch {
+    // The caller reports that the file is no export.
+    return undefined;
+  }
 }
 
 /** @param {unknown} value */

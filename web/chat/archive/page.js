@@ -2,6 +2,7 @@
 
 import { isFewEmoji, partsOf } from "../messages/message-text.js";
 import { STYLE } from "./page-style.js";
+import { formatList, t } from "../i18n/translation.js";
 
 /**
  * File of an exported message. Without `path`, it is not in the export.
@@ -31,7 +32,7 @@ import { STYLE } from "./page-style.js";
 /**
  * @typedef {object} Exported
  * @property {string} title
- * @property {string} me User who has made the export. Their messages are on the right.
+ * @property {string} me User who has made the export. Their messages are at the end of the line.
  * @property {boolean} isGroup
  * @property {number} at Time of the export.
  * @property {(user: string) => string} nameOf
@@ -54,7 +55,6 @@ const day = new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", 
 const date = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "long", year: "numeric" });
 const month = new Intl.DateTimeFormat("en-GB", { month: "short" });
 const clock = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit" });
-const number = new Intl.NumberFormat("en");
 
 /** Markup that needs no further escaping. */
 class Html {
@@ -66,11 +66,12 @@ class Html {
 
 /**
  * Makes markup. All values become text, except other markup. `false` and `undefined` are left out.
+ * Prettier would add white space to templates with the tag `html`, and close their open elements.
  *
  * @param {TemplateStringsArray} strings
  * @param {unknown[]} values
  */
-function html(strings, ...values) {
+function markup(strings, ...values) {
   /** @param {unknown} value @returns {string} */
   const write = (value) =>
     value instanceof Html
@@ -98,36 +99,25 @@ export function* pageOf(chat) {
   const written = messages.filter(({ kind }) => kind !== "note").length;
   const [first, last] = [days[0]?.at ?? at, days.at(-1)?.at ?? at];
   const period =
-    date.format(first) === date.format(last) ? date.format(first) : `${date.format(first)} to ${date.format(last)}`;
-  yield html`<!doctype html>
-    <html lang="en">
-      <head>
-        <meta charset="utf-8" />
-        <title>${title}</title>
-        <meta http-equiv="Content-Security-Policy" content="${POLICY}" />
-        <meta name="referrer" content="no-referrer" />
-        <meta name="viewport" content="width=device-width, initial-scale=1" />
-        <style>
-          ${new Html(STYLE)}
-        </style>
-      </head>
-      <body>
-        <header>
-          <h1 dir="auto">${title}</h1>
-          <p>${number.format(written)} ${written === 1 ? "message" : "messages"} · ${period}</p>
-          <p><small>Exported by ${nameOf(me)} on ${date.format(at)}</small></p>
-          ${calendar(days)}
-        </header>
-        <main></main>
-      </body>
-    </html>`.text;
+    date.format(first) === date.format(last)
+      ? date.format(first)
+      : t("{first} to {last}", { first: date.format(first), last: date.format(last) });
+  const amount = t("{count, plural, one {# message} other {# messages}}", { count: written });
+  const origin = t("Exported by {name} on {date}", { name: nameOf(me), date: date.format(at) });
+  yield markup`<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><title>${title}</title>
+<meta http-equiv="Content-Security-Policy" content="${POLICY}"><meta name="referrer" content="no-referrer">
+<meta name="viewport" content="width=device-width, initial-scale=1"><style>${new Html(STYLE)}</style></head><body>
+<header><h1 dir="auto">${title}</h1><p>${amount} · ${period}</p>
+<p><small>${origin}</small></p>${calendar(days)}</header>
+<main>`.text;
   const byId = new Map(messages.map((message) => [message.id, message]));
   for (const { id, at: start, messages: list } of days) {
-    yield html`<section id="${id}"><h2>${day.format(start)}</h2></section> `.text;
+    yield markup`<section id="${id}"><h2>${day.format(start)}</h2>\n`.text;
     for (const [index, message] of list.entries()) yield row(message, list[index - 1], byId, chat).text;
     yield "</section>\n";
   }
-  yield "</main><footer>End of the export</footer></body></html>\n";
+  yield markup`</main><footer>${t("End of the export")}</footer></body></html>\n`.text;
 }
 
 /** @param {readonly ExportedMessage[]} messages */
@@ -155,16 +145,11 @@ function calendar(days) {
     if (!months.has(month.format(at))) months.set(month.format(at), id);
   }
   const count = [...years.values()].reduce((sum, { size }) => sum + size, 0);
-  return (
-    count > 2 &&
-    html`<nav aria-label="Months">
-      ${[...years].map(
-        ([year, months]) =>
-          html`<b>${year}</b>
-            <div>${[...months].map(([name, id]) => html`<a href="#${id}">${name}</a>`)}</div>`,
-      )}
-    </nav>`
+  const links = [...years].map(
+    ([year, months]) =>
+      markup`<b>${year}</b><div>${[...months].map(([name, id]) => markup`<a href="#${id}">${name}</a>`)}</div>`,
   );
+  return count > 2 && markup`<nav aria-label="${t("Months")}">${links}</nav>`;
 }
 
 /**
@@ -175,87 +160,86 @@ function calendar(days) {
  */
 function row(message, before, byId, { me, isGroup, nameOf }) {
   const { id, from, at, kind, text = "", mentions = [], reactions = [], poll, file } = message;
-  if (kind === "note") return html`<p class="note">${text} · ${clock.format(at)}</p> `;
+  if (kind === "note") return markup`<p class="note">${text} · ${clock.format(at)}</p>\n`;
   const isOwn = from === me;
   const isNext = before?.from === from && before.kind !== "note" && at - before.at < BLOCK_MS;
   const isLarge = !file && !message.reply_to && isFewEmoji(text);
   const quoted = message.reply_to === undefined ? undefined : byId.get(message.reply_to);
-  const marks = [message.forwarded && "forwarded", message.edited && "edited", clock.format(at)]
+  const marks = [message.forwarded && t("forwarded"), message.edited && t("edited"), clock.format(at)]
     .filter(Boolean)
     .join(" · ");
-  const names = (/** @type {readonly string[]} */ users) => users.map(nameOf).join(", ");
-  return html`<article
-    id="m-${id}"
-    class="${[isOwn && "own", isNext && "next", isLarge && "large"].filter(Boolean).join(" ")}"
-  >
-    ${isGroup && !isOwn && !isNext && html`<b dir="auto" style="--hue:${hueOf(from)}">${nameOf(from)}</b>`}${
-      quoted &&
-      html`<a class="quote" href="#m-${quoted.id}"
-        ><b dir="auto">${nameOf(quoted.from)}</b
-        ><span dir="auto">${(quoted.text || quoted.poll?.question || quoted.file?.name || "").slice(0, 200)}</span></a
-      >`
-    }${file && fileNode(file)}${
-      text &&
-      html`<p dir="auto">
-        ${partsOf(text, mentions).map((part) =>
-          part.link
-            ? html`<a href="${part.text}" rel="noreferrer">${part.text}</a>`
-            : part.user
-              ? html`<b>@${nameOf(part.user)}</b>`
-              : part.text,
-        )}
-      </p>`
-    }${
-      poll &&
-      html`<b dir="auto">${poll.question}</b>
-        <ul>
-          ${poll.options.map(
-            (option) =>
-              html`<li dir="auto">
-                ${option.text} <small>${names(option.users)}</small
-                ><meter
-                  value="${option.users.length}"
-                  max="${Math.max(1, ...poll.options.map(({ users }) => users.length))}"
-                ></meter>
-              </li>`,
-          )}
-        </ul>`
-    }${
-      reactions.length > 0 &&
-      html`<div class="reactions">
-        ${reactions.map(
-          ({ emoji, users }) =>
-            html`<span title="${names(users)}">${emoji}${users.length > 1 && ` ${users.length}`}</span>`,
-        )}
-      </div>`
-    }<small>${marks}</small>
-  </article> `;
+  const names = (/** @type {readonly string[]} */ users) => formatList(users.map(nameOf));
+  const classes = [isOwn && "own", isNext && "next", isLarge && "large"].filter(Boolean).join(" ");
+  const content = [
+    isGroup && !isOwn && !isNext && markup`<b dir="auto" style="--hue:${hueOf(from)}">${nameOf(from)}</b>`,
+    quoted && quoteNode(quoted, nameOf),
+    file && fileNode(file),
+    text && textNode(text, mentions, nameOf),
+    poll && pollNode(poll, names),
+    reactions.length > 0 && reactionsNode(reactions, names),
+  ];
+  return markup`<article id="m-${id}" class="${classes}">${content}<small>${marks}</small></article>\n`;
+}
+
+/** @param {ExportedMessage} quoted @param {Exported["nameOf"]} nameOf */
+function quoteNode({ id, from, text, poll, file }, nameOf) {
+  const start = (text || poll?.question || file?.name || "").slice(0, 200);
+  return markup`<a class="quote" href="#m-${id}"><b dir="auto">${nameOf(from)}</b><span dir="auto">${start}</span></a>`;
+}
+
+/** @param {string} text @param {readonly string[]} mentions @param {Exported["nameOf"]} nameOf */
+function textNode(text, mentions, nameOf) {
+  const parts = partsOf(text, mentions).map((part) => {
+    if (part.link) return markup`<a href="${part.text}" rel="noreferrer">${part.text}</a>`;
+    return part.user ? markup`<b>@${nameOf(part.user)}</b>` : part.text;
+  });
+  return markup`<p dir="auto">${parts}</p>`;
+}
+
+/** @param {NonNullable<ExportedMessage["poll"]>} poll @param {(users: readonly string[]) => string} names */
+function pollNode({ question, options }, names) {
+  const most = Math.max(1, ...options.map(({ users }) => users.length));
+  const rows = options.map(({ text, users }) => {
+    const meter = markup`<meter value="${users.length}" max="${most}"></meter>`;
+    return markup`<li dir="auto">${text} <small>${names(users)}</small>${meter}</li>`;
+  });
+  return markup`<b dir="auto">${question}</b><ul>${rows}</ul>`;
+}
+
+/** @param {NonNullable<ExportedMessage["reactions"]>} reactions @param {(users: readonly string[]) => string} names */
+function reactionsNode(reactions, names) {
+  const marks = reactions.map(
+    ({ emoji, users }) =>
+      markup`<span title="${names(users)}">${emoji}${users.length > 1 && ` ${users.length}`}</span>`,
+  );
+  return markup`<div class="reactions">${marks}</div>`;
 }
 
 /** @param {ExportedFile} file */
 function fileNode({ path, name, type, size, w, h }) {
-  if (path === undefined) return html`<p><small>${name || "File"} is not in this export</small></p>`;
+  if (path === undefined) {
+    const text = name ? t("{file} is not in this export", { file: name }) : t("File is not in this export");
+    return markup`<p><small>${text}</small></p>`;
+  }
   // In an address, some characters of names have another meaning.
   const address = path.split("/").map(encodeURIComponent).join("/");
   const isActive = path.endsWith(".txt");
   if (type.startsWith("image/") && !isActive) {
-    return html`<a href="${address}"
-      ><img src="${address}" alt="${name || "Photo"}" loading="lazy" ${w && h ? html` width="${w}" height="${h}"` : ""}
-    /></a>`;
+    const shape = w && h ? markup` width="${w}" height="${h}"` : "";
+    return markup`<a href="${address}"><img src="${address}" alt="${name || t("Photo")}" loading="lazy"${shape}></a>`;
   }
-  if (type.startsWith("video/")) return html`<video src="${address}" controls preload="metadata"></video>`;
-  if (type.startsWith("audio/")) return html`<audio src="${address}" controls preload="none"></audio>`;
+  if (type.startsWith("video/")) return markup`<video src="${address}" controls preload="metadata"></video>`;
+  if (type.startsWith("audio/")) return markup`<audio src="${address}" controls preload="none"></audio>`;
   const ending = name
     .slice(name.lastIndexOf(".") + 1)
     .slice(0, 4)
     .toUpperCase();
-  return html`<a class="file" data-type="${ending || "FILE"}" href="${address}"
-    ><span
-      >${name}<small
-        >${size < 1_048_576 ? `${Math.ceil(size / 1_024)} KB` : `${(size / 1_048_576).toFixed(1)} MB`}</small
-      ></span
-    ></a
-  >`;
+  const sizeText =
+    size < 1_048_576
+      ? t("{size} KB", { size: Math.ceil(size / 1_024) })
+      : t("{size} MB", { size: (size / 1_048_576).toFixed(1) });
+  const label = markup`<span>${name}<small>${sizeText}</small></span>`;
+  return markup`<a class="file" data-type="${ending || t("FILE")}" href="${address}">${label}</a>`;
 }
 
 /** Colour of a name, the same in the whole page. @param {string} user */

@@ -4,6 +4,7 @@ import { readOwnFormat } from "./own-format.js";
 import { decodeText } from "./text-file.js";
 import { ArchiveError, listZip, unzip } from "./zip-reader.js";
 import { readWhatsApp } from "./whatsapp.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { Archive, DateOrder, Source } from "./archive.js" */
 
@@ -35,7 +36,11 @@ export async function openArchive(chosen, { order, signal } = {}) {
   const texts = textsIn(all);
   const same = texts.filter((source) => rankOf(source) === rankOf(texts[0]) && rankOf(source) < 3);
   if (same.length > 1)
-    throw new ArchiveError(`Here are ${same.length} chats. Unpack the ZIP file, and choose the files of one chat.`);
+    throw new ArchiveError(
+      t("{count, plural, other {Here are # chats. Unpack the ZIP file, and choose the files of one chat.}}", {
+        count: same.length,
+      }),
+    );
   for (const source of texts) {
     signal?.throwIfAborted();
     const isOnly = all.length === 1 || /messages\.json$|(^|\/)_chat\.txt$|whatsapp[^/]*\.txt$/i.test(source.name);
@@ -43,7 +48,10 @@ export async function openArchive(chosen, { order, signal } = {}) {
     if (source.size > TEXT_MAX && !isOnly) continue;
     if (source.size > TEXT_MAX) {
       throw new ArchiveError(
-        `The text of this chat has ${Math.round(source.size / 1_048_576)} MB. At most ${TEXT_MAX / 1_048_576} MB are possible: divide it into several files.`,
+        t("The text of this chat has {size} MB. At most {limit} MB are possible: divide it into several files.", {
+          size: Math.round(source.size / 1_048_576),
+          limit: TEXT_MAX / 1_048_576,
+        }),
       );
     }
     const text = decodeText(new Uint8Array(await (await source.open(signal)).arrayBuffer()));
@@ -110,9 +118,11 @@ function nameFor({ name }, chosen) {
 
 /** Reason why no chat was found. @param {readonly Source[]} all */
 function reasonFor(all) {
-  if (all.length === 1 && !all[0]?.size) return "This file is empty. Export the chat again.";
+  if (all.length === 1 && !all[0]?.size) return t("This file is empty. Export the chat again.");
   if (all.length > 0 && all.every(({ name }) => /\.zip$/i.test(name))) {
-    return "This ZIP file contains other ZIP files. Unpack it, and choose one of them.";
+    return t("This ZIP file contains other ZIP files. Unpack it, and choose one of them.");
   }
-  return "No chat was found here. Choose an export of WhatsApp or of this app: the whole ZIP file, or the text file with its photos.";
+  return t(
+    "No chat was found here. Choose an export of WhatsApp or of this app: the whole ZIP file, or the text file with its photos.",
+  );
 }

@@ -19,6 +19,7 @@ function encodingOf(bytes) {
     new TextDecoder("utf-8", { fatal: true }).decode(bytes);
     return "utf-8";
   } catch {
+    // The failure only says that the bytes are no valid UTF-8.
     return isDamaged(bytes) ? "utf-8" : "windows-1252";
   }
 }

@@ -10,7 +10,7 @@ import { headOf, isBracketed, MARKS, ordersOf, timeOf } from "./whatsapp-lines.j
 const ATTACHED = /[\u200e\u200f]*<[^<>:\n]{2,40}: ?([^<>/\\\n]+\.\w{1,8})>/;
 /** `photo.jpg (file attached)` of Android, in any language. A caption follows in the next line. */
 const FILE_FIRST = /^[\u200e\u200f]*([^<>/\\\n]+\.\w{1,8}) \([^()\n]{3,60}\)(?:\n|$)/;
-/** Names that WhatsApp gives to photos, films, voice messages and stickers. */
+/** Names that WhatsApp gives to photos, videos, voice messages and stickers. */
 const OWN_NAME = /^(?:(?:IMG|VID|AUD|PTT|STK|DOC)-\d{8}-WA\d+|\d{8}-[A-Z]+-\d{4}-)/;
 const OMITTED =
   /omi[st]|omess|omesso|weggelassen|ausgeschlossen|weggelaten|ocult|пропущ|отсутств|pomini|edilmedi|省略|略去|생략|除外|محذوف|excluid/i;

@@ -1,6 +1,7 @@
 // ZIP reader: lists the files of an archive and unpacks single ones, with zip.js. Adds limits, and texts for the user.
 
 import * as zip from "@zip.js/zip.js/lib/zip-core-custom.js";
+import { t } from "../i18n/translation.js";
 
 /**
  * File in an archive.
@@ -38,12 +39,16 @@ const OPTIONS = {
   strictness: "tolerant",
 };
 
-const DAMAGED = "This ZIP file is damaged or incomplete. Copy or download it again, or export the chat again.";
-const LOCKED = "This ZIP file needs a password. Unpack it with its password, and choose the files in it.";
-const SPLIT =
-  "This is one part of a ZIP file in several parts. Unpack all parts together, and choose the files in them.";
-const TOO_MANY = `This ZIP file contains more than ${ENTRIES_MAX.toLocaleString("en")} files. Unpack it, and choose only the files of the chat.`;
-const BOMB = "This ZIP file claims to contain far more than it can. It is damaged or harmful, so it was not opened.";
+const DAMAGED = t("This ZIP file is damaged or incomplete. Copy or download it again, or export the chat again.");
+const LOCKED = t("This ZIP file needs a password. Unpack it with its password, and choose the files in it.");
+const SPLIT = t(
+  "This is one part of a ZIP file in several parts. Unpack all parts together, and choose the files in them.",
+);
+const TOO_MANY = t(
+  "This ZIP file contains more than {limit, number} files. Unpack it, and choose only the files of the chat.",
+  { limit: ENTRIES_MAX },
+);
+const BOMB = t("This ZIP file claims to contain far more than it can. It is damaged or harmful, so it was not opened.");
 
 /** Reader that refuses large reads. zip.js reads the central directory in one piece, whatever size the archive claims. */
 class BoundedReader extends zip.BlobReader {
@@ -109,13 +114,13 @@ async function reasonOf(error, blob) {
   const { message } = /** @type {Error} */ (error);
   if (message === zip.ERR_SPLIT_ZIP_FILE) return SPLIT;
   if (message === zip.ERR_ENCRYPTED_CENTRAL_DIRECTORY) return LOCKED;
-  if (!blob.size) return "This file is empty. Export the chat again.";
+  if (!blob.size) return t("This file is empty. Export the chat again.");
   const head = String.fromCharCode(...new Uint8Array(await blob.slice(0, 8).arrayBuffer()));
   if (head.startsWith("PK")) return DAMAGED;
   if (["Rar!", "7z", "\x1f\x8b", "BZh", "\xfd7zXZ"].some((start) => head.startsWith(start))) {
-    return "This archive is no ZIP file. Unpack it, and choose the files in it.";
+    return t("This archive is no ZIP file. Unpack it, and choose the files in it.");
   }
-  return "This is no exported chat. Choose a ZIP file, or the text file of an export.";
+  return t("This is no exported chat. Choose a ZIP file, or the text file of an export.");
 }
 
 /**
@@ -132,12 +137,14 @@ export async function unzip(blob, entry, { signal } = {}) {
   if (file.encrypted) throw new ArchiveError(LOCKED);
   if (file.compressionMethod !== STORED && file.compressionMethod !== DEFLATED) {
     throw new ArchiveError(
-      `“${name.split("/").pop()}” is compressed in a way that browsers cannot read. Unpack the ZIP file, and choose the files in it.`,
+      t("“{file}” is compressed in a way that browsers cannot read. Unpack the ZIP file, and choose the files in it.", {
+        file: name.split("/").pop(),
+      }),
     );
   }
   try {
     if (file.compressionMethod === DEFLATED) return await file.getData(new zip.BlobWriter(), { signal });
-    // A film needs no copy: after the check, it is a part of the archive.
+    // A video needs no copy: after the check, it is a part of the archive.
     await file.getData(new WritableStream(), { signal });
     const start = /** @type {number} */ (file.localDirectory?.dataOffset);
     return blob.slice(start, start + size);

@@ -26,7 +26,7 @@ export class ZipWriter {
    *
    * @param {string} name Path in the archive, with `/`.
    * @param {Blob} blob
-   * @param {{ at?: number, pack?: boolean }} [options] Time of the file, and whether to compress it. Pictures and films
+   * @param {{ at?: number, pack?: boolean }} [options] Time of the file, and whether to compress it. Pictures and videos
    *   do not become smaller.
    */
   async add(name, blob, { at = Date.now(), pack = false } = {}) {

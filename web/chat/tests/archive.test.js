@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { SafeNames } from "../archive/files.js";
-import { divided, letterFor } from "../archive/outgoing-messages.js";
+import { divideLongMessages, draftFor } from "../archive/outgoing-messages.js";
 import { openArchive } from "../archive/reader.js";
 import { readOwnFormat } from "../archive/own-format.js";
 import { ZipWriter } from "../archive/zip-writer.js";
@@ -145,7 +145,7 @@ test("files without a chat are refused with the reason", async () => {
 
 test("a message of any length fits into messages of the cluster", () => {
   const text = "Grüße 🎂 ".repeat(9_000);
-  const parts = divided([{ id: "a", from: "Ann", at: 1, text }]);
+  const parts = divideLongMessages([{ id: "a", from: "Ann", at: 1, text }]);
   assert.equal(parts.map((part) => part.text).join(" "), text);
   for (const part of parts) assert.ok(new TextEncoder().encode(part.text).length <= 30_000);
   assert.equal(new Set(parts.map(({ id }) => id)).size, parts.length);
@@ -164,7 +164,7 @@ test("an imported message is shown as it was written", () => {
     edited: true,
     reactions: [{ emoji: "❤️", people: ["Bob", "Ann"] }],
   };
-  const { body, client } = letterFor(given, { people, me: "Bob", now: 2e12 });
+  const { body, client } = draftFor(given, { people, me: "Bob", now: 2e12 });
   const stored = /** @type {any} */ ({
     conv: "g:1",
     from: "bob-1",
@@ -182,7 +182,7 @@ test("an imported message is shown as it was written", () => {
   assert.equal(asWritten(stored), asWritten(stored));
   // Between two people, nobody can write in the name of the other one.
   assert.equal(asWritten({ ...stored, conv: "u:ann" }).from, "bob-1");
-  const many = letterFor(
+  const many = draftFor(
     { ...given, reactions: Array.from({ length: 99 }, () => ({ emoji: "❤️", people: ["Ann".repeat(9)] })) },
     { people, now: 2e12 },
   );
