@@ -3,6 +3,7 @@
 import { running } from "./running-calls.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { t } from "../i18n/translation.js";
 
 export class CallButtons extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Conv} */
@@ -22,7 +23,7 @@ export class CallButtons extends LiveElement {
         },
         icon(name),
       );
-    const start = [tool("phone", "Voice call", false), tool("video", "Video call", true)];
+    const start = [tool("phone", t("Voice call"), false), tool("video", t("Video call"), true)];
     if (conv.startsWith("u:")) return this.replaceChildren(...start);
     this.watch(running, (calls) => {
       const call = calls.get(conv);
@@ -35,11 +36,11 @@ export class CallButtons extends LiveElement {
                 {
                   type: "button",
                   class: "button join-call",
-                  "aria-label": `Join the call: ${count} people`,
+                  "aria-label": t("{count, plural, other {Join the call: # people}}", { count }),
                   onclick: () => emit(this, "start-call", { conv, video: call.video }),
                 },
                 icon(call.video ? "video" : "phone"),
-                "Join",
+                t("Join"),
                 el("b", { text: `${count}` }),
               ),
             ]

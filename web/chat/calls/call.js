@@ -5,6 +5,7 @@ import { live } from "../../client/live.js";
 import { CallKeys } from "./keys.js";
 import { CallMedia } from "./local-media.js";
 import { CallPair } from "./pair.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { PairState } from "./pair.js" */
@@ -145,14 +146,14 @@ export class Call {
   }
 
   /** Sends a signal whose failure shows in the connection. @param {Parameters<Call["signal"]>} given */
-  tell(...given) {
+  notify(...given) {
     this.signal(...given).catch((error) => console.warn("call: signal not sent:", error));
   }
 
   /** Tells the user's other devices, which then stop ringing. @param {"accept" | "decline"} type */
-  tellOwn(type) {
+  notifyOwnDevices(type) {
     const { user } = this.chat.me.value ?? {};
-    if (user) this.tell(type, {}, { conv: `u:${user}` });
+    if (user) this.notify(type, {}, { conv: `u:${user}` });
   }
 
   // Connections
@@ -209,7 +210,9 @@ export class Call {
       await this.keys.create();
     } catch (error) {
       this.finish("refused", true);
-      throw new Error(`The call cannot be encrypted: ${/** @type {Error} */ (error).message}`, { cause: error });
+      throw new Error(t("The call cannot be encrypted: {reason}", { reason: /** @type {Error} */ (error).message }), {
+        cause: error,
+      });
     }
   }
 
@@ -222,8 +225,8 @@ export class Call {
       const { name } = /** @type {Error} */ (error);
       throw new Error(
         name === "NotAllowedError"
-          ? "To call, allow the microphone for this page in the browser."
-          : "No microphone was found.",
+          ? t("To call, allow the microphone for this page in the browser.")
+          : t("No microphone was found."),
         { cause: error },
       );
     }
@@ -231,7 +234,7 @@ export class Call {
 
   mediaChanged() {
     this.update({ camera: Boolean(this.media.tracks.video), muted: this.media.isMuted });
-    for (const pair of this.pairs.values()) void pair.tellMedia();
+    for (const pair of this.pairs.values()) void pair.sendMediaState();
   }
 
   /** @param {boolean} muted */
@@ -248,7 +251,7 @@ export class Call {
    * @param {Partial<CallSignal>} [more] Further fields of the signal that tells them.
    */
   finish(outcome, tells, more) {
-    if (tells && this.phase !== "incoming") this.tell("end", more);
+    if (tells && this.phase !== "incoming") this.notify("end", more);
     clearTimeout(this.#deadline);
     for (const pair of this.pairs.values()) pair.close();
     this.media.close();
@@ -256,10 +259,12 @@ export class Call {
   }
 
   /** Writes the line about the call in the conversation. @param {{ outcome: string, ms: number, video?: boolean }} line */
-  write({ outcome, ms, video = this.video }) {
+  writeLine({ outcome, ms, video = this.video }) {
     this.chat
       .talk(this.conv)
       .send({ kind: "call", body: JSON.stringify({ outcome, video, ms }) })
-      .catch(() => {});
+      .catch(() => {
+        // The row of the message shows a refusal.
+      });
   }
 }

@@ -8,6 +8,7 @@ import { ring } from "./sounds.js";
 import { CallView } from "./view.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { toast, toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { CallSignal } from "./call.js" */
@@ -40,7 +41,7 @@ export class CallControl {
   async start(conv, video) {
     const present = this.#call;
     if (present?.conv === conv) return present.phase === "incoming" ? present.accept() : this.#view?.enlarge();
-    if (present) return toast("You are in a call.");
+    if (present) return toast(t("You are in a call."));
     const known = running.value.get(conv);
     if (known) {
       return this.#open(
@@ -121,7 +122,7 @@ export class CallControl {
     const showing = registering
       ?.then(async (registration) => {
         await registration?.showNotification(title, {
-          body: video ? "Incoming video call" : "Incoming voice call",
+          body: video ? t("Incoming video call") : t("Incoming voice call"),
           tag: conv,
           silent: true,
           requireInteraction: true,

@@ -2,11 +2,18 @@
 
 import { openMenu } from "../ui/menu.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { CallMedia } from "./local-media.js" */
 
 /** @type {Record<MediaDeviceKind, string>} */
 const ICONS = { audioinput: "mic", videoinput: "video", audiooutput: "sound" };
+
+/** Returns the label of a device that the browser does not name. @param {MediaDeviceKind} kind @param {number} number */
+function defaultLabel(kind, number) {
+  if (kind === "audioinput") return t("Microphone {number}", { number });
+  return kind === "videoinput" ? t("Camera {number}", { number }) : t("Loudspeaker {number}", { number });
+}
 
 /**
  * Opens a menu with the devices of this computer.
@@ -35,9 +42,7 @@ export async function chooseDevice(at, media, changed) {
       changed();
     };
     const rows = devices.map((device, index) => ({
-      label:
-        device.label ||
-        `${{ audioinput: "Microphone", videoinput: "Camera", audiooutput: "Loudspeaker" }[kind]} ${index + 1}`,
+      label: device.label || defaultLabel(kind, index + 1),
       icon: ICONS[kind],
       checked: isUsed(device),
       run: () => void choose(device).catch(toastError),

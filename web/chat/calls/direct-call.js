@@ -69,19 +69,19 @@ export class CallSession extends Call {
     const preparing = Promise.all([this.secure(), this.openMedia()]);
     this.connect({ user: this.#user, leg: this.#other, isOffering: false });
     this.#accept();
-    this.tellOwn("accept");
+    this.notifyOwnDevices("accept");
     await preparing;
   }
 
   /** Repeated until the caller makes an offer, because signals can be lost. */
   #accept() {
-    this.tell("accept", { to: this.#other });
+    this.notify("accept", { to: this.#other });
     this.#repeat = setTimeout(() => this.#accept(), RING_EVERY);
   }
 
   /** Refuses a ring, because the user has another call. */
   refuse() {
-    this.tell("busy", { to: this.#other });
+    this.notify("busy", { to: this.#other });
     this.finish("busy", false);
   }
 
@@ -135,8 +135,8 @@ export class CallSession extends Call {
   /** Declines, cancels or ends the call. */
   hangUp() {
     if (this.phase === "incoming") {
-      this.tell("decline", { to: this.#other });
-      this.tellOwn("decline");
+      this.notify("decline", { to: this.#other });
+      this.notifyOwnDevices("decline");
       this.finish("declined", false);
     } else this.finish(this.shown.peek().since ? "answered" : "missed", true);
   }
@@ -154,6 +154,6 @@ export class CallSession extends Call {
     super.finish(outcome, tells, { ...(this.#other && { to: this.#other }), outcome });
     if (!this.isCaller || outcome === "elsewhere" || outcome === "refused") return;
     const shown = outcome === "insecure" ? "lost" : outcome === "answered" && !since ? "missed" : outcome;
-    this.write({ outcome: shown, video: this.#hadVideo, ms: since && Date.now() - since });
+    this.writeLine({ outcome: shown, video: this.#hadVideo, ms: since && Date.now() - since });
   }
 }

@@ -1,6 +1,7 @@
 // Call of a group: each device connects with each other one. People join and leave at any time.
 
 import { Call, RING_EVERY, RING_FOR, RING_LOST } from "./call.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { Chat, Conv, GroupTalk } from "../../client/rookery.js" */
 /** @import { CallSignal, Outcome } from "./call.js" */
@@ -43,7 +44,7 @@ export class GroupCall extends Call {
     this.#ends.push(
       this.#group.subscribe(({ myRole }) => {
         if (myRole === "gone") this.finish("answered", false);
-        for (const pair of this.pairs.values()) if (!this.#isMember(pair.user)) this.#part(pair);
+        for (const pair of this.pairs.values()) if (!this.#isMember(pair.user)) this.#removePair(pair);
       }),
       chat.conversations.subscribe(() => this.#readLine()),
     );
@@ -87,10 +88,12 @@ export class GroupCall extends Call {
   /** Takes part in a call that rings or goes on. */
   async accept() {
     if (this.phase !== "incoming") return;
-    this.tellOwn("accept");
+    this.notifyOwnDevices("accept");
     if (Object.keys(this.#people).length >= PEOPLE_MAX) {
       this.finish("refused", false);
-      throw new Error(`This call is full. At most ${PEOPLE_MAX} people can take part.`);
+      throw new Error(
+        t("{limit, plural, other {This call is full. At most # people can take part.}}", { limit: PEOPLE_MAX }),
+      );
     }
     this.update({ phase: "connecting" });
     this.endAfter(JOIN_WITHIN, "lost");
@@ -111,19 +114,19 @@ export class GroupCall extends Call {
   #meet(user, leg) {
     const known = this.pairs.get(leg);
     if (known || this.#left.has(leg) || !this.#isMember(user)) return known;
-    if (this.pairs.size >= PEOPLE_MAX - 1) return void this.tell("busy", { to: leg }, { conv: `u:${user}` });
+    if (this.pairs.size >= PEOPLE_MAX - 1) return void this.notify("busy", { to: leg }, { conv: `u:${user}` });
     const pair = this.connect({ user, leg, isOffering: this.leg < leg });
-    this.#ask(pair);
+    this.#requestOffer(pair);
     return pair;
   }
 
   /** @param {CallPair} pair */
-  #ask({ user, leg, isWaiting }) {
-    if (isWaiting) this.tell("join", { to: leg }, { conv: `u:${user}` });
+  #requestOffer({ user, leg, isWaiting }) {
+    if (isWaiting) this.notify("join", { to: leg }, { conv: `u:${user}` });
   }
 
   /** Removes a person who has left or is lost. @param {CallPair} pair */
-  #part(pair) {
+  #removePair(pair) {
     pair.close();
     this.pairs.delete(pair.leg);
     delete this.#people[pair.leg];
@@ -142,8 +145,8 @@ export class GroupCall extends Call {
     super.pairChanged(pair);
     if (pair.state === "failed") {
       // The other device then begins anew, too, once an announcement names this one.
-      this.tell("end", { to: pair.leg }, { conv: `u:${pair.user}` });
-      this.#part(pair);
+      this.notify("end", { to: pair.leg }, { conv: `u:${pair.user}` });
+      this.#removePair(pair);
     } else if (pair.state === "connected" && before !== "connected") {
       this.cancelEnd();
       this.#writeOnce("started");
@@ -173,7 +176,7 @@ export class GroupCall extends Call {
   #announce(urgent = false) {
     if (this.phase === "ended") return;
     this.#announceLater(RING_EVERY);
-    for (const pair of this.pairs.values()) this.#ask(pair);
+    for (const pair of this.pairs.values()) this.#requestOffer(pair);
     const others = this.#present();
     const isRinging = Date.now() < this.#ringUntil;
     const isFirst = Object.keys(others).every((leg) => this.leg < leg) && Date.now() > this.#heardRing + 2 * RING_EVERY;
@@ -214,7 +217,7 @@ export class GroupCall extends Call {
     else if (type === "media") known?.hear(signal);
     else if (type === "end") {
       if (!to) this.#left.add(leg);
-      if (known) this.#part(known);
+      if (known) this.#removePair(known);
     } else if (type === "busy" && !this.shown.peek().since) this.finish("full", true);
   }
 
@@ -223,7 +226,7 @@ export class GroupCall extends Call {
   /** Declines or leaves the call. The others go on. */
   hangUp() {
     if (this.phase === "incoming") {
-      this.tellOwn("decline");
+      this.notifyOwnDevices("decline");
       this.finish("declined", false);
     } else this.finish(this.shown.peek().since ? "answered" : "missed", true);
   }
@@ -257,6 +260,6 @@ export class GroupCall extends Call {
   #writeOnce(outcome) {
     if (!this.isCaller || this.#isWritten) return;
     this.#isWritten = true;
-    this.write({ outcome, ms: 0 });
+    this.writeLine({ outcome, ms: 0 });
   }
 }

@@ -1,4 +1,4 @@
-// Start of calls: loads the rest with the first call or ring.
+// Loader of calls: imports the other modules with the first call or ring.
 
 import { follow } from "./running-calls.js";
 import { toastError } from "../ui/toast.js";
@@ -17,6 +17,7 @@ export function receiveCalls(chat) {
   const load = () => {
     loading ??= import("./control.js").then(({ CallControl }) => new CallControl(chat));
     loading.catch(() => {
+      // The callers report the failure. The next call tries again.
       loading = undefined;
     });
     return loading;
@@ -29,7 +30,7 @@ export function receiveCalls(chat) {
   });
   chat.on("signal", ({ conv: name, from, body }) => {
     const conv = /** @type {Conv} */ (name);
-    const signal = read(body);
+    const signal = parseSignal(body);
     if (!signal) return;
     if (conv.startsWith("g:")) follow(conv, signal);
     // The first call or ring needs the rest.
@@ -41,7 +42,7 @@ export function receiveCalls(chat) {
 }
 
 /** Returns the signal of a call. Other programs can send signals of their own. @param {string} body @returns {CallSignal | undefined} */
-function read(body) {
+function parseSignal(body) {
   try {
     const signal = Object(JSON.parse(body));
     const { call, leg, type, people = {} } = signal;
@@ -50,6 +51,7 @@ function read(body) {
       Object.values(Object(people)).every((user) => typeof user === "string");
     return isCall ? signal : undefined;
   } catch {
+    // The body is no JSON, so the signal belongs to another program.
     return undefined;
   }
 }

@@ -54,7 +54,7 @@ export class CallMedia {
   }
 
   /** Switches the camera on or off. Its light then goes out. @param {boolean} on */
-  async film(on) {
+  async setCamera(on) {
     const stream = on ? await navigator.mediaDevices.getUserMedia({ video: this.#camera }) : undefined;
     this.isSharing = false;
     this.#use("video", stream?.getVideoTracks()[0]);
@@ -69,7 +69,7 @@ export class CallMedia {
     this.#use("video", track);
     // The browser has a button of its own that ends the sharing.
     track.addEventListener("ended", () => {
-      if (this.tracks.video === track) void this.film(false);
+      if (this.tracks.video === track) void this.setCamera(false);
     });
   }
 

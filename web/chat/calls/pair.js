@@ -144,16 +144,17 @@ export class CallPair {
    * Tells the other device what this one sends. The signal is repeated: after the loss of a node, it can reach nobody, and
    * the others can still count a lost connection.
    */
-  async tellMedia() {
+  async sendMediaState() {
     clearTimeout(this.#retell);
     if (!this.#hasConnected || this.state === "failed") return;
     const { media } = this.#call;
     const state = { camera: Boolean(media.tracks.video), screen: media.isSharing, muted: media.isMuted };
     const told = await this.#call
       .signal("media", { ...state, to: this.leg }, { conv: `u:${this.user}` })
+      // A failure counts as no reached device, which leads to an early repetition.
       .catch(() => 0);
     clearTimeout(this.#retell);
-    this.#retell = setTimeout(() => void this.tellMedia(), told ? MEDIA_EVERY : RETELL_AFTER);
+    this.#retell = setTimeout(() => void this.sendMediaState(), told ? MEDIA_EVERY : RETELL_AFTER);
   }
 
   // Connection
@@ -165,7 +166,7 @@ export class CallPair {
       clearTimeout(this.#restart);
       this.#hasConnected = true;
       this.#set("connected");
-      void this.tellMedia();
+      void this.sendMediaState();
     } else if (state === "disconnected" || state === "failed") {
       if (this.state === "connected") this.#failLater();
       if (this.#hasConnected) this.#set("reconnecting");

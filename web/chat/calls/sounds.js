@@ -66,8 +66,10 @@ export function play(name) {
   const timer = every ? setInterval(once, every * 1_000) : 0;
   const stop = () => {
     clearInterval(timer);
-    // Without a sound device, the browser may have closed it.
-    if (audio.state !== "closed") audio.close().catch(() => {});
+    if (audio.state === "closed") return;
+    audio.close().catch(() => {
+      // Without a sound device, the browser may have closed it.
+    });
   };
   if (!every) setTimeout(stop, 1_000);
   return stop;

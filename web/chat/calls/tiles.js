@@ -1,19 +1,20 @@
-// Tiles of a group's call: one for each person, with the picture or the face, the name and the state.
+// Tiles of a group's call: one for each person, with the video or the avatar, the name and the state.
 
 import { avatar } from "../ui/avatar.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { Person } from "../../client/rookery.js" */
 /** @import { Call, Other, Shown } from "./call.js" */
 
 /** @type {Record<Other["state"], string>} */
 const STATES = {
-  connecting: "Connecting…",
+  connecting: t("Connecting…"),
   connected: "",
-  reconnecting: "Reconnecting…",
-  failed: "No connection",
-  insecure: "Not secure: not connected",
+  reconnecting: t("Reconnecting…"),
+  failed: t("No connection"),
+  insecure: t("Not secure: not connected"),
 };
 
 /** Sets the source of a video only if it is another one. A new source interrupts the sound. @param {HTMLVideoElement} video @param {MediaStream | null} [stream] */
@@ -23,16 +24,16 @@ export function play(video, stream = null) {
 
 class Tile {
   video = el("video", { autoplay: true, playsInline: true });
-  #face = el("div", { class: "tile-face" });
-  #name = el("b", { dir: "auto" });
+  #avatar = el("div", { class: "tile-avatar" });
+  #name = el("bdi");
   #state = el("small", { role: "status" });
   #muted = icon("mic-off");
   element = el(
     "li",
     { class: "tile" },
     this.video,
-    this.#face,
-    el("div", { class: "tile-name" }, this.#muted, this.#name),
+    this.#avatar,
+    el("div", { class: "tile-name" }, this.#muted, el("b", {}, this.#name)),
     this.#state,
   );
 
@@ -40,8 +41,8 @@ class Tile {
   constructor(call, user, isOwn) {
     this.video.muted = isOwn === true;
     this.end = call.chat.person(user).subscribe((/** @type {Person} */ { name, avatar: picture }) => {
-      this.#name.textContent = isOwn ? "You" : name || user;
-      this.#face.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 96 }));
+      this.#name.textContent = isOwn ? t("You") : name || user;
+      this.#avatar.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 96 }));
     });
   }
 
@@ -53,7 +54,7 @@ class Tile {
     element.classList.toggle("with-screen", screen);
     element.classList.toggle("mirrored", isMirrored);
     this.#muted.toggleAttribute("hidden", !muted);
-    element.ariaLabel = muted ? `${this.#name.textContent}, microphone off` : this.#name.textContent;
+    element.ariaLabel = muted ? t("{name}, microphone off", { name: this.#name.textContent }) : this.#name.textContent;
     if (this.#state.textContent !== STATES[state]) this.#state.textContent = STATES[state];
   }
 
@@ -65,7 +66,7 @@ class Tile {
 }
 
 export class CallTiles {
-  element = el("ul", { class: "tiles", "aria-label": "People in the call" });
+  element = el("ul", { class: "tiles", "aria-label": t("People in the call") });
   #call;
   /** @type {Map<string, Tile>} */
   #tiles = new Map();

@@ -8,6 +8,7 @@ import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { lengthOf } from "../messages/message-text.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { GroupTalk } from "../../client/rookery.js" */
 /** @import { Outcome, Shown } from "./call.js" */
@@ -21,15 +22,15 @@ const FAULT_SHOWN = 8_000;
 
 /** @type {Record<Outcome, string>} */
 const ENDS = {
-  answered: "Call ended",
-  missed: "No answer",
-  declined: "Declined",
-  busy: "In another call",
-  lost: "Connection lost",
-  elsewhere: "Answered on another device",
-  refused: "Call not possible",
-  full: "This call is full",
-  insecure: "The call was not secure and has ended. Its encryption was changed on the way",
+  answered: t("Call ended"),
+  missed: t("No answer"),
+  declined: t("Declined"),
+  busy: t("In another call"),
+  lost: t("Connection lost"),
+  elsewhere: t("Answered on another device"),
+  refused: t("Call not possible"),
+  full: t("This call is full"),
+  insecure: t("The call was not secure and has ended. Its encryption was changed on the way"),
 };
 
 /** Styles, loaded with the first call. @type {Promise<unknown> | undefined} */
@@ -58,11 +59,17 @@ function button(name, label, run, style = "") {
   );
 }
 
+/** @param {boolean} video @param {string} [name] Caller of a group's call. */
+function incomingText(video, name) {
+  if (!name) return video ? t("Incoming video call") : t("Incoming voice call");
+  return video ? t("Incoming video call from {name}", { name }) : t("Incoming voice call from {name}", { name });
+}
+
 export class CallView {
   #call;
   #dialog;
-  #face = el("div", { class: "call-face" });
-  #name = el("b", { dir: "auto" });
+  #avatar = el("div", { class: "call-avatar" });
+  #name = el("bdi");
   #status = el("span", { role: "status" });
   #time = el("time");
   #lock = el("small", { class: "call-lock" });
@@ -72,10 +79,10 @@ export class CallView {
   #tiles;
   #ring = el("div", { class: "call-controls ringing" });
   #controls = el("div", { class: "call-controls" });
-  #mute = button("mic", "Mute", () => this.#call.mute(!this.#call.shown.peek().muted));
-  #camera = button("video", "Camera", () => this.#film());
-  #screen = button("screen", "Share the screen", () => this.#share());
-  #resize = button("collapse", "Make the call small", () => this.#place(!this.#isSmall), "quiet");
+  #mute = button("mic", t("Mute", {}, "microphone"), () => this.#call.mute(!this.#call.shown.peek().muted));
+  #camera = button("video", t("Camera"), () => this.#toggleCamera());
+  #screen = button("screen", t("Share the screen"), () => this.#toggleScreenShare());
+  #resize = button("collapse", t("Make the call small"), () => this.#place(!this.#isSmall), "quiet");
   #isSmall = false;
   /** @type {(() => void)[]} */
   #ends = [];
@@ -90,17 +97,17 @@ export class CallView {
       this.#mute,
       this.#camera,
       ...(canShare ? [this.#screen] : []),
-      button("settings", "Microphone, camera and loudspeaker", () => void this.#choose().catch(toastError)),
-      button("phone", "Hang up", () => call.hangUp(), "end"),
+      button("settings", t("Microphone, camera and loudspeaker"), () => void this.#openDeviceMenu().catch(toastError)),
+      button("phone", t("Hang up"), () => call.hangUp(), "end"),
     );
     const accept = button(
       call.video ? "video" : "phone",
-      "Accept",
+      t("Accept"),
       () => void call.accept().catch(toastError),
       "accept",
     );
     this.#ring.append(
-      button("phone", "Decline", () => call.hangUp(), "end"),
+      button("phone", t("Decline"), () => call.hangUp(), "end"),
       accept,
     );
     if (call.isGroup) this.#tiles = new CallTiles(call);
@@ -111,8 +118,14 @@ export class CallView {
       el(
         "div",
         { class: "call-head" },
-        this.#face,
-        el("div", { class: "call-names" }, this.#name, el("small", {}, this.#status, this.#time), this.#lock),
+        this.#avatar,
+        el(
+          "div",
+          { class: "call-names" },
+          el("b", {}, this.#name),
+          el("small", {}, this.#status, this.#time),
+          this.#lock,
+        ),
       ),
       this.#tiles?.element,
       this.#own,
@@ -140,29 +153,31 @@ export class CallView {
       () => clearInterval(timer),
       isGroup
         ? /** @type {GroupTalk} */ (chat.talk(conv)).group.subscribe(({ title, icon: picture }) =>
-            this.#identify(title, picture),
+            this.#showName(title, picture),
           )
         : chat
             .person(conv.slice(2))
-            .subscribe(({ user, name, avatar: picture }) => this.#identify(name || user, picture)),
+            .subscribe(({ user, name, avatar: picture }) => this.#showName(name || user, picture)),
       shown.subscribe((next) => this.#update(next)),
     );
-    if (shown.peek().phase === "incoming") this.#attract();
+    if (shown.peek().phase === "incoming") this.#takeFocus();
   }
 
   /** Takes the focus from buttons, but not from a text that the user writes. */
-  #attract() {
+  #takeFocus() {
     const { activeElement } = document;
     const isWriting = activeElement?.matches("input, textarea, [contenteditable]");
     if (!isWriting) this.#dialog.focus({ preventScroll: true });
   }
 
   /** @param {string} title @param {string} [picture] */
-  #identify(title, picture) {
+  #showName(title, picture) {
     const { conv, video, isGroup } = this.#call;
     this.#name.textContent = title;
-    this.#dialog.ariaLabel = `${video ? "Video" : "Voice"} call with ${title}`;
-    this.#face.replaceChildren(avatar({ title, id: conv.slice(2), avatar: picture, size: 128, group: isGroup }));
+    this.#dialog.ariaLabel = video
+      ? t("Video call with {name}", { name: title })
+      : t("Voice call with {name}", { name: title });
+    this.#avatar.replaceChildren(avatar({ title, id: conv.slice(2), avatar: picture, size: 128, group: isGroup }));
   }
 
   /** Shows the call in the whole window. */
@@ -179,7 +194,7 @@ export class CallView {
     // A ring must not take the focus, unless another dialog would make its buttons useless.
     if (isSmall && !document.querySelector("dialog:modal")) dialog.setAttribute("open", "");
     else dialog.showModal();
-    const label = isSmall ? "Show the call in the whole window" : "Make the call small";
+    const label = isSmall ? t("Show the call in the whole window") : t("Make the call small");
     this.#resize.replaceChildren(icon(isSmall ? "expand" : "collapse"));
     this.#resize.title = this.#resize.ariaLabel = label;
     if (!isSmall) dialog.focus({ preventScroll: true });
@@ -216,15 +231,15 @@ export class CallView {
   /** @param {Shown} shown */
   #statusOf({ phase, isRinging, since, outcome, others: [other, ...more] }) {
     const { video, isGroup, chat, from } = this.#call;
-    const caller = isGroup && from ? ` from ${chat.person(from).value.name || from}` : "";
-    const count = `${more.length + 2} people`;
+    const caller = isGroup && from ? chat.person(from).value.name || from : undefined;
+    const count = t("{count, plural, other {# people}}", { count: more.length + 2 });
     return {
-      calling: isRinging ? "Ringing…" : "Calling…",
-      incoming: `Incoming ${video ? "video" : "voice"} call${caller}`,
-      connecting: "Connecting…",
-      talking: isGroup ? count : other?.muted ? "Microphone off" : "",
-      reconnecting: "Reconnecting…",
-      ended: outcome === "lost" && !since ? "No connection was possible" : outcome ? ENDS[outcome] : "",
+      calling: isRinging ? t("Ringing…") : t("Calling…"),
+      incoming: incomingText(video, caller),
+      connecting: t("Connecting…"),
+      talking: isGroup ? count : other?.muted ? t("Microphone off") : "",
+      reconnecting: t("Reconnecting…"),
+      ended: outcome === "lost" && !since ? t("No connection was possible") : outcome ? ENDS[outcome] : "",
     }[phase];
   }
 
@@ -234,8 +249,8 @@ export class CallView {
       isEncrypted === undefined || phase === "ended"
         ? ""
         : isEncrypted
-          ? "End-to-end encrypted"
-          : "Not end-to-end encrypted";
+          ? t("End-to-end encrypted")
+          : t("Not end-to-end encrypted");
     if (this.#lock.textContent !== text)
       this.#lock.replaceChildren(...(text ? [icon(isEncrypted ? "lock" : "lock-open"), text] : []));
   }
@@ -244,9 +259,9 @@ export class CallView {
   #showControls({ camera, muted }) {
     const { media } = this.#call;
     this.#press(this.#mute, muted, muted ? "mic-off" : "mic");
-    const isFilming = camera && !media.isSharing;
-    this.#press(this.#camera, !isFilming, isFilming ? "video" : "video-off");
-    this.#camera.ariaLabel = this.#camera.title = isFilming ? "Camera off" : "Camera on";
+    const isCameraOn = camera && !media.isSharing;
+    this.#press(this.#camera, !isCameraOn, isCameraOn ? "video" : "video-off");
+    this.#camera.ariaLabel = this.#camera.title = isCameraOn ? t("Camera off") : t("Camera on");
     this.#camera.removeAttribute("aria-pressed");
     this.#press(this.#screen, media.isSharing, "screen");
   }
@@ -284,7 +299,7 @@ export class CallView {
     if (isQuiet || outcome === "refused" || outcome === "elsewhere") return this.remove();
     playTone("end");
     if (isFault) {
-      this.#controls.replaceChildren(button("close", "Close", () => this.remove()));
+      this.#controls.replaceChildren(button("close", t("Close"), () => this.remove()));
       this.#controls.hidden = false;
     }
     setTimeout(() => this.remove(), isFault ? FAULT_SHOWN : END_SHOWN);
@@ -300,20 +315,21 @@ export class CallView {
 
   // Actions
 
-  #film() {
+  #toggleCamera() {
     const { shown, media } = this.#call;
     media
-      .film(!shown.peek().camera || media.isSharing)
-      .catch(() => toastError(new Error("The browser does not allow the camera.")));
+      .setCamera(!shown.peek().camera || media.isSharing)
+      .catch(() => toastError(new Error(t("The browser does not allow the camera."))));
   }
 
-  #share() {
+  #toggleScreenShare() {
     const { media } = this.#call;
-    // The user can close the question of the browser.
-    (media.isSharing ? media.film(false) : media.share()).catch(() => {});
+    (media.isSharing ? media.setCamera(false) : media.share()).catch(() => {
+      // The browser also rejects when the user closes its question.
+    });
   }
 
-  #choose() {
+  #openDeviceMenu() {
     return chooseDevice(this.#controls, this.#call.media, () => this.#useSpeaker());
   }
 

@@ -1,10 +1,11 @@
 // Card of a payment request. It opens the payer's own app, or shows a QR code for it. The chat itself moves no money.
 
-import { el, LiveElement } from "../ui/element.js";
+import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { textNodes } from "../messages/message-nodes.js";
 import { amountText, ibanText, paymentOf } from "./rules.js";
 import { copy } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** Size of the QR code, in modules of the border and in pixels of a module. */
 const BORDER = 4;
@@ -24,7 +25,7 @@ export class PaymentCard extends LiveElement {
     }
     const { note, link, transfer } = payment;
     this.replaceChildren(
-      el("small", {}, icon("money"), "Payment request"),
+      el("small", {}, icon("money"), t("Payment request")),
       el("b", { class: "amount", text: amountText(payment) }),
       note ? el("p", { dir: "auto", text: note }) : "",
     );
@@ -32,28 +33,31 @@ export class PaymentCard extends LiveElement {
       const { name, iban } = transfer;
       const picture = el("img", {
         class: "qr",
-        alt: `QR code for your banking app: ${amountText(payment)} to ${name}`,
+        alt: t("QR code for your banking app: {amount} to {name}", { amount: amountText(payment), name }),
         width: 184,
         height: 184,
       });
       void import("../ui/qr-code.js")
         .then(({ qrCode }) => {
-          picture.src = drawn(qrCode(/** @type {string} */ (JSON.parse(body).epc)));
+          picture.src = drawCode(qrCode(/** @type {string} */ (JSON.parse(body).epc)));
         })
-        .catch(() => picture.remove());
+        .catch((error) => {
+          console.warn("cannot show the QR code:", error);
+          picture.remove();
+        });
       this.append(
         picture,
-        el("p", { class: "hint-line", text: "Scan it with your banking app, or copy the account number." }),
+        el("p", { class: "hint-line", text: t("Scan it with your banking app, or copy the account number.") }),
         el(
           "button",
           {
             type: "button",
             class: "account",
             "data-for": "iban",
-            title: "Copy the account number",
-            onclick: () => void copy(iban, "Account number copied"),
+            title: t("Copy the account number"),
+            onclick: () => void copy(iban, t("Account number copied")),
           },
-          el("span", {}, el("b", { text: name, dir: "auto" }), el("span", { text: ibanText(iban) })),
+          el("span", {}, el("b", {}, bdi(name)), el("span", { text: ibanText(iban), dir: "ltr" })),
           icon("copy"),
         ),
       );
@@ -65,9 +69,9 @@ export class PaymentCard extends LiveElement {
           href: link.href,
           target: "_blank",
           rel: "noopener noreferrer",
-          text: "Open payment page",
+          text: t("Open payment page"),
         }),
-        el("small", { class: "host" }, icon("link"), link.host),
+        el("small", { class: "host" }, icon("link"), bdi(link.host)),
       );
     }
   }
@@ -75,7 +79,7 @@ export class PaymentCard extends LiveElement {
 customElements.define("payment-card", PaymentCard);
 
 /** Returns a picture that phones can save and give to a banking app. @param {readonly (readonly boolean[])[]} code */
-function drawn(code) {
+function drawCode(code) {
   const canvas = el("canvas", {
     width: (code.length + 2 * BORDER) * MODULE,
     height: (code.length + 2 * BORDER) * MODULE,

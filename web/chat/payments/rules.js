@@ -1,5 +1,7 @@
 // Pure rules of payment requests: amounts, account numbers, and the text of the QR codes of banks (EPC069-12).
 
+import { t } from "../i18n/translation.js";
+
 /** Request for a payment. `link` opens the payer's own app, and `epc` is the text of a QR code. @typedef {{ amount: string, currency: string, note?: string, link?: URL, transfer?: Transfer }} Payment */
 /** Transfer in euros. @typedef {{ name: string, iban: string, amount: string, note?: string, bic?: string }} Transfer */
 
@@ -22,6 +24,7 @@ export function paymentOf(body) {
   try {
     fields = Object(JSON.parse(body));
   } catch {
+    // Other programs can write any text. The card then shows it as it is.
     return undefined;
   }
   const { amount, currency, note, link, epc } = fields;
@@ -92,7 +95,7 @@ export function requestLines(body, language) {
   if (!payment) return undefined;
   const { note, link, transfer } = payment;
   return [
-    `Payment request: ${amountText(payment, language)}`,
+    t("Payment request: {amount}", { amount: amountText(payment, language) }),
     note,
     link?.href,
     transfer && `${transfer.name}, ${ibanText(transfer.iban)}`,

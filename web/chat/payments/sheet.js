@@ -6,6 +6,7 @@ import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { amountText, digitsOf, epcOf, ibanOf, ibanText, linkOf, LONGEST, paymentOf, readAmount } from "./rules.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
@@ -58,27 +59,39 @@ export class PaymentSheet extends HTMLElement {
   #amount = el("input", { inputMode: "decimal", autocomplete: "off", autofocus: true });
   #currency = el(
     "select",
-    { "aria-label": "Currency" },
+    { "aria-label": t("Currency") },
     ...CURRENCIES.map((code) =>
       el("option", { value: code, text: code, title: new Intl.DisplayNames("en", { type: "currency" }).of(code) }),
     ),
   );
-  #note = el("input", { maxLength: LONGEST.note, autocomplete: "off", placeholder: "Dinner on Friday", dir: "auto" });
+  #note = el("input", {
+    maxLength: LONGEST.note,
+    autocomplete: "off",
+    placeholder: t("Dinner on Friday"),
+    dir: "auto",
+  });
   #name = el("input", { maxLength: LONGEST.name, autocomplete: "name", dir: "auto" });
-  #iban = el("input", { autocomplete: "off", autocapitalize: "characters", spellcheck: false, maxLength: 50 });
+  #iban = el("input", {
+    autocomplete: "off",
+    autocapitalize: "characters",
+    spellcheck: false,
+    maxLength: 50,
+    dir: "ltr",
+  });
   #link = el("input", {
     type: "url",
+    dir: "ltr",
     inputMode: "url",
     autocomplete: "off",
     placeholder: "https://",
     spellcheck: false,
   });
-  #ways = el("div", { class: "segments", role: "group", "aria-label": "Way to pay" });
+  #ways = el("div", { class: "segments", role: "group", "aria-label": t("Way to pay") });
   #fields = el("div", { class: "payment-fields" });
 
   connectedCallback() {
     this.#amount.placeholder = new Intl.NumberFormat(undefined, { minimumFractionDigits: 2 }).format(12.5);
-    this.#remember();
+    this.#fillFromLastRequest();
     const form = el(
       "form",
       {
@@ -98,23 +111,23 @@ export class PaymentSheet extends HTMLElement {
           el(
             "div",
             { class: "amount-line" },
-            field("Amount", this.#amount),
+            field(t("Amount"), this.#amount),
             el("div", { class: "field" }, this.#currency),
           ),
-          field("What is it for?", this.#note),
+          field(t("What is it for?"), this.#note),
           this.#ways,
           this.#fields,
         ),
       ),
-      el("div", { class: "sheet-foot" }, el("button", { class: "button primary wide", text: "Send the request" })),
+      el("div", { class: "sheet-foot" }, el("button", { class: "button primary wide", text: t("Send the request") })),
     );
-    form.addEventListener("input", ({ target }) => complain(/** @type {HTMLElement} */ (target), ""));
-    this.replaceChildren(sheetBar("Payment request"), form);
-    this.#choose(this.#way);
+    form.addEventListener("input", ({ target }) => showProblem(/** @type {HTMLElement} */ (target), ""));
+    this.replaceChildren(sheetBar(t("Payment request")), form);
+    this.#chooseWay(this.#way);
   }
 
   /** Fills in the account of the user's last request in this conversation. */
-  #remember() {
+  #fillFromLastRequest() {
     const { messages } = this.chat.talk(this.detail.conv);
     const me = this.chat.me.value?.user ?? "";
     const last = messages.value.findLast(
@@ -128,19 +141,19 @@ export class PaymentSheet extends HTMLElement {
   }
 
   /** @param {"transfer" | "link"} way */
-  #choose(way) {
+  #chooseWay(way) {
     this.#way = way;
     this.#ways.replaceChildren(
       .../** @type {const} */ ([
-        ["transfer", "Bank transfer"],
-        ["link", "Payment link"],
+        ["transfer", t("Bank transfer")],
+        ["link", t("Payment link")],
       ]).map(([value, text]) =>
         el("button", {
           type: "button",
           text,
           "aria-pressed": value === way,
           onclick: () => {
-            this.#choose(value);
+            this.#chooseWay(value);
             /** @type {HTMLElement | null} */ (this.#ways.querySelector("[aria-pressed=true]"))?.focus();
           },
         }),
@@ -152,13 +165,13 @@ export class PaymentSheet extends HTMLElement {
     this.#fields.replaceChildren(
       ...(way === "transfer"
         ? [
-            field("Account holder", this.#name),
-            field("IBAN", this.#iban),
-            el("p", { class: "note", text: "The others get a QR code for their banking app." }),
+            field(t("Account holder"), this.#name),
+            field(t("IBAN"), this.#iban),
+            el("p", { class: "note", text: t("The others get a QR code for their banking app.") }),
           ]
         : [
-            field("Link", this.#link),
-            el("p", { class: "note", text: "A link of your payment service. The others open it in their own app." }),
+            field(t("Link"), this.#link),
+            el("p", { class: "note", text: t("A link of your payment service. The others open it in their own app.") }),
           ]),
     );
   }
@@ -172,18 +185,18 @@ export class PaymentSheet extends HTMLElement {
     const note = this.#note.value.trim();
     const example = amountText({ amount: digitsOf(currency) ? "12.50" : "1250", currency });
     const problems = [
-      complain(this.#amount, amount ? "" : `Enter an amount such as ${example}.`),
-      isTransfer && complain(this.#name, this.#name.value.trim() ? "" : "Enter the name of the account holder."),
+      showProblem(this.#amount, amount ? "" : t("Enter an amount such as {example}.", { example })),
+      isTransfer && showProblem(this.#name, this.#name.value.trim() ? "" : t("Enter the name of the account holder.")),
       isTransfer &&
-        complain(
+        showProblem(
           this.#iban,
           iban
             ? ""
             : this.#iban.value.trim()
-              ? "This is no valid IBAN. Check it for a wrong or missing digit."
-              : "Enter your IBAN.",
+              ? t("This is no valid IBAN. Check it for a wrong or missing digit.")
+              : t("Enter your IBAN."),
         ),
-      !isTransfer && complain(this.#link, link ? "" : "Enter a link that begins with https://."),
+      !isTransfer && showProblem(this.#link, link ? "" : t("Enter a link that begins with https://.")),
     ];
     const wrong = problems.find(Boolean);
     if (wrong) return wrong.focus();
@@ -194,7 +207,9 @@ export class PaymentSheet extends HTMLElement {
     const talk = this.chat.talk(this.detail.conv);
     const ttl = disappearing(talk);
     // `talk.send` would end the draft of a text.
-    sendOnce(talk, { kind: "payment-request", body, ...(ttl && { ttl }) }, newCid()).catch(() => {});
+    sendOnce(talk, { kind: "payment-request", body, ...(ttl && { ttl }) }, newCid()).catch(() => {
+      // The row of the message shows a refusal.
+    });
     closeSheet(this);
     const input = document.querySelector("compose-box");
     if (input) emit(input, "message-sent");
@@ -213,7 +228,7 @@ function field(label, input) {
  * @param {HTMLElement} input
  * @param {string} problem
  */
-function complain(input, problem) {
+function showProblem(input, problem) {
   const place = input.closest(".field");
   place?.querySelector(".error")?.remove();
   input.removeAttribute("aria-invalid");

@@ -90,11 +90,14 @@ export async function sendStory(chat, content) {
   const cids = cidsOf(newCid(), receivers(await contacts(chat), audience(chat)));
   if (!cids.size) return 0;
   // Nodes delete this setting after some weeks, and a new device would then send to all contacts.
-  setAudience(chat, audience(chat)).catch(() => {});
+  setAudience(chat, audience(chat)).catch((error) => console.warn("cannot renew the audience of stories:", error));
   if ("text" in content) {
     const draft = { kind: ".story", body: content.text, ttl: STORY_S, client: { colour: content.colour } };
-    // A refused message stays in the list of receivers.
-    for (const [conv, cid] of cids) sendOnce(chat.talk(conv), draft, cid).catch(() => {});
+    for (const [conv, cid] of cids) {
+      sendOnce(chat.talk(conv), draft, cid).catch(() => {
+        // The list of receivers shows a refusal.
+      });
+    }
   } else {
     const {
       prepared: { file, ...about },
@@ -125,12 +128,16 @@ export function reportSeen(chat, { mid, conv }) {
   const next = { ...story, seen: { ...story.seen, [me]: Date.now() } };
   stories.set(new Map(stories.value).set(mid, next));
   void inner(chat).data.commit([{ table: "stories", key: mid, row: next }]);
-  sendOnce(chat.talk(conv), { kind: ".seen", body: mid }, newCid()).catch(() => {});
+  sendOnce(chat.talk(conv), { kind: ".seen", body: mid }, newCid()).catch(() => {
+    // Only the author's list of readers lacks this user. The user cannot change that.
+  });
 }
 
 /** Answers a story in the conversation. The draft there stays. @param {Chat} chat @param {Story} story @param {string} body */
 export function answer(chat, { conv, mid }, body) {
-  sendOnce(chat.talk(conv), { body, replyTo: mid, client: { story: true } }, newCid()).catch(() => {});
+  sendOnce(chat.talk(conv), { body, replyTo: mid, client: { story: true } }, newCid()).catch(() => {
+    // The row of the message shows a refusal.
+  });
 }
 
 /** The story as a message with a file, for the functions that open files. @param {Story} story */

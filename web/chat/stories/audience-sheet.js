@@ -1,25 +1,28 @@
 // Sheet in which the user chooses the contacts who get stories.
 
 import { avatar } from "../ui/avatar.js";
-import { el } from "../ui/element.js";
+import { bdi, el } from "../ui/element.js";
 import { sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { audience, contacts, setAudience } from "./actions.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("./rules.js").Audience} Audience */
 
 /** @type {readonly [Audience["mode"], string, string][]} */
 const MODES = [
-  ["all", "All contacts", "People to whom you have written"],
-  ["except", "All contacts except …", "Nobody sees whom you exclude"],
-  ["only", "Only some contacts", ""],
+  ["all", t("All contacts"), t("People to whom you have written")],
+  ["except", t("All contacts except …"), t("Nobody sees whom you exclude")],
+  ["only", t("Only some contacts"), ""],
 ];
 
 /** Name of an audience, for a button. @param {Audience} chosen @param {number} count Number of people who get the story. */
 export function audienceText({ mode, users }, count) {
-  if (mode === "all" || (mode === "except" && !users.length)) return `All contacts (${count})`;
-  return mode === "except" ? `All except some (${count})` : `${count} ${count === 1 ? "contact" : "contacts"}`;
+  if (mode === "all" || (mode === "except" && !users.length)) return t("All contacts ({count})", { count });
+  return mode === "except"
+    ? t("All except some ({count})", { count })
+    : t("{count, plural, one {{count} contact} other {{count} contacts}}", { count });
 }
 
 export class StoryAudienceSheet extends HTMLElement {
@@ -32,7 +35,7 @@ export class StoryAudienceSheet extends HTMLElement {
   #chosen = { mode: "all", users: [] };
 
   connectedCallback() {
-    this.replaceChildren(sheetBar("Who gets your stories"), this.#body);
+    this.replaceChildren(sheetBar(t("Who gets your stories")), this.#body);
     this.#chosen = audience(this.chat);
     void contacts(this.chat).then((users) => {
       this.#contacts = users;
@@ -46,7 +49,7 @@ export class StoryAudienceSheet extends HTMLElement {
       this.#body,
       el(
         "div",
-        { role: "radiogroup", "aria-label": "Who gets your stories" },
+        { role: "radiogroup", "aria-label": t("Who gets your stories") },
         ...MODES.map(([value, label, text]) =>
           el(
             "label",
@@ -68,7 +71,7 @@ export class StoryAudienceSheet extends HTMLElement {
         ? null
         : el("h3", {
             class: "heading",
-            text: mode === "only" ? "These contacts get your stories" : "These contacts get no stories",
+            text: mode === "only" ? t("These contacts get your stories") : t("These contacts get no stories"),
           }),
       mode === "all"
         ? null
@@ -84,12 +87,7 @@ export class StoryAudienceSheet extends HTMLElement {
                   "label",
                   { class: "item" },
                   avatar({ title: name || user, id: user, avatar: picture, size: 44 }),
-                  el(
-                    "span",
-                    { class: "item-text" },
-                    el("b", { text: name || user, dir: "auto" }),
-                    el("small", { text: `@${user}` }),
-                  ),
+                  el("span", { class: "item-text" }, el("b", {}, bdi(name || user)), el("small", {}, bdi(`@${user}`))),
                   el("input", {
                     type: "checkbox",
                     class: "pick",
@@ -111,7 +109,7 @@ export class StoryAudienceSheet extends HTMLElement {
         ? null
         : el("p", {
             class: "note padded",
-            text: "Write to somebody first. Stories go to people to whom you have written.",
+            text: t("Write to somebody first. Stories go to people to whom you have written."),
           }),
     );
   }

@@ -1,4 +1,4 @@
-// Editor of a story: a text on a coloured background, or a photo or film with a caption, and who gets it.
+// Editor of a story: a text on a coloured background, or a photo or video with a caption, and who gets it.
 
 import { chooseFiles, filesOf } from "../media/file-input.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
@@ -9,13 +9,14 @@ import { audienceText } from "./audience-sheet.js";
 import { COLOURS, receivers } from "./rules.js";
 import { loadStyle } from "./style-loader.js";
 import { toast, toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").PreparedFile} PreparedFile */
 
 const LONGEST_TEXT = 700;
-/** Longest film, in milliseconds, and its largest size in bytes. */
-const FILM_MS = 60_000;
-const FILM_SIZE = 64_000_000;
+/** Longest video, in milliseconds, and its largest size in bytes. */
+const VIDEO_MS = 60_000;
+const VIDEO_SIZE = 64_000_000;
 
 /** @param {import("../../client/rookery.js").Chat} chat */
 export async function openEditor(chat) {
@@ -27,8 +28,8 @@ export async function openEditor(chat) {
     el("button", { type: "button", class: "icon-button", "aria-label": label, title: label, onclick: run }, icon(name));
   const text = el("textarea", {
     class: "story-text",
-    placeholder: "Write something",
-    "aria-label": "Text of the story",
+    placeholder: t("Write something"),
+    "aria-label": t("Text of the story"),
     maxLength: LONGEST_TEXT,
     dir: "auto",
     rows: 1,
@@ -36,19 +37,19 @@ export async function openEditor(chat) {
   });
   const caption = el("textarea", {
     rows: 1,
-    placeholder: "Add a caption",
-    "aria-label": "Caption",
+    placeholder: t("Add a caption"),
+    "aria-label": t("Caption"),
     maxLength: LONGEST_TEXT,
     dir: "auto",
   });
   const captionField = el("div", { class: "input", hidden: true }, caption);
   const area = el("div", { class: "story-stage" }, text);
-  const palette = tool("palette", "Another colour", () => {
+  const palette = tool("palette", t("Another colour"), () => {
     colour = (colour + 1) % COLOURS.length;
     area.style.background = COLOURS[colour] ?? "";
     text.focus();
   });
-  const remove = tool("trash", "Remove the photo or video", () => showText());
+  const remove = tool("trash", t("Remove the photo or video"), () => showText());
   const who = el("button", {
     type: "button",
     class: "story-audience",
@@ -56,7 +57,7 @@ export async function openEditor(chat) {
   });
   const send = el(
     "button",
-    { type: "submit", class: "send", "aria-label": "Send the story", title: "Send the story" },
+    { type: "submit", class: "send", "aria-label": t("Send the story"), title: t("Send the story") },
     icon("send"),
   );
   const form = el(
@@ -75,16 +76,16 @@ export async function openEditor(chat) {
       el(
         "div",
         { class: "story-head" },
-        tool("close", "Close", () => dialog.close()),
-        el("h2", { class: "item-text", text: "New story" }),
+        tool("close", t("Close"), () => dialog.close()),
+        el("h2", { class: "item-text", text: t("New story") }),
         palette,
         remove,
-        tool("photo", "Photo or video", () => chooseFiles("story", (files) => void take(files[0]))),
+        tool("photo", t("Photo or video"), () => chooseFiles("story", (files) => void showFile(files[0]))),
       ),
     ),
     el("footer", {}, el("div", { class: "send-foot" }, who, captionField, send)),
   );
-  const dialog = el("dialog", { class: "stories editor", "aria-label": "New story" }, form);
+  const dialog = el("dialog", { class: "stories editor", "aria-label": t("New story") }, form);
 
   const check = () => {
     text.style.setProperty("--length", String(Math.min(300, text.value.length)));
@@ -112,28 +113,35 @@ export async function openEditor(chat) {
   }
 
   /** @param {File | undefined} file */
-  async function take(file) {
-    if (!file || !/^(image|video)\//.test(file.type)) return file && toast("A story can have a photo or a video.");
-    const isFilm = file.type.startsWith("video/");
-    if (isFilm && file.size > FILM_SIZE) return toast(`This video is too large. The limit is ${FILM_SIZE / 1e6} MB.`);
+  async function showFile(file) {
+    if (!file || !/^(image|video)\//.test(file.type)) return file && toast(t("A story can have a photo or a video."));
+    const isVideo = file.type.startsWith("video/");
+    if (isVideo && file.size > VIDEO_SIZE)
+      return toast(t("This video is too large. The limit is {limit} MB.", { limit: VIDEO_SIZE / 1e6 }));
     forget();
     const prepared = import("../../client/rookery.js").then(({ prepareFile }) => prepareFile(file));
     const address = URL.createObjectURL(file);
     const shown = (media = { prepared, address });
     area.style.background = "";
     area.replaceChildren(
-      isFilm
+      isVideo
         ? el("video", { class: "full", src: address, autoplay: true, loop: true, muted: true, playsInline: true })
-        : el("img", { class: "full", src: address, alt: file.name || "Photo" }),
+        : el("img", { class: "full", src: address, alt: file.name || t("Photo") }),
     );
     captionField.hidden = remove.hidden = false;
     palette.hidden = true;
     check();
     caption.focus();
+    // A file that cannot be read has no width, which is reported below.
     const { ms = 0, w } = await prepared.catch(() => /** @type {Partial<PreparedFile>} */ ({}));
     if (media !== shown) return;
-    if (!w) toast("This browser cannot show this file.");
-    else if (ms > FILM_MS) toast(`A video can be ${FILM_MS / 1_000} seconds long. This one is longer.`);
+    if (!w) toast(t("This browser cannot show this file."));
+    else if (ms > VIDEO_MS)
+      toast(
+        t("{seconds, plural, other {A video can be # seconds long. This one is longer.}}", {
+          seconds: VIDEO_MS / 1_000,
+        }),
+      );
     else return;
     showText();
   }
@@ -150,11 +158,13 @@ export async function openEditor(chat) {
           : { text: body, colour: COLOURS[colour] ?? "" },
       );
       if (!count) {
-        toast("Nobody would get this story. Choose at least one contact.");
+        toast(t("Nobody would get this story. Choose at least one contact."));
         return;
       }
       dialog.close();
-      toast(`Story sent to ${count} ${count === 1 ? "contact" : "contacts"}`);
+      toast(
+        t("{count, plural, one {Story sent to {count} contact} other {Story sent to {count} contacts}}", { count }),
+      );
     } catch (error) {
       toastError(error);
     } finally {
@@ -166,12 +176,12 @@ export async function openEditor(chat) {
     const [file] = filesOf(event.clipboardData);
     if (!file) return;
     event.preventDefault();
-    void take(file);
+    void showFile(file);
   });
   dialog.addEventListener("dragover", (event) => event.preventDefault());
   dialog.addEventListener("drop", (event) => {
     event.preventDefault();
-    void take(event.dataTransfer?.files[0]);
+    void showFile(event.dataTransfer?.files[0]);
   });
   // Settings of conversations are a part of their list.
   const unwatch = chat.conversations.subscribe(() => void showAudience());

@@ -54,6 +54,7 @@ export function keepStories(given) {
 
   async function load() {
     const { data } = chat;
+    // Without the stored stories, the strip shows those that arrive later.
     const rows = /** @type {Story[]} */ (
       (await data.store?.read("stories", { from: "", to: "\uffff" }).catch(() => [])) ?? []
     );

@@ -1,12 +1,13 @@
 // Quote of a story above an answer. It has the content of the story only as long as the story itself can be seen.
 
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { thumbAddress } from "../media/media-files.js";
 import { formOf } from "../messages/message-text.js";
 import { stories } from "./inbox.js";
 import { contentOf } from "./rules.js";
 import { toast } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** Shows the story whose id is in the attribute `data-mid`, below the name in `data-name`. */
 export class StoryQuote extends LiveElement {
@@ -27,9 +28,9 @@ export class StoryQuote extends LiveElement {
     const content = story && contentOf(story);
     const thumb = content?.file && thumbAddress(content.file);
     const text = !content
-      ? "Not available any more"
+      ? t("Not available any more")
       : content.file
-        ? content.file.text || (formOf(content.file) === "video" ? "Film" : "Photo")
+        ? content.file.text || (formOf(content.file) === "video" ? t("Film") : t("Photo"))
         : content.text.slice(0, 200);
     this.replaceChildren(
       el(
@@ -41,9 +42,9 @@ export class StoryQuote extends LiveElement {
           onclick: () =>
             story
               ? emit(this, "open-story", { user: story.from, mid: story.mid })
-              : toast("This story is not available any more."),
+              : toast(t("This story is not available any more.")),
         },
-        el("b", {}, icon("story"), this.dataset.name ?? "Story"),
+        el("b", {}, icon("story"), bdi(this.dataset.name ?? t("Story"))),
         el("span", { dir: "auto", text }),
         thumb ? el("img", { alt: "", src: thumb }) : null,
       ),

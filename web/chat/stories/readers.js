@@ -1,10 +1,11 @@
 // List of the people who get an own story, with those who have seen it.
 
 import { avatar } from "../ui/avatar.js";
-import { exactTime } from "../ui/dates.js";
-import { el } from "../ui/element.js";
+import { clockTime, sameDay } from "../ui/dates.js";
+import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { reasonOf } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("./inbox.js").Story & { refusal?: object }} Copy */
 
@@ -24,19 +25,14 @@ export function readersPanel(chat, copies, changed, isOpen = false) {
   const count = readers.filter(({ seen }) => seen).length;
   const list = el(
     "ul",
-    { class: "list", "aria-label": "People who get this story", tabIndex: 0 },
+    { class: "list", "aria-label": t("People who get this story"), tabIndex: 0 },
     ...readers.map(({ copy, user, seen }) => {
       const { name, avatar: picture } = chat.person(user).value;
       return el(
         "li",
         { class: "item" },
         avatar({ title: name || user, id: user, avatar: picture, size: 40 }),
-        el(
-          "span",
-          { class: "item-text" },
-          el("b", { text: name || user, dir: "auto" }),
-          el("small", { text: stateOf(copy, seen) }),
-        ),
+        el("span", { class: "item-text" }, el("b", {}, bdi(name || user)), el("small", { text: stateOf(copy, seen) })),
       );
     }),
   );
@@ -56,7 +52,7 @@ export function readersPanel(chat, copies, changed, isOpen = false) {
         },
       },
       icon("eye"),
-      `Seen by ${count} of ${copies.length}`,
+      t("Seen by {count} of {total}", { count, total: copies.length }),
     ),
     list,
   );
@@ -64,9 +60,16 @@ export function readersPanel(chat, copies, changed, isOpen = false) {
   return panel;
 }
 
+/** A story lasts one day, so it was seen today or yesterday. @param {number} at */
+function seenText(at) {
+  const time = clockTime(at);
+  const isToday = at > Date.now() || sameDay(at, Date.now());
+  return isToday ? t("Seen today at {time}", { time }) : t("Seen yesterday at {time}", { time });
+}
+
 /** @param {Copy} copy @param {number} seen */
 function stateOf({ mid, refusal }, seen) {
-  if (seen) return `Seen ${exactTime(seen).replace(/^[TY]/, (letter) => letter.toLowerCase())}`;
+  if (seen) return seenText(seen);
   if (refusal) return reasonOf(refusal);
-  return mid ? "Not seen yet" : "Waiting for the connection";
+  return mid ? t("Not seen yet") : t("Waiting for the connection");
 }

@@ -88,7 +88,7 @@ export function ownOf(stories, { me, now }) {
 }
 
 /**
- * Returns the content: the file of a photo or film, or else a text with its background.
+ * Returns the content: the file of a photo or video, or else a text with its background.
  *
  * @param {Pick<Story, "body" | "client">} story
  * @returns {{ file: MediaFile } | { file?: undefined, text: string, colour: string }}

@@ -7,6 +7,7 @@ import { formOf } from "../messages/message-text.js";
 import { fileMessage } from "./actions.js";
 import { contentOf, readingTime } from "./rules.js";
 import { reasonOf } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("./inbox.js").Story} Story */
 
@@ -55,7 +56,7 @@ export class StoryStage {
       text.style.setProperty("--length", String(Math.min(300, content.text.length)));
       this.#area.style.background = content.colour;
       this.#area.replaceChildren(text);
-      this.#run(bar, readingTime(content.text));
+      this.#startProgress(bar, readingTime(content.text));
       return true;
     }
     this.#area.style.background = "";
@@ -65,22 +66,22 @@ export class StoryStage {
       const thumb = thumbAddress(file);
       this.#area.replaceChildren(
         thumb ? el("img", { class: "thumb", alt: "", src: thumb }) : "",
-        el("span", { class: "spinner", role: "status", "aria-label": "Loading" }),
+        el("span", { class: "spinner", role: "status", "aria-label": t("Loading") }),
       );
     }, PATIENCE_MS);
     try {
       const form = formOf(file);
-      if (form !== "photo" && form !== "video") throw new Error("this kind of story cannot be shown here");
+      if (form !== "photo" && form !== "video") throw new Error(t("This kind of story cannot be shown here."));
       const address = URL.createObjectURL(await this.#chat.openFile(fileMessage(story), { signal }));
       signal.addEventListener("abort", () => URL.revokeObjectURL(address));
       if (signal.aborted) return false;
-      if (form === "video") await this.#film(address, bar, caption);
+      if (form === "video") await this.#showVideo(address, bar, caption);
       else {
-        const picture = el("img", { class: "full", alt: file.text ?? "Photo", src: address, draggable: false });
+        const picture = el("img", { class: "full", alt: file.text ?? t("Photo"), src: address, draggable: false });
         await picture.decode();
         if (signal.aborted) return false;
         this.#area.replaceChildren(picture, caption);
-        this.#run(bar, PHOTO_MS + (file.text ? readingTime(file.text) - 5_000 : 0));
+        this.#startProgress(bar, PHOTO_MS + (file.text ? readingTime(file.text) - 5_000 : 0));
       }
       return !signal.aborted;
     } catch (error) {
@@ -93,12 +94,12 @@ export class StoryStage {
   }
 
   /** @param {string} address @param {HTMLElement} bar @param {Node | string} caption */
-  async #film(address, bar, caption) {
+  async #showVideo(address, bar, caption) {
     const { signal } = this.#end;
     const video = el("video", { class: "full", src: address, playsInline: true });
     await new Promise((resolve, reject) => {
       video.onloadeddata = resolve;
-      video.onerror = () => reject(new Error("this video cannot be played here"));
+      video.onerror = () => reject(new Error(t("This video cannot be played here.")));
     });
     if (signal.aborted) return;
     this.#video = video;
@@ -107,22 +108,24 @@ export class StoryStage {
     };
     video.onended = () => this.#done();
     this.#area.replaceChildren(video, caption);
-    if (!this.#isPaused) this.#start(video);
+    if (!this.#isPaused) this.#playVideo(video);
   }
 
-  /** Browsers can forbid a film with sound that the user has not started. @param {HTMLVideoElement} video */
-  #start(video) {
+  /** Browsers can forbid a video with sound that the user has not started. @param {HTMLVideoElement} video */
+  #playVideo(video) {
     video
       .play()
       .catch(() => {
         video.muted = true;
         return video.play();
       })
-      .catch(() => {});
+      .catch(() => {
+        // A pause or the next story has interrupted the start. Otherwise the user can start the video.
+      });
   }
 
   /** @param {HTMLElement} bar @param {number} duration */
-  #run(bar, duration) {
+  #startProgress(bar, duration) {
     const progress = bar.animate([{ transform: "scaleX(0)" }, { transform: "scaleX(1)" }], {
       duration,
       fill: "forwards",
@@ -145,7 +148,7 @@ export class StoryStage {
   play() {
     this.#isPaused = false;
     if (this.#progress?.playState === "paused") this.#progress.play();
-    if (this.#video) this.#start(this.#video);
+    if (this.#video) this.#playVideo(this.#video);
   }
 
   /** Removes the content, also from the memory. */

@@ -3,11 +3,12 @@
 import { avatar } from "../ui/avatar.js";
 import { isPublicAccount } from "../demo/demo.js";
 import { loadStories } from "./demo-stories.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { ownStories, people } from "./actions.js";
 import { stories, unseen } from "./inbox.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 
@@ -52,16 +53,21 @@ export class StoryStrip extends LiveElement {
     this.replaceChildren(
       el(
         "ul",
-        { "aria-label": "Stories" },
-        entry(el("span", { class: "round-icon" }, icon("add")), "New story", "New story", "new", () =>
+        { "aria-label": t("Stories") },
+        entry(el("span", { class: "round-icon" }, icon("add")), t("New story"), t("New story"), "new", () =>
           emit(document.body, "new-story"),
         ),
-        own && entry(face(name || me, me, picture, "seen"), "You", "Your story", me, () => this.#open(me)),
+        own &&
+          entry(ringedAvatar(name || me, me, picture, "seen"), t("You"), t("Your story"), me, () => this.#open(me)),
         ...others.map(({ user, title, picture: image, isUnseen, isMuted }) =>
           entry(
-            face(title, user, image, isMuted ? "muted" : isUnseen ? "story" : "seen"),
+            ringedAvatar(title, user, image, isMuted ? "muted" : isUnseen ? "story" : "seen"),
             title.split(" ")[0] ?? title,
-            `${title}, ${isMuted ? "muted" : isUnseen ? "new" : "seen"} story`,
+            isMuted
+              ? t("{name}, muted story", { name: title })
+              : isUnseen
+                ? t("{name}, new story", { name: title })
+                : t("{name}, seen story", { name: title }),
             user,
             () => this.#open(user),
           ),
@@ -85,7 +91,7 @@ customElements.define("story-strip", StoryStrip);
  * @param {string | undefined} picture
  * @param {"story" | "seen" | "muted"} state
  */
-function face(title, id, picture, state) {
+function ringedAvatar(title, id, picture, state) {
   const node = avatar({ title, id, avatar: picture, size: 52 });
   node.classList.add(state);
   return node;
@@ -107,7 +113,7 @@ function entry(picture, text, label, purpose, run) {
       { type: "button", title: label, "data-for": purpose, onclick: run },
       picture,
       el("span", { class: "unseen", text: label }),
-      el("span", { "aria-hidden": "true", dir: "auto", text }),
+      el("span", { "aria-hidden": "true", dir: "auto" }, bdi(text)),
     ),
   );
 }

@@ -13,6 +13,7 @@ import { readersPanel } from "./readers.js";
 import { StoryStage } from "./stage.js";
 import { loadStyle } from "./style-loader.js";
 import { toast, toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Story } from "./inbox.js" */
@@ -44,7 +45,7 @@ export async function openStories(chat, user, mid) {
           .filter((person, index) => !index || !person.isMuted)
           .map((person) => ({ ...person, items: person.stories.map((story) => [story]) }));
   const first = shows[0]?.items ?? [];
-  if (!first.length) return toast("This story is not available any more.");
+  if (!first.length) return toast(t("This story is not available any more."));
   new Viewer(chat, me, shows).open(mid ? first.findIndex((copies) => copies.some((story) => story.mid === mid)) : -1);
 }
 
@@ -55,12 +56,12 @@ class Viewer {
   /** Shown person, and the shown story of this person. */
   #at = [0, 0];
   #bars = el("div", { class: "story-bars", "aria-hidden": "true" });
-  #face = el("span");
-  #name = el("b", { dir: "auto" });
+  #avatar = el("span");
+  #name = el("bdi");
   #time = el("small");
   #area = el("div", { class: "story-stage", "aria-live": "polite" });
   #foot = el("footer");
-  #pause = this.#tool("pause", "Pause", () => this.#hold(!this.#stage.isPaused));
+  #pause = this.#tool("pause", t("Pause"), () => this.#hold(!this.#stage.isPaused));
   #stage;
   #dialog;
 
@@ -70,11 +71,11 @@ class Viewer {
     this.#me = me;
     this.#shows = shows;
     this.#stage = new StoryStage(chat, this.#area, () => this.#step(1));
-    const previous = this.#tool("back", "Previous story", () => this.#step(-1), "step previous");
-    const next = this.#tool("forward", "Next story", () => this.#step(1), "step next");
+    const previous = this.#tool("back", t("Previous story"), () => this.#step(-1), "step previous");
+    const next = this.#tool("forward", t("Next story"), () => this.#step(1), "step next");
     this.#dialog = el(
       "dialog",
-      { class: "stories", "aria-label": "Stories", tabIndex: -1 },
+      { class: "stories", "aria-label": t("Stories"), tabIndex: -1 },
       el(
         "div",
         { class: "story-frame" },
@@ -86,11 +87,11 @@ class Viewer {
           el(
             "div",
             { class: "story-head" },
-            this.#face,
-            el("span", { class: "item-text" }, this.#name, this.#time),
+            this.#avatar,
+            el("span", { class: "item-text" }, el("b", {}, this.#name), this.#time),
             this.#pause,
-            this.#tool("more", "Actions", (at) => this.#menu(at)),
-            this.#tool("close", "Close", () => this.#dialog.close()),
+            this.#tool("more", t("Actions"), (at) => this.#openMenu(at)),
+            this.#tool("close", t("Close"), () => this.#dialog.close()),
           ),
         ),
         this.#foot,
@@ -104,8 +105,8 @@ class Viewer {
   open(first) {
     const dialog = this.#dialog;
     const end = new AbortController();
-    this.#touch();
-    dialog.addEventListener("keydown", (event) => this.#key(event));
+    this.#followTouches();
+    dialog.addEventListener("keydown", (event) => this.#handleKey(event));
     document.addEventListener("visibilitychange", () => document.hidden && this.#hold(true), { signal: end.signal });
     const unwatch = stories.subscribe(() => this.#changed());
     dialog.addEventListener("close", () => {
@@ -156,14 +157,19 @@ class Viewer {
     const bars = this.#items.map((_, index) => el("i", {}, el("i", { class: index < item ? "over" : "" })));
     this.#bars.replaceChildren(...bars);
     const { name, avatar: picture } = this.#chat.person(story.from).value;
-    const title = story.from === this.#me ? "Your story" : name || story.from;
-    this.#face.replaceChildren(avatar({ title: name || story.from, id: story.from, avatar: picture, size: 40 }));
+    const title = story.from === this.#me ? t("Your story") : name || story.from;
+    this.#avatar.replaceChildren(avatar({ title: name || story.from, id: story.from, avatar: picture, size: 40 }));
     this.#name.textContent = title;
-    this.#time.textContent = `${this.#copies.some(isUnencrypted) ? "Not encrypted · " : ""}${exactTime(story.at)}`;
-    this.#dialog.ariaLabel = `${title}, ${item + 1} of ${this.#items.length}`;
+    const time = exactTime(story.at);
+    this.#time.textContent = this.#copies.some(isUnencrypted) ? t("Not encrypted · {time}", { time }) : time;
+    this.#dialog.ariaLabel = t("{name}, {number} of {total}", {
+      name: title,
+      number: item + 1,
+      total: this.#items.length,
+    });
     if (story.from === this.#me)
       this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen)));
-    else if (!isSame) this.#foot.replaceChildren(this.#answer(title));
+    else if (!isSame) this.#foot.replaceChildren(this.#answerForm(title));
     this.#hold(false);
     void this.#stage
       .show(story, /** @type {HTMLElement} */ (bars[item]?.firstElementChild))
@@ -200,11 +206,11 @@ class Viewer {
     if (on) this.#stage.pause();
     else this.#stage.play();
     this.#pause.replaceChildren(icon(on ? "play" : "pause"));
-    this.#pause.ariaLabel = this.#pause.title = on ? "Continue" : "Pause";
+    this.#pause.ariaLabel = this.#pause.title = on ? t("Continue") : t("Pause");
   }
 
   /** Taps lead to the next and the previous story. A longer touch holds the story, and a swipe down closes it. */
-  #touch() {
+  #followTouches() {
     const area = this.#area;
     let begin = { time: 0, x: 0, y: 0 };
     let wasPaused = false;
@@ -221,8 +227,9 @@ class Viewer {
       begin.time = 0;
       if (clientY - y > 90 && clientY - y > Math.abs(clientX - x)) return this.#dialog.close();
       if (!wasPaused) this.#hold(false);
-      const { left, width } = area.getBoundingClientRect();
-      if (timeStamp - time < HOLD_MS) this.#step(clientX - left < width * BACK_PART ? -1 : 1);
+      const { left, right, width } = area.getBoundingClientRect();
+      const fromStart = area.matches(":dir(rtl)") ? right - clientX : clientX - left;
+      if (timeStamp - time < HOLD_MS) this.#step(fromStart < width * BACK_PART ? -1 : 1);
     });
     area.addEventListener("pointercancel", () => {
       begin.time = 0;
@@ -231,21 +238,22 @@ class Viewer {
   }
 
   /** @param {KeyboardEvent} event */
-  #key(event) {
+  #handleKey(event) {
     const { target, key } = event;
     if (target instanceof HTMLTextAreaElement || event.ctrlKey || event.metaKey || event.altKey) return;
-    if (key === "ArrowLeft" || key === "ArrowRight") this.#step(key === "ArrowLeft" ? -1 : 1);
+    const backKey = this.#dialog.matches(":dir(rtl)") ? "ArrowRight" : "ArrowLeft";
+    if (key === "ArrowLeft" || key === "ArrowRight") this.#step(key === backKey ? -1 : 1);
     else if (key === " " && !(target instanceof HTMLButtonElement)) this.#hold(!this.#stage.isPaused);
     else return;
     event.preventDefault();
   }
 
   /** Field for an answer. @param {string} title */
-  #answer(title) {
+  #answerForm(title) {
     const input = el("textarea", {
       rows: 1,
-      placeholder: `Answer ${title}`,
-      "aria-label": "Answer",
+      placeholder: t("Answer {name}", { name: title }),
+      "aria-label": t("Answer"),
       dir: "auto",
       onfocus: () => this.#hold(true),
       onblur: () => !input.value && this.#hold(false),
@@ -263,11 +271,11 @@ class Viewer {
           input.value = "";
           this.#dialog.focus();
           this.#hold(false);
-          toast("Answer sent");
+          toast(t("Answer sent"));
         },
       },
       el("div", { class: "input" }, input),
-      el("button", { type: "submit", class: "send", "aria-label": "Send" }, icon("send")),
+      el("button", { type: "submit", class: "send", "aria-label": t("Send") }, icon("send")),
     );
     input.addEventListener("keydown", (event) => {
       if (event.key !== "Enter" || event.shiftKey || event.isComposing || matchMedia("(pointer: coarse)").matches)
@@ -279,7 +287,7 @@ class Viewer {
   }
 
   /** @param {Element} at */
-  #menu(at) {
+  #openMenu(at) {
     const chat = this.#chat;
     const { user = "", isMuted = false } = this.#shows[this.#at[0] ?? 0] ?? {};
     this.#hold(true);
@@ -287,10 +295,10 @@ class Viewer {
     const menu = openMenu(
       at,
       user === this.#me
-        ? [{ label: "Delete for everyone", icon: "trash", danger: true, run: () => void this.#delete(copies) }]
+        ? [{ label: t("Delete for everyone"), icon: "trash", danger: true, run: () => void this.#delete(copies) }]
         : [
             {
-              label: "Open conversation",
+              label: t("Open conversation"),
               icon: "message",
               run: () => {
                 this.#dialog.close();
@@ -298,11 +306,11 @@ class Viewer {
               },
             },
             {
-              label: isMuted ? "Unmute stories" : "Mute stories",
+              label: isMuted ? t("Unmute stories") : t("Mute stories"),
               icon: isMuted ? "bell" : "bell-off",
               run: () =>
                 void mute(chat, user, !isMuted).then(() => {
-                  toast(isMuted ? "Stories are unmuted" : "Stories are muted. They stay at the end of the line.");
+                  toast(isMuted ? t("Stories are unmuted") : t("Stories are muted. They stay at the end of the line."));
                   this.#dialog.close();
                 }, toastError),
             },
@@ -315,13 +323,13 @@ class Viewer {
   async #delete(copies) {
     this.#hold(true);
     const answered = await ask({
-      title: "Delete this story?",
-      text: "It disappears on all devices.",
-      choices: [{ value: "delete", label: "Delete", danger: true }],
+      title: t("Delete this story?"),
+      text: t("It disappears on all devices."),
+      choices: [{ value: "delete", label: t("Delete"), danger: true }],
     });
     if (!answered) return this.#dialog.open && this.#hold(false);
     this.#dialog.close();
-    await deleteStory(this.#chat, copies).then(() => toast("Story deleted"), toastError);
+    await deleteStory(this.#chat, copies).then(() => toast(t("Story deleted")), toastError);
   }
 
   /** @param {string} name @param {string} label @param {(at: Element) => void} run @param {string} [more] */
