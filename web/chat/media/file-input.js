@@ -2,6 +2,7 @@
 
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { t } from "../i18n/translation.js";
 
 /** Places in which files can be chosen. */
 const SOURCES = /** @type {const} */ ({
@@ -48,7 +49,12 @@ export function filesOf(data) {
  * @returns {() => void} Ends it.
  */
 export function onDrop(area, { canDrop, run }) {
-  const target = el("div", { class: "drop-target" }, icon("photo"), el("b", { text: "Drop files here to send them" }));
+  const target = el(
+    "div",
+    { class: "drop-target" },
+    icon("photo"),
+    el("b", { text: t("Drop files here to send them") }),
+  );
   const end = new AbortController();
   let leaving = 0;
   const hasFiles = (/** @type {DragEvent} */ event) => event.dataTransfer?.types.includes("Files") === true;

@@ -1,7 +1,7 @@
 // Gallery of a conversation, as a page of the sheet about a person or group: pictures and videos, files, and links.
 
 import { shortTime } from "../ui/dates.js";
-import { el, LiveElement } from "../ui/element.js";
+import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { factsOf, saveFile } from "./media-files.js";
@@ -9,6 +9,7 @@ import { MediaPicture } from "./media-picture.js";
 import { formOf, mediaOf, partsOf } from "../messages/message-text.js";
 import { showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -21,9 +22,9 @@ const PAGE = 200;
 const month = new Intl.DateTimeFormat("en", { month: "long", year: "numeric" });
 
 const VIEWS = /** @type {const} */ ({
-  media: { label: "Media", empty: "Photos and videos of this conversation appear here." },
-  files: { label: "Files", empty: "Files of this conversation appear here." },
-  links: { label: "Links", empty: "Links of this conversation appear here." },
+  media: { label: t("Media"), empty: t("Photos and videos of this conversation appear here.") },
+  files: { label: t("Files"), empty: t("Files of this conversation appear here.") },
+  links: { label: t("Links"), empty: t("Links of this conversation appear here.") },
 });
 
 /** The newest pictures, and a button that opens the gallery. */
@@ -53,7 +54,7 @@ export class GalleryCard extends LiveElement {
           "button",
           { type: "button", class: "item", "data-for": "gallery", onclick: () => this.#open() },
           icon("photo"),
-          el("span", { class: "item-text" }, el("b", { text: "Media, files and links" })),
+          el("span", { class: "item-text" }, el("b", { text: t("Media, files and links") })),
           icon("forward"),
         ),
         newest.length
@@ -65,7 +66,7 @@ export class GalleryCard extends LiveElement {
 
   #open() {
     const gallery = Object.assign(new Gallery(), { context: this.context });
-    showPage(/** @type {HTMLElement} */ (this.closest("dialog > *")), "Media, files and links", this.back, gallery);
+    showPage(/** @type {HTMLElement} */ (this.closest("dialog > *")), t("Media, files and links"), this.back, gallery);
   }
 }
 customElements.define("gallery-card", GalleryCard);
@@ -75,7 +76,7 @@ class Gallery extends LiveElement {
   context = /** @type {any} */ (undefined);
   /** @type {keyof typeof VIEWS} */
   #view = "media";
-  #tabs = el("div", { class: "segments", role: "group", "aria-label": "Show" });
+  #tabs = el("div", { class: "segments", role: "group", "aria-label": t("Show") });
   #content = el("div");
   #end = el("p", { class: "note padded", role: "status" });
   /** Elements stay while older messages are added below them. @type {Map<string, HTMLElement>} */
@@ -90,7 +91,7 @@ class Gallery extends LiveElement {
     const near = new IntersectionObserver(
       (entries) => {
         this.#isNear = entries.at(-1)?.isIntersecting === true;
-        void this.#more();
+        void this.#loadOlder();
       },
       { rootMargin: "600px" },
     );
@@ -98,15 +99,15 @@ class Gallery extends LiveElement {
   }
 
   /** Loads older messages as long as the end of the page is near. */
-  async #more() {
+  async #loadOlder() {
     if (this.#isLoading || this.#isComplete) return;
     this.#isLoading = true;
     while (this.#isNear && !this.#isComplete && this.isConnected) {
-      this.#end.textContent = "Loading older messages …";
+      this.#end.textContent = t("Loading older messages …");
       try {
         this.#isComplete = !(await this.context.talk.earlier(PAGE));
       } catch {
-        this.#end.textContent = "Without a connection, only messages on this device are shown.";
+        this.#end.textContent = t("Without a connection, only messages on this device are shown.");
         break;
       }
       // The page grows, and the browser then tells whether its end is still near.
@@ -165,12 +166,12 @@ class Gallery extends LiveElement {
     if (!file || isVisual(message) || formOf(file) === "voice") return undefined;
     return el(
       "button",
-      { type: "button", class: "item", title: "Save", onclick: () => void saveFile(this.context.chat, message) },
+      { type: "button", class: "item", title: t("Save"), onclick: () => void saveFile(this.context.chat, message) },
       el("span", { class: "round-icon" }, icon(formOf(file) === "audio" ? "music" : "file")),
       el(
         "span",
         { class: "item-text" },
-        el("b", { text: file.name ?? "File", dir: "auto" }),
+        el("b", {}, bdi(file.name ?? t("File"))),
         el("small", { text: [factsOf(file), shortTime(message.at)].filter(Boolean).join(" · ") }),
       ),
     );
@@ -181,7 +182,7 @@ class Gallery extends LiveElement {
     const links = message.kind === "text" ? partsOf(message.body, []).filter(({ link }) => link) : [];
     if (!links.length) return undefined;
     const { nameOf, me } = this.context;
-    const author = message.from === me ? "You" : nameOf(message.from);
+    const author = message.from === me ? t("You") : nameOf(message.from);
     return el(
       "div",
       {},
@@ -193,8 +194,8 @@ class Gallery extends LiveElement {
           el(
             "span",
             { class: "item-text" },
-            el("b", { text: text.replace(/^https?:\/\/(www\.)?/, "") }),
-            el("small", { text: `${author} · ${shortTime(message.at)}` }),
+            el("b", {}, bdi(text.replace(/^https?:\/\/(www\.)?/, ""))),
+            el("small", {}, bdi(author), ` · ${shortTime(message.at)}`),
           ),
         ),
       ),

@@ -7,6 +7,7 @@ import { inOrder, linesOf } from "../messages/message-blocks.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
 import { VoiceMessage } from "./voice-message.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -99,12 +100,12 @@ export class MediaBox extends HTMLElement {
    */
   #showFile(message, file, { chat, talk }) {
     const isSending = message.state === "waiting" && message.progress !== undefined;
-    const mark = ringButton(isSending ? "close" : "save", isSending ? "Cancel sending" : "Save", () => {
+    const mark = ringButton(isSending ? "close" : "save", isSending ? t("Cancel sending") : t("Save"), () => {
       if (isSending) void talk.discard(message);
       else void this.#save(chat, message, mark);
     });
     if (isSending) setPart(mark, message.progress);
-    const name = file.name ?? "File";
+    const name = file.name ?? t("File");
     this.replaceChildren(
       el(
         "div",

@@ -3,6 +3,7 @@
 import { el } from "../ui/element.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
@@ -101,11 +102,13 @@ function fileName(file, at) {
 
 /** Size of a file for people: `340 KB`, `2.4 MB`. @param {number} bytes */
 export function sizeOf(bytes) {
-  if (bytes < 1_000) return `${bytes} bytes`;
-  const units = ["KB", "MB", "GB", "TB"];
-  const power = Math.min(units.length, Math.floor(Math.log10(bytes) / 3));
+  if (bytes < 1_000) return t("{size, plural, other {# bytes}}", { size: bytes });
+  const power = Math.min(4, Math.floor(Math.log10(bytes) / 3));
   const value = bytes / 1_000 ** power;
-  return `${value < 10 ? Math.round(value * 10) / 10 : Math.round(value)} ${units[power - 1]}`;
+  const size = value < 10 ? Math.round(value * 10) / 10 : Math.round(value);
+  if (power === 1) return t("{size} KB", { size });
+  if (power === 2) return t("{size} MB", { size });
+  return power === 3 ? t("{size} GB", { size }) : t("{size} TB", { size });
 }
 
 /**

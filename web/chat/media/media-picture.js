@@ -6,6 +6,7 @@ import { icon } from "../ui/icon.js";
 import { knownAddress, loadAddress, sizeOf, thumbAddress } from "./media-files.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
 import { reasonOf } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -19,7 +20,8 @@ const PATIENCE_MS = 300;
 
 const visible = new IntersectionObserver(
   (entries) => {
-    for (const { isIntersecting, target } of entries) if (isIntersecting) /** @type {MediaPicture} */ (target).near();
+    for (const { isIntersecting, target } of entries)
+      if (isIntersecting) /** @type {MediaPicture} */ (target).loadWhenNear();
   },
   { rootMargin: NEAR },
 );
@@ -59,7 +61,7 @@ export class MediaPicture extends HTMLElement {
     const isVideo = formOf(file) === "video";
     if (!file.thumb) this.isSmall = false;
     if (isNew) {
-      this.#open.addEventListener("click", () => void this.#view());
+      this.#open.addEventListener("click", () => void this.#openViewer());
       this.dataset.message = message.key;
       this.replaceChildren(this.#picture, this.#open);
       this.classList.toggle("small", this.isSmall);
@@ -74,9 +76,8 @@ export class MediaPicture extends HTMLElement {
       );
       this.classList.add("video");
     }
-    const kind = isVideo ? "video" : "photo";
-    const text = preview(message, context.nameOf, context.me);
-    this.#open.ariaLabel = `Open ${kind}${file.text ? `: ${text}` : ""}${file.ms ? `, ${lengthOf(file.ms)}` : ""}`;
+    const label = openLabel(isVideo, file.text ? preview(message, context.nameOf, context.me) : undefined);
+    this.#open.ariaLabel = file.ms ? `${label}, ${lengthOf(file.ms)}` : label;
     const known = !this.isSmall && knownAddress(message);
     // A second address would interrupt the decoding, and the browser would report a damaged picture.
     if (known && !this.#picture.src && !this.#loading) void this.load();
@@ -84,7 +85,7 @@ export class MediaPicture extends HTMLElement {
   }
 
   /** The picture is near the visible part. Videos are loaded when they are opened. */
-  near() {
+  loadWhenNear() {
     const file = mediaOf(this.message);
     if (!file || formOf(file) === "video") return visible.unobserve(this);
     const isLarge =
@@ -94,7 +95,7 @@ export class MediaPicture extends HTMLElement {
         file.size > 50_000);
     visible.unobserve(this);
     if (this.#picture.src || this.#loading) return;
-    if (isLarge) this.#offer("save", `Load photo, ${sizeOf(file.size)}`, "stopped");
+    if (isLarge) this.#offer("save", t("Load photo, {size}", { size: sizeOf(file.size) }), "stopped");
     else void this.load();
   }
 
@@ -103,7 +104,7 @@ export class MediaPicture extends HTMLElement {
     this.classList.remove("failed", "stopped");
     let part = 0;
     const timer = setTimeout(() => {
-      this.#setRing("close", "Stop loading", () => loading.abort());
+      this.#setRing("close", t("Stop loading"), () => loading.abort());
       this.#setPart(part);
     }, PATIENCE_MS);
     try {
@@ -116,8 +117,8 @@ export class MediaPicture extends HTMLElement {
       });
       await this.#fill(address);
     } catch (error) {
-      if (loading.signal.aborted) this.#offer("save", "Load photo", "stopped");
-      else this.#offer("refresh", `Try again. ${reasonOf(error)}`, "failed");
+      if (loading.signal.aborted) this.#offer("save", t("Load photo"), "stopped");
+      else this.#offer("refresh", t("Try again. {reason}", { reason: reasonOf(error) }), "failed");
     } finally {
       clearTimeout(timer);
       this.#loading = undefined;
@@ -141,7 +142,7 @@ export class MediaPicture extends HTMLElement {
       this.#ring = undefined;
       return;
     }
-    if (!this.#ring) this.#setRing("close", "Cancel sending", () => void this.#context.talk.discard(this.message));
+    if (!this.#ring) this.#setRing("close", t("Cancel sending"), () => void this.#context.talk.discard(this.message));
     this.#setPart(message.progress);
   }
 
@@ -171,10 +172,16 @@ export class MediaPicture extends HTMLElement {
     if (this.#ring) setPart(this.#ring, part);
   }
 
-  async #view() {
+  async #openViewer() {
     const { chat, talk, nameOf, me } = this.#context;
     const { openViewer } = await import("./viewer.js");
     openViewer({ chat, talk, nameOf, me, message: this.message, from: this.closest("talk-view") ? this : undefined });
   }
 }
 customElements.define("media-picture", MediaPicture);
+
+/** @param {boolean} isVideo @param {string} [caption] */
+function openLabel(isVideo, caption) {
+  if (caption === undefined) return isVideo ? t("Open video") : t("Open photo");
+  return isVideo ? t("Open video: {caption}", { caption }) : t("Open photo: {caption}", { caption });
+}

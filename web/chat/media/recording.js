@@ -1,6 +1,7 @@
 // Recording of the microphone, with its loudness for a waveform.
 
 import { beginBusy } from "../ui/busy-tabs.js";
+import { t } from "../i18n/translation.js";
 
 /** Formats in the order of preference. All browsers play the first one, and not all can record it. */
 const TYPES = ["audio/mp4;codecs=mp4a.40.2", "audio/webm;codecs=opus", "audio/ogg;codecs=opus", "audio/mp4"];
@@ -89,7 +90,9 @@ export class Recording {
     clearInterval(this.#timer);
     this.#endBusy();
     for (const track of this.#stream.getTracks()) track.stop();
-    void this.#audio.close().catch(() => {});
+    void this.#audio.close().catch(() => {
+      // An earlier call has closed it.
+    });
   }
 
   /** @param {() => void} ask Makes the recorder give its data. */
@@ -138,14 +141,14 @@ export function shorten(levels, parts) {
 export function microphoneHelp(error) {
   switch (/** @type {DOMException} */ (error).name) {
     case "NotAllowedError":
-      return "Rookery may not use the microphone. Allow it in the browser's settings for this page.";
+      return t("Rookery may not use the microphone. Allow it in the browser's settings for this page.");
     case "NotFoundError":
-      return "No microphone was found. Connect one and try again.";
+      return t("No microphone was found. Connect one and try again.");
     case "NotReadableError":
-      return "Another program uses the microphone. Close it and try again.";
+      return t("Another program uses the microphone. Close it and try again.");
     case "InsecureError":
-      return "This browser records only on pages with a secure address (https).";
+      return t("This browser records only on pages with a secure address (https).");
     default:
-      return `The microphone does not work: ${/** @type {Error} */ (error).message}`;
+      return t("The microphone does not work: {reason}", { reason: /** @type {Error} */ (error).message });
   }
 }

@@ -8,6 +8,7 @@ import { icon } from "../ui/icon.js";
 import { extensionOf, sizeOf } from "./media-files.js";
 import { mentionsIn } from "../messages/mention-list.js";
 import { toast } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../../client/rookery.js").PreparedFile} PreparedFile */
@@ -35,11 +36,11 @@ export function openSendFiles(from, { context, files, original = false, text = "
 
   const title = el("h2");
   const stage = el("div", { class: "send-stage" });
-  const strip = el("ul", { class: "send-strip", "aria-label": "Files" });
+  const strip = el("ul", { class: "send-strip", "aria-label": t("Files") });
   const caption = el("textarea", {
     rows: 1,
-    placeholder: "Add a caption",
-    "aria-label": "Caption",
+    placeholder: t("Add a caption"),
+    "aria-label": t("Caption"),
     dir: "auto",
     value: text,
   });
@@ -47,13 +48,13 @@ export function openSendFiles(from, { context, files, original = false, text = "
     type: "button",
     class: "quality",
     "aria-pressed": false,
-    text: "HD",
-    title: "Best quality",
-    "aria-label": "Best quality",
+    text: t("HD"),
+    title: t("Best quality"),
+    "aria-label": t("Best quality"),
     onclick: () => {
       best = !best;
       quality.ariaPressed = String(best);
-      toast(best ? "Photos are sent in best quality." : "Photos are sent in standard quality.");
+      toast(best ? t("Photos are sent in best quality.") : t("Photos are sent in standard quality."));
       for (const item of items) prepare(item);
     },
   });
@@ -62,8 +63,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
     {
       type: "button",
       class: "add",
-      "aria-label": "Add files",
-      title: "Add files",
+      "aria-label": t("Add files"),
+      title: t("Add files"),
       onclick: () => chooseFiles(original ? "file" : "media", add),
     },
     icon("add"),
@@ -78,17 +79,17 @@ export function openSendFiles(from, { context, files, original = false, text = "
       },
     },
     el("div", { class: "input" }, caption),
-    el("button", { class: "send", "aria-label": "Send" }, icon("send")),
+    el("button", { class: "send", "aria-label": t("Send") }, icon("send")),
   );
   const dialog = el(
     "dialog",
-    { class: "send-files", "aria-label": "Send files" },
+    { class: "send-files", "aria-label": t("Send files") },
     el(
       "header",
       { class: "bar" },
       el(
         "button",
-        { type: "button", class: "icon-button", "aria-label": "Close", onclick: () => dialog.close() },
+        { type: "button", class: "icon-button", "aria-label": t("Close"), onclick: () => dialog.close() },
         icon("close"),
       ),
       title,
@@ -125,7 +126,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
 
   /** @param {readonly File[]} added */
   function add(added) {
-    if (items.length + added.length > MOST) toast(`You can send up to ${MOST} files at once.`);
+    if (items.length + added.length > MOST)
+      toast(t("{limit, plural, other {You can send up to # files at once.}}", { limit: MOST }));
     for (const file of added.slice(0, MOST - items.length)) {
       const item = { file, address: URL.createObjectURL(file), caption: "" };
       if (!items.length) item.caption = text;
@@ -158,11 +160,15 @@ export function openSendFiles(from, { context, files, original = false, text = "
   function show() {
     const photos = items.filter(({ file }) => file.type.startsWith("image/")).length;
     const videos = items.filter(({ file }) => file.type.startsWith("video/")).length;
-    const [name, names] =
-      photos === items.length ? ["photo", "photos"] : videos === items.length ? ["video", "videos"] : ["file", "files"];
-    title.textContent = items.length === 1 ? `Send ${name}` : `Send ${items.length} ${names}`;
+    const count = items.length;
+    title.textContent =
+      photos === count
+        ? t("{count, plural, =1 {Send photo} other {Send # photos}}", { count })
+        : videos === count
+          ? t("{count, plural, =1 {Send video} other {Send # videos}}", { count })
+          : t("{count, plural, =1 {Send file} other {Send # files}}", { count });
     quality.hidden = !photos || original;
-    stage.replaceChildren(chosen ? large(chosen) : "");
+    stage.replaceChildren(chosen ? largePreview(chosen) : "");
     caption.value = chosen?.caption ?? "";
     strip.replaceChildren(
       ...items.map((item, index) =>
@@ -173,7 +179,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
             "button",
             {
               type: "button",
-              "aria-label": `${item.file.name || `File ${index + 1}`}`,
+              "aria-label": item.file.name || t("File {number}", { number: index + 1 }),
               "aria-current": item === chosen ? "true" : undefined,
               onclick: () => {
                 chosen = item;
@@ -181,14 +187,16 @@ export function openSendFiles(from, { context, files, original = false, text = "
                 caption.focus();
               },
             },
-            small(item),
+            thumbnail(item),
           ),
           el(
             "button",
             {
               type: "button",
               class: "remove",
-              "aria-label": `Remove ${item.file.name || `file ${index + 1}`}`,
+              "aria-label": item.file.name
+                ? t("Remove {name}", { name: item.file.name })
+                : t("Remove file {number}", { number: index + 1 }),
               onclick: () => remove(item),
             },
             icon("close"),
@@ -226,7 +234,9 @@ export function openSendFiles(from, { context, files, original = false, text = "
           ...(mentions.length && { mentions }),
           ...(ttl && { ttl }),
         })
-        .catch(() => {});
+        .catch(() => {
+          // The row of the message shows a refusal.
+        });
       emit(from, "message-sent");
     }
   }
@@ -240,24 +250,24 @@ export function openSendFiles(from, { context, files, original = false, text = "
 }
 
 /** @param {Item} item */
-function large({ file, address }) {
+function largePreview({ file, address }) {
   const card = () =>
     el(
       "div",
       { class: "file-card" },
       icon("file"),
-      el("b", { text: file.name || "File", dir: "auto" }),
+      el("b", { text: file.name || t("File"), dir: "auto" }),
       el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }),
     );
   if (file.type.startsWith("video/")) return el("video", { src: address, controls: true, playsInline: true });
   if (!file.type.startsWith("image/")) return card();
-  const picture = el("img", { src: address, alt: file.name || "Photo" });
+  const picture = el("img", { src: address, alt: file.name || t("Photo") });
   picture.addEventListener("error", () => picture.replaceWith(card()));
   return picture;
 }
 
 /** @param {Item} item */
-function small({ file, address }) {
+function thumbnail({ file, address }) {
   const type = el("span", { text: extensionOf(file) });
   if (file.type.startsWith("video/"))
     return el("video", { src: `${address}#t=0.1`, muted: true, preload: "metadata", tabIndex: -1 });

@@ -107,7 +107,8 @@ export function stage(area, actions) {
     if (event.type === "pointercancel") return;
     if (Math.hypot(x, y) < STILL) tap(event);
     else if (event.pointerType === "mouse") return;
-    else if (Math.abs(x) > SWIPE && Math.abs(x) > Math.abs(y)) actions.step(x < 0 ? 1 : -1);
+    else if (Math.abs(x) > SWIPE && Math.abs(x) > Math.abs(y))
+      actions.step((area.matches(":dir(rtl)") ? x > 0 : x < 0) ? 1 : -1);
     else if (y > SWIPE * 1.5) actions.close();
   };
   const tap = (/** @type {PointerEvent} */ event) => {

@@ -10,6 +10,7 @@ import { textNodes } from "../messages/message-nodes.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { reasonOf } from "../ui/toast.js";
 import { stage } from "./viewer-stage.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -29,7 +30,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
   let turn = 0;
   let freed = () => {};
   const area = el("div", { class: "stage" });
-  const title = el("b", { dir: "auto" });
+  const title = el("bdi");
   const time = el("small");
   const caption = el("p", { class: "viewer-caption", dir: "auto" });
   const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {() => void} */ run, more = "") =>
@@ -38,27 +39,27 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
       { type: "button", class: `icon-button ${more}`, "aria-label": label, title: label, onclick: run },
       icon(name),
     );
-  const previous = tool("back", "Previous", () => void step(-1), "step previous");
-  const next = tool("forward", "Next", () => void step(1), "step next");
+  const previous = tool("back", t("Previous"), () => void step(-1), "step previous");
+  const next = tool("forward", t("Next"), () => void step(1), "step next");
   const dialog = el(
     "dialog",
-    { class: "viewer", "aria-label": "Photos and videos" },
+    { class: "viewer", "aria-label": t("Photos and videos") },
     el(
       "header",
       {},
-      tool("close", "Close", () => dialog.close()),
-      el("span", { class: "item-text" }, title, time),
+      tool("close", t("Close"), () => dialog.close()),
+      el("span", { class: "item-text" }, el("b", {}, title), time),
       from
-        ? tool("reply", "Reply", () => {
+        ? tool("reply", t("Reply"), () => {
             dialog.close();
             emit(from, "reply-to", now);
           })
-        : tool("message", "Show in conversation", () => {
+        : tool("message", t("Show in conversation"), () => {
             document.querySelectorAll("dialog").forEach((each) => each.close());
             emit(document.body, "open-talk", { conv: talk.conv, mid: now.mid });
           }),
-      tool("share", "Forward", () => emit(document.body, "open-sheet", { name: "forward", messages: [now] })),
-      tool("save", "Save", () => void saveFile(chat, now)),
+      tool("share", t("Forward"), () => emit(document.body, "open-sheet", { name: "forward", messages: [now] })),
+      tool("save", t("Save"), () => void saveFile(chat, now)),
     ),
     area,
     previous,
@@ -79,6 +80,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
   async function step(by) {
     let target = list()[place() + by];
     for (let page = 0; !target && by < 0 && page < PAGES; page += 1) {
+      // Without a connection, the oldest picture on this device is the first one.
       if (!(await talk.earlier(100).catch(() => false))) break;
       target = list()[place() + by];
     }
@@ -94,7 +96,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     const file = mediaOf(shown);
     if (!file) return;
     reset();
-    title.textContent = shown.from === me ? "You" : nameOf(shown.from);
+    title.textContent = shown.from === me ? t("You") : nameOf(shown.from);
     time.textContent = exactTime(shown.at);
     caption.replaceChildren(...textNodes(file.text ?? "", shown.mentions, nameOf));
     caption.hidden = !file.text;
@@ -105,7 +107,11 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     for (const by of [1, -1]) {
       const other = list()[place() + by];
       const form = other && mediaOf(other);
-      if (other && form && formOf(form) === "photo") void loadAddress(chat, other).catch(() => {});
+      if (other && form && formOf(form) === "photo") {
+        loadAddress(chat, other).catch(() => {
+          // The viewer loads the picture again when it is shown, and reports a failure then.
+        });
+      }
     }
   }
 
@@ -123,7 +129,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
       () => {
         area.replaceChildren(
           ...(thumb ? [placeholder] : []),
-          el("span", { class: "spinner", role: "status", "aria-label": "Loading" }),
+          el("span", { class: "spinner", role: "status", "aria-label": t("Loading") }),
         );
       },
       area.childElementCount ? PATIENCE_MS : 0,
@@ -133,7 +139,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
       const address = isVideo ? await chat.fileUrl(shown) : await loadAddress(chat, shown);
       const content = isVideo
         ? el("video", { controls: true, autoplay: true, playsInline: true, src: address, poster: thumb })
-        : el("img", { class: "full", alt: file.text ?? "Photo", src: address, draggable: false });
+        : el("img", { class: "full", alt: file.text ?? t("Photo"), src: address, draggable: false });
       if (content instanceof HTMLImageElement) await content.decode();
       if (of === turn) area.replaceChildren(content);
       // A video in memory is freed when another one takes its place, or at once if it comes too late.
@@ -147,9 +153,10 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
   }
 
   dialog.addEventListener("keydown", (event) => {
+    const isRightToLeft = dialog.matches(":dir(rtl)");
     const run = {
-      ArrowLeft: () => void step(-1),
-      ArrowRight: () => void step(1),
+      ArrowLeft: () => void step(isRightToLeft ? 1 : -1),
+      ArrowRight: () => void step(isRightToLeft ? -1 : 1),
       "+": () => zoom(1.4),
       "=": () => zoom(1.4),
       "-": () => zoom(1 / 1.4),

@@ -6,6 +6,7 @@ import { formOf, lengthOf, mediaOf } from "../messages/message-text.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
 import { player } from "./voice-player.js";
 import { bytesOf, waveform } from "./waveform.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -18,8 +19,9 @@ export class VoiceMessage extends LiveElement {
   /** @type {Context} */
   #context = /** @type {any} */ (undefined);
   #play = el("button", { type: "button", class: "play", "data-for": "play", onclick: () => this.#toggle() });
-  #place = el("input", { type: "range", min: "0", step: "100", "aria-label": "Position", "data-for": "position" });
-  #wave = el("span", { class: "wave" });
+  #place = el("input", { type: "range", min: "0", step: "100", "aria-label": t("Position"), "data-for": "position" });
+  /** The time of a recording runs from left to right in all languages. */
+  #wave = el("span", { class: "wave", dir: "ltr" });
   #clock = el("span", { class: "clock" });
   #rate = el("button", { type: "button", class: "rate", "data-for": "rate", onclick: () => player.changeRate() });
   /** Icon of the button. */
@@ -73,7 +75,7 @@ export class VoiceMessage extends LiveElement {
     const isSending = state === "waiting" && progress !== undefined;
     this.#play.hidden = isSending;
     if (isSending) {
-      const ring = ringButton("close", "Cancel sending", () => void this.#context.talk.discard(this.#message));
+      const ring = ringButton("close", t("Cancel sending"), () => void this.#context.talk.discard(this.#message));
       setPart(ring, progress);
       this.prepend(ring);
     }
@@ -85,10 +87,11 @@ export class VoiceMessage extends LiveElement {
       this.#play.replaceChildren(icon(name));
     }
     const ms = this.#length;
-    this.#play.ariaLabel = name === "pause" ? "Pause" : `Play${ms ? `, ${lengthOf(ms)}` : ""}`;
+    this.#play.ariaLabel =
+      name === "pause" ? t("Pause") : ms ? t("Play, {length}", { length: lengthOf(ms) }) : t("Play");
     this.#rate.hidden = !isHere;
     this.#rate.textContent = `${player.rate}×`;
-    this.#rate.ariaLabel = `Speed ${player.rate}`;
+    this.#rate.ariaLabel = t("Speed {rate}", { rate: player.rate });
     this.#move();
   }
 
@@ -106,7 +109,7 @@ export class VoiceMessage extends LiveElement {
     this.#place.value = String(at);
     const text = at || ms ? lengthOf(at || ms) : "";
     if (this.#clock.textContent !== text) this.#clock.textContent = text;
-    this.#place.ariaValueText = `${lengthOf(at)} of ${lengthOf(ms)}`;
+    this.#place.ariaValueText = t("{position} of {length}", { position: lengthOf(at), length: lengthOf(ms) });
   }
 }
 customElements.define("voice-message", VoiceMessage);

@@ -2,6 +2,7 @@
 
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -110,7 +111,7 @@ class Player extends EventTarget {
     const audio = this.#audio;
     await new Promise((resolve, reject) => {
       audio.onloadedmetadata = resolve;
-      audio.onerror = () => reject(new Error("This browser cannot play this recording."));
+      audio.onerror = () => reject(new Error(t("This browser cannot play this recording.")));
     });
     if (audio.duration !== Infinity) return;
     await new Promise((resolve) => {

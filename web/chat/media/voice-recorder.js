@@ -9,6 +9,7 @@ import { microphoneHelp, Recording } from "./recording.js";
 import { toast, toastError } from "../ui/toast.js";
 import { player } from "./voice-player.js";
 import { barsOf, boxOf, waveform } from "./waveform.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -33,24 +34,24 @@ export class VoiceRecorder extends HTMLElement {
   #timer = 0;
   #clock = el("time", { text: "0:00" });
   #wave = el("span", { class: "wave live" });
-  #pause = this.#button("pause", "Pause", () => this.#togglePause());
-  #listen = this.#button("play", "Listen", () => void this.#play());
+  #pause = this.#button("pause", t("Pause"), () => this.#togglePause());
+  #listen = this.#button("play", t("Listen"), () => void this.#play());
   #preview = new Audio();
   /** Whether the recording was sent or cancelled. */
   #over = false;
 
   connectedCallback() {
     this.role = "group";
-    this.ariaLabel = "Voice message";
+    this.ariaLabel = t("Voice message");
     this.#wave.append(waveform([], 1));
     this.#listen.hidden = true;
     this.replaceChildren(
-      this.#button("trash", "Delete recording", () => this.cancel(), "discard"),
+      this.#button("trash", t("Delete recording"), () => this.cancel(), "discard"),
       this.#listen,
       el("span", { class: "dot" }),
       this.#clock,
       this.#wave,
-      el("span", { class: "slide", "aria-hidden": "true" }, icon("back"), "Slide to cancel"),
+      el("span", { class: "slide", "aria-hidden": "true" }, icon("back"), t("Slide to cancel")),
       el("span", { class: "lock", "aria-hidden": "true" }, icon("lock")),
       this.#pause,
     );
@@ -93,8 +94,11 @@ export class VoiceRecorder extends HTMLElement {
    */
   move(right, down) {
     if (!this.held || this.#over) return;
-    this.style.setProperty("--slide", `${Math.min(0, Math.max(-CANCEL, right))}px`);
-    if (right < -CANCEL) this.cancel();
+    // The finger cancels by a slide towards the start of the line.
+    const direction = this.matches(":dir(rtl)") ? 1 : -1;
+    const slid = right * direction;
+    this.style.setProperty("--slide", `${Math.max(0, Math.min(CANCEL, slid)) * direction}px`);
+    if (slid > CANCEL) this.cancel();
     else if (down < -LOCK) this.#lock();
   }
 
@@ -124,7 +128,7 @@ export class VoiceRecorder extends HTMLElement {
     this.#end();
     if (isShort) {
       recording.stop();
-      toast("Hold the button to record, and release it to send.");
+      toast(t("Hold the button to record, and release it to send."));
       return;
     }
     const endBusy = beginBusy();
@@ -162,7 +166,7 @@ export class VoiceRecorder extends HTMLElement {
     this.classList.toggle("paused", isPaused);
     this.#listen.hidden = !isPaused;
     this.#pause.replaceChildren(icon(isPaused ? "mic" : "pause"));
-    this.#pause.ariaLabel = this.#pause.title = isPaused ? "Continue recording" : "Pause";
+    this.#pause.ariaLabel = this.#pause.title = isPaused ? t("Continue recording") : t("Pause");
     this.#show();
   }
 
@@ -178,7 +182,7 @@ export class VoiceRecorder extends HTMLElement {
   #showListening() {
     const isPlaying = !this.#preview.paused && !this.#preview.ended;
     this.#listen.replaceChildren(icon(isPlaying ? "pause" : "play"));
-    this.#listen.ariaLabel = this.#listen.title = isPlaying ? "Stop listening" : "Listen";
+    this.#listen.ariaLabel = this.#listen.title = isPlaying ? t("Stop listening") : t("Listen");
     this.#show();
   }
 

@@ -8,6 +8,7 @@ export function bytesOf(text) {
   try {
     return Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (letter) => letter.charCodeAt(0));
   } catch {
+    // A damaged waveform is drawn flat.
     return [];
   }
 }
