@@ -1,5 +1,6 @@
 // Sheet that brings a chat from WhatsApp or from an export: choose the file, look at what is in it, import.
 
+import { date, periodText } from "./date-formats.js";
 import { openArchive } from "./reader.js";
 import { current, Import } from "./import.js";
 import { avatar } from "../ui/avatar.js";
@@ -12,7 +13,6 @@ import { t, tNodes } from "../i18n/translation.js";
 /** @typedef {import("./archive.js").Archive} Archive */
 /** @typedef {import("./archive.js").DateOrder} DateOrder */
 
-const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "long", year: "numeric" });
 /** @param {number} count */
 const messagesText = (count) => t("{count, plural, one {# message} other {# messages}}", { count });
 
@@ -189,13 +189,7 @@ export class ImportSheet extends HTMLElement {
         el(
           "ul",
           { class: "facts" },
-          fact(
-            "message",
-            messagesText(messages.length),
-            day.format(first) === day.format(last)
-              ? day.format(first)
-              : t("{first} to {last}", { first: day.format(first), last: day.format(last) }),
-          ),
+          fact("message", messagesText(messages.length), periodText(first, last)),
           archive.files.size
             ? fact(
                 "copy",
@@ -242,8 +236,8 @@ export class ImportSheet extends HTMLElement {
   /** Asks for the order of day and month. @param {Archive} archive @param {readonly File[]} files */
   #dateOrderChoice({ dates, messages }, files) {
     const times = messages.map(({ at }) => new Date(at));
-    const date = times.find((each) => each.getDate() !== each.getMonth() + 1) ?? new Date();
-    const other = new Date(date.getFullYear(), date.getDate() - 1, date.getMonth() + 1);
+    const taken = times.find((each) => each.getDate() !== each.getMonth() + 1) ?? new Date();
+    const other = new Date(taken.getFullYear(), taken.getDate() - 1, taken.getMonth() + 1);
     return el(
       "div",
       { class: "inset", role: "group", "aria-label": t("Order of day and month") },
@@ -251,11 +245,11 @@ export class ImportSheet extends HTMLElement {
       el(
         "div",
         { class: "segments" },
-        el("button", { type: "button", "aria-pressed": true, text: day.format(date) }),
+        el("button", { type: "button", "aria-pressed": true, text: date.format(taken) }),
         el("button", {
           type: "button",
           "aria-pressed": false,
-          text: day.format(other),
+          text: date.format(other),
           onclick: () => void this.#read(files, dates?.[1]),
         }),
       ),

@@ -2,7 +2,9 @@
 
 import { isFewEmoji, partsOf } from "../messages/message-text.js";
 import { STYLE } from "./page-style.js";
-import { formatList, t } from "../i18n/translation.js";
+import { clock, date, dateWithWeekday, month, periodText } from "./date-formats.js";
+import { directionOf } from "../i18n/language.js";
+import { formatList, language, t } from "../i18n/translation.js";
 
 /**
  * File of an exported message. Without `path`, it is not in the export.
@@ -51,11 +53,6 @@ const ENTITIES = /** @type {Record<string, string>} */ ({
   "'": "&#39;",
 });
 
-const day = new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", year: "numeric" });
-const date = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "long", year: "numeric" });
-const month = new Intl.DateTimeFormat("en-GB", { month: "short" });
-const clock = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit" });
-
 /** Markup that needs no further escaping. */
 class Html {
   /** @param {string} text */
@@ -97,15 +94,11 @@ export function* pageOf(chat) {
   const { title, messages, me, at, nameOf } = chat;
   const days = daysOf(messages);
   const written = messages.filter(({ kind }) => kind !== "note").length;
-  const [first, last] = [days[0]?.at ?? at, days.at(-1)?.at ?? at];
-  const period =
-    date.format(first) === date.format(last)
-      ? date.format(first)
-      : t("{first} to {last}", { first: date.format(first), last: date.format(last) });
+  const period = periodText(days[0]?.at ?? at, days.at(-1)?.at ?? at);
   const amount = t("{count, plural, one {# message} other {# messages}}", { count: written });
   const origin = t("Exported by {name} on {date}", { name: nameOf(me), date: date.format(at) });
   yield markup`<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><title>${title}</title>
+<html lang="${language}" dir="${directionOf(language)}"><head><meta charset="utf-8"><title>${title}</title>
 <meta http-equiv="Content-Security-Policy" content="${POLICY}"><meta name="referrer" content="no-referrer">
 <meta name="viewport" content="width=device-width, initial-scale=1"><style>${new Html(STYLE)}</style></head><body>
 <header><h1 dir="auto">${title}</h1><p>${amount} · ${period}</p>
@@ -113,7 +106,7 @@ export function* pageOf(chat) {
 <main>`.text;
   const byId = new Map(messages.map((message) => [message.id, message]));
   for (const { id, at: start, messages: list } of days) {
-    yield markup`<section id="${id}"><h2>${day.format(start)}</h2>\n`.text;
+    yield markup`<section id="${id}"><h2>${dateWithWeekday.format(start)}</h2>\n`.text;
     for (const [index, message] of list.entries()) yield row(message, list[index - 1], byId, chat).text;
     yield "</section>\n";
   }

@@ -9,7 +9,7 @@ import { MediaPicture } from "./media-picture.js";
 import { formOf, mediaOf, partsOf } from "../messages/message-text.js";
 import { showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
-import { t } from "../i18n/translation.js";
+import { language, t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -19,7 +19,7 @@ const FIRST = 4;
 /** Messages that are loaded at once. */
 const PAGE = 200;
 
-const month = new Intl.DateTimeFormat("en", { month: "long", year: "numeric" });
+const month = new Intl.DateTimeFormat(language, { month: "long", year: "numeric" });
 
 const VIEWS = /** @type {const} */ ({
   media: { label: t("Media"), empty: t("Photos and videos of this conversation appear here.") },

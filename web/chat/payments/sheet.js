@@ -6,7 +6,7 @@ import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { amountText, digitsOf, epcOf, ibanOf, ibanText, linkOf, LONGEST, paymentOf, readAmount } from "./rules.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
-import { t } from "../i18n/translation.js";
+import { language, t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
@@ -61,7 +61,7 @@ export class PaymentSheet extends HTMLElement {
     "select",
     { "aria-label": t("Currency") },
     ...CURRENCIES.map((code) =>
-      el("option", { value: code, text: code, title: new Intl.DisplayNames("en", { type: "currency" }).of(code) }),
+      el("option", { value: code, text: code, title: new Intl.DisplayNames(language, { type: "currency" }).of(code) }),
     ),
   );
   #note = el("input", {
