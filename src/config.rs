@@ -12,16 +12,14 @@ mod check;
 mod dev;
 mod http;
 mod media;
-#[cfg(test)]
-mod media_tests;
-mod naming;
 mod node;
+mod node_names;
 mod paths;
 mod problem;
-mod published;
+mod published_secrets;
 mod push;
 mod ranges;
-mod reading;
+mod reader;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -46,7 +44,7 @@ pub use http::{DemoAccount, Http};
 pub use media::{Bucket, Media};
 pub use node::{MediaAddress, Node};
 pub use problem::{ConfigError, Problem, Warning};
-pub use published::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
+pub use published_secrets::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
 pub use tls::Tls;
 pub use turn::Turn;
@@ -422,7 +420,7 @@ impl Config {
         let mut findings = checked.unwrap_or_default();
         // The placeholder of an unreadable address would count as reachable from other machines.
         if let Some(config) = reading.config.as_ref().filter(|_| reading.misfits.is_empty()) {
-            published::check(&mut findings, config);
+            published_secrets::check(&mut findings, config);
         }
         if let (Some(config), Some(bases)) = (&mut reading.config, bases) {
             bases.resolve(config, &mut findings);

@@ -22,19 +22,15 @@
 //! | [`node`] | starts and stops the components of a node |
 //! | [`gateway`] | WebSocket protocol: frames, rate limits, sessions |
 //! | [`rest`] | HTTP API for clients |
-//! | [`media`] | photos, films and other files: uploads, downloads, copies on several nodes |
+//! | [`media`] | photos, videos and other files: uploads, downloads, copies on several nodes |
 //! | [`admin`] | admin API: health, metrics, cluster status |
 //! | [`audit`] | log of logins, refusals and actions of operators |
 //! | [`pages`] | serves the web chat, the JavaScript client library and the operator's page |
 //! | [`push`] | notifies a push service about devices with unacknowledged messages |
 //! | [`auth`] | passwords, tokens, external token issuers |
-//! | [`codes`] | error codes of the protocol |
-//! | `schemas` | schema types for the OpenAPI and AsyncAPI documents |
-//! | `group_links` | secrets of group links |
+//! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
+//! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
 //! | `traffic` | metrics of messages |
-//! | [`https`] | connections to the servers of others |
-//! | [`tls`] | encrypts the connections of clients |
-//! | `json`, `names` | rules for fields of requests that the WebSocket and the HTTP API share |
 //! | `fuzzing` | entry points for the fuzz targets in `fuzz/` |
 //! | [`client`] | Rust client library, a crate of its own |
 //! | crate [`actors`] | chat logic: sessions, mailboxes, groups, shards, storage, node links |
@@ -53,22 +49,18 @@
 pub mod admin;
 pub mod audit;
 pub mod auth;
-pub mod codes;
 pub mod config;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod gateway;
-mod group_links;
-pub mod https;
-mod json;
+pub mod http;
 pub mod media;
-mod names;
 pub mod node;
 pub mod pages;
+mod protocol;
 pub mod push;
 pub mod rest;
-mod schemas;
-pub mod tls;
 mod traffic;
 
+pub use protocol::codes;
 pub use rookery_client as client;

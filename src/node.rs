@@ -1,16 +1,16 @@
 //! Node: starts the components of one node, and stops them in reverse order with deadlines.
 
-mod draining;
+mod decommission;
+mod drain;
 mod error;
 mod facts;
 mod files;
-mod leaving;
-mod listening;
-mod notifying;
-mod observed;
+mod listeners;
 mod options;
+mod push;
 mod readiness;
 mod socket_tokens;
+mod status;
 mod test_faults;
 
 use std::net::SocketAddr;
@@ -30,16 +30,17 @@ use crate::admin::{self, Recorder};
 use crate::auth::Tokens;
 use crate::config::{self, Config};
 use crate::gateway::{self, ConnectionRegistry, GatewayEnv, Sessions};
+use crate::http;
+use crate::http::tls::Tls;
 use crate::pages;
 use crate::push::WebPush;
 use crate::rest::{self, Rest};
-use crate::tls::Tls;
-use draining::Draining;
+use drain::NodeDrain;
 use files::Files;
-use listening::Listeners;
-use notifying::Senders;
-use observed::View;
+use listeners::Listeners;
+use push::Senders;
 use socket_tokens::SocketTokens;
+use status::View;
 
 pub use error::{NodeError, archive_exit_code, store_exit_code};
 
@@ -109,8 +110,9 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let files = Files::start(&config, &own, &rest, node.router(), files)?;
     view.add_media(files.media());
     let from = (&node, &registry, &view, started);
-    let (draining, listening) = Draining::new(&config, &node, &registry, &view);
-    let leaving = leaving::watch(node.router().clone(), Arc::clone(&draining), own.data.clone());
+    let (draining, listening) = NodeDrain::new(&config, &node, &registry, &view);
+    let leaving =
+        decommission::watch(node.router().clone(), Arc::clone(&draining), own.data.clone());
     background.push(tokio::spawn(leaving));
     let operators = operator_routes(&config, &own, node.router(), &view, &draining);
     let operators = operators.merge(files.operator_routes()).merge(backups.routes());
@@ -185,7 +187,7 @@ fn other(error: impl ToString) -> NodeError {
 }
 
 fn listen(address: SocketAddr) -> Result<std::net::TcpListener, NodeError> {
-    rest::bind(address).map_err(|source| NodeError::Listen { address, source })
+    http::bind(address).map_err(|source| NodeError::Listen { address, source })
 }
 
 /// Returns the calls of operators about the drain and the nodes.
@@ -194,7 +196,7 @@ fn operator_routes(
     own: &config::Node,
     router: &Router,
     view: &Arc<View>,
-    draining: &Arc<Draining>,
+    draining: &Arc<NodeDrain>,
 ) -> Routes {
     let (data, media) = (own.data.clone(), config.media.clone());
     let nodes = admin::nodes_routes(router.clone(), data, view.clone(), media);
@@ -243,7 +245,7 @@ fn routes(
     let ready = Arc::clone(view);
     let client_routes = rest::router(
         Arc::clone(&rest),
-        Arc::new(move || admin::Observed::ready(&*ready)),
+        Arc::new(move || admin::StatusSource::ready(&*ready)),
         rest::Sockets {
             upgrade: Arc::new(move |request| {
                 let from = rest::peer_of(&request).map(|peer| peer.ip());
@@ -258,7 +260,7 @@ fn routes(
     } else {
         client_routes
     };
-    let observed: Arc<dyn admin::Observed> = view.clone();
+    let observed: Arc<dyn admin::StatusSource> = view.clone();
     let guard = admin::Guard::new(config, own);
     let admin_routes = admin::router(observed, view.recorder().clone(), rest, operators, guard);
     let page = pages::operator_router(config.http.chat_files.clone());

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::codes::Code;
+use crate::protocol::codes::Code;
 
 /// Number of accepted messages, and the sum of their times in microseconds.
 static ACCEPTED: [AtomicU64; 2] = [AtomicU64::new(0), AtomicU64::new(0)];

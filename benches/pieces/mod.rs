@@ -24,7 +24,7 @@ use actors::packet::{
 use actors::session::{Identity, Output, RequestRef, Session};
 use actors::shard::state::{Batch, Command, State};
 use actors::user::rules::{Input, Limits, User};
-use rookery::gateway::{Format, benchmarked};
+use rookery::gateway::{Format, benchmarks};
 
 /// Number of messages in steps that handle several at once.
 pub(crate) const TOGETHER: u64 = 16;
@@ -157,14 +157,14 @@ fn read_send() -> Piece {
         "x".repeat(160)
     );
     piece("gateway: read a send", 1, move || {
-        assert!(benchmarked::reads_send(FORMAT, black_box(frame.as_bytes())));
+        assert!(benchmarks::reads_send(FORMAT, black_box(frame.as_bytes())));
     })
 }
 
 fn read_ack() -> Piece {
     let frame = br#"{"op":"ack","d":{"n":12345}}"#;
     piece("gateway: read an ack", 1, move || {
-        assert!(benchmarked::reads_ack(FORMAT, black_box(frame)));
+        assert!(benchmarks::reads_ack(FORMAT, black_box(frame)));
     })
 }
 
@@ -473,13 +473,13 @@ fn session_entries() -> Piece {
 fn write_message() -> Piece {
     let entry = message(12_345);
     piece("gateway: write a message", 1, move || {
-        black_box(benchmarked::writes_event(FORMAT, black_box(&entry).clone()));
+        black_box(benchmarks::writes_event(FORMAT, black_box(&entry).clone()));
     })
 }
 
 fn write_check_mark() -> Piece {
     piece("gateway: write a check mark", 1, move || {
-        black_box(benchmarked::writes_answer(FORMAT, black_box("17"), Ok(accepted(12_345))));
+        black_box(benchmarks::writes_answer(FORMAT, black_box("17"), Ok(accepted(12_345))));
     })
 }
 
@@ -489,6 +489,6 @@ fn write_receipt() -> Piece {
     let what = EntryKind::Receipt { conv, by, delivered, read };
     let entry = Entry { n: Number(12_345), at: at(1), what };
     piece("gateway: write a receipt", 1, move || {
-        black_box(benchmarked::writes_event(FORMAT, black_box(&entry).clone()));
+        black_box(benchmarks::writes_event(FORMAT, black_box(&entry).clone()));
     })
 }

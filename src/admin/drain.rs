@@ -7,7 +7,7 @@ use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::routing::post;
 
-use super::{NodeState, NodeView, Observed, needed};
+use super::{NodeState, NodeView, StatusSource, needed};
 use crate::rest::{Code, Problem};
 
 /// Maximum number of waits for a count of the files. Each takes at most a second.
@@ -21,17 +21,17 @@ pub trait Drain: Send + Sync {
     ///
     /// # Errors
     /// The node is stopping.
-    fn undo(&self) -> Result<(), IsStopping>;
+    fn undo(&self) -> Result<(), StopInProgress>;
 }
 
 /// The node is stopping, so its drain cannot be undone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct IsStopping;
+pub struct StopInProgress;
 
-type Node = (Arc<dyn Observed>, Arc<dyn Drain>);
+type Node = (Arc<dyn StatusSource>, Arc<dyn Drain>);
 
 /// Returns the calls about the drain. They check no token: the caller adds this.
-pub fn drain_routes<O: Observed + 'static, D: Drain + 'static>(
+pub fn drain_routes<O: StatusSource + 'static, D: Drain + 'static>(
     observed: &Arc<O>,
     drain: &Arc<D>,
 ) -> Router {
@@ -68,7 +68,7 @@ async fn begin(
 /// `DELETE /admin/drain`
 async fn undo(State((_, drain)): State<Node>) -> Result<StatusCode, Problem> {
     let stopping =
-        |IsStopping| Problem::new(Code::Conflict, "the node is stopping; start it again");
+        |StopInProgress| Problem::new(Code::Conflict, "the node is stopping; start it again");
     drain.undo().map_err(stopping)?;
     Ok(StatusCode::NO_CONTENT)
 }

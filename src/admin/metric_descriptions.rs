@@ -1,4 +1,4 @@
-//! Descriptions: help texts of all metrics, for `/metrics`.
+//! Metric descriptions: help texts of all metrics, for `/metrics`.
 
 /// Each metric with its meaning.
 const ALL: &[(&str, &str)] = &[

@@ -8,11 +8,11 @@
 //! Fails by  showing the last known state of unreachable nodes, marked `down`.
 
 mod backup;
-mod descriptions;
 mod drain;
 mod guard;
-mod missing;
+mod metric_descriptions;
 mod missing_files;
+mod missing_parts;
 mod nodes;
 mod nodes_view;
 mod recorder;
@@ -36,39 +36,41 @@ use crate::rest::{Code, Pending, Problem, Rest, audited, finish, health_routes, 
 use guard::{Subject, guard};
 
 pub use backup::{BackupView, Backups};
-pub use drain::{Drain, IsStopping, drain_routes};
+pub use drain::{Drain, StopInProgress, drain_routes};
 pub use guard::Guard;
-pub use missing::{at_risk, joining, leaderless, lost_majority, lost_without, missing, needed};
+pub use missing_parts::{
+    at_risk, joining, leaderless, lost_majority, lost_without, missing, needed,
+};
 pub use nodes::nodes_routes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use recorder::{Recorder, RecorderTaken};
 pub use token::AdminTokens;
 pub use view::{
     ClusterView, FilesView, LevelView, MetricsView, MissingView, NodeState, NodeView, Part,
-    ProblemView, ReplicaView, SessionView, ShardView, WhereView, Whom,
+    ProblemView, ReplicaView, SessionView, ShardView, WhereQuery, WhereView,
 };
 
 /// Access to the state of the node.
-pub trait Observed: Send + Sync {
+pub trait StatusSource: Send + Sync {
     /// Returns the status of the cluster as known to this node.
     fn cluster(&self) -> ClusterView;
     /// Counts the copies of the files again. Returns after at most a second, also without a result.
     fn count_files(&self) -> Pending<'_, ()>;
     /// Finds the shard and the replicas of a user or group, and the sockets of the user.
-    fn where_is(&self, whom: Whom) -> Pending<'_, Result<WhereView, Refusal>>;
+    fn where_is(&self, whom: WhereQuery) -> Pending<'_, Result<WhereView, Refusal>>;
     /// Returns whether load balancers should send clients to this node, or the reason why not.
     fn ready(&self) -> Result<(), String>;
 }
 
 struct Admin {
-    observed: Arc<dyn Observed>,
+    observed: Arc<dyn StatusSource>,
     recorder: Recorder,
 }
 
 /// Returns the routes of the admin listener. `others` are calls of other services that need the admin
 /// token.
 pub fn router(
-    observed: Arc<dyn Observed>,
+    observed: Arc<dyn StatusSource>,
     recorder: Recorder,
     accounts: Arc<Rest>,
     others: Router,
@@ -108,11 +110,11 @@ async fn whereabouts(
 }
 
 /// Parses the query. Valid names need no percent encoding, so none is decoded.
-fn whom(query: &str) -> Result<Whom, Problem> {
+fn whom(query: &str) -> Result<WhereQuery, Problem> {
     for pair in query.split('&') {
         match pair.split_once('=') {
-            Some(("user", name)) => return Ok(Whom::User(UserId::parse(name)?)),
-            Some(("group", name)) => return Ok(Whom::Group(GroupId::parse(name)?)),
+            Some(("user", name)) => return Ok(WhereQuery::User(UserId::parse(name)?)),
+            Some(("group", name)) => return Ok(WhereQuery::Group(GroupId::parse(name)?)),
             _ => {}
         }
     }

@@ -15,7 +15,7 @@ use axum::{Json, Router};
 use bytes::Bytes;
 
 use super::nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
-use super::{FilesView, Observed, lost_majority};
+use super::{FilesView, StatusSource, lost_majority};
 use crate::config;
 use crate::rest::{Code, Problem};
 
@@ -32,7 +32,7 @@ struct Nodes {
     cluster: Cluster,
     /// Data directory of this node.
     data: PathBuf,
-    observed: Arc<dyn Observed>,
+    observed: Arc<dyn StatusSource>,
     media: config::Media,
 }
 
@@ -40,7 +40,7 @@ struct Nodes {
 pub fn nodes_routes(
     cluster: Cluster,
     data: PathBuf,
-    observed: Arc<dyn Observed>,
+    observed: Arc<dyn StatusSource>,
     media: config::Media,
 ) -> Router {
     Router::new()

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 
-use super::descriptions::describe;
+use super::metric_descriptions::describe;
 
 /// Bucket bounds of the histograms whose names end in `_seconds`. Without bounds they would be
 /// exported as summaries.

@@ -16,15 +16,15 @@ use serde_json::{Value, json};
 use tower::Service;
 
 use super::{
-    AdminTokens, ClusterView, Guard, MetricsView, NodeState, NodeView, Observed, Recorder,
-    ReplicaView, SessionView, ShardView, WhereView, Whom, router,
+    AdminTokens, ClusterView, Guard, MetricsView, NodeState, NodeView, Recorder, ReplicaView,
+    SessionView, ShardView, StatusSource, WhereQuery, WhereView, router,
 };
 use crate::auth::Tokens;
 use crate::config::Config;
 use crate::rest::{Code, Pending, Rest};
 use crate::traffic;
 
-struct Played {
+struct FakeNode {
     ready: bool,
 }
 
@@ -32,7 +32,7 @@ fn replicas() -> Vec<ReplicaView> {
     vec![ReplicaView { node: "a".into(), applied: Some(9), behind: Some(0), joining: false }]
 }
 
-impl Observed for Played {
+impl StatusSource for FakeNode {
     fn cluster(&self) -> ClusterView {
         let node = NodeView {
             name: "a".into(),
@@ -61,9 +61,9 @@ impl Observed for Played {
         Box::pin(async {})
     }
 
-    fn where_is(&self, whom: Whom) -> Pending<'_, Result<WhereView, Refusal>> {
+    fn where_is(&self, whom: WhereQuery) -> Pending<'_, Result<WhereView, Refusal>> {
         Box::pin(async move {
-            let Whom::User(user) = whom else {
+            let WhereQuery::User(user) = whom else {
                 return Err(Refusal::NotFound);
             };
             let session = SessionView { node: "b".into(), device: user.to_string() };
@@ -91,7 +91,7 @@ fn routes(config: &Config, ready: bool, handle: Recorder) -> Router {
     let tokens = Arc::new(Tokens::of(config).unwrap());
     let rest = Arc::new(Rest::new(config, Arc::new(shards), tokens));
     let guard = Guard::new(config, &config.nodes[0]);
-    router(Arc::new(Played { ready }), handle, rest, Router::new(), guard)
+    router(Arc::new(FakeNode { ready }), handle, rest, Router::new(), guard)
 }
 
 async fn ask(ready: bool, path: &str) -> (u16, String, String) {

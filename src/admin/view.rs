@@ -232,7 +232,7 @@ pub struct ReplicaView {
 
 /// Parameter of `GET /admin/where`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Whom {
+pub enum WhereQuery {
     /// A user.
     User(UserId),
     /// A group.

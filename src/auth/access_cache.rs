@@ -17,7 +17,7 @@ use actors::message::access::Access;
 use actors::packet::{Answer, Question};
 use tokio::sync::OnceCell;
 
-use super::{Mailboxes, Verified};
+use super::{Mailboxes, VerifiedToken};
 
 /// Time for which an answer is used, counted from the question.
 const FRESH: Duration = Duration::from_millis(700);
@@ -35,7 +35,7 @@ impl AccessCache {
     /// Refuses a token that was revoked.
     pub async fn check(
         &self,
-        verified: &Verified,
+        verified: &VerifiedToken,
         mailboxes: &dyn Mailboxes,
     ) -> Result<(), Refusal> {
         let pending = self.pending(&verified.user, clock::monotonic());
@@ -94,7 +94,7 @@ mod tests {
     use futures_util::future::{BoxFuture, join_all};
 
     use super::*;
-    use crate::auth::By;
+    use crate::auth::TokenSource;
 
     /// Leader of one mailbox, which counts the questions.
     #[derive(Default)]
@@ -122,10 +122,10 @@ mod tests {
         }
     }
 
-    fn token_of(user: &str) -> Verified {
+    fn token_of(user: &str) -> VerifiedToken {
         let grant = Grant { login: LoginId(1), revocations: Some(0), ..Grant::default() };
         let (user, expires_at) = (UserId::parse(user).unwrap(), Timestamp(u64::MAX));
-        Verified { user, expires_at, by: By::Ourselves, grant }
+        VerifiedToken { user, expires_at, by: TokenSource::Ourselves, grant }
     }
 
     #[tokio::test]

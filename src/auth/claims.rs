@@ -5,7 +5,7 @@ use actors::message::access::{Grant, LoginId};
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
-use super::By;
+use super::TokenSource;
 
 /// Claims of a token. Times are in seconds since the Unix epoch, as in RFC 7519.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl Claims {
     pub(super) fn new(
         (user, iss): (&UserId, &str),
         (now, end): (Timestamp, Timestamp),
-        by: By,
+        by: TokenSource,
         grant: &Grant,
     ) -> Self {
         let (iat, since) = (now.0 / 1_000, grant.since.0 / 1_000);
@@ -52,7 +52,7 @@ impl Claims {
             iat,
             exp: end.0 / 1_000,
             auth_time: Some(since).filter(|since| *since != iat),
-            operator: by == By::Operator,
+            operator: by == TokenSource::Operator,
             sid: Some(format!("{:016x}", grant.login.0)),
             revocations: grant.revocations,
             device: grant.device.as_ref().map(ToString::to_string),
@@ -60,8 +60,8 @@ impl Claims {
         }
     }
 
-    pub(super) fn by(&self) -> By {
-        if self.operator { By::Operator } else { By::Ourselves }
+    pub(super) fn by(&self) -> TokenSource {
+        if self.operator { TokenSource::Operator } else { TokenSource::Ourselves }
     }
 
     /// Returns the facts that decide whether the token was revoked. `None` if a claim is invalid.

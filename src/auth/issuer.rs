@@ -27,7 +27,7 @@ const RETRY: Duration = Duration::from_secs(5);
 
 /// Result of reloading the key file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Reloaded {
+pub(super) enum ReloadOutcome {
     /// The file is unchanged.
     Same,
     /// The new keys are in use.
@@ -38,7 +38,7 @@ pub(super) enum Reloaded {
 
 /// Content or error of the last read. Each change is logged once.
 #[derive(PartialEq, Eq)]
-enum Seen {
+enum LastRead {
     /// The next read is evaluated in any case.
     Nothing,
     Bytes(Vec<u8>),
@@ -47,7 +47,7 @@ enum Seen {
 
 /// Content of a valid token of the issuer.
 #[derive(Debug)]
-pub(super) struct Foreign {
+pub(super) struct IssuerClaims {
     pub(super) identity: Identity,
     pub(super) expires_at: Timestamp,
     /// Time at which the token was issued.
@@ -59,7 +59,7 @@ pub(super) struct Issuer {
     settings: config::Issuer,
     source: KeySource,
     keys: RwLock<Arc<Keys>>,
-    seen: Mutex<Seen>,
+    seen: Mutex<LastRead>,
     /// Held while a token with an unknown key reloads the keys, so that others wait for the result.
     reloading: tokio::sync::Mutex<()>,
     reloads: RateLimiter,
@@ -73,9 +73,9 @@ impl Issuer {
         let (keys, seen) = match source.file() {
             Some(file) => {
                 let bytes = keys::read(file)?;
-                (Keys::parse(source.form, file, &bytes)?, Seen::Bytes(bytes))
+                (Keys::parse(source.form, file, &bytes)?, LastRead::Bytes(bytes))
             }
-            None => (Keys::default(), Seen::Nothing),
+            None => (Keys::default(), LastRead::Nothing),
         };
         Ok(Self {
             settings,
@@ -97,7 +97,7 @@ impl Issuer {
         token: &str,
         header: &Header,
         now: Timestamp,
-    ) -> Result<Foreign, Cause> {
+    ) -> Result<IssuerClaims, Cause> {
         let keys = self.keys();
         let mut fitting = keys.of(header.alg, header.kid.as_deref()).peekable();
         if fitting.peek().is_none() {
@@ -125,7 +125,7 @@ impl Issuer {
         }
     }
 
-    fn judge(&self, claims: &Map<String, Value>, now: Timestamp) -> Result<Foreign, Cause> {
+    fn judge(&self, claims: &Map<String, Value>, now: Timestamp) -> Result<IssuerClaims, Cause> {
         let config::Issuer { issuer, audience, user_claim, leeway, .. } = &self.settings;
         let missing = |claim: &str| Cause::NoClaim { claim: claim.to_owned() };
         let text = |claim: &str| claims.get(claim).and_then(Value::as_str);
@@ -160,7 +160,7 @@ impl Issuer {
             Identity::new(text("iss").unwrap_or_default(), subject, self.profile(claims));
         // A token without this time is never older than a revocation.
         let since = moment(claims, "iat").unwrap_or(Timestamp(u64::MAX));
-        Ok(Foreign { identity, expires_at, since })
+        Ok(IssuerClaims { identity, expires_at, since })
     }
 
     /// Returns the profile that the claims describe. Texts that no profile may have are left out.
@@ -204,49 +204,49 @@ impl Issuer {
     /// Reloads the keys now. Logs the result, also if they are unchanged.
     pub(super) async fn reload_now(&self) {
         let read = self.source.read().await;
-        let before = std::mem::replace(&mut *self.seen(), Seen::Nothing);
+        let before = std::mem::replace(&mut *self.seen(), LastRead::Nothing);
         let reloaded = self.reload(read);
-        if reloaded == Reloaded::Taken && *self.seen() == before {
+        if reloaded == ReloadOutcome::Taken && *self.seen() == before {
             tracing::info!(source = %self.source.place.display(), "issuer keys unchanged");
         } else {
             self.log(&reloaded);
         }
     }
 
-    fn log(&self, reloaded: &Reloaded) {
+    fn log(&self, reloaded: &ReloadOutcome) {
         match reloaded {
-            Reloaded::Same => {}
-            Reloaded::Taken => {
+            ReloadOutcome::Same => {}
+            ReloadOutcome::Taken => {
                 let source = self.source.place.display();
                 tracing::info!(%source, keys = ?self.keys().names(), "issuer keys reloaded");
             }
-            Reloaded::Kept(error) => {
+            ReloadOutcome::Kept(error) => {
                 tracing::error!(error, "issuer keys not reloaded: the previous keys stay in use");
             }
         }
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
+    fn seen(&self) -> MutexGuard<'_, LastRead> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the keys if they have changed and are valid.
-    pub(super) fn reload(&self, read: Result<Vec<u8>, KeysRefused>) -> Reloaded {
+    pub(super) fn reload(&self, read: Result<Vec<u8>, KeysRefused>) -> ReloadOutcome {
         let now = match &read {
-            Ok(bytes) => Seen::Bytes(bytes.clone()),
-            Err(refused) => Seen::Unreadable(refused.to_string()),
+            Ok(bytes) => LastRead::Bytes(bytes.clone()),
+            Err(refused) => LastRead::Unreadable(refused.to_string()),
         };
         let mut seen = self.seen();
         if *seen == now {
-            return Reloaded::Same;
+            return ReloadOutcome::Same;
         }
         *seen = now;
         match read.and_then(|bytes| Keys::parse(self.source.form, &self.source.place, &bytes)) {
             Ok(keys) => {
                 *self.keys.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(keys);
-                Reloaded::Taken
+                ReloadOutcome::Taken
             }
-            Err(refused) => Reloaded::Kept(refused.to_string()),
+            Err(refused) => ReloadOutcome::Kept(refused.to_string()),
         }
     }
 }

@@ -7,13 +7,10 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::header::{ACCEPT, LOCATION, USER_AGENT};
 use hyper::{Request, Response, Uri};
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 
 use super::keys::{self, BYTES_MAX, Form, KeysRefused};
-use crate::{config, https};
+use crate::config;
+use crate::http::client::{self, HttpsClient, KeepAlive};
 
 /// Time in which the server must answer. Requests with an unknown key wait for it.
 const TIMEOUT: Duration = Duration::from_secs(4);
@@ -28,7 +25,7 @@ pub(super) struct KeySource {
 
 struct Server {
     address: Uri,
-    client: Client<HttpsConnector<HttpConnector>, Empty<Bytes>>,
+    client: HttpsClient<Empty<Bytes>>,
 }
 
 impl KeySource {
@@ -39,8 +36,8 @@ impl KeySource {
             let malformed = |what| KeysRefused::Malformed { path: place.clone(), what };
             let address =
                 url.parse::<Uri>().map_err(|error| malformed(format!("is no URL: {error}")))?;
-            let client =
-                client().map_err(|source| malformed(format!("cannot use TLS: {source}")))?;
+            let client = client::https(KeepAlive::Off)
+                .map_err(|source| malformed(format!("cannot use TLS: {source}")))?;
             return Ok(Self { place, form: Form::Jwks, server: Some(Server { address, client }) });
         }
         let (form, place) = match (&settings.public_key, &settings.jwks) {
@@ -72,11 +69,6 @@ impl KeySource {
         read.unwrap_or_else(|_| Err(format!("no answer within {} s", TIMEOUT.as_secs())))
             .map_err(|why| unreadable(std::io::Error::other(why)))
     }
-}
-
-fn client() -> std::io::Result<Client<HttpsConnector<HttpConnector>, Empty<Bytes>>> {
-    let connector = https::connector()?;
-    Ok(Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector))
 }
 
 impl Server {

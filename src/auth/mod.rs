@@ -40,5 +40,6 @@ pub use known_addresses::KnownAddresses;
 pub use passwords::{PasswordRefused, Passwords, Verdict};
 pub use rate_limiter::RateLimiter;
 pub use tokens::{
-    By, Issued, NewLogin, NotAdmitted, NotRenewed, SigningFailed, TokenRefused, Tokens, Verified,
+    IssuedToken, NewLogin, NotAdmitted, NotRenewed, SigningFailed, TokenRefused, TokenSource,
+    Tokens, VerifiedToken,
 };

@@ -56,9 +56,9 @@ pub struct Passwords {
 }
 
 /// A running or waiting job; counted until dropped.
-struct Inside(Arc<AtomicUsize>);
+struct JobGuard(Arc<AtomicUsize>);
 
-impl Drop for Inside {
+impl Drop for JobGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -106,7 +106,7 @@ impl Passwords {
         &self,
         job: impl FnOnce() -> Result<T, PasswordRefused> + Send + 'static,
     ) -> Result<T, PasswordRefused> {
-        let inside = Inside(self.inside.clone());
+        let inside = JobGuard(self.inside.clone());
         if self.inside.fetch_add(1, Ordering::Relaxed) >= self.inside_max {
             return Err(PasswordRefused::Busy);
         }

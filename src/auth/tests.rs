@@ -14,9 +14,9 @@ use tempfile::TempDir;
 use testkit::client::signer::{Signer, jwks};
 
 use super::claims::login_of;
-use super::issuer::{Issuer, Reloaded};
+use super::issuer::{Issuer, ReloadOutcome};
 use super::keys::{self, Form, Keys};
-use super::{By, KeysRefused, TokenRefused, Tokens, Verified};
+use super::{KeysRefused, TokenRefused, TokenSource, Tokens, VerifiedToken};
 use crate::config::Config;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
@@ -24,12 +24,12 @@ const NOW: Timestamp = Timestamp(1_800_000_000_500);
 const END: u64 = 1_800_000_600;
 
 /// A key file and further lines for `[auth.issuer]`.
-struct Office {
+struct IssuerFixture {
     dir: TempDir,
     lines: &'static str,
 }
 
-impl Office {
+impl IssuerFixture {
     fn new(file: &str) -> Self {
         let office = Self { dir: tempfile::tempdir().unwrap(), lines: "audience = 'chat'" };
         office.write(file);
@@ -78,10 +78,10 @@ fn tokens_of_each_kind_are_taken_from_a_set_and_from_pem() {
     for algorithm in [Algorithm::ES256, Algorithm::EdDSA, Algorithm::RS256, Algorithm::PS256] {
         let signer = Signer::new("k1", algorithm);
         let token = signer.sign(&claims());
-        let alice = Verified {
+        let alice = VerifiedToken {
             user: UserId::parse("alice").unwrap(),
             expires_at: Timestamp(END * 1_000).after(Duration::from_secs(30)),
-            by: By::Issuer,
+            by: TokenSource::Issuer,
             // Without `iat`, no revocation is newer.
             grant: Grant {
                 since: Timestamp(u64::MAX),
@@ -89,9 +89,9 @@ fn tokens_of_each_kind_are_taken_from_a_set_and_from_pem() {
                 ..Grant::default()
             },
         };
-        let set = Office::new(&jwks(&[&signer])).tokens("jwks");
+        let set = IssuerFixture::new(&jwks(&[&signer])).tokens("jwks");
         assert_eq!(set.verify_at(&token, NOW), Ok(alice.clone()), "{algorithm:?}");
-        let pem = Office::new(&signer.pem()).tokens("public_key");
+        let pem = IssuerFixture::new(&signer.pem()).tokens("public_key");
         assert_eq!(pem.verify_at(&token, NOW), Ok(alice), "{algorithm:?}");
     }
 }
@@ -99,7 +99,7 @@ fn tokens_of_each_kind_are_taken_from_a_set_and_from_pem() {
 #[test]
 fn another_signature_does_not_change_the_login_of_a_token() {
     let signer = Signer::new("k1", Algorithm::ES256);
-    let tokens = Office::new(&jwks(&[&signer])).tokens("jwks");
+    let tokens = IssuerFixture::new(&jwks(&[&signer])).tokens("jwks");
     let claims = with("iat", json!(1_700_000_000));
     let (one, two) = (signer.sign(&claims), signer.sign(&claims));
     assert_ne!(one, two, "signatures of ECDSA are random");
@@ -112,7 +112,7 @@ fn another_signature_does_not_change_the_login_of_a_token() {
 #[test]
 fn tokens_of_the_cluster_stay_valid_unless_disabled() {
     let signer = Signer::new("k1", Algorithm::ES256);
-    let office = Office::new(&jwks(&[&signer]));
+    let office = IssuerFixture::new(&jwks(&[&signer]));
     let alice = UserId::parse("alice").unwrap();
     let own = Tokens::new(SECRET, "dev").issue_at(&alice, Duration::from_secs(60), NOW).unwrap();
     let mut config = office.config("jwks");
@@ -128,7 +128,7 @@ fn a_public_key_is_never_taken_for_a_secret() {
     let signer = Signer::new("k1", Algorithm::RS256);
     let files = [("public_key", signer.pem()), ("jwks", jwks(&[&signer]))];
     for (form, file) in &files {
-        let tokens = Office::new(file).tokens(form);
+        let tokens = IssuerFixture::new(file).tokens(form);
         for secret in [file.as_bytes(), signer.jwk()["n"].as_str().unwrap().as_bytes()] {
             for algorithm in [Algorithm::HS256, Algorithm::HS384, Algorithm::HS512] {
                 let header = Header { kid: Some("k1".into()), ..Header::new(algorithm) };
@@ -150,7 +150,7 @@ fn a_public_key_is_never_taken_for_a_secret() {
 #[test]
 fn a_key_signs_only_by_the_algorithm_it_is_for() {
     let rsa = Signer::new("k1", Algorithm::RS256);
-    let tokens = Office::new(&jwks(&[&rsa])).tokens("jwks");
+    let tokens = IssuerFixture::new(&jwks(&[&rsa])).tokens("jwks");
     let header = |algorithm| Header { kid: Some("k1".into()), ..Header::new(algorithm) };
     let check = |algorithm| tokens.verify_at(&rsa.sign_as(&header(algorithm), &claims()), NOW);
     assert!(check(Algorithm::RS256).is_ok());
@@ -169,7 +169,7 @@ fn a_key_signs_only_by_the_algorithm_it_is_for() {
 fn the_key_is_the_one_that_the_token_names() {
     let (one, two) = (Signer::new("k1", Algorithm::ES256), Signer::new("k2", Algorithm::ES256));
     let unauthenticated = Signer::new("k1", Algorithm::ES256);
-    let tokens = Office::new(&jwks(&[&one, &two])).tokens("jwks");
+    let tokens = IssuerFixture::new(&jwks(&[&one, &two])).tokens("jwks");
     assert!(tokens.verify_at(&one.sign(&claims()), NOW).is_ok());
     assert!(tokens.verify_at(&two.sign(&claims()), NOW).is_ok());
     assert_eq!(tokens.verify_at(&unauthenticated.sign(&claims()), NOW), Err(TokenRefused::Invalid));
@@ -185,7 +185,7 @@ fn the_key_is_the_one_that_the_token_names() {
 #[test]
 fn a_token_must_be_for_us_and_name_a_user() {
     let signer = Signer::new("k1", Algorithm::EdDSA);
-    let mut office = Office::new(&jwks(&[&signer]));
+    let mut office = IssuerFixture::new(&jwks(&[&signer]));
     office.lines = "audience = 'chat'\nissuer = 'https://id.example.org'";
     let tokens = office.tokens("jwks");
     let check = |claims: Value| tokens.verify_at(&signer.sign(&claims), NOW).map(|_| ());
@@ -212,7 +212,7 @@ fn a_token_must_be_for_us_and_name_a_user() {
 fn the_log_names_the_one_cause_of_a_refusal() {
     let (signer, other) =
         (Signer::new("k1", Algorithm::ES256), Signer::new("k9", Algorithm::ES256));
-    let mut office = Office::new(&jwks(&[&signer]));
+    let mut office = IssuerFixture::new(&jwks(&[&signer]));
     office.lines = "audience = 'chat'\nissuer = 'https://id.example.org'";
     let tokens = office.tokens("jwks");
     let alice = UserId::parse("alice").unwrap();
@@ -250,7 +250,7 @@ fn the_log_names_the_one_cause_of_a_refusal() {
 #[test]
 fn without_an_audience_every_one_is_taken_and_the_user_may_be_in_another_claim() {
     let signer = Signer::new("k1", Algorithm::EdDSA);
-    let mut office = Office::new(&jwks(&[&signer]));
+    let mut office = IssuerFixture::new(&jwks(&[&signer]));
     office.lines = "user_claim = 'preferred_username'";
     let tokens = office.tokens("jwks");
     let named = with("preferred_username", json!("bob"));
@@ -262,7 +262,7 @@ fn without_an_audience_every_one_is_taken_and_the_user_may_be_in_another_claim()
 #[test]
 fn clocks_may_differ_by_the_leeway() {
     let signer = Signer::new("k1", Algorithm::EdDSA);
-    let mut office = Office::new(&jwks(&[&signer]));
+    let mut office = IssuerFixture::new(&jwks(&[&signer]));
     office.lines = "leeway_s = 10\naudience = 'chat'";
     let tokens = office.tokens("jwks");
     let now = NOW.0 / 1_000;
@@ -279,36 +279,36 @@ fn clocks_may_differ_by_the_leeway() {
 #[test]
 fn a_new_file_brings_new_keys_and_a_broken_one_keeps_the_old() {
     let (one, two) = (Signer::new("k1", Algorithm::ES256), Signer::new("k2", Algorithm::ES256));
-    let office = Office::new(&jwks(&[&one]));
+    let office = IssuerFixture::new(&jwks(&[&one]));
     let issuer = Issuer::open(office.config("jwks").auth.issuer.unwrap()).unwrap();
     let reload = || issuer.reload(keys::read(&office.path()));
     let good = |signer: &Signer| {
         let token = signer.sign(&claims());
         issuer.verify_at(&token, &jsonwebtoken::decode_header(&token).unwrap(), NOW).is_ok()
     };
-    assert_eq!(reload(), Reloaded::Same);
+    assert_eq!(reload(), ReloadOutcome::Same);
     assert_eq!((good(&one), good(&two)), (true, false));
     office.write(&jwks(&[&one, &two]));
-    assert_eq!(reload(), Reloaded::Taken);
+    assert_eq!(reload(), ReloadOutcome::Taken);
     assert_eq!((good(&one), good(&two)), (true, true));
     for broken in ["", "{", "{\"keys\":[]}", &one.pem()] {
         office.write(broken);
-        assert!(matches!(reload(), Reloaded::Kept(_)), "{broken}");
-        assert_eq!(reload(), Reloaded::Same, "each error is reported once");
+        assert!(matches!(reload(), ReloadOutcome::Kept(_)), "{broken}");
+        assert_eq!(reload(), ReloadOutcome::Same, "each error is reported once");
         assert_eq!((good(&one), good(&two)), (true, true));
     }
     std::fs::remove_file(office.path()).unwrap();
-    assert!(matches!(reload(), Reloaded::Kept(_)));
-    assert_eq!(reload(), Reloaded::Same);
+    assert!(matches!(reload(), ReloadOutcome::Kept(_)));
+    assert_eq!(reload(), ReloadOutcome::Same);
     office.write(&jwks(&[&two]));
-    assert_eq!(reload(), Reloaded::Taken);
+    assert_eq!(reload(), ReloadOutcome::Taken);
     assert_eq!((good(&one), good(&two)), (false, true));
 }
 
 #[tokio::test]
 async fn the_file_is_followed_without_being_told() {
     let (one, two) = (Signer::new("k1", Algorithm::ES256), Signer::new("k2", Algorithm::ES256));
-    let office = Office::new(&jwks(&[&one]));
+    let office = IssuerFixture::new(&jwks(&[&one]));
     let mut settings = office.config("jwks").auth.issuer.unwrap();
     settings.reload = Some(Duration::from_millis(10));
     let issuer = Issuer::open(settings).unwrap();
@@ -366,7 +366,7 @@ fn an_invalid_key_file_is_refused_with_a_reason() {
 
 #[test]
 fn a_cluster_does_not_start_without_the_issuers_keys() {
-    let office = Office::new("nonsense");
+    let office = IssuerFixture::new("nonsense");
     let refused = Tokens::of(&office.config("jwks")).unwrap_err();
     assert!(matches!(refused, KeysRefused::Malformed { .. }), "{refused}");
     std::fs::remove_file(office.path()).unwrap();

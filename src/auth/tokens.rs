@@ -18,7 +18,7 @@ use rand::Rng;
 use super::claims::{Claims, login_of};
 use super::identities::{Identities, Mailboxes};
 use super::identity::{self, Identity};
-use super::issuer::{Foreign, Issuer};
+use super::issuer::{Issuer, IssuerClaims};
 use super::keys::KeysRefused;
 use super::refusals::{Cause, RefusalLog};
 use crate::config::Config;
@@ -47,7 +47,7 @@ pub struct NewLogin {
 
 /// A new token.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Issued {
+pub struct IssuedToken {
     /// The encoded JWT.
     pub token: String,
     /// Expiry time.
@@ -58,20 +58,20 @@ pub struct Issued {
 
 /// Result of verifying a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verified {
+pub struct VerifiedToken {
     /// User of the token.
     pub user: UserId,
     /// Expiry time, when sockets with this token are closed with code 4101.
     pub expires_at: Timestamp,
     /// Issuer of the token.
-    pub by: By,
+    pub by: TokenSource,
     /// Facts that decide whether the token was revoked.
     pub grant: Grant,
 }
 
 /// Issuer of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum By {
+pub enum TokenSource {
     /// The cluster itself.
     Ourselves,
     /// An operator of the cluster, with `rookery token`.
@@ -131,7 +131,7 @@ pub enum NotRenewed {
 }
 
 /// A secret and its key id in the tokens.
-struct Named<K> {
+struct NamedKey<K> {
     kid: Option<String>,
     key: K,
 }
@@ -143,10 +143,10 @@ type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 pub struct Tokens {
     name: String,
     clock: Clock,
-    encoding: Named<EncodingKey>,
+    encoding: NamedKey<EncodingKey>,
     /// The current secret and the old ones. Empty if only tokens of the external issuer are
     /// accepted.
-    decoding: Vec<Named<DecodingKey>>,
+    decoding: Vec<NamedKey<DecodingKey>>,
     validation: Validation,
     issuer: Option<Issuer>,
     identities: Identities,
@@ -173,7 +173,7 @@ impl Tokens {
         Self {
             name: name.to_owned(),
             clock: Arc::new(clock::wall),
-            encoding: Named { kid: kid_of(&key), key },
+            encoding: NamedKey { kid: kid_of(&key), key },
             decoding: vec![verifying(secret)],
             validation,
             issuer: None,
@@ -223,12 +223,12 @@ impl Tokens {
         user: &UserId,
         lifetime: Duration,
         login: NewLogin,
-    ) -> Result<Issued, SigningFailed> {
+    ) -> Result<IssuedToken, SigningFailed> {
         self.log_in_at(user, lifetime, login, (self.clock)())
     }
 
     /// Issues a token for any device of a user without revocations.
-    pub fn issue(&self, user: &UserId, lifetime: Duration) -> Result<Issued, SigningFailed> {
+    pub fn issue(&self, user: &UserId, lifetime: Duration) -> Result<IssuedToken, SigningFailed> {
         self.log_in(user, lifetime, NewLogin::default())
     }
 
@@ -238,7 +238,7 @@ impl Tokens {
         user: &UserId,
         lifetime: Duration,
         now: Timestamp,
-    ) -> Result<Issued, SigningFailed> {
+    ) -> Result<IssuedToken, SigningFailed> {
         self.log_in_at(user, lifetime, NewLogin::default(), now)
     }
 
@@ -248,11 +248,11 @@ impl Tokens {
         lifetime: Duration,
         login: NewLogin,
         now: Timestamp,
-    ) -> Result<Issued, SigningFailed> {
+    ) -> Result<IssuedToken, SigningFailed> {
         let NewLogin { revocations, device, label } = login;
         let (login, revocations) = (LoginId(rand::rng().random()), Some(revocations));
         let grant = Grant { login, revocations, since: now, device, label };
-        self.sign(user, (now, now.after(lifetime)), By::Ourselves, grant)
+        self.sign(user, (now, now.after(lifetime)), TokenSource::Ourselves, grant)
     }
 
     /// Issues a token in the name of an operator. For a short time, its user can set a new password
@@ -261,32 +261,32 @@ impl Tokens {
         &self,
         user: &UserId,
         lifetime: Duration,
-    ) -> Result<Issued, SigningFailed> {
+    ) -> Result<IssuedToken, SigningFailed> {
         let now = (self.clock)();
         let grant = Grant { login: LoginId(rand::rng().random()), since: now, ..Grant::default() };
-        self.sign(user, (now, now.after(lifetime)), By::Operator, grant)
+        self.sign(user, (now, now.after(lifetime)), TokenSource::Operator, grant)
     }
 
     /// Issues a new token for the user of a valid one. The new token expires at the latest
     /// `session` after the login with a password; zero means no such limit.
     pub fn renew(
         &self,
-        verified: &Verified,
+        verified: &VerifiedToken,
         lifetime: Duration,
         session: Duration,
-    ) -> Result<Issued, NotRenewed> {
+    ) -> Result<IssuedToken, NotRenewed> {
         self.renew_at(verified, lifetime, session, (self.clock)())
     }
 
     /// Renews a token at the time `now`.
     pub fn renew_at(
         &self,
-        verified: &Verified,
+        verified: &VerifiedToken,
         lifetime: Duration,
         session: Duration,
         now: Timestamp,
-    ) -> Result<Issued, NotRenewed> {
-        if verified.by == By::Issuer {
+    ) -> Result<IssuedToken, NotRenewed> {
+        if verified.by == TokenSource::Issuer {
             return Err(NotRenewed::Foreign);
         }
         let mut end = now.after(lifetime);
@@ -296,34 +296,34 @@ impl Tokens {
         if end <= now {
             return Err(NotRenewed::TooOld);
         }
-        Ok(self.sign(&verified.user, (now, end), By::Ourselves, verified.grant.clone())?)
+        Ok(self.sign(&verified.user, (now, end), TokenSource::Ourselves, verified.grant.clone())?)
     }
 
     fn sign(
         &self,
         user: &UserId,
         (now, end): (Timestamp, Timestamp),
-        by: By,
+        by: TokenSource,
         grant: Grant,
-    ) -> Result<Issued, SigningFailed> {
+    ) -> Result<IssuedToken, SigningFailed> {
         let claims = Claims::new((user, &self.name), (now, end), by, &grant);
         let mut header = Header::new(Algorithm::HS256);
         header.kid.clone_from(&self.encoding.kid);
         let token =
             jsonwebtoken::encode(&header, &claims, &self.encoding.key).map_err(SigningFailed)?;
-        Ok(Issued { token, expires_at: Timestamp(claims.exp.saturating_mul(1_000)), grant })
+        Ok(IssuedToken { token, expires_at: Timestamp(claims.exp.saturating_mul(1_000)), grant })
     }
 
     /// Returns whether the user of a token can set a new password without the old one.
     #[must_use]
-    pub fn may_reset(&self, verified: &Verified) -> bool {
-        verified.by == By::Operator && (self.clock)() < verified.grant.since.after(RESET)
+    pub fn may_reset(&self, verified: &VerifiedToken) -> bool {
+        verified.by == TokenSource::Operator && (self.clock)() < verified.grant.since.after(RESET)
     }
 
     /// Verifies a token, and returns its user and expiry time. Logs why a token is refused.
     ///
     /// Refuses a user of the issuer whose mailbox this node does not know yet: `admit` looks it up.
-    pub fn verify(&self, token: &str) -> Result<Verified, TokenRefused> {
+    pub fn verify(&self, token: &str) -> Result<VerifiedToken, TokenRefused> {
         let (mut verified, identity) = self.examine_and_log(token, (self.clock)())?;
         if let Some(identity) = identity {
             verified.user = self.identities.name(&identity).ok_or(TokenRefused::NoMailbox)?;
@@ -333,14 +333,18 @@ impl Tokens {
 
     /// Verifies a token of the cluster, and logs no refusal.
     #[must_use]
-    pub fn verify_quietly(&self, token: &str) -> Option<Verified> {
+    pub fn verify_quietly(&self, token: &str) -> Option<VerifiedToken> {
         let (verified, identity) = self.examine(token, (self.clock)()).ok()?;
         identity.is_none().then_some(verified)
     }
 
     /// Verifies a token at the time `now`, without the mailbox of an issuer's user.
     #[cfg(test)]
-    pub(super) fn verify_at(&self, token: &str, now: Timestamp) -> Result<Verified, TokenRefused> {
+    pub(super) fn verify_at(
+        &self,
+        token: &str,
+        now: Timestamp,
+    ) -> Result<VerifiedToken, TokenRefused> {
         Ok(self.examine(token, now)?.0)
     }
 
@@ -374,7 +378,7 @@ impl Tokens {
         &self,
         token: &str,
         mailboxes: &dyn Mailboxes,
-    ) -> Result<Verified, NotAdmitted> {
+    ) -> Result<VerifiedToken, NotAdmitted> {
         if let Some((issuer, header)) = self.foreign(token) {
             issuer.prepare(&header, (self.clock)()).await;
         }
@@ -394,7 +398,7 @@ impl Tokens {
         &self,
         token: &str,
         now: Timestamp,
-    ) -> Result<(Verified, Option<Identity>), TokenRefused> {
+    ) -> Result<(VerifiedToken, Option<Identity>), TokenRefused> {
         self.examine(token, now).map_err(|cause| {
             self.refusals.add(&cause, now);
             cause.into()
@@ -406,17 +410,17 @@ impl Tokens {
         &self,
         token: &str,
         now: Timestamp,
-    ) -> Result<(Verified, Option<Identity>), Cause> {
+    ) -> Result<(VerifiedToken, Option<Identity>), Cause> {
         let header = header_of(token)?;
         if header.alg == Algorithm::HS256 {
             return Ok((self.verify_own(token, header.kid.as_deref(), now)?, None));
         }
         let issuer = self.issuer.as_ref().ok_or(Cause::NoIssuer(header.alg))?;
-        let Foreign { identity, expires_at, since } = issuer.verify_at(token, &header, now)?;
+        let IssuerClaims { identity, expires_at, since } = issuer.verify_at(token, &header, now)?;
         // The mailbox may belong to somebody else. The callers replace this name.
         let user = identity.names.first().cloned().ok_or(Cause::Malformed)?;
         let grant = Grant { login: login_of(token), since, ..Grant::default() };
-        Ok((Verified { user, expires_at, by: By::Issuer, grant }, Some(identity)))
+        Ok((VerifiedToken { user, expires_at, by: TokenSource::Issuer, grant }, Some(identity)))
     }
 
     /// Verifies a token that was signed with a secret of the cluster.
@@ -425,12 +429,12 @@ impl Tokens {
         token: &str,
         kid: Option<&str>,
         now: Timestamp,
-    ) -> Result<Verified, Cause> {
+    ) -> Result<VerifiedToken, Cause> {
         if self.decoding.is_empty() {
             return Err(Cause::OwnDisabled);
         }
         // Tokens of older versions have no `kid`. They are tried with every secret.
-        let named = |secret: &&Named<DecodingKey>| kid.is_none() || secret.kid.as_deref() == kid;
+        let named = |secret: &&NamedKey<DecodingKey>| kid.is_none() || secret.kid.as_deref() == kid;
         let mut refused = Cause::OtherSecret;
         let claims = self.decoding.iter().filter(named).find_map(|secret| {
             let decoded = jsonwebtoken::decode::<Claims>(token, &secret.key, &self.validation);
@@ -453,7 +457,7 @@ impl Tokens {
         }
         let by = claims.by();
         let grant = claims.grant(token).ok_or(Cause::Claims)?;
-        Ok(Verified { user, expires_at, by, grant })
+        Ok(VerifiedToken { user, expires_at, by, grant })
     }
 }
 
@@ -467,9 +471,9 @@ fn header_of(token: &str) -> Result<Header, Cause> {
     if header.crit.is_some() { Err(Cause::Critical) } else { Ok(header) }
 }
 
-fn verifying(secret: &str) -> Named<DecodingKey> {
+fn verifying(secret: &str) -> NamedKey<DecodingKey> {
     let kid = kid_of(&EncodingKey::from_secret(secret.as_bytes()));
-    Named { kid, key: DecodingKey::from_secret(secret.as_bytes()) }
+    NamedKey { kid, key: DecodingKey::from_secret(secret.as_bytes()) }
 }
 
 /// Returns the key id of a secret. It is the same on every node and does not reveal the secret.
@@ -511,7 +515,7 @@ mod tests {
         let issued = tokens.issue_at(&alice(), DAY, NOW).unwrap();
         assert_eq!(issued.expires_at, Timestamp(1_800_086_400_000));
         let verified = tokens.verify_at(&issued.token, NOW).unwrap();
-        assert_eq!((verified.user, verified.by), (alice(), By::Ourselves));
+        assert_eq!((verified.user, verified.by), (alice(), TokenSource::Ourselves));
         assert_eq!(verified.expires_at, issued.expires_at);
     }
 
@@ -606,7 +610,7 @@ mod tests {
         assert!(matches!(late, Err(NotRenewed::TooOld)), "{late:?}");
         let endless = tokens.renew_at(&verified, DAY, Duration::ZERO, NOW.after(100 * week));
         assert!(endless.is_ok(), "{endless:?}");
-        let foreign = Verified { by: By::Issuer, ..verified };
+        let foreign = VerifiedToken { by: TokenSource::Issuer, ..verified };
         let foreign = tokens.renew_at(&foreign, DAY, Duration::ZERO, NOW);
         assert!(matches!(foreign, Err(NotRenewed::Foreign)), "{foreign:?}");
     }
@@ -667,13 +671,13 @@ mod tests {
     #[test]
     fn a_token_must_name_a_user_and_an_end() {
         #[derive(serde::Serialize)]
-        struct Endless<'a> {
+        struct ClaimsWithoutEnd<'a> {
             sub: &'a str,
             iss: &'a str,
         }
         let key = EncodingKey::from_secret(SECRET.as_bytes());
         let tokens = Tokens::new(SECRET, "dev");
-        let endless = Endless { sub: "alice", iss: "dev" };
+        let endless = ClaimsWithoutEnd { sub: "alice", iss: "dev" };
         let text = jsonwebtoken::encode(&Header::default(), &endless, &key).unwrap();
         assert_eq!(tokens.verify_at(&text, NOW), Err(TokenRefused::Invalid));
         let text = jsonwebtoken::encode(&Header::default(), &claims("Not A User", u64::MAX), &key);

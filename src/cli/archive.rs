@@ -9,7 +9,7 @@ use actors::ids::ShardId;
 use actors::store::{DiskTrust, install_real_fsync};
 use bytes::Bytes;
 use clap::Args;
-use rookery::media::Listed;
+use rookery::media::Listing;
 
 use super::check::plural;
 use super::file_copy::{self, FileSource};
@@ -97,16 +97,16 @@ impl From<FilesError> for Failure {
 }
 
 impl FileSource for Disks {
-    async fn directories(&mut self) -> Result<Listed<u16>, Failure> {
-        Ok(Listed { items: (0..DIRECTORIES).collect(), is_complete: self.has_all_nodes })
+    async fn directories(&mut self) -> Result<Listing<u16>, Failure> {
+        Ok(Listing { items: (0..DIRECTORIES).collect(), is_complete: self.has_all_nodes })
     }
 
-    async fn list(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure> {
+    async fn list(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure> {
         let mut files = BTreeMap::new();
         for disk in &self.disks {
             Stored::merge_into(&mut files, disk.expected(prefix).await?);
         }
-        Ok(Listed { items: files.into_iter().collect(), is_complete: self.has_all_nodes })
+        Ok(Listing { items: files.into_iter().collect(), is_complete: self.has_all_nodes })
     }
 
     async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure> {

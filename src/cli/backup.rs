@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::admin::AdminOptions;
 use super::check::{self, plural};
-use super::file_copy::{self, Copied};
+use super::file_copy::{self, CopyReport};
 use super::snapshots::{self, Date};
 use super::{Failure, Outcome, progress, say};
 use cluster::Cluster;
@@ -99,7 +99,7 @@ async fn save(to: &Path, options: &Options) -> Outcome {
     incompleteness(&snapshot, &copied).map_or(Ok(()), |text| Err(Failure::new(text)))
 }
 
-fn report(snapshot: &Snapshot, copied: &Copied, pruned: &Pruned, json: bool) {
+fn report(snapshot: &Snapshot, copied: &CopyReport, pruned: &Pruned, json: bool) {
     for dir in &pruned.larger {
         eprintln!(
             "warning: {} stays, because it has more than twice the accounts and groups of the \
@@ -140,7 +140,7 @@ fn report(snapshot: &Snapshot, copied: &Copied, pruned: &Pruned, json: bool) {
 }
 
 /// Returns the reason why a backup is incomplete, with the remedy.
-fn incompleteness(snapshot: &Snapshot, copied: &Copied) -> Option<String> {
+fn incompleteness(snapshot: &Snapshot, copied: &CopyReport) -> Option<String> {
     if snapshot.contents.has_all_files() {
         return None;
     }

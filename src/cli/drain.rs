@@ -38,13 +38,13 @@ pub(crate) struct Options {
 
 /// Rest on a draining node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Left {
+struct Remainder {
     /// Shard leaderships that another node can take over.
     leads: usize,
     clients: u32,
 }
 
-impl Left {
+impl Remainder {
     fn of(view: &ClusterView) -> Self {
         let led = view.shards.iter().filter(|shard| {
             shard.leader.as_deref() == Some(&view.node) && shard.replicas.len() > 1
@@ -80,14 +80,14 @@ pub(crate) async fn run(options: Options) -> Outcome {
 /// Shows the progress until the node is empty.
 async fn follow(client: &AdminClient, options: &Options) -> Outcome {
     let name = &options.node;
-    let mut before: Option<(Left, Instant)> = None;
+    let mut before: Option<(Remainder, Instant)> = None;
     loop {
         let view = client.cluster().await?;
         let is_draining = |node: &rookery::admin::NodeView| node.state == NodeState::Draining;
         if !view.nodes.iter().any(|node| node.name == *name && is_draining(node)) {
             return Err(Failure::new(format!("somebody has ended the drain of node {name}")));
         }
-        let left = Left::of(&view);
+        let left = Remainder::of(&view);
         if before.is_none_or(|(before, _)| before != left) {
             show(options, left);
             before = Some((left, clock::monotonic()));
@@ -108,7 +108,7 @@ async fn follow(client: &AdminClient, options: &Options) -> Outcome {
     }
 }
 
-fn show(options: &Options, Left { leads, clients }: Left) {
+fn show(options: &Options, Remainder { leads, clients }: Remainder) {
     if options.json {
         say(json!({"node": options.node, "leads": leads, "sessions": clients}));
     } else {

@@ -5,23 +5,23 @@ use std::collections::BTreeMap;
 use actors::archive::{FileListWriter, FilePool, Snapshot};
 use actors::files::{DIRECTORIES, FileId, Stored};
 use bytes::Bytes;
-use rookery::media::Listed;
+use rookery::media::Listing;
 
 use super::{Failure, progress};
 
 /// Files of a running or a stopped cluster.
 pub(crate) trait FileSource {
     /// Returns the placement prefixes that have files.
-    async fn directories(&mut self) -> Result<Listed<u16>, Failure>;
+    async fn directories(&mut self) -> Result<Listing<u16>, Failure>;
     /// Returns the files with this placement prefix, also the blocked ones.
-    async fn list(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure>;
+    async fn list(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure>;
     /// Returns the next bytes of a file, or `None` if no node gives them.
     async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure>;
 }
 
 /// Result of a copy.
 #[derive(Debug, Default)]
-pub(crate) struct Copied {
+pub(crate) struct CopyReport {
     /// Number of files that the pool did not have.
     pub(crate) new: usize,
     /// Number of new files that have replaced damaged ones.
@@ -38,8 +38,9 @@ pub(crate) async fn copy(
     snapshot: &mut Snapshot,
     earlier: Option<Snapshot>,
     verifies: bool,
-) -> Result<Copied, Failure> {
-    let mut copier = Copier { source, pool: snapshot.pool(), verifies, copied: Copied::default() };
+) -> Result<CopyReport, Failure> {
+    let mut copier =
+        Copier { source, pool: snapshot.pool(), verifies, copied: CopyReport::default() };
     let mut list = FileListWriter::create(&snapshot.dir)?;
     let mut earlier = earlier.as_ref().map(Snapshot::file_list).transpose()?;
     let used = copier.source.directories().await?;
@@ -68,12 +69,12 @@ struct Copier<'a, S> {
     source: &'a mut S,
     pool: FilePool,
     verifies: bool,
-    copied: Copied,
+    copied: CopyReport,
 }
 
 impl<S: FileSource> Copier<'_, S> {
     /// Copies the files with this placement prefix. Returns those that are saved.
-    async fn directory(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure> {
+    async fn directory(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure> {
         let (before, mut listed) = (self.copied.new, self.source.list(prefix).await?);
         let mut failed = self.files(&listed.items).await?;
         if !failed.is_empty() {

@@ -6,20 +6,17 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::{Method, Request, StatusCode, Uri};
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use rookery::http::client::{self, HttpsClient, KeepAlive};
 
 /// Maximum size of a response body, in bytes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// Client with its open connections.
-pub(crate) type Pool = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
+pub(crate) type Pool = HttpsClient<Full<Bytes>>;
 
 /// Reason why a request got no response.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unanswered {
+pub(crate) enum RequestError {
     /// The URL is not of the form `http://host:port`.
     #[error("`{0}` is not a URL such as http://127.0.0.1:8180")]
     BadAddress(String),
@@ -49,7 +46,7 @@ pub(crate) async fn get(
     base: &str,
     path: &str,
     within: Duration,
-) -> Result<(StatusCode, Bytes), Unanswered> {
+) -> Result<(StatusCode, Bytes), RequestError> {
     send(base, Call { method: Method::GET, path, token: None, body: None }, within).await
 }
 
@@ -58,14 +55,13 @@ pub(crate) async fn send(
     base: &str,
     call: Call<'_>,
     within: Duration,
-) -> Result<(StatusCode, Bytes), Unanswered> {
+) -> Result<(StatusCode, Bytes), RequestError> {
     send_by(&pool()?, base, call, within).await
 }
 
 /// Returns a client that keeps its connections open.
-pub(crate) fn pool() -> Result<Pool, Unanswered> {
-    let connector = rookery::https::connector().map_err(|error| unreachable(&error))?;
-    Ok(Client::builder(TokioExecutor::new()).build(connector))
+pub(crate) fn pool() -> Result<Pool, RequestError> {
+    client::https(KeepAlive::Default).map_err(|error| unreachable(&error))
 }
 
 /// Sends a request and returns status and body. Adds `http://` if `base` has no scheme.
@@ -74,13 +70,13 @@ pub(crate) async fn send_by(
     base: &str,
     call: Call<'_>,
     within: Duration,
-) -> Result<(StatusCode, Bytes), Unanswered> {
+) -> Result<(StatusCode, Bytes), RequestError> {
     let scheme = if base.contains("://") { "" } else { "http://" };
     let uri: Uri = format!("{scheme}{}{}", base.trim_end_matches('/'), call.path)
         .parse()
-        .map_err(|_| Unanswered::BadAddress(base.to_owned()))?;
+        .map_err(|_| RequestError::BadAddress(base.to_owned()))?;
     if !matches!(uri.scheme_str(), Some("http" | "https")) {
-        return Err(Unanswered::BadAddress(base.to_owned()));
+        return Err(RequestError::BadAddress(base.to_owned()));
     }
     let mut request = Request::builder().method(call.method).uri(uri);
     if let Some(token) = call.token {
@@ -90,7 +86,7 @@ pub(crate) async fn send_by(
         request = request.header(CONTENT_TYPE, "application/json");
     }
     let body = call.body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
-    let request = request.body(Full::new(body)).map_err(|_| Unanswered::BadToken)?;
+    let request = request.body(Full::new(body)).map_err(|_| RequestError::BadToken)?;
     let exchange = async {
         let response = client.request(request).await.map_err(|error| unreachable(&error))?;
         let status = response.status();
@@ -102,15 +98,15 @@ pub(crate) async fn send_by(
     };
     match tokio::time::timeout(within, exchange).await {
         Ok(answer) => answer,
-        Err(_) => Err(Unanswered::TimedOut(within)),
+        Err(_) => Err(RequestError::TimedOut(within)),
     }
 }
 
 /// Returns the innermost cause, which is the useful one ("Connection refused").
-fn unreachable(error: &(dyn std::error::Error + 'static)) -> Unanswered {
+fn unreachable(error: &(dyn std::error::Error + 'static)) -> RequestError {
     let mut innermost = error;
     while let Some(cause) = innermost.source() {
         innermost = cause;
     }
-    Unanswered::Unreachable(innermost.to_string())
+    RequestError::Unreachable(innermost.to_string())
 }

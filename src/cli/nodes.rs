@@ -53,7 +53,7 @@ enum Command {
         #[arg(required = true)]
         nodes: Vec<String>,
         #[command(flatten)]
-        how: How,
+        how: ChangeOptions,
     },
     /// Move the shards, files and clients of nodes to the others, and remove the nodes.
     ///
@@ -65,7 +65,7 @@ enum Command {
         #[arg(required = true)]
         nodes: Vec<String>,
         #[command(flatten)]
-        how: How,
+        how: ChangeOptions,
     },
     /// Add waiting nodes and remove others, which may be down, in one change.
     ///
@@ -83,7 +83,7 @@ enum Command {
         #[arg(long, value_name = "NODE", required = true, num_args = 1..)]
         by: Vec<String>,
         #[command(flatten)]
-        how: How,
+        how: ChangeOptions,
     },
     /// Give a node another name. Its [[node]] section may keep the old one.
     #[command(after_help = "Example: rookery nodes rename b berlin --config cluster.toml")]
@@ -93,7 +93,7 @@ enum Command {
         /// New name.
         name: String,
         #[command(flatten)]
-        how: How,
+        how: ChangeOptions,
     },
     /// Set the number of nodes that keep each shard. 3 copies survive one failed node, 5 survive two.
     ///
@@ -103,7 +103,7 @@ enum Command {
         /// Number of copies: 1, or 3 to 7.
         copies: u16,
         #[command(flatten)]
-        how: How,
+        how: ChangeOptions,
     },
     /// Show the progress of the running change until it ends, and all files have their copies.
     #[command(after_help = "Example: rookery nodes wait --config cluster.toml")]
@@ -112,7 +112,7 @@ enum Command {
 
 /// Options of all changes.
 #[derive(Args)]
-struct How {
+struct ChangeOptions {
     /// Only print the plan.
     #[arg(long)]
     dry_run: bool,
@@ -201,12 +201,12 @@ fn confirm() -> Outcome {
 /// Highest number of shards in place under one version of the map. Only leaders report their
 /// shards, so a shard is missing in the count while it changes its leader.
 #[derive(Default)]
-struct Furthest {
+struct PeakProgress {
     version: u64,
     shards: usize,
 }
 
-impl Furthest {
+impl PeakProgress {
     /// Takes a reported count, and returns the count to show.
     fn update(&mut self, version: u64, shards: usize) -> usize {
         let before = if version == self.version { self.shards } else { 0 };
@@ -219,7 +219,7 @@ impl Furthest {
 /// their copies. Asks the other nodes if the first one stops.
 async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
     let (mut urls, mut shown, mut heard) = (Vec::new(), String::new(), clock::monotonic());
-    let (mut furthest, mut moved) = (Furthest::default(), clock::monotonic());
+    let (mut furthest, mut moved) = (PeakProgress::default(), clock::monotonic());
     loop {
         match view(&client).await {
             Ok(mut view) => {
@@ -265,7 +265,7 @@ mod tests {
 
     #[test]
     fn progress_goes_back_only_when_another_change_begins() {
-        let mut furthest = Furthest::default();
+        let mut furthest = PeakProgress::default();
         let reported = [(2, 3), (2, 8), (2, 6), (2, 9), (3, 1), (3, 0)];
         let shown = reported.map(|(version, shards)| furthest.update(version, shards));
         assert_eq!(shown, [3, 8, 8, 9, 1, 1]);

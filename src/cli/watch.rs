@@ -23,12 +23,12 @@ const RATES: [(&str, &str); 4] = [
 ];
 
 /// Last counters of each node, with their rates as shown.
-type Before = BTreeMap<String, (MetricsView, [String; RATES.len()])>;
+type LastCounters = BTreeMap<String, (MetricsView, [String; RATES.len()])>;
 
 /// Prints the status until the process ends. Node failures are shown and do not end it.
 pub(crate) async fn run(urls: &[&str], token: Option<&str>, json: bool) -> Outcome {
     let clear = if std::io::stdout().is_terminal() { CLEAR } else { "" };
-    let mut before = Before::new();
+    let mut before = LastCounters::new();
     let mut tick = interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -52,7 +52,7 @@ pub(crate) async fn run(urls: &[&str], token: Option<&str>, json: bool) -> Outco
 }
 
 /// Returns the rates since the last call as a table.
-fn rates(view: &ClusterView, before: &mut Before) -> Vec<String> {
+fn rates(view: &ClusterView, before: &mut LastCounters) -> Vec<String> {
     let heading = RATES.map(|(heading, _)| heading.to_owned());
     let [accepted, refused, delivered, clients] = heading;
     let mut rows = vec![["node".to_owned(), accepted, refused, delivered, clients]];

@@ -12,7 +12,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 
 use super::problem::{Finding, Findings, Page};
 use super::ranges::RANGES;
-use super::{Config, Durability, Node, naming};
+use super::{Config, Durability, Node, node_names};
 
 pub(super) use media::{drop_colliding_defaults, is_here};
 
@@ -194,7 +194,7 @@ fn is_authority(authority: &str) -> bool {
 /// Reports names, addresses and data directories that two nodes share.
 fn clashes(findings: &mut Findings, nodes: &[Node]) {
     let names: Vec<_> = nodes.iter().map(|node| Some(&*node.name)).collect();
-    let called = |i: usize| naming::node(&names, i - 1);
+    let called = |i: usize| node_names::node(&names, i - 1);
     let mut bearers = BTreeMap::new();
     for (i, node) in (1..).zip(nodes) {
         if let Some(first) = bearers.insert(&*node.name, i) {

@@ -1,5 +1,8 @@
 //! Media: the section `[media]` of `cluster.toml`.
 
+#[cfg(test)]
+mod tests;
+
 use actors::map::ClusterMap;
 use serde::Deserialize;
 

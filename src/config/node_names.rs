@@ -1,4 +1,4 @@
-//! Naming: names of nodes in error messages.
+//! Node names in error messages.
 
 const PLACES: [&str; 10] =
     ["first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth", "tenth"];

@@ -20,7 +20,7 @@ pub(super) struct Bases {
 }
 
 /// Directory that a relative path means.
-enum Meaning {
+enum PathBase {
     File(PathBuf),
     Working(PathBuf),
     /// Both directories are in use.
@@ -75,8 +75,8 @@ impl Bases {
             return;
         }
         *path = match self.meaning(path, mark) {
-            Meaning::File(path) => path,
-            Meaning::Working(path) => {
+            PathBase::File(path) => path,
+            PathBase::Working(path) => {
                 let what = format!(
                     "relative paths count from the directory of this file, but only the working \
                      directory has this one: write {:?}",
@@ -85,7 +85,7 @@ impl Bases {
                 all.unwise.push(Finding { key, what });
                 path
             }
-            Meaning::Both(file, working) => {
+            PathBase::Both(file, working) => {
                 let what = format!(
                     "{} and {} both have data of a node: write the absolute path of the right one",
                     file.display(),
@@ -97,7 +97,7 @@ impl Bases {
         };
     }
 
-    fn meaning(&self, path: &Path, mark: Option<&str>) -> Meaning {
+    fn meaning(&self, path: &Path, mark: Option<&str>) -> PathBase {
         let is_used = |path: &Path| mark.map_or(path.exists(), |mark| path.join(mark).exists());
         let [by_file, by_working] = [&self.file, &self.working].map(|base| base.join(path));
         let same = match (by_file.canonicalize(), by_working.canonicalize()) {
@@ -106,9 +106,9 @@ impl Bases {
         };
         match (is_used(&by_file), is_used(&by_working)) {
             // The content of two key files can differ, too, but a wrong one is noticed at once.
-            (true, true) if !same && mark.is_some() => Meaning::Both(by_file, by_working),
-            (false, true) => Meaning::Working(by_working),
-            _ => Meaning::File(by_file),
+            (true, true) if !same && mark.is_some() => PathBase::Both(by_file, by_working),
+            (false, true) => PathBase::Working(by_working),
+            _ => PathBase::File(by_file),
         }
     }
 }

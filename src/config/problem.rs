@@ -6,8 +6,8 @@ use miette::{Diagnostic, NamedSource, SourceSpan};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error};
 
-use super::reading::{Misfit, Reading};
-use super::{naming, ranges};
+use super::reader::{ReadError, ReadOutcome};
+use super::{node_names, ranges};
 
 /// Keys whose values are secret and never shown.
 const SECRETS: [&str; 5] = ["cookie", "token", "token_secret", "old_secrets", "secret"];
@@ -122,9 +122,9 @@ impl<'a> Page<'a> {
     }
 
     /// Reads the configuration. Fails if the text is not TOML.
-    pub(super) fn read(&self) -> Result<Reading, ConfigError> {
+    pub(super) fn read(&self) -> Result<ReadOutcome, ConfigError> {
         let error = match &self.document {
-            Ok(document) => return Ok(Reading::of(document)),
+            Ok(document) => return Ok(ReadOutcome::of(document)),
             Err(error) => error,
         };
         let span = error.span().unwrap_or_default();
@@ -137,7 +137,7 @@ impl<'a> Page<'a> {
     }
 
     /// Returns the error for a configuration with unreadable (`misfits`) or wrong values.
-    pub(super) fn refused(&self, misfits: &[Misfit], wrong: Vec<Finding>) -> ConfigError {
+    pub(super) fn refused(&self, misfits: &[ReadError], wrong: Vec<Finding>) -> ConfigError {
         let unread = misfits.iter().map(|misfit| self.misfit(misfit));
         let wrong = wrong.into_iter().map(|finding| {
             let span = self.found_at(&finding.key);
@@ -148,7 +148,7 @@ impl<'a> Page<'a> {
         ConfigError::Refused { problems }
     }
 
-    fn misfit(&self, Misfit { error, found_at, .. }: &Misfit) -> Problem {
+    fn misfit(&self, ReadError { error, found_at, .. }: &ReadError) -> Problem {
         let KeySpan { key, span } = found_at;
         let mut what = in_a_line(error);
         // The library's text is clear for unknown and missing keys, but not for values of a wrong
@@ -204,7 +204,7 @@ impl<'a> Page<'a> {
             _ => None,
         };
         let names: Vec<_> = nodes.into_iter().flat_map(|all| all.iter()).map(name).collect();
-        let node = naming::node(&names, at);
+        let node = node_names::node(&names, at);
         rest.map_or_else(|| node.clone(), |rest| format!("{rest} of {node}"))
     }
 

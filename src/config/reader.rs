@@ -1,4 +1,4 @@
-//! Reading: deserializes a configuration and collects all errors instead of stopping at the first.
+//! Reader: deserializes a configuration and collects all errors instead of stopping at the first.
 //!
 //! After an error, the wrong value is replaced by a placeholder in a copy of the document, and
 //! reading starts again.
@@ -23,15 +23,15 @@ node = [{ name = "", listen = "192.0.2.1:1", cluster_listen = "192.0.2.1:2", dat
 "#;
 
 /// Result of reading a TOML document.
-pub(super) struct Reading {
+pub(super) struct ReadOutcome {
     /// Configuration with placeholders for unreadable values; `None` if placeholders did not help.
     pub(super) config: Option<Config>,
     /// Read errors.
-    pub(super) misfits: Vec<Misfit>,
+    pub(super) misfits: Vec<ReadError>,
 }
 
 /// A read error: a value of the wrong type, or an unknown or missing key.
-pub(super) struct Misfit {
+pub(super) struct ReadError {
     /// Error of the TOML library.
     pub(super) error: Error,
     /// Location of the value.
@@ -40,11 +40,11 @@ pub(super) struct Misfit {
     mended: String,
 }
 
-impl Reading {
+impl ReadOutcome {
     /// Reads a document.
     pub(super) fn of(document: &Spanned<DeTable<'_>>) -> Self {
         let mut mended = document.clone();
-        let mut misfits: Vec<Misfit> = Vec::new();
+        let mut misfits: Vec<ReadError> = Vec::new();
         loop {
             let error = match Config::deserialize(Deserializer::from(mended.clone())) {
                 Ok(config) => return Self { config: Some(config), misfits },
@@ -55,7 +55,7 @@ impl Reading {
             let again = misfits.iter().any(|misfit| misfit.mended == key);
             let goes_on = !again && misfits.len() < MISFITS_MAX;
             if goes_on {
-                misfits.push(Misfit { error, found_at, mended: key.clone() });
+                misfits.push(ReadError { error, found_at, mended: key.clone() });
             }
             let stand_ins = DeTable::parse(STAND_INS).ok().map(Spanned::into_inner);
             if !goes_on || mend(mended.get_mut(), stand_ins, &key).is_none() {

@@ -12,7 +12,7 @@ use super::wire::{Body, Code, Error, Outgoing};
 
 /// Action for the connection. The socket performs all actions in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Act {
+pub(super) enum Action {
     /// Sends a frame to the client.
     Tell(Outgoing),
     /// Checks that these users exist. `Connection::inbound` gets the result.
@@ -43,16 +43,20 @@ pub(super) enum Act {
     Close(CloseReason),
 }
 
-pub(super) fn tell_all(entries: Vec<Entry>, event: fn(Entry) -> Outgoing, acts: &mut Vec<Act>) {
-    acts.extend(entries.into_iter().map(|entry| Act::Tell(event(entry))));
+pub(super) fn tell_all(
+    entries: Vec<Entry>,
+    event: fn(Entry) -> Outgoing,
+    actions: &mut Vec<Action>,
+) {
+    actions.extend(entries.into_iter().map(|entry| Action::Tell(event(entry))));
 }
 
-pub(super) fn done(id: Option<Box<str>>, acts: &mut Vec<Act>) {
+pub(super) fn done(id: Option<Box<str>>, actions: &mut Vec<Action>) {
     if let Some(re) = id {
-        acts.push(Act::Tell(Outgoing::Ok { re, body: Body::Done }));
+        actions.push(Action::Tell(Outgoing::Ok { re, body: Body::Done }));
     }
 }
 
-pub(super) fn refuse(re: Option<Box<str>>, error: Error) -> Act {
-    Act::Tell(Outgoing::Err { re, error })
+pub(super) fn refuse(re: Option<Box<str>>, error: Error) -> Action {
+    Action::Tell(Outgoing::Err { re, error })
 }

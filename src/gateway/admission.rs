@@ -1,7 +1,7 @@
 //! Admission: accepts a request of a connection, or returns the time of the next attempt.
 
 use super::in_flight::weight_of;
-use super::order::{Cause, Mark};
+use super::message_order::{Cause, Mark};
 use super::rules::{Connection, TICK};
 use super::wire::{Code, Error, Request};
 use super::{Limits, Now};

@@ -1,25 +1,25 @@
-//! Audited connections: records authentications, removed devices and revoked tokens.
+//! Audit events of connections: records authentications, removed devices and revoked tokens.
 
-use super::act::Act;
+use super::action::Action;
 use super::close_reason::CloseReason;
 use super::wire::{Body, Code, Outgoing};
 use crate::audit::{self, Event};
 
 /// Records an action of a connection, if it concerns the access to an account.
-pub(super) fn record(act: &Act) {
+pub(super) fn record(action: &Action) {
     let event = Event { by: "user", result: "ok", ..Event::default() };
-    match act {
-        Act::Tell(Outgoing::Ok { body: Body::Auth { user, device, .. }, .. }) => {
+    match action {
+        Action::Tell(Outgoing::Ok { body: Body::Auth { user, device, .. }, .. }) => {
             audit::about(user);
             let device = Some(device.as_str());
             audit::record(Event { event: "connect", device, ..event });
         }
-        Act::DeviceRemoved(device, refused) => {
+        Action::DeviceRemoved(device, refused) => {
             let (device, result) = (Some(device.as_str()), refused.map_or("ok", Code::as_str));
             audit::record(Event { event: "remove_device", device, result, ..event });
         }
         // Without a valid token, the user is unknown. The refusal of the token is recorded elsewhere.
-        Act::Close(
+        Action::Close(
             why @ (CloseReason::AuthenticationFailed
             | CloseReason::TooManyDevices
             | CloseReason::DeviceRemoved

@@ -3,7 +3,7 @@
 use actors::packet::DetachReason;
 
 use super::TokenRefused;
-use super::wire::{Format, Unparsable};
+use super::wire::{Format, FrameError};
 
 /// Reason why a login was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -52,7 +52,7 @@ impl From<DetachReason> for CloseReason {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BadFrame {
     /// The bytes are no frame of the connection's format.
-    Unparsable(Unparsable),
+    Unparsable(FrameError),
     /// The WebSocket message is binary on a JSON connection, or text on a MessagePack connection.
     OtherKind(Format),
     /// The client violates the WebSocket protocol.
@@ -64,11 +64,11 @@ impl BadFrame {
     /// section 5.5).
     const fn reason(self) -> &'static str {
         match self {
-            Self::Unparsable(Unparsable::Malformed(Format::Json)) => "bad frame: not valid JSON",
-            Self::Unparsable(Unparsable::Malformed(Format::Msgpack)) => {
+            Self::Unparsable(FrameError::Malformed(Format::Json)) => "bad frame: not valid JSON",
+            Self::Unparsable(FrameError::Malformed(Format::Msgpack)) => {
                 "bad frame: not valid msgpack"
             }
-            Self::Unparsable(Unparsable::NotAnObject) => "bad frame: not an object",
+            Self::Unparsable(FrameError::NotAnObject) => "bad frame: not an object",
             Self::OtherKind(Format::Json) => {
                 "bad frame: this connection uses JSON in text messages"
             }

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 
 use super::Limits;
 use super::in_flight::Bucket;
-use super::pressure::Pressure;
+use super::load_limit::LoadLimit;
 
 /// Interval between two checks of all connections.
 const SWEEP: Duration = Duration::from_millis(200);
@@ -74,7 +74,7 @@ pub struct ConnectionRegistry {
     /// Client addresses of the nodes that are up, this one first.
     nodes: Mutex<Arc<[Arc<str>]>>,
     /// Messages in flight of all connections.
-    pub(super) pressure: Arc<Pressure>,
+    pub(super) load_limit: Arc<LoadLimit>,
     crashed: AtomicU64,
     sockets: Mutex<BTreeMap<SessionId, Arc<Pulse>>>,
     /// Time before which no timer of a connection expires, in milliseconds since `started`.
@@ -206,7 +206,7 @@ impl ConnectionRegistry {
             slots: AtomicUsize::new(0),
             draining: AtomicBool::new(false),
             nodes: Mutex::new(Arc::new([])),
-            pressure: Arc::default(),
+            load_limit: Arc::default(),
             crashed: AtomicU64::new(0),
             sockets: Mutex::default(),
             first_due_ms: Arc::default(),
@@ -354,7 +354,7 @@ impl ConnectionRegistry {
         }
         let number = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         metrics::gauge!("rookery_sessions").set(number(sockets.len()));
-        let figures = self.pressure.figures();
+        let figures = self.load_limit.figures();
         metrics::gauge!("rookery_sends_in_flight").set(number(figures.in_flight));
         metrics::gauge!("rookery_sends_without_place").set(number(figures.without_slot));
         metrics::counter!("rookery_sends_turned_away_total").absolute(figures.turned_away);

@@ -9,12 +9,12 @@ use actors::message::Refusal;
 use actors::packet::Question;
 use actors::session::Output;
 
-use super::act::{Act, refuse};
+use super::action::{Action, refuse};
 use super::close_reason::NotAdmitted;
-use super::in_flight::Named;
+use super::in_flight::RequestSubject;
 use super::rules::{Connection, Stage};
 use super::wire::{Body, Code, Error, Request};
-use super::{Limits, Now, Verified};
+use super::{Limits, Now, VerifiedToken};
 
 /// Time for the next request. The connection then closes with code 4306.
 const NEXT_WITHIN: Duration = Duration::from_secs(1);
@@ -23,8 +23,13 @@ const ALL_WITHIN: Duration = Duration::from_secs(10);
 
 impl Connection {
     /// Refuses a device because the user has too many.
-    pub(super) fn refuse_device(&mut self, re: Option<Box<str>>, now: Now, acts: &mut Vec<Act>) {
-        acts.push(refuse(re, Refusal::TooManyDevices.into()));
+    pub(super) fn refuse_device(
+        &mut self,
+        re: Option<Box<str>>,
+        now: Now,
+        actions: &mut Vec<Action>,
+    ) {
+        actions.push(refuse(re, Refusal::TooManyDevices.into()));
         let (until, end) = (now.running + NEXT_WITHIN, now.running + ALL_WITHIN);
         self.stage = Stage::DeviceRefused { until, end };
     }
@@ -36,15 +41,15 @@ impl Connection {
         request: Result<Request, Error>,
         limits: &Limits,
         now: Now,
-        admit: impl FnOnce(&str) -> Result<Verified, NotAdmitted>,
-        acts: &mut Vec<Act>,
+        admit: impl FnOnce(&str) -> Result<VerifiedToken, NotAdmitted>,
+        actions: &mut Vec<Action>,
     ) {
         let may = |request: Request| {
             self.may(id.as_deref(), &request, None, limits, now).map(|()| request)
         };
         let request = match request.and_then(may) {
             Ok(request) => request,
-            Err(error) => return acts.push(refuse(id, error)),
+            Err(error) => return actions.push(refuse(id, error)),
         };
         if let Stage::DeviceRefused { until, end } = &mut self.stage {
             *until = (*end).min(now.running + NEXT_WITHIN);
@@ -52,17 +57,17 @@ impl Connection {
         let mut out = Vec::new();
         match request {
             Request::Auth(login) => match admit(&login.token) {
-                Err(why) => self.not_admitted(id, why, acts),
+                Err(why) => self.not_admitted(id, why, actions),
                 Ok(verified) if self.session.user() == Some(&verified.user) => {
-                    self.log_in(id, *login, verified, now, acts);
+                    self.log_in(id, *login, verified, now, actions);
                 }
-                Ok(_) => acts.push(refuse(id, Error::new(Code::BadRequest, Self::OTHER_USER))),
+                Ok(_) => actions.push(refuse(id, Error::new(Code::BadRequest, Self::OTHER_USER))),
             },
             Request::Devices => self.ask(id, Question::Devices, now, &mut out),
             Request::RemoveDevice(device) => self.remove_device(id, device, now, &mut out),
-            _ => acts.push(refuse(id, Refusal::TooManyDevices.into())),
+            _ => actions.push(refuse(id, Refusal::TooManyDevices.into())),
         }
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 
     pub(super) fn remove_device(
@@ -80,10 +85,10 @@ impl Connection {
     /// with its connection, so the first repetition on another connection succeeds.
     pub(super) fn removed_once(
         &mut self,
-        named: &Named,
+        named: &RequestSubject,
         result: Result<Body, Refusal>,
     ) -> Result<Body, Refusal> {
-        let Named::Device(device) = named else { return result };
+        let RequestSubject::Device(device) = named else { return result };
         let is_known = self.removed.as_deref() == Some(device);
         if matches!(result, Ok(_) | Err(Refusal::AlreadyRemoved)) && !is_known {
             self.removed = Some(Box::new(device.clone()));

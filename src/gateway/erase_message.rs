@@ -1,9 +1,9 @@
-//! Erasing messages: handles the request of one connection.
+//! Message erasure: handles the request `erase` of one connection.
 
 use actors::ids::{Conversation, MessageId};
 
-use super::act::Act;
-use super::in_flight::Named;
+use super::action::Action;
+use super::in_flight::RequestSubject;
 use super::rules::Connection;
 
 impl Connection {
@@ -11,9 +11,9 @@ impl Connection {
         &mut self,
         id: Option<Box<str>>,
         (conv, mid): (Conversation, MessageId),
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
-        let request = self.in_flight.start(id, None, Named::Message(mid));
-        acts.push(Act::Erase(request, conv, mid));
+        let request = self.in_flight.start(id, None, RequestSubject::Message(mid));
+        actions.push(Action::Erase(request, conv, mid));
     }
 }

@@ -7,13 +7,13 @@ use actors::message::people;
 use actors::packet::Question;
 use actors::session::{Output, RequestRef};
 
-use super::act::{Act, refuse};
-use super::in_flight::Named;
-use super::people::Looking;
+use super::action::{Action, refuse};
+use super::in_flight::RequestSubject;
+use super::people::Lookup;
 use super::rules::Connection;
 use super::wire::{Error, GroupRequest};
 use super::{Limits, Now};
-use crate::group_links::GroupLink;
+use crate::protocol::group_links::GroupLink;
 
 impl Connection {
     pub(super) fn group(
@@ -23,7 +23,7 @@ impl Connection {
         limits: &Limits,
         now: Now,
         out: &mut Vec<Output>,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let Some(by) = self.session.user().cloned() else { return };
         let (group, question) = match asked {
@@ -31,41 +31,41 @@ impl Connection {
             GroupRequest::Create { cid, title, members } => {
                 let (rate, burst) = (limits.groups_per_second, limits.groups_burst);
                 if let Err(wait) = self.creations.take(10, rate, burst, now.running) {
-                    return acts.push(refuse(
+                    return actions.push(refuse(
                         id,
                         Error::too_fast("too many new groups; try again later", wait),
                     ));
                 }
                 let group = GroupId::made_by(&by, &cid);
                 let users = members.iter().filter(|user| **user != by).cloned().collect();
-                let named = Named::Made(group.clone());
+                let named = RequestSubject::Made(group.clone());
                 let call = Call::Create { title, members };
                 let request = self.in_flight.start(id, None, named);
-                return self.look_up(request, users, (group, call), now, out, acts);
+                return self.look_up(request, users, (group, call), now, out, actions);
             }
             GroupRequest::Call(group, call) => {
                 if let Call::Add(users) = &call {
                     let users = users.clone();
-                    let named = Named::To(Conversation::Group(group.clone()));
+                    let named = RequestSubject::To(Conversation::Group(group.clone()));
                     let request = self.in_flight.start(id, None, named);
-                    return self.look_up(request, users, (group, call), now, out, acts);
+                    return self.look_up(request, users, (group, call), now, out, actions);
                 }
                 (group, Question::Group { by, call: Box::new(call) })
             }
             GroupRequest::CreateLink(group) => {
-                let named = Named::To(Conversation::Group(group.clone()));
+                let named = RequestSubject::To(Conversation::Group(group.clone()));
                 let request = self.in_flight.start(id, None, named);
-                return acts.push(Act::CreateLink(request, group));
+                return actions.push(Action::CreateLink(request, group));
             }
             GroupRequest::Join(group, link) => {
-                let request = self.in_flight.start(id, None, Named::Joined(group.clone()));
+                let request = self.in_flight.start(id, None, RequestSubject::Joined(group.clone()));
                 let question = Question::Group { by, call: Box::new(Call::Join(link)) };
                 return self.session.question_group(request, &group, question, now.running, out);
             }
             GroupRequest::Info(group) => (group, Question::GroupInfo { by }),
             GroupRequest::Receipts(group) => (group, Question::Progress { by }),
         };
-        let named = Named::To(Conversation::Group(group.clone()));
+        let named = RequestSubject::To(Conversation::Group(group.clone()));
         let request = self.in_flight.start(id, None, named);
         self.session.question_group(request, &group, question, now.running, out);
     }
@@ -76,14 +76,14 @@ impl Connection {
         request: RequestRef,
         (group, link): (GroupId, GroupLink),
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let Some(by) = self.session.user().cloned() else { return };
         let question = Question::Group { by, call: Box::new(Call::Link(Some(link.hash()))) };
-        self.in_flight.rename(request, Named::Link(group.clone(), Box::new(link)));
+        self.in_flight.rename(request, RequestSubject::Link(group.clone(), Box::new(link)));
         let mut out = Vec::new();
         self.session.question_group(request, &group, question, now.running, &mut out);
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 
     fn look_up(
@@ -93,13 +93,13 @@ impl Connection {
         (group, call): (GroupId, Call),
         now: Now,
         out: &mut Vec<Output>,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
-        self.looking.push((request, Looking::Group(group, call)));
+        self.looking.push((request, Lookup::Group(group, call)));
         if users.is_empty() {
-            self.looked(request, Ok(None), now, out, acts);
+            self.looked(request, Ok(None), now, out, actions);
         } else {
-            acts.push(Act::LookUp(request, users));
+            actions.push(Action::LookUp(request, users));
         }
     }
 
@@ -111,24 +111,24 @@ impl Connection {
         unknown: Result<Option<UserId>, Refusal>,
         now: Now,
         out: &mut Vec<Output>,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let Some(waiting) = self.looked_for(request) else { return };
         match (unknown, waiting, self.session.user().cloned()) {
-            (Ok(None), Looking::Group(group, call), Some(by)) => {
+            (Ok(None), Lookup::Group(group, call), Some(by)) => {
                 let question = Question::Group { by, call: Box::new(call) };
                 self.session.question_group(request, &group, question, now.running, out);
             }
-            (Ok(None), Looking::Block(user), _) => {
+            (Ok(None), Lookup::Block(user), _) => {
                 let question = Question::People(people::Call::Block(user));
                 self.session.question(request, question, now.running, out);
             }
             (Ok(Some(user)), ..) => {
-                self.in_flight.rename(request, Named::To(Conversation::User(user)));
-                self.answer(request, Err(Refusal::NotFound), now, acts);
+                self.in_flight.rename(request, RequestSubject::To(Conversation::User(user)));
+                self.answer(request, Err(Refusal::NotFound), now, actions);
             }
-            (Err(refusal), ..) => self.answer(request, Err(refusal), now, acts),
-            (Ok(None), Looking::Group(..) | Looking::Names(..) | Looking::Token(_), _) => {}
+            (Err(refusal), ..) => self.answer(request, Err(refusal), now, actions),
+            (Ok(None), Lookup::Group(..) | Lookup::Names(..) | Lookup::Token(_), _) => {}
         }
     }
 }

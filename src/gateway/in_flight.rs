@@ -7,14 +7,14 @@ use actors::message::Refusal;
 use actors::rate_limit::charge;
 use actors::session::RequestRef;
 
-use super::order::Mark;
-use super::pressure::Share;
+use super::load_limit::Share;
+use super::message_order::Mark;
 use super::wire::{Body, Error, GroupBody, Request};
-use crate::group_links::{self, GroupLink};
+use crate::protocol::group_links::{self, GroupLink};
 
 /// User, group, device or message that a request names, for the error message if it does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Named {
+pub(super) enum RequestSubject {
     Nothing,
     To(Conversation),
     Device(DeviceId),
@@ -31,19 +31,19 @@ pub(super) enum Named {
 
 /// Request that waits for a reply.
 #[derive(Debug)]
-pub(super) struct Waiting {
+pub(super) struct PendingRequest {
     request: RequestRef,
     pub(super) id: Option<Box<str>>,
     /// Mark and arrival time of a message.
     pub(super) message: Option<(Mark, Duration)>,
-    pub(super) named: Named,
+    pub(super) named: RequestSubject,
 }
 
 /// Requests of one connection that wait for a reply.
 #[derive(Debug)]
 pub(super) struct InFlight {
     newest: u32,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingRequest>,
     /// Share of this connection in the node's limit for messages in flight.
     pub(super) share: Share,
 }
@@ -72,29 +72,34 @@ impl InFlight {
         &mut self,
         id: Option<Box<str>>,
         message: Option<(Mark, Duration)>,
-        named: Named,
+        named: RequestSubject,
     ) -> RequestRef {
         self.newest = self.newest.wrapping_add(1) & (u32::MAX >> 1);
         let request = RequestRef(self.newest);
         if message.is_some() {
             self.share.take();
         }
-        self.waiting.push(Waiting { request, id, message, named });
+        self.waiting.push(PendingRequest { request, id, message, named });
         request
     }
 
     /// Replaces the name that the error message of a request refers to.
-    pub(super) fn rename(&mut self, request: RequestRef, named: Named) {
+    pub(super) fn rename(&mut self, request: RequestRef, named: RequestSubject) {
         if let Some(waiting) = self.waiting.iter_mut().find(|waiting| waiting.request == request) {
             waiting.named = named;
         }
     }
 
     /// Removes a request that gets its reply.
-    pub(super) fn finish(&mut self, request: RequestRef) -> Waiting {
+    pub(super) fn finish(&mut self, request: RequestRef) -> PendingRequest {
         let found = self.waiting.iter().position(|waiting| waiting.request == request);
         let Some(index) = found else {
-            return Waiting { request, id: None, message: None, named: Named::Nothing };
+            return PendingRequest {
+                request,
+                id: None,
+                message: None,
+                named: RequestSubject::Nothing,
+            };
         };
         let waiting = self.waiting.swap_remove(index);
         if waiting.message.is_some() {
@@ -107,7 +112,7 @@ impl InFlight {
     }
 }
 
-impl Named {
+impl RequestSubject {
     /// Returns the reply. After a user has created or joined a group, it has the id of the group.
     pub(super) fn body(&self, body: Body) -> Body {
         match self {

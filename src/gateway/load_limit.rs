@@ -34,7 +34,7 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Messages in flight of all connections of a node.
 #[derive(Debug, Default)]
-pub(super) struct Pressure {
+pub(super) struct LoadLimit {
     in_flight: AtomicUsize,
     /// Messages refused for lack of capacity that the clients will repeat.
     without_slot: AtomicUsize,
@@ -58,7 +58,7 @@ pub(super) struct Figures {
     pub(super) turned_away: u64,
 }
 
-impl Pressure {
+impl LoadLimit {
     /// Returns the current metrics.
     pub(super) fn figures(&self) -> Figures {
         Figures {
@@ -102,14 +102,14 @@ impl Pressure {
 /// Part of one connection in the messages in flight. Returned when dropped.
 #[derive(Debug)]
 pub(super) struct Share {
-    of: Arc<Pressure>,
+    of: Arc<LoadLimit>,
     in_flight: usize,
     without_slot: usize,
 }
 
 impl Share {
-    pub(super) fn of(pressure: &Arc<Pressure>) -> Self {
-        Self { of: Arc::clone(pressure), in_flight: 0, without_slot: 0 }
+    pub(super) fn of(load_limit: &Arc<LoadLimit>) -> Self {
+        Self { of: Arc::clone(load_limit), in_flight: 0, without_slot: 0 }
     }
 
     /// Checks that one more message can be in flight, of at most `most`. Otherwise returns the time

@@ -7,14 +7,14 @@ use actors::message::{Position, Refusal};
 use actors::packet::{Answer, Question};
 use actors::session::{Identity, Output, RequestRef};
 
-use super::act::{Act, refuse};
+use super::action::{Action, refuse};
 use super::close_reason::{CloseReason, NotAdmitted};
 use super::heartbeat::Heartbeat;
-use super::in_flight::Named;
-use super::people::Looking;
+use super::in_flight::RequestSubject;
+use super::people::Lookup;
 use super::rules::{Connection, Stage};
 use super::wire::{Body, Code, Error, Login, Outgoing};
-use super::{Limits, Now, TokenRefused, Verified};
+use super::{Limits, Now, TokenRefused, VerifiedToken};
 
 /// Newer token of an authenticated connection.
 #[derive(Debug)]
@@ -35,9 +35,9 @@ impl Connection {
         &mut self,
         re: Option<Box<str>>,
         login: Login,
-        verified: Verified,
+        verified: VerifiedToken,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let Login { device, resume, heartbeat, .. } = login;
         let left = verified.expires_at.since(now.wall);
@@ -53,7 +53,7 @@ impl Connection {
         let (user, running, mut out) = (verified.user, now.running, Vec::new());
         let identity = Identity::new(user, device, verified.grant);
         self.session.authenticate(identity, resume, opened, running, &mut out);
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 
     /// Handles an `auth` request on an authenticated connection: a newer token extends the life of
@@ -62,15 +62,16 @@ impl Connection {
         &mut self,
         re: Option<Box<str>>,
         login: &Login,
-        verified: Result<Verified, NotAdmitted>,
+        verified: Result<VerifiedToken, NotAdmitted>,
         now: Now,
         out: &mut Vec<Output>,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let verified = match verified {
             Ok(verified) => verified,
             Err(why) => {
-                return acts.push(refuse(re, Error::new(Code::Unauthenticated, why.to_string())));
+                return actions
+                    .push(refuse(re, Error::new(Code::Unauthenticated, why.to_string())));
             }
         };
         let wrong = if self.session.user() != Some(&verified.user) {
@@ -81,12 +82,12 @@ impl Connection {
             None
         };
         if let Some(message) = wrong {
-            return acts.push(refuse(re, Error::new(Code::BadRequest, message)));
+            return actions.push(refuse(re, Error::new(Code::BadRequest, message)));
         }
         let ends = now.running.saturating_add(verified.expires_at.since(now.wall));
         let renewal = Renewal { ends, heartbeat: login.heartbeat, grant: verified.grant };
-        let request = self.in_flight.start(re, None, Named::Nothing);
-        self.looking.push((request, Looking::Token(Box::new(renewal))));
+        let request = self.in_flight.start(re, None, RequestSubject::Nothing);
+        self.looking.push((request, Lookup::Token(Box::new(renewal))));
         self.session.question(request, Question::Access, now.running, out);
     }
 
@@ -97,7 +98,7 @@ impl Connection {
         renewal: Renewal,
         answer: Result<Answer, Refusal>,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let Renewal { ends, heartbeat, grant } = renewal;
         let checked = answer.and_then(|answer| match answer {
@@ -114,8 +115,8 @@ impl Connection {
         if body.is_ok() {
             self.session.renew(Box::new(grant), now.running, &mut out);
         }
-        self.answer(request, body, now, acts);
-        self.carry(out, now, acts);
+        self.answer(request, body, now, actions);
+        self.carry(out, now, actions);
     }
 
     /// Refuses a request on a connection without authentication.
@@ -144,7 +145,7 @@ impl Connection {
         &mut self,
         id: Option<Box<str>>,
         why: NotAdmitted,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let (code, close_reason) = match why {
             NotAdmitted::Token(TokenRefused::Expired) => {
@@ -156,21 +157,21 @@ impl Connection {
             NotAdmitted::Token(_) => (Code::Unauthenticated, CloseReason::AuthenticationFailed),
             NotAdmitted::TooMany => (Code::Forbidden, CloseReason::TooManyConnections),
         };
-        acts.push(refuse(id, Error::new(code, why.to_string())));
-        self.close(close_reason, acts);
+        actions.push(refuse(id, Error::new(code, why.to_string())));
+        self.close(close_reason, actions);
     }
 
-    pub(super) fn attached(&mut self, position: Position, now: Now, acts: &mut Vec<Act>) {
+    pub(super) fn attached(&mut self, position: Position, now: Now, actions: &mut Vec<Action>) {
         let Stage::Authenticating { re } = &mut self.stage else { return };
         let re = re.take();
         self.stage = Stage::Open;
         self.heartbeat.heard(now.running);
         if let (Some(re), Some(body)) = (re, self.body(position)) {
-            acts.push(Act::Tell(Outgoing::Ok { re, body }));
+            actions.push(Action::Tell(Outgoing::Ok { re, body }));
         }
     }
 
-    pub(super) fn refused(&mut self, refusal: Refusal, now: Now, acts: &mut Vec<Act>) {
+    pub(super) fn refused(&mut self, refusal: Refusal, now: Now, actions: &mut Vec<Action>) {
         let Stage::Authenticating { re } = &mut self.stage else {
             // The leader accepted this device before.
             let why = match refusal {
@@ -179,21 +180,21 @@ impl Connection {
                 // The client learns the reason at its next login.
                 _ => CloseReason::Unavailable,
             };
-            return self.close(why, acts);
+            return self.close(why, actions);
         };
         let re = re.take();
         if refusal == Refusal::TooManyDevices {
-            return self.refuse_device(re, now, acts);
+            return self.refuse_device(re, now, actions);
         }
-        acts.push(refuse(re, refusal.into()));
-        self.close(CloseReason::AuthenticationFailed, acts);
+        actions.push(refuse(re, refusal.into()));
+        self.close(CloseReason::AuthenticationFailed, actions);
     }
 
-    pub(super) fn unavailable(&mut self, acts: &mut Vec<Act>) {
+    pub(super) fn unavailable(&mut self, actions: &mut Vec<Action>) {
         if let Stage::Authenticating { re } = &mut self.stage {
             let re = re.take();
-            acts.push(refuse(re, Refusal::Unavailable.into()));
+            actions.push(refuse(re, Refusal::Unavailable.into()));
         }
-        self.close(CloseReason::Unavailable, acts);
+        self.close(CloseReason::Unavailable, actions);
     }
 }

@@ -97,11 +97,11 @@ struct Hold {
     /// Number of pings before the newest refusal. `None` if the client certainly knows of it.
     unheard: Option<u64>,
     /// Refused messages, in the order of their first arrival.
-    refused: Vec<Refused>,
+    refused: Vec<RefusedMessage>,
 }
 
 #[derive(Debug)]
-struct Refused {
+struct RefusedMessage {
     turn: u64,
     cid: u64,
     state: State,
@@ -240,7 +240,7 @@ impl Order {
             self.memory = Memory::Overrun;
             return;
         }
-        let refused = Refused { turn, cid, state: State::Told(stop.cause) };
+        let refused = RefusedMessage { turn, cid, state: State::Told(stop.cause) };
         self.count += 1;
         self.without_slot += refused.without_slot();
         let hold = self.holds.entry(to).or_insert_with(|| Hold {
@@ -285,7 +285,8 @@ impl Order {
         let old = |hold: &Hold| hold.end(pinged) <= now && !hold.waits_for_an_answer();
         for (_, hold) in self.holds.extract_if(.., |_, hold| old(hold)) {
             self.count -= hold.refused.len();
-            self.without_slot -= hold.refused.iter().map(Refused::without_slot).sum::<usize>();
+            self.without_slot -=
+                hold.refused.iter().map(RefusedMessage::without_slot).sum::<usize>();
         }
         self.schedule();
     }
@@ -310,7 +311,7 @@ impl Order {
         assert!(remembered <= REFUSED_MAX, "the number of remembered refusals is limited");
         let all = self.holds.values().flat_map(|hold| &hold.refused);
         assert_eq!(
-            all.map(Refused::without_slot).sum::<usize>(),
+            all.map(RefusedMessage::without_slot).sum::<usize>(),
             self.without_slot,
             "the counter matches the remembered refusals"
         );
@@ -333,7 +334,7 @@ impl Order {
     }
 }
 
-impl Refused {
+impl RefusedMessage {
     fn without_slot(&self) -> usize {
         usize::from(self.state == State::Told(Cause::NoSlot))
     }
@@ -352,7 +353,7 @@ impl Hold {
         pong.map_or(self.until, |pong| pong.max(self.until))
     }
 
-    fn find(&mut self, mark: Mark) -> Option<&mut Refused> {
+    fn find(&mut self, mark: Mark) -> Option<&mut RefusedMessage> {
         self.refused.iter_mut().find(|refused| refused.cid == mark.cid)
     }
 

@@ -13,32 +13,32 @@
 //! each connection costs thirty times as much as comparing one number. An actor for each connection
 //! needs three times the memory.
 
-mod act;
+mod action;
 mod admission;
-mod audited;
+mod asyncapi;
+mod audit_events;
 #[doc(hidden)]
-pub mod benchmarked;
+pub mod benchmarks;
 mod close_reason;
+mod connection_registry;
 mod device_limit;
-mod document;
-mod erasing;
+mod erase_message;
 mod groups;
+mod handshake;
 mod heartbeat;
 mod in_flight;
+mod load_limit;
 mod login;
-mod order;
+mod message_order;
 mod people;
 mod presence;
-mod pressure;
+mod push_subscription;
 mod rules;
-mod sessions;
 mod shrinking_stream;
 mod signals;
 mod socket;
-mod subscribing;
 #[cfg(test)]
 mod tests;
-mod upgrade;
 mod wire;
 
 use std::sync::Arc;
@@ -52,13 +52,13 @@ use actors::router::{Inbound, NoLeader, Router};
 use actors::session;
 use futures_util::future::BoxFuture;
 
-pub use crate::auth::{TokenRefused, Verified};
-pub use crate::group_links::GroupLinks;
+pub use crate::auth::{TokenRefused, VerifiedToken};
+pub use crate::protocol::group_links::GroupLinks;
 use crate::push::WebPush;
-pub use document::asyncapi;
-pub use sessions::{ConnectionRefused, ConnectionRegistry, Msg, Sessions};
+pub use asyncapi::asyncapi;
+pub use connection_registry::{ConnectionRefused, ConnectionRegistry, Msg, Sessions};
+pub use handshake::upgrade;
 pub use socket::serve;
-pub use upgrade::upgrade;
 pub(crate) use wire::fuzz;
 pub use wire::{Code, Error, Format};
 
@@ -191,7 +191,7 @@ pub trait Tokens: Send + Sync {
     /// Looks up what `verify` must know about a token, possibly on other machines.
     fn prepare<'a>(&'a self, token: &'a str) -> BoxFuture<'a, ()>;
     /// Verifies a token, and returns its user and expiry time.
-    fn verify(&self, token: &str) -> Result<Verified, TokenRefused>;
+    fn verify(&self, token: &str) -> Result<VerifiedToken, TokenRefused>;
 }
 
 /// Access to the shard leaders: the node's router, or a model in tests.

@@ -12,8 +12,8 @@ use actors::packet::{Answer, Question};
 use actors::session::{Output, RequestRef};
 
 use super::Now;
-use super::act::{Act, refuse};
-use super::in_flight::Named;
+use super::action::{Action, refuse};
+use super::in_flight::RequestSubject;
 use super::login::Renewal;
 use super::rules::Connection;
 use super::wire::{Body, Error, GroupBody, PeopleRequest};
@@ -25,7 +25,7 @@ const SETTINGS_PER_SECOND: u32 = 1;
 
 /// Request that waits for further information.
 #[derive(Debug)]
-pub(super) enum Looking {
+pub(super) enum Lookup {
     /// Group command whose users must exist.
     Group(GroupId, Call),
     /// User to block, who must exist.
@@ -43,7 +43,7 @@ impl Connection {
         asked: PeopleRequest,
         now: Now,
         out: &mut Vec<Output>,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let Some(by) = self.session.user().cloned() else { return };
         let question = match asked {
@@ -51,10 +51,10 @@ impl Connection {
             PeopleRequest::Settings => Question::Settings,
             PeopleRequest::Profile => Question::Profile { by },
             PeopleRequest::Call(people::Call::Block(user)) => {
-                let named = Named::To(Conversation::User(user.clone()));
+                let named = RequestSubject::To(Conversation::User(user.clone()));
                 let request = self.in_flight.start(id, None, named);
-                self.looking.push((request, Looking::Block(user.clone())));
-                return acts.push(Act::LookUp(request, vec![user]));
+                self.looking.push((request, Lookup::Block(user.clone())));
+                return actions.push(Action::LookUp(request, vec![user]));
             }
             PeopleRequest::Call(call) => {
                 let (rate, burst) = (SETTINGS_PER_SECOND, SETTINGS_AT_ONCE);
@@ -62,7 +62,7 @@ impl Connection {
                     && let Err(wait) = self.settings.take(10, rate, burst, now.running)
                 {
                     let error = Error::too_fast("too many settings changes; try again later", wait);
-                    return acts.push(refuse(id, error));
+                    return actions.push(refuse(id, error));
                 }
                 Question::People(call)
             }
@@ -71,7 +71,7 @@ impl Connection {
     }
 
     /// Removes and returns the waiting part of a request, if there is one.
-    pub(super) fn looked_for(&mut self, request: RequestRef) -> Option<Looking> {
+    pub(super) fn looked_for(&mut self, request: RequestRef) -> Option<Lookup> {
         let found = self.looking.iter().position(|(waiting, _)| *waiting == request);
         found.map(|index| self.looking.swap_remove(index).1)
     }
@@ -83,19 +83,19 @@ impl Connection {
         request: RequestRef,
         answer: Result<Answer, Refusal>,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
-        if let Some(Looking::Token(renewal)) = self.looked_for(request) {
-            return self.renewed(request, *renewal, answer, now, acts);
+        if let Some(Lookup::Token(renewal)) = self.looked_for(request) {
+            return self.renewed(request, *renewal, answer, now, actions);
         }
         match answer {
             Ok(answer @ (Answer::Group(..) | Answer::GroupAccess(..))) => {
                 let Some((group, info, access)) = answer.into_group() else { return };
                 let users = info.members.iter().map(|(user, _)| user.clone()).collect();
-                self.looking.push((request, Looking::Names(group, info, access)));
-                acts.push(Act::Name(request, users));
+                self.looking.push((request, Lookup::Names(group, info, access)));
+                actions.push(Action::Name(request, users));
             }
-            answer => self.answer(request, answer.map(Body::from), now, acts),
+            answer => self.answer(request, answer.map(Body::from), now, actions),
         }
     }
 
@@ -105,11 +105,11 @@ impl Connection {
         request: RequestRef,
         names: BTreeMap<UserId, Arc<str>>,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
-        if let Some(Looking::Names(group, info, access)) = self.looked_for(request) {
+        if let Some(Lookup::Names(group, info, access)) = self.looked_for(request) {
             let body = Body::Group(GroupBody::Info(group, info, access, names));
-            self.answer(request, Ok(body), now, acts);
+            self.answer(request, Ok(body), now, actions);
         }
     }
 }

@@ -4,8 +4,8 @@ use actors::ids::{Conversation, UserId};
 use actors::message::Refusal;
 use actors::session::{Output, RequestRef};
 
-use super::act::{Act, done, refuse};
-use super::in_flight::Named;
+use super::action::{Action, done, refuse};
+use super::in_flight::RequestSubject;
 use super::rules::Connection;
 use super::wire::{Code, Error, PresenceRequest};
 use super::{Limits, Now};
@@ -18,29 +18,29 @@ impl Connection {
         limits: &Limits,
         now: Now,
         out: &mut Vec<Output>,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         match asked {
             PresenceRequest::Watch(users) => {
                 if let Err(too_many) = self.session.may_watch(&users, now.running, out) {
                     let error = Error::new(Code::TooLarge, too_many.to_string());
-                    return acts.push(refuse(id, error));
+                    return actions.push(refuse(id, error));
                 }
-                let request = self.in_flight.start(id, None, Named::Nothing);
+                let request = self.in_flight.start(id, None, RequestSubject::Nothing);
                 self.session.watch(request, users, now.running, out);
             }
             PresenceRequest::Unwatch(users) => {
                 self.session.unwatch(&users, out);
-                done(id, acts);
+                done(id, actions);
             }
             PresenceRequest::Typing { to, on } => {
                 let (rate, burst) = (limits.typings_per_second, limits.typings_burst);
                 if let Err(wait) = self.typings.take(10, rate, burst, now.running) {
                     let error = Error::too_fast("too many typing requests; try again later", wait);
-                    return acts.push(refuse(id, error));
+                    return actions.push(refuse(id, error));
                 }
                 self.session.typing(&to, on, out);
-                done(id, acts);
+                done(id, actions);
             }
         }
     }
@@ -51,9 +51,9 @@ impl Connection {
         request: RequestRef,
         user: UserId,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
-        self.in_flight.rename(request, Named::To(Conversation::User(user)));
-        self.answer(request, Err(Refusal::NotFound), now, acts);
+        self.in_flight.rename(request, RequestSubject::To(Conversation::User(user)));
+        self.answer(request, Err(Refusal::NotFound), now, actions);
     }
 }

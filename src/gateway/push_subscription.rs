@@ -4,8 +4,8 @@
 use actors::packet::Question;
 use actors::session::RequestRef;
 
-use super::act::{Act, refuse};
-use super::in_flight::{Named, Waiting};
+use super::action::{Action, refuse};
+use super::in_flight::{PendingRequest, RequestSubject};
 use super::rules::Connection;
 use super::wire::{Body, Code, Error};
 use super::{GatewayEnv, Now};
@@ -15,10 +15,10 @@ impl Connection {
         &mut self,
         id: Option<Box<str>>,
         subscription: Option<Box<str>>,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
-        let request = self.in_flight.start(id, None, Named::Nothing);
-        acts.push(Act::CheckSubscription(request, subscription));
+        let request = self.in_flight.start(id, None, RequestSubject::Nothing);
+        actions.push(Action::CheckSubscription(request, subscription));
     }
 
     /// Stores a subscription after its check. `key` is the server's key for further subscriptions.
@@ -28,25 +28,25 @@ impl Connection {
         subscription: Option<Box<str>>,
         key: Result<Option<Box<str>>, Error>,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let (key, device) = match (key, self.session.device().cloned()) {
             (Ok(key), Some(device)) => (key, device),
             (Err(error), _) => {
-                let Waiting { id, .. } = self.in_flight.finish(request);
-                return acts.push(refuse(id, error));
+                let PendingRequest { id, .. } = self.in_flight.finish(request);
+                return actions.push(refuse(id, error));
             }
             (Ok(_), None) => return,
         };
         let Some(subscription) = subscription else {
-            return self.answer(request, Ok(Body::PushKey(key)), now, acts);
+            return self.answer(request, Ok(Body::PushKey(key)), now, actions);
         };
-        self.in_flight.rename(request, Named::PushKey(key));
+        self.in_flight.rename(request, RequestSubject::PushKey(key));
         let subscription = Some(subscription).filter(|text| !text.is_empty());
         let question = Question::Subscribe { device, subscription };
         let mut out = Vec::new();
         self.session.question(request, question, now.running, &mut out);
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 }
 

@@ -8,15 +8,15 @@ use actors::packet::Question;
 use actors::router::Inbound;
 use actors::session::{Output, RequestRef, Session};
 
-use super::act::{Act, done, refuse, tell_all};
+use super::action::{Action, done, refuse, tell_all};
 use super::close_reason::{BadFrame, CloseReason, NotAdmitted};
 use super::heartbeat::{Heartbeat, Silence};
-use super::in_flight::{Bucket, InFlight, Named, Waiting};
-use super::order::{Mark, Order};
-use super::people::Looking;
-use super::pressure::Share;
+use super::in_flight::{Bucket, InFlight, PendingRequest, RequestSubject};
+use super::load_limit::Share;
+use super::message_order::{Mark, Order};
+use super::people::Lookup;
 use super::wire::{Body, Code, Draft, Error, Frame, Outgoing, Request};
-use super::{Limits, Now, Verified};
+use super::{Limits, Now, VerifiedToken};
 
 /// Longest interval of a client whose own frames are enough signs of life for the leader.
 const SIGNS_BY_CLIENT: Duration = Duration::from_secs(30);
@@ -64,7 +64,7 @@ pub(super) struct Connection {
     pub(super) signals: Bucket,
     pub(super) settings: Bucket,
     /// Requests that wait for information about other users.
-    pub(super) looking: Vec<(RequestRef, Looking)>,
+    pub(super) looking: Vec<(RequestRef, Lookup)>,
     pub(super) order: Order,
     pub(super) heartbeat: Heartbeat,
     /// Next time at which the waiting session checks its timeouts.
@@ -110,26 +110,26 @@ impl Connection {
     }
 
     /// Records a WebSocket ping or pong of the client.
-    pub(super) fn heard(&mut self, now: Now, acts: &mut Vec<Act>) {
+    pub(super) fn heard(&mut self, now: Now, actions: &mut Vec<Action>) {
         self.heartbeat.heard(now.running);
         if self.stage == Stage::Open {
-            self.sign_of_life(now, acts);
+            self.sign_of_life(now, actions);
         }
     }
 
     /// Handles a WebSocket pong, with the payload of the ping.
-    pub(super) fn ponged(&mut self, payload: &[u8], now: Now, acts: &mut Vec<Act>) {
+    pub(super) fn ponged(&mut self, payload: &[u8], now: Now, actions: &mut Vec<Action>) {
         if let Ok(number) = payload.try_into() {
             self.order.ponged(u64::from_be_bytes(number), now.running);
         }
-        self.heard(now, acts);
+        self.heard(now, actions);
     }
 
     /// Tells the leader that the client is there, if the last sign of life is old enough.
-    fn sign_of_life(&mut self, now: Now, acts: &mut Vec<Act>) {
+    fn sign_of_life(&mut self, now: Now, actions: &mut Vec<Action>) {
         let mut out = Vec::new();
         self.session.alive(now.running, &mut out);
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 
     /// Handles a frame. `admit` verifies an access token and reserves a connection of its user.
@@ -138,33 +138,33 @@ impl Connection {
         frame: Frame,
         limits: &Limits,
         now: Now,
-        admit: impl FnOnce(&str) -> Result<Verified, NotAdmitted>,
-        acts: &mut Vec<Act>,
+        admit: impl FnOnce(&str) -> Result<VerifiedToken, NotAdmitted>,
+        actions: &mut Vec<Action>,
     ) {
         self.heartbeat.heard(now.running);
         let Frame { id, auth, request } = frame;
         match (&self.stage, request) {
             (Stage::Greeted { .. }, Ok(Request::Auth(login))) => match admit(&login.token) {
-                Err(why) => self.not_admitted(id, why, acts),
-                Ok(verified) => self.log_in(id, *login, verified, now, acts),
+                Err(why) => self.not_admitted(id, why, actions),
+                Ok(verified) => self.log_in(id, *login, verified, now, actions),
             },
-            (Stage::Greeted { .. }, Err(error)) if auth => acts.push(refuse(id, error)),
-            (Stage::Greeted { .. }, _) => acts.push(refuse(id, self.not_yet(limits, now))),
-            (Stage::Open, request) => self.open_frame(id, request, limits, now, admit, acts),
+            (Stage::Greeted { .. }, Err(error)) if auth => actions.push(refuse(id, error)),
+            (Stage::Greeted { .. }, _) => actions.push(refuse(id, self.not_yet(limits, now))),
+            (Stage::Open, request) => self.open_frame(id, request, limits, now, admit, actions),
             (Stage::DeviceRefused { .. }, request) => {
-                self.frame_of_refused_device(id, request, limits, now, admit, acts);
+                self.frame_of_refused_device(id, request, limits, now, admit, actions);
             }
             (Stage::Authenticating { .. } | Stage::Closing, _) => {}
         }
     }
 
     /// Closes the connection because of an invalid frame.
-    pub(super) fn bad_frame(&mut self, why: BadFrame, acts: &mut Vec<Act>) {
-        self.close(CloseReason::BadFrame(why), acts);
+    pub(super) fn bad_frame(&mut self, why: BadFrame, actions: &mut Vec<Action>) {
+        self.close(CloseReason::BadFrame(why), actions);
     }
 
     /// Handles a packet from another part of the cluster.
-    pub(super) fn inbound(&mut self, inbound: Inbound, now: Now, acts: &mut Vec<Act>) {
+    pub(super) fn inbound(&mut self, inbound: Inbound, now: Now, actions: &mut Vec<Action>) {
         let mut out = Vec::new();
         match inbound {
             Inbound::Tell(tell) => self.session.tell(tell, now.running, &mut out),
@@ -172,31 +172,31 @@ impl Connection {
                 self.session.leader_changed(shard, now.running, &mut out)
             }
             Inbound::Looked { request, unknown } => {
-                self.looked(RequestRef(request), unknown, now, &mut out, acts);
+                self.looked(RequestRef(request), unknown, now, &mut out, actions);
             }
             Inbound::Named { request, names } => {
-                self.named(RequestRef(request), names, now, acts);
+                self.named(RequestRef(request), names, now, actions);
             }
             Inbound::Erased { request, result } => {
-                self.answer(RequestRef(request), result.map(|()| Body::Done), now, acts);
+                self.answer(RequestRef(request), result.map(|()| Body::Done), now, actions);
             }
             Inbound::Signalled { request, told } => {
-                self.answer(RequestRef(request), told.map(Body::Told), now, acts);
+                self.answer(RequestRef(request), told.map(Body::Told), now, actions);
             }
             Inbound::Drain { wait_ms, elsewhere: url } => {
                 let wait = Duration::from_millis(wait_ms) + DRAIN_GRACE;
                 self.drained = Some(now.running + wait);
-                acts.push(Act::Tell(Outgoing::GoAway { wait_ms, url }));
+                actions.push(Action::Tell(Outgoing::GoAway { wait_ms, url }));
             }
         }
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 
-    /// Handles the failure of an `Act::LeaderRequest` for this shard.
-    pub(super) fn leader_failed(&mut self, shard: ShardId, now: Now, acts: &mut Vec<Act>) {
+    /// Handles the failure of an `Action::LeaderRequest` for this shard.
+    pub(super) fn leader_failed(&mut self, shard: ShardId, now: Now, actions: &mut Vec<Action>) {
         let mut out = Vec::new();
         self.session.leader_failed(shard, now.running, &mut out);
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 
     /// Returns the time at which `sweep` must be called.
@@ -223,7 +223,7 @@ impl Connection {
     }
 
     /// Checks all timeouts.
-    pub(super) fn sweep(&mut self, now: Now, acts: &mut Vec<Act>) {
+    pub(super) fn sweep(&mut self, now: Now, actions: &mut Vec<Action>) {
         let silence = match self.stage {
             Stage::Open => self.heartbeat.check(now.running),
             _ => None,
@@ -241,11 +241,11 @@ impl Connection {
             _ => None,
         };
         if let Some(why) = why {
-            return self.close(why, acts);
+            return self.close(why, actions);
         }
-        acts.extend(silence.map(|_| Act::Ping));
+        actions.extend(silence.map(|_| Action::Ping));
         if over(self.sign_due()) {
-            self.sign_of_life(now, acts);
+            self.sign_of_life(now, actions);
         }
         if over(self.order.due()) {
             self.forget_old(now);
@@ -254,17 +254,17 @@ impl Connection {
             self.tick = None;
             let mut out = Vec::new();
             self.session.tick(now.running, &mut out);
-            self.carry(out, now, acts);
+            self.carry(out, now, actions);
         }
     }
 
     /// Ends the session, and returns the remaining actions.
-    pub(super) fn gone(&mut self, now: Now) -> Vec<Act> {
+    pub(super) fn gone(&mut self, now: Now) -> Vec<Action> {
         self.stage = Stage::Closing;
-        let (mut out, mut acts) = (Vec::new(), Vec::new());
+        let (mut out, mut actions) = (Vec::new(), Vec::new());
         self.session.close(&mut out);
-        self.carry(out, now, &mut acts);
-        acts
+        self.carry(out, now, &mut actions);
+        actions
     }
 
     fn open_frame(
@@ -273,64 +273,72 @@ impl Connection {
         request: Result<Request, Error>,
         limits: &Limits,
         now: Now,
-        admit: impl FnOnce(&str) -> Result<Verified, NotAdmitted>,
-        acts: &mut Vec<Act>,
+        admit: impl FnOnce(&str) -> Result<VerifiedToken, NotAdmitted>,
+        actions: &mut Vec<Action>,
     ) {
         let request = match request {
             Ok(request) => request,
-            Err(error) => return acts.push(refuse(id, error)),
+            Err(error) => return actions.push(refuse(id, error)),
         };
         let mark = match &request {
             Request::Send(draft) => Some(self.order.mark(draft)),
             _ => None,
         };
         if let Err(error) = self.may(id.as_deref(), &request, mark, limits, now) {
-            acts.extend(mark.map(|_| Act::Answered(Some(error.code), Duration::ZERO)));
-            acts.push(refuse(id, error));
-            return self.end_overrun(acts);
+            actions.extend(mark.map(|_| Action::Answered(Some(error.code), Duration::ZERO)));
+            actions.push(refuse(id, error));
+            return self.end_overrun(actions);
         }
         let mut out = Vec::new();
         self.session.alive(now.running, &mut out);
         match request {
             Request::Auth(login) => {
-                self.renew(id, &login, admit(&login.token), now, &mut out, acts)
+                self.renew(id, &login, admit(&login.token), now, &mut out, actions)
             }
-            Request::Ack(n) => self.ack(id, n, &mut out, acts),
+            Request::Ack(n) => self.ack(id, n, &mut out, actions),
             Request::Ping(n) => {
                 match n {
-                    Some(n) => self.ack(id, n, &mut out, acts),
-                    None => done(id, acts),
+                    Some(n) => self.ack(id, n, &mut out, actions),
+                    None => done(id, actions),
                 }
                 let (head, server_time) = (self.session.head(), now.wall);
-                acts.push(Act::Tell(Outgoing::Pong { head, server_time }));
+                actions.push(Action::Tell(Outgoing::Pong { head, server_time }));
             }
             Request::Read { conv, seq } => {
                 match self.session.read(conv, seq, now.running, &mut out) {
-                    Ok(()) => done(id, acts),
-                    Err(refusal) => acts.push(refuse(id, refusal.into())),
+                    Ok(()) => done(id, actions),
+                    Err(refusal) => actions.push(refuse(id, refusal.into())),
                 }
             }
             Request::Pull { after, limit } => {
-                let request = self.in_flight.start(id, None, Named::Nothing);
+                let request = self.in_flight.start(id, None, RequestSubject::Nothing);
                 self.session.pull(request, after, limit, now.running, &mut out);
             }
             Request::Send(draft) => self.send(id, mark, *draft, now, &mut out),
-            Request::Erase(conv, mid) => self.erase(id, (conv, mid), acts),
-            Request::Group(asked) => self.group(id, *asked, limits, now, &mut out, acts),
-            Request::Presence(asked) => self.presence(id, asked, limits, now, &mut out, acts),
-            Request::Signal(asked) => self.signal(id, asked, limits, now, acts),
-            Request::People(asked) => self.people(id, *asked, now, &mut out, acts),
+            Request::Erase(conv, mid) => self.erase(id, (conv, mid), actions),
+            Request::Group(asked) => self.group(id, *asked, limits, now, &mut out, actions),
+            Request::Presence(asked) => self.presence(id, asked, limits, now, &mut out, actions),
+            Request::Signal(asked) => self.signal(id, asked, limits, now, actions),
+            Request::People(asked) => self.people(id, *asked, now, &mut out, actions),
             Request::Devices => self.ask(id, Question::Devices, now, &mut out),
             Request::RemoveDevice(device) => self.remove_device(id, device, now, &mut out),
-            Request::Subscribe(subscription) => self.subscribe(id, subscription, acts),
+            Request::Subscribe(subscription) => self.subscribe(id, subscription, actions),
         }
-        self.carry(out, now, acts);
+        self.carry(out, now, actions);
     }
 
-    fn ack(&mut self, id: Option<Box<str>>, n: Number, out: &mut Vec<Output>, acts: &mut Vec<Act>) {
+    fn ack(
+        &mut self,
+        id: Option<Box<str>>,
+        n: Number,
+        out: &mut Vec<Output>,
+        actions: &mut Vec<Action>,
+    ) {
         match self.session.ack(n, out) {
-            Ok(()) => done(id, acts),
-            Err(beyond) => acts.push(refuse(id, Error::new(Code::BadRequest, beyond.to_string()))),
+            Ok(()) => done(id, actions),
+            Err(beyond) => {
+                actions.push(refuse(id, Error::new(Code::BadRequest, beyond.to_string())))
+            }
         }
     }
 
@@ -346,7 +354,7 @@ impl Connection {
         let (Some(from), Some(device)) = (self.session.user(), self.session.device()) else {
             return;
         };
-        let named = Named::To(to.clone());
+        let named = RequestSubject::To(to.clone());
         let send = Send { from: from.clone(), device: device.clone(), to, cid, content };
         let request = self.in_flight.start(id, mark.map(|mark| (mark, now.running)), named);
         if let Some(mark) = mark {
@@ -363,52 +371,52 @@ impl Connection {
         out: &mut Vec<Output>,
     ) {
         let named = match &question {
-            Question::RemoveDevice { device, .. } => Named::Device(device.clone()),
-            _ => Named::Nothing,
+            Question::RemoveDevice { device, .. } => RequestSubject::Device(device.clone()),
+            _ => RequestSubject::Nothing,
         };
         let request = self.in_flight.start(id, None, named);
         self.session.question(request, question, now.running, out);
     }
 
     /// Converts outputs of the session into actions.
-    pub(super) fn carry(&mut self, outputs: Vec<Output>, now: Now, acts: &mut Vec<Act>) {
+    pub(super) fn carry(&mut self, outputs: Vec<Output>, now: Now, actions: &mut Vec<Action>) {
         for output in outputs {
             match output {
-                Output::LeaderRequest(request) => acts.push(Act::LeaderRequest(request)),
-                Output::Watch(shard) => acts.push(Act::Watch(shard)),
-                Output::Unwatch(shard) => acts.push(Act::Unwatch(shard)),
-                Output::Attached(position) => self.attached(position, now, acts),
-                Output::Refused(refusal) => self.refused(refusal, now, acts),
-                Output::Unavailable => self.unavailable(acts),
+                Output::LeaderRequest(request) => actions.push(Action::LeaderRequest(request)),
+                Output::Watch(shard) => actions.push(Action::Watch(shard)),
+                Output::Unwatch(shard) => actions.push(Action::Unwatch(shard)),
+                Output::Attached(position) => self.attached(position, now, actions),
+                Output::Refused(refusal) => self.refused(refusal, now, actions),
+                Output::Unavailable => self.unavailable(actions),
                 Output::Entries { entries, .. } if self.is_live => {
-                    tell_all(entries, Outgoing::Entry, acts);
+                    tell_all(entries, Outgoing::Entry, actions);
                 }
-                Output::Entries { entries, .. } => tell_all(entries, Outgoing::Stored, acts),
+                Output::Entries { entries, .. } => tell_all(entries, Outgoing::Stored, actions),
                 Output::CaughtUp { head } => {
                     self.is_live = true;
-                    acts.push(Act::Tell(Outgoing::CaughtUp(head)));
+                    actions.push(Action::Tell(Outgoing::CaughtUp(head)));
                 }
                 Output::Sent { request, result } => {
-                    self.answer(request, result.map(Body::Sent), now, acts);
+                    self.answer(request, result.map(Body::Sent), now, actions);
                 }
                 Output::Pulled { request, result } => {
                     let result = result.map(|entries| {
-                        tell_all(entries, Outgoing::Stored, acts);
+                        tell_all(entries, Outgoing::Stored, actions);
                         Body::Done
                     });
-                    self.answer(request, result, now, acts);
+                    self.answer(request, result, now, actions);
                 }
-                Output::Answered { request, answer } => self.told(request, answer, now, acts),
-                Output::Unknown { request, user } => self.is_unknown(request, user, now, acts),
+                Output::Answered { request, answer } => self.told(request, answer, now, actions),
+                Output::Unknown { request, user } => self.is_unknown(request, user, now, actions),
                 Output::Presence(user, presence) => {
-                    acts.push(Act::Tell(Outgoing::Presence(user, presence)));
+                    actions.push(Action::Tell(Outgoing::Presence(user, presence)));
                 }
-                Output::Signal(signal) => acts.push(Act::Tell(Outgoing::Signal(signal))),
-                Output::Changed(part) => acts.push(Act::Tell(Outgoing::Changed(part))),
+                Output::Signal(signal) => actions.push(Action::Tell(Outgoing::Signal(signal))),
+                Output::Changed(part) => actions.push(Action::Tell(Outgoing::Changed(part))),
                 Output::Typing { conv, from, on } => {
-                    acts.push(Act::Tell(Outgoing::Typing { conv, from, on }));
+                    actions.push(Action::Tell(Outgoing::Typing { conv, from, on }));
                 }
-                Output::Close(why) => self.close(why.into(), acts),
+                Output::Close(why) => self.close(why.into(), actions),
             }
         }
     }
@@ -418,18 +426,18 @@ impl Connection {
         request: RequestRef,
         result: Result<Body, Refusal>,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
-        let Waiting { id: re, message, named, .. } = self.in_flight.finish(request);
+        let PendingRequest { id: re, message, named, .. } = self.in_flight.finish(request);
         let result = self.removed_once(&named, result);
         let is_put_off = matches!(result, Err(Refusal::Unavailable | Refusal::Overloaded));
         let result = result.map_err(|refusal| named.refused(refusal)).map(|body| named.body(body));
         let code = result.as_ref().err().map(|error| error.code);
-        if let Named::Device(device) = named {
-            acts.push(Act::DeviceRemoved(device, code));
+        if let RequestSubject::Device(device) = named {
+            actions.push(Action::DeviceRemoved(device, code));
         }
         if let Some((mark, since)) = message {
-            acts.push(Act::Answered(code, now.running.saturating_sub(since)));
+            actions.push(Action::Answered(code, now.running.saturating_sub(since)));
             self.order.answered(mark, result.as_ref().err(), now.running);
             self.tell_share();
             // A refused message is processed, too, and frees its capacity.
@@ -438,24 +446,24 @@ impl Connection {
             }
         }
         match (re, result) {
-            (Some(re), Ok(body)) => acts.push(Act::Tell(Outgoing::Ok { re, body })),
+            (Some(re), Ok(body)) => actions.push(Action::Tell(Outgoing::Ok { re, body })),
             (None, Ok(_)) => {}
-            (re, Err(error)) => acts.push(refuse(re, error)),
+            (re, Err(error)) => actions.push(refuse(re, error)),
         }
-        self.end_overrun(acts);
+        self.end_overrun(actions);
     }
 
     /// Closes the connection if refusals were forgotten.
-    fn end_overrun(&mut self, acts: &mut Vec<Act>) {
+    fn end_overrun(&mut self, actions: &mut Vec<Action>) {
         if self.order.is_overrun() {
-            self.close(CloseReason::Overloaded, acts);
+            self.close(CloseReason::Overloaded, actions);
         }
     }
 
-    pub(super) fn close(&mut self, why: CloseReason, acts: &mut Vec<Act>) {
+    pub(super) fn close(&mut self, why: CloseReason, actions: &mut Vec<Action>) {
         if self.stage != Stage::Closing {
             self.stage = Stage::Closing;
-            acts.push(Act::Close(why));
+            actions.push(Action::Close(why));
         }
     }
 }

@@ -3,8 +3,8 @@
 use actors::ids::Conversation;
 use actors::packet::Signal;
 
-use super::act::{Act, refuse};
-use super::in_flight::Named;
+use super::action::{Action, refuse};
+use super::in_flight::RequestSubject;
 use super::rules::Connection;
 use super::wire::{Error, SignalRequest};
 use super::{Limits, Now};
@@ -21,7 +21,7 @@ impl Connection {
         asked: SignalRequest,
         limits: &Limits,
         now: Now,
-        acts: &mut Vec<Act>,
+        actions: &mut Vec<Action>,
     ) {
         let (Some(from), Some(device)) = (self.session.user(), self.session.device()) else {
             return;
@@ -31,12 +31,12 @@ impl Connection {
         let (rate, burst) = (limits.signals_per_second, limits.signals_burst);
         if let Err(wait) = self.signals.take(cost, rate, burst, now.running) {
             let error = Error::too_fast("too many signals; try again later", wait);
-            return acts.push(refuse(id, error));
+            return actions.push(refuse(id, error));
         }
-        let request = self.in_flight.start(id, None, Named::To(conv.clone()));
+        let request = self.in_flight.start(id, None, RequestSubject::To(conv.clone()));
         let (from, device) = (from.clone(), device.clone());
         // The router chooses an id for each recipient.
         let signal = Signal { id: 0, conv, from, device, body, urgent };
-        acts.push(Act::Signal(request, Box::new(signal)));
+        actions.push(Action::Signal(request, Box::new(signal)));
     }
 }

@@ -17,14 +17,14 @@ use tokio_tungstenite::tungstenite::error::{Error as WsError, ProtocolError};
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Bytes, Message, Utf8Bytes};
 
-use super::act::Act;
+use super::action::Action;
 use super::close_reason::{BadFrame, CloseReason, NotAdmitted};
-use super::pressure::Share;
+use super::connection_registry::{ConnectionSlot, Pulse, UserSlot};
+use super::load_limit::Share;
 use super::rules::Connection;
-use super::sessions::{ConnectionSlot, Pulse, UserSlot};
 use super::shrinking_stream::ShrinkingStream;
 use super::wire::{Encoder, Format, Greeting, Outgoing, Request, decode};
-use super::{GatewayEnv, Verified, audited};
+use super::{GatewayEnv, VerifiedToken, audit_events};
 use crate::traffic;
 
 /// Size of the read buffer of an idle connection, in bytes.
@@ -123,7 +123,7 @@ impl ConnectionGuard {
         let (sender, inbox) = inbox();
         let id = env.backend.open_session(sender);
         let session = Session::new(id, env.backend.shards(), Arc::clone(&env.limits.session));
-        let share = Share::of(&env.registry.pressure);
+        let share = Share::of(&env.registry.load_limit);
         let connection = Connection::new(session, share, &env.limits, env.now());
         let pulse = env.registry.enter(id);
         Self { env, id, connection, inbox, pulse, user_slot: None, slot }
@@ -132,23 +132,23 @@ impl ConnectionGuard {
 
 impl Drop for ConnectionGuard {
     fn drop(&mut self) {
-        for act in self.connection.gone(self.env.now()) {
-            match act {
+        for action in self.connection.gone(self.env.now()) {
+            match action {
                 // An unreachable leader drops this attachment by itself.
-                Act::LeaderRequest(request) => drop(self.env.backend.ask_leader(request)),
-                Act::Unwatch(shard) => self.env.backend.unwatch(self.id, shard),
-                Act::Watch(_)
-                | Act::Tell(_)
-                | Act::LookUp(..)
-                | Act::Name(..)
-                | Act::CreateLink(..)
-                | Act::Erase(..)
-                | Act::Signal(..)
-                | Act::Ping
-                | Act::CheckSubscription(..)
-                | Act::DeviceRemoved(..)
-                | Act::Answered(..)
-                | Act::Close(_) => {}
+                Action::LeaderRequest(request) => drop(self.env.backend.ask_leader(request)),
+                Action::Unwatch(shard) => self.env.backend.unwatch(self.id, shard),
+                Action::Watch(_)
+                | Action::Tell(_)
+                | Action::LookUp(..)
+                | Action::Name(..)
+                | Action::CreateLink(..)
+                | Action::Erase(..)
+                | Action::Signal(..)
+                | Action::Ping
+                | Action::CheckSubscription(..)
+                | Action::DeviceRemoved(..)
+                | Action::Answered(..)
+                | Action::Close(_) => {}
             }
         }
         self.env.backend.close_session(self.id);
@@ -257,9 +257,9 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
 
     /// Handles all events that are ready, and then sends all resulting frames.
     async fn turn(&mut self, event: Event) -> Result<Read, End> {
-        let mut acts = Vec::new();
+        let mut actions = Vec::new();
         let mut read = Read::Some;
-        let mut end = self.take(event, &mut acts).await.err();
+        let mut end = self.take(event, &mut actions).await.err();
         for _ in 0..FRAMES_AT_ONCE {
             if end.is_some() || !self.guard.connection.reads() {
                 break;
@@ -268,17 +268,17 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                 read = Read::All;
                 break;
             };
-            end = self.take(Event::Frame(frame), &mut acts).await.err();
+            end = self.take(Event::Frame(frame), &mut actions).await.err();
         }
         for _ in 0..INBOUND_AT_ONCE {
             let Some(inbound) = self.guard.inbox.next() else { break };
             let now = self.guard.env.now();
-            self.guard.connection.inbound(*inbound, now, &mut acts);
+            self.guard.connection.inbound(*inbound, now, &mut actions);
         }
         if self.guard.inbox.len() > INBOUND_MAX {
             return Err(End::SaidOnly(CloseReason::SlowConsumer));
         }
-        let outgoing = self.perform(acts);
+        let outgoing = self.perform(actions);
         let written = self.write(&outgoing).await;
         match (end, written, outgoing.close_reason) {
             (Some(end), ..) | (None, Err(end), _) => Err(end),
@@ -287,64 +287,64 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         }
     }
 
-    async fn take(&mut self, event: Event, acts: &mut Vec<Act>) -> Result<(), End> {
+    async fn take(&mut self, event: Event, actions: &mut Vec<Action>) -> Result<(), End> {
         let guard = &mut self.guard;
         let now = guard.env.now();
         match event {
-            Event::Inbound(Some(inbound)) => guard.connection.inbound(*inbound, now, acts),
+            Event::Inbound(Some(inbound)) => guard.connection.inbound(*inbound, now, actions),
             // The router has stopped: the node shuts down.
             Event::Inbound(None) => return Err(End::Said(CloseReason::GoAway)),
-            Event::Nudge => guard.connection.sweep(now, acts),
+            Event::Nudge => guard.connection.sweep(now, actions),
             Event::Frame(None) => return Err(End::Gone),
             Event::Frame(Some(Err(error))) => return Err(end_of(&error)),
             Event::Frame(Some(Ok(message))) => match (message, self.format) {
                 (Message::Text(text), Format::Json) => {
-                    guard.frame(self.format, text.as_bytes(), acts).await
+                    guard.frame(self.format, text.as_bytes(), actions).await
                 }
                 (Message::Binary(bytes), Format::Msgpack) => {
-                    guard.frame(self.format, &bytes, acts).await
+                    guard.frame(self.format, &bytes, actions).await
                 }
                 (Message::Text(_) | Message::Binary(_), format) => {
-                    guard.connection.bad_frame(BadFrame::OtherKind(format), acts);
+                    guard.connection.bad_frame(BadFrame::OtherKind(format), actions);
                 }
-                (Message::Pong(payload), _) => guard.connection.ponged(&payload, now, acts),
-                _ => guard.connection.heard(now, acts),
+                (Message::Pong(payload), _) => guard.connection.ponged(&payload, now, actions),
+                _ => guard.connection.heard(now, actions),
             },
         }
         Ok(())
     }
 
     /// Performs actions, and returns the frames to send.
-    fn perform(&mut self, acts: Vec<Act>) -> Outgoings {
+    fn perform(&mut self, actions: Vec<Action>) -> TurnOutput {
         let guard = &mut self.guard;
-        let mut outgoings = Outgoings::default();
-        let mut queue = acts;
+        let mut outgoings = TurnOutput::default();
+        let mut queue = actions;
         let mut pings = false;
         while !queue.is_empty() {
             let mut failed = BTreeSet::new();
             let (mut links, mut checked) = (Vec::new(), Vec::new());
-            for act in queue.drain(..) {
-                audited::record(&act);
-                match act {
-                    Act::Tell(outgoing) => outgoings.said.push(outgoing),
-                    Act::LookUp(request, users) => guard.look_up(request, users),
-                    Act::Name(request, users) => guard.name(request, users),
-                    Act::CreateLink(request, group) => {
+            for action in queue.drain(..) {
+                audit_events::record(&action);
+                match action {
+                    Action::Tell(outgoing) => outgoings.said.push(outgoing),
+                    Action::LookUp(request, users) => guard.look_up(request, users),
+                    Action::Name(request, users) => guard.name(request, users),
+                    Action::CreateLink(request, group) => {
                         links.push((request, guard.env.group_links.create(&group), group));
                     }
-                    Act::CheckSubscription(request, subscription) => {
+                    Action::CheckSubscription(request, subscription) => {
                         let key = guard.env.push_key(subscription.as_deref());
                         checked.push((request, subscription, key));
                     }
-                    Act::Erase(request, conv, mid) => guard.erase(request, (conv, mid)),
-                    Act::Signal(request, signal) => guard.signal(request, *signal),
-                    Act::LeaderRequest(request) => failed.extend(guard.ask_leader(request)),
-                    Act::Watch(shard) => guard.env.backend.watch(guard.id, shard),
-                    Act::Unwatch(shard) => guard.env.backend.unwatch(guard.id, shard),
-                    Act::Ping => pings = true,
-                    Act::DeviceRemoved(..) => {}
-                    Act::Answered(refused, took) => traffic::answered(refused, took),
-                    Act::Close(why) => outgoings.close_reason = Some(why),
+                    Action::Erase(request, conv, mid) => guard.erase(request, (conv, mid)),
+                    Action::Signal(request, signal) => guard.signal(request, *signal),
+                    Action::LeaderRequest(request) => failed.extend(guard.ask_leader(request)),
+                    Action::Watch(shard) => guard.env.backend.watch(guard.id, shard),
+                    Action::Unwatch(shard) => guard.env.backend.unwatch(guard.id, shard),
+                    Action::Ping => pings = true,
+                    Action::DeviceRemoved(..) => {}
+                    Action::Answered(refused, took) => traffic::answered(refused, took),
+                    Action::Close(why) => outgoings.close_reason = Some(why),
                 }
             }
             let now = guard.env.now();
@@ -364,7 +364,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         outgoings
     }
 
-    async fn write(&mut self, outgoings: &Outgoings) -> Result<(), End> {
+    async fn write(&mut self, outgoings: &TurnOutput) -> Result<(), End> {
         let session = self.guard.connection.session();
         let encoder = Encoder { format: self.format, device: session.device() };
         let (ws, format) = (&mut self.ws, self.format);
@@ -398,7 +398,7 @@ enum Read {
 
 /// Result of a turn.
 #[derive(Default)]
-struct Outgoings {
+struct TurnOutput {
     said: Vec<Outgoing>,
     ping: Option<u64>,
     close_reason: Option<CloseReason>,
@@ -434,10 +434,10 @@ impl ConnectionGuard {
         }
     }
 
-    async fn frame(&mut self, format: Format, bytes: &[u8], acts: &mut Vec<Act>) {
+    async fn frame(&mut self, format: Format, bytes: &[u8], actions: &mut Vec<Action>) {
         let frame = match decode(format, bytes) {
             Ok(frame) => frame,
-            Err(why) => return self.connection.bad_frame(BadFrame::Unparsable(why), acts),
+            Err(why) => return self.connection.bad_frame(BadFrame::Unparsable(why), actions),
         };
         if let Ok(Request::Auth(login)) = &frame.request {
             // Without an answer in time, the token is refused.
@@ -446,7 +446,7 @@ impl ConnectionGuard {
         }
         let (env, user_slot, own) = (&self.env, &mut self.user_slot, &mut self.slot);
         let admit = |token: &str| {
-            let verified: Verified = env.tokens.verify(token)?;
+            let verified: VerifiedToken = env.tokens.verify(token)?;
             // With a newer token, an authenticated connection keeps its slot.
             if user_slot.is_none() {
                 let max = env.limits.sockets_per_user_max;
@@ -456,7 +456,7 @@ impl ConnectionGuard {
             }
             Ok(verified)
         };
-        self.connection.frame(frame, &env.limits, env.now(), admit, acts);
+        self.connection.frame(frame, &env.limits, env.now(), admit, actions);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Gateway tests: connections over in-memory streams, with a model of the shard leaders.
 
-mod crowd;
+mod load_limit;
 mod login;
 mod model;
 
@@ -23,15 +23,16 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
-use super::order::REFUSED_MAX;
-use super::pressure::Share;
+use super::handshake::{NotUpgraded, check};
+use super::load_limit::Share;
+use super::message_order::REFUSED_MAX;
 use super::rules::{Connection, TICK};
-use super::upgrade::{NotUpgraded, check};
 use super::wire::{Frame, Login, Request};
 use super::{
-    ConnectionRefused, ConnectionRegistry, Format, Limits, Now, Sessions, Verified, serve, upgrade,
+    ConnectionRefused, ConnectionRegistry, Format, Limits, Now, Sessions, VerifiedToken, serve,
+    upgrade,
 };
-use crate::auth::By;
+use crate::auth::TokenSource;
 use model::{PATIENCE, node};
 
 fn message(cid: &str) -> Value {
@@ -671,19 +672,19 @@ fn a_busy_session_still_checks_its_timeouts() {
     let admit = |_: &str| {
         let user = UserId::parse("ann").unwrap();
         let grant = Grant::default();
-        Ok(Verified { user, expires_at: Timestamp(1 << 40), by: By::Issuer, grant })
+        Ok(VerifiedToken { user, expires_at: Timestamp(1 << 40), by: TokenSource::Issuer, grant })
     };
-    let mut acts = Vec::new();
+    let mut actions = Vec::new();
     let frame = Frame { id: None, auth: true, request: Ok(request) };
-    connection.frame(frame, &limits, at(0), admit, &mut acts);
+    connection.frame(frame, &limits, at(0), admit, &mut actions);
     let due = connection.due(at(0));
     assert_eq!(due, TICK, "the shard leader has not answered yet");
     for ms in (10..200).step_by(10) {
         let busy = ShardEvent::Used { cid: 1 };
-        connection.inbound(Inbound::Tell(busy), at(ms), &mut acts);
+        connection.inbound(Inbound::Tell(busy), at(ms), &mut actions);
         assert_eq!(connection.due(at(ms)), due, "at {ms}");
     }
-    connection.sweep(at(200), &mut acts);
+    connection.sweep(at(200), &mut actions);
     assert_eq!(
         connection.due(at(210)),
         at(410).running,

@@ -1,16 +1,69 @@
-//! HTTPS: connections to the servers of others, checked with the certificates of this machine.
+//! HTTP clients: the one place that builds them, for nodes and for commands.
+//!
+//! All clients speak HTTP/1.1 and follow no redirects. Callers set the timeouts of their requests.
 
+use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
+use hyper::body::Body;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::{Builder, Client};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
 
-/// Returns a connector for `https://` and `http://`.
+/// Client for `https://` and `http://`, with request bodies of type `B`.
+pub type HttpsClient<B> = Client<HttpsConnector<HttpConnector>, B>;
+
+/// Client for `http://` only. It needs no CA certificates.
+pub type PlainClient<B> = Client<HttpConnector, B>;
+
+/// Reuse of a connection after its request.
+#[derive(Debug, Clone, Copy)]
+pub enum KeepAlive {
+    /// Each request has a connection of its own.
+    Off,
+    /// An unused connection is closed after this time.
+    For(Duration),
+    /// An unused connection stays open until the server closes it. A later request replaces a
+    /// connection that was unused for 90 s.
+    Default,
+}
+
+/// Returns a client that checks servers with the CA certificates of this machine.
 ///
 /// # Errors
 /// This machine has no CA certificates.
-pub fn connector() -> std::io::Result<HttpsConnector<HttpConnector>> {
+pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<HttpsClient<B>> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = HttpsConnectorBuilder::new().with_provider_and_native_roots(provider)?;
-    Ok(builder.https_or_http().enable_http1().build())
+    let connector = HttpsConnectorBuilder::new().with_provider_and_native_roots(provider)?;
+    Ok(builder(keep_alive).build(connector.https_or_http().enable_http1().build()))
+}
+
+/// Returns a client without encryption.
+pub(crate) fn plain<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> PlainClient<B> {
+    builder(keep_alive).build_http()
+}
+
+/// Returns a client without encryption for large bodies between nodes. `buffer_max` is the size of
+/// the buffers of one connection, in bytes.
+pub(crate) fn for_files<B: Body<Data: Send> + Send>(
+    keep_alive: KeepAlive,
+    connect_within: Duration,
+    buffer_max: usize,
+) -> PlainClient<B> {
+    let mut connector = HttpConnector::new();
+    connector.set_connect_timeout(Some(connect_within));
+    connector.set_nodelay(true);
+    builder(keep_alive).http1_max_buf_size(buffer_max).build(connector)
+}
+
+fn builder(keep_alive: KeepAlive) -> Builder {
+    let mut builder = Client::builder(TokioExecutor::new());
+    match keep_alive {
+        KeepAlive::Off => builder.pool_max_idle_per_host(0),
+        KeepAlive::For(idle) => builder.pool_timer(TokioTimer::new()).pool_idle_timeout(idle),
+        KeepAlive::Default => &mut builder,
+    };
+    builder
 }

@@ -22,7 +22,7 @@ const FIXED: usize = 16;
 
 /// Beginning of a connection.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Beginning {
+pub(super) struct Preamble {
     /// Address of the client, if the connection begins with a header that names one.
     pub(super) client: Option<SocketAddr>,
     /// Bytes after the header that were read, too.
@@ -31,7 +31,7 @@ pub(super) struct Beginning {
 
 /// Result of parsing the first bytes of a connection.
 #[derive(Debug, PartialEq, Eq)]
-enum Parsed {
+enum ParseOutcome {
     /// The connection has no header.
     Absent,
     /// Further bytes are needed.
@@ -42,30 +42,30 @@ enum Parsed {
 }
 
 /// Waits for the first bytes of a connection, and reads the header if there is one within `within`.
-pub(super) async fn begin(stream: &mut TcpStream, within: Duration) -> io::Result<Beginning> {
+pub(super) async fn begin(stream: &mut TcpStream, within: Duration) -> io::Result<Preamble> {
     let mut first = [0; BINARY.len()];
     let seen = stream.peek(&mut first).await?;
     if seen == 0 || !may_begin(&first[..seen]) {
-        return Ok(Beginning::default());
+        return Ok(Preamble::default());
     }
     timeout(within, read(stream)).await?
 }
 
-async fn read(stream: &mut TcpStream) -> io::Result<Beginning> {
+async fn read(stream: &mut TcpStream) -> io::Result<Preamble> {
     let mut bytes = Vec::with_capacity(512);
     loop {
         let ended = stream.read_buf(&mut bytes).await? == 0;
         match parse(&bytes) {
-            Parsed::Incomplete if !ended => {}
-            Parsed::Absent | Parsed::Incomplete => {
-                return Ok(Beginning { client: None, ahead: bytes });
+            ParseOutcome::Incomplete if !ended => {}
+            ParseOutcome::Absent | ParseOutcome::Incomplete => {
+                return Ok(Preamble { client: None, ahead: bytes });
             }
-            Parsed::Header(client, length) => {
+            ParseOutcome::Header(client, length) => {
                 // Loopback addresses have no limits, so nobody may name one.
                 let client = client.filter(|client| !client.ip().to_canonical().is_loopback());
-                return Ok(Beginning { client, ahead: bytes.split_off(length) });
+                return Ok(Preamble { client, ahead: bytes.split_off(length) });
             }
-            Parsed::Invalid => {
+            ParseOutcome::Invalid => {
                 let error = "invalid header of the PROXY protocol";
                 return Err(io::Error::new(io::ErrorKind::InvalidData, error));
             }
@@ -78,26 +78,26 @@ fn may_begin(bytes: &[u8]) -> bool {
     [TEXT, BINARY].iter().any(|start| start.starts_with(bytes) || bytes.starts_with(start))
 }
 
-fn parse(bytes: &[u8]) -> Parsed {
+fn parse(bytes: &[u8]) -> ParseOutcome {
     let (length, max) = if bytes.starts_with(TEXT) {
         (bytes.iter().position(|byte| *byte == b'\n').map(|end| end + 1), TEXT_MAX)
     } else if bytes.starts_with(BINARY) {
         let rest = bytes.get(FIXED - 2..FIXED).and_then(|rest| rest.try_into().ok());
         (rest.map(|rest| FIXED + usize::from(u16::from_be_bytes(rest))), BINARY_MAX)
     } else {
-        return if may_begin(bytes) { Parsed::Incomplete } else { Parsed::Absent };
+        return if may_begin(bytes) { ParseOutcome::Incomplete } else { ParseOutcome::Absent };
     };
     if length.unwrap_or(bytes.len()) > max {
-        return Parsed::Invalid;
+        return ParseOutcome::Invalid;
     }
     let Some((length, header)) = length.and_then(|length| Some((length, bytes.get(..length)?)))
     else {
-        return Parsed::Incomplete;
+        return ParseOutcome::Incomplete;
     };
     match HeaderResult::parse(header) {
-        HeaderResult::V1(Ok(header)) => Parsed::Header(named_by_text(&header), length),
-        HeaderResult::V2(Ok(header)) => Parsed::Header(named_by_binary(&header), length),
-        HeaderResult::V1(Err(_)) | HeaderResult::V2(Err(_)) => Parsed::Invalid,
+        HeaderResult::V1(Ok(header)) => ParseOutcome::Header(named_by_text(&header), length),
+        HeaderResult::V2(Ok(header)) => ParseOutcome::Header(named_by_binary(&header), length),
+        HeaderResult::V1(Err(_)) | HeaderResult::V2(Err(_)) => ParseOutcome::Invalid,
     }
 }
 
@@ -142,9 +142,13 @@ mod tests {
         ];
         for (header, client) in headers {
             let whole = [&header[..], b"GET / HTTP/1.1\r\n"].concat();
-            assert_eq!(parse(&whole), Parsed::Header(client, header.len()), "{header:?}");
+            assert_eq!(parse(&whole), ParseOutcome::Header(client, header.len()), "{header:?}");
             for length in 0..header.len() {
-                assert_eq!(parse(&header[..length]), Parsed::Incomplete, "{length} of {header:?}");
+                assert_eq!(
+                    parse(&header[..length]),
+                    ParseOutcome::Incomplete,
+                    "{length} of {header:?}"
+                );
             }
         }
     }
@@ -152,13 +156,13 @@ mod tests {
     #[test]
     fn requests_are_no_headers_and_damaged_headers_are_refused() {
         for request in ["GET / HTTP/1.1\r\n", "POST / HTTP/1.1\r\n", "PROPFIND /", "\r\nGET / "] {
-            assert_eq!(parse(request.as_bytes()), Parsed::Absent, "{request}");
+            assert_eq!(parse(request.as_bytes()), ParseOutcome::Absent, "{request}");
         }
         let long = format!("PROXY TCP4 {}", "1".repeat(100));
         for header in ["PROXY TCP4 1.2.3 10.0.0.1 1 2\r\n", "PROXY nonsense\r\n", &long] {
-            assert_eq!(parse(header.as_bytes()), Parsed::Invalid, "{header}");
+            assert_eq!(parse(header.as_bytes()), ParseOutcome::Invalid, "{header}");
         }
-        assert_eq!(parse(&binary(1, 0x11, &[0; 5_000])), Parsed::Invalid);
-        assert_eq!(parse(&binary(1, 0x11, &[1, 2, 3])), Parsed::Invalid);
+        assert_eq!(parse(&binary(1, 0x11, &[0; 5_000])), ParseOutcome::Invalid);
+        assert_eq!(parse(&binary(1, 0x11, &[1, 2, 3])), ParseOutcome::Invalid);
     }
 }

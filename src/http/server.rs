@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::header::CONNECTION;
-use axum::http::{HeaderValue, Request, StatusCode};
+use axum::http::header::{ACCESS_CONTROL_REQUEST_METHOD, CONNECTION};
+use axum::http::{HeaderValue, Method, Request, StatusCode};
 use axum::response::Response;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -25,11 +25,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::timeout;
 use tower::Service;
 
-use super::health;
-use super::idle::{ClientStream, HeadTimer};
+use super::idle_timeout::{ClientStream, HeadTimer};
 use super::proxies::TrustedProxies;
-use super::proxy_protocol::{self, Beginning};
-use crate::tls::{HANDSHAKE, Tls};
+use super::proxy_protocol::{self, Preamble};
+use super::tls::{HANDSHAKE, Tls};
 
 /// Length of the kernel's accept queue, in connections: enough for a storm of reconnects.
 const BACKLOG: i32 = 4_096;
@@ -121,7 +120,7 @@ impl ServerSettings {
 
 /// Stage of a listener.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Listening {
+pub enum ListenerStage {
     /// Connections are accepted and stay open for further requests.
     Open,
     /// Connections are accepted, and closed after their next answer. Proxies then keep no idle
@@ -164,7 +163,7 @@ pub async fn serve(
     listener: std::net::TcpListener,
     router: Router,
     settings: ServerSettings,
-    mut stage: watch::Receiver<Listening>,
+    mut stage: watch::Receiver<ListenerStage>,
 ) -> io::Result<()> {
     let listener = TcpListener::from_std(listener)?;
     // Every connection holds a sender. The receiver ends when the last sender is dropped.
@@ -201,8 +200,8 @@ pub async fn serve(
 }
 
 /// Waits until the listener closes or the sender of its stage is dropped.
-async fn closed(stage: &mut watch::Receiver<Listening>) {
-    let _ = stage.wait_for(|stage| *stage == Listening::Closed).await;
+async fn closed(stage: &mut watch::Receiver<ListenerStage>) {
+    let _ = stage.wait_for(|stage| *stage == ListenerStage::Closed).await;
 }
 
 /// Returns whether an accept failed only because the client had already disconnected.
@@ -218,7 +217,7 @@ fn admit(
     router: &Router,
     settings: &ServerSettings,
     alive: &mpsc::Sender<Infallible>,
-    stage: &watch::Receiver<Listening>,
+    stage: &watch::Receiver<ListenerStage>,
 ) {
     let Ok(permit) = settings.connections.0.clone().try_acquire_owned() else {
         metrics::counter!("rookery_connections_refused_total").increment(1);
@@ -262,7 +261,7 @@ async fn connection(
     Client { mut stream, peer, permit }: Client,
     router: Router,
     settings: ServerSettings,
-    stage: watch::Receiver<Listening>,
+    stage: watch::Receiver<ListenerStage>,
 ) {
     let mut closing = stage.clone();
     let mut leave = pin!(async {
@@ -280,7 +279,7 @@ async fn connection(
         begun = timeout(patience, proxy_protocol::begin(&mut stream, HEAD_TIMEOUT)) => begun,
         () = leave.as_mut() => return,
     };
-    let Beginning { client, ahead } = match begun {
+    let Preamble { client, ahead } = match begun {
         Ok(Ok(beginning)) => beginning,
         Ok(Err(error)) => return tracing::debug!(%peer, %error, "connection failed"),
         Err(_idle) => return,
@@ -322,7 +321,7 @@ struct Http {
     settings: ServerSettings,
     idle_timeout: Duration,
     timer: HeadTimer,
-    stage: watch::Receiver<Listening>,
+    stage: watch::Receiver<ListenerStage>,
 }
 
 impl Http {
@@ -367,16 +366,26 @@ impl Http {
 async fn answer(
     mut router: Router,
     mut request: Request<Body>,
-    stage: watch::Receiver<Listening>,
+    stage: watch::Receiver<ListenerStage>,
 ) -> Result<Response, Infallible> {
-    health::accept_options(&mut request);
+    accept_options(&mut request);
     // No `poll_ready` is needed: a router is always ready.
     let mut response = router.call(request).await?;
-    let stays_open = *stage.borrow() == Listening::Open;
+    let stays_open = *stage.borrow() == ListenerStage::Open;
     if !stays_open && response.status() != StatusCode::SWITCHING_PROTOCOLS {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)
+}
+
+/// Answers OPTIONS on the health paths like GET, as some load balancers use it for their checks. A
+/// browser's CORS preflight request stays unchanged.
+fn accept_options(request: &mut Request<Body>) {
+    let is_health = matches!(request.uri().path(), "/healthz" | "/readyz");
+    let is_preflight = request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
+    if request.method() == Method::OPTIONS && is_health && !is_preflight {
+        *request.method_mut() = Method::GET;
+    }
 }
 
 #[cfg(all(test, target_os = "linux"))]

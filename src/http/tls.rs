@@ -96,21 +96,21 @@ pub struct Tls {
     hosts: Vec<String>,
     /// Signal that ends the pause before the next look at the files.
     asked: Arc<Notify>,
-    current: Arc<Current>,
+    current: Arc<CurrentCertificate>,
     acceptor: TlsAcceptor,
 }
 
 /// Certificate for new connections.
 #[derive(Debug)]
-struct Current(RwLock<Arc<CertifiedKey>>);
+struct CurrentCertificate(RwLock<Arc<CertifiedKey>>);
 
-impl ResolvesServerCert for Current {
+impl ResolvesServerCert for CurrentCertificate {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(self.get())
     }
 }
 
-impl Current {
+impl CurrentCertificate {
     fn get(&self) -> Arc<CertifiedKey> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
@@ -130,7 +130,7 @@ impl Tls {
     pub fn open(files: &config::Tls) -> Result<Self, BadCertificate> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let unusable = |why| unusable(files, why);
-        let current = Arc::new(Current(RwLock::new(read(files, &provider)?)));
+        let current = Arc::new(CurrentCertificate(RwLock::new(read(files, &provider)?)));
         let resolver = Arc::clone(&current) as Arc<dyn ResolvesServerCert>;
         let mut server = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

@@ -11,8 +11,8 @@ use bytes::Bytes;
 
 use super::NotOpened;
 use super::bucket::Bucket;
-use super::failed::Failed;
-use super::store::{PIECE, Store, Writer};
+use super::replication::backend::{PIECE, Store, Writer};
+use super::replication::error::StoreError;
 use crate::config;
 
 /// Place that receives restored files.
@@ -24,7 +24,7 @@ pub struct Import(Store);
 pub struct NotImported {
     id: FileId,
     place: &'static str,
-    why: Failed,
+    why: StoreError,
 }
 
 impl Import {
@@ -44,7 +44,7 @@ impl Import {
         self.store(&id, stored, content).await.map_err(|why| NotImported { id, place, why })
     }
 
-    async fn store(&self, id: &FileId, stored: Stored, content: &Path) -> Result<(), Failed> {
+    async fn store(&self, id: &FileId, stored: Stored, content: &Path) -> Result<(), StoreError> {
         let (store, name) = (&self.0, UploadName::of_copy(id));
         if stored.blocked {
             return store.block(id).await;
@@ -58,7 +58,7 @@ impl Import {
         store.discard(&name).await?;
         let plan = Plan { length: stored.size, sha256: Some(stored.sha256), sealed: stored.sealed };
         store.begin(&name, &plan).await?;
-        let unreadable = |error| Failed::Node(format!("{}: {error}", content.display()));
+        let unreadable = |error| StoreError::Node(format!("{}: {error}", content.display()));
         let mut file = File::open(content).map_err(unreadable)?;
         let writer = Writer::new(std::slice::from_ref(store), &name, 0);
         loop {

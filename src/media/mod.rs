@@ -7,34 +7,12 @@
 //!           the sender, the name or the type of a file.
 //! Fails by  answering `unavailable`. Clients continue at the last offset, at any node.
 
-mod between;
-mod blocking;
+mod api;
 mod bucket;
-mod counter;
-mod document;
-mod downloads;
-mod edge;
-mod export;
-mod failed;
-mod finding;
-mod headers;
 mod import;
-mod information;
-mod limits;
-mod losses;
-mod peer;
-mod peers;
-mod popularity;
-mod possession;
-mod repairing;
-mod scanning;
+mod policy;
+mod replication;
 mod server;
-mod signature;
-mod slowing;
-mod store;
-mod storing;
-mod uploads;
-mod whole;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -50,25 +28,28 @@ use axum::routing::{get, head, post};
 
 use crate::config::{self, Config};
 use crate::rest::{self, Rest};
+use api::{downloads, export, headers, losses, put, takedown, tus};
 use bucket::Bucket;
-use counter::Counter;
-use edge::Edge;
-use limits::Limits;
-use peer::{ClusterClock, NodeStatus};
-use peers::Peers;
-use popularity::Popularity;
-use scanning::Scanner;
-use slowing::Slowing;
-use store::Store;
+use policy::cache::EdgeCache;
+use policy::limits::Limits;
+use policy::popularity::Popularity;
+use policy::scanner::Scanner;
+use policy::throttle::Throttle;
+use replication::backend::Store;
+use replication::census::CensusRunner;
+use replication::peer_client::{ClusterClock, NodeStatus};
+use replication::peer_server;
+use replication::peers::Peers;
+use replication::upload::RecentUploads;
 
-pub use counter::{Counted, Roster};
-pub use document::openapi;
-pub use export::Listed;
+pub use api::discovery::{Information, routes as information_routes};
+pub use api::export::Listing;
+pub use api::losses::{LostFile, LostFiles};
+pub use api::openapi::openapi;
 pub use import::{Import, NotImported};
-pub use information::{Information, routes as information_routes};
-pub use losses::{LostFile, LostFiles};
-pub use peers::Nodes;
-pub use repairing::Others;
+pub use replication::census::{CensusResult, Roster};
+pub use replication::peers::Nodes;
+pub use replication::repair::RemoteNodes;
 pub use server::{Listener, Server};
 
 /// Time between two updates of the metrics.
@@ -90,15 +71,15 @@ pub struct Media {
     clock: ClusterClock,
     peers: Arc<Peers>,
     limits: Arc<Limits>,
-    slowing: Slowing,
-    finished: storing::Finished,
+    throttle: Throttle,
+    finished: RecentUploads,
     popularity: Popularity,
-    edge: Edge,
+    edge: EdgeCache,
     scanner: Option<Scanner>,
     /// Time for which a file is kept after its upload.
     retention: Duration,
     repair: Arc<RepairCounts>,
-    counter: Counter,
+    counter: CensusRunner,
     expiry_clock: Arc<AtomicU64>,
     rest: Arc<Rest>,
 }
@@ -119,7 +100,7 @@ pub enum NotOpened {
 
 /// Settings that only tests change.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Trial {
+pub struct TestFaults {
     /// Failure of the disk storage.
     pub fault: Option<Fault>,
     /// Time between two repairs, and time without an answer after which a node counts as lost.
@@ -128,7 +109,7 @@ pub struct Trial {
 
 /// Returns the calls of operators. They check no token, and record nothing: the caller adds both.
 pub fn operator_routes(media: Arc<Media>) -> Router {
-    blocking::routes(Arc::clone(&media))
+    takedown::routes(Arc::clone(&media))
         .merge(export::routes(Arc::clone(&media)))
         .merge(losses::routes(media))
 }
@@ -146,16 +127,16 @@ impl Media {
         (me, own, nodes): (NodeId, &config::Node, Nodes),
         (information, rest): (Information, Arc<Rest>),
         clock: ClusterClock,
-        trial: Trial,
-    ) -> Result<(Arc<Self>, Repair<Others>), NotOpened> {
+        faults: TestFaults,
+    ) -> Result<(Arc<Self>, Repair<RemoteNodes>), NotOpened> {
         let settings = config.media.clone();
-        let options = DiskOptions { free_min: settings.free_min, fault: trial.fault };
+        let options = DiskOptions { free_min: settings.free_min, fault: faults.fault };
         let disk = Disk::open(&own.data, options)?;
         let key = MediaKey::of(config.cluster.cookie.reveal());
         let peers =
             Arc::new(Peers::new((me, nodes), key.clone(), Arc::clone(&clock), settings.clone()));
         let usual = RepairOptions::default();
-        let (pause, patience) = trial.repair.unwrap_or((usual.pause, usual.patience));
+        let (pause, patience) = faults.repair.unwrap_or((usual.pause, usual.patience));
         let options = RepairOptions {
             bytes_per_second: settings.repair_bytes_per_second,
             pause,
@@ -165,7 +146,7 @@ impl Media {
         let scanner = settings.scan_url.as_deref().map(Scanner::new).transpose();
         let scanner = scanner.map_err(NotOpened::Scanner)?;
         let expiry_clock = Arc::default();
-        let others = Others::new(Arc::clone(&peers), Arc::clone(&expiry_clock));
+        let others = RemoteNodes::new(Arc::clone(&peers), Arc::clone(&expiry_clock));
         let census = Census::new(me, disk.clone(), others.clone());
         let repair = Repair::new(me, disk.clone(), others, options);
         let bucket = settings.bucket.as_ref().map(Bucket::new).transpose()?.map(Arc::new);
@@ -176,15 +157,15 @@ impl Media {
             bucket,
             peers,
             limits: Limits::new(&settings),
-            slowing: Slowing::new(),
-            finished: storing::Finished::default(),
+            throttle: Throttle::new(),
+            finished: RecentUploads::default(),
             popularity: Popularity::new(settings.hot_after),
-            edge: Edge::new(disk.clone(), settings.edge_max),
+            edge: EdgeCache::new(disk.clone(), settings.edge_max),
             disk,
             scanner,
             retention: retention(config),
             repair: repair.counts(),
-            counter: Counter::new(census, repair.trigger()),
+            counter: CensusRunner::new(census, repair.trigger()),
             expiry_clock,
             key,
             clock,
@@ -197,18 +178,18 @@ impl Media {
     /// Returns the routes of the media listener, for clients and for the other nodes.
     fn router(self: &Arc<Self>) -> Router {
         let uploads = Router::new()
-            .route("/v1/uploads", post(uploads::create).options(uploads::options))
+            .route("/v1/uploads", post(tus::create).options(tus::options))
             .route(
                 "/v1/uploads/{upload}",
-                head(uploads::head)
-                    .patch(uploads::patch)
-                    .delete(uploads::delete)
-                    .post(uploads::other_method)
-                    .options(uploads::options),
+                head(tus::head)
+                    .patch(tus::patch)
+                    .delete(tus::delete)
+                    .post(tus::other_method)
+                    .options(tus::options),
             )
             .with_state(Arc::clone(self));
         let files = Router::new()
-            .route("/v1/media/{id}", get(downloads::get).put(whole::put))
+            .route("/v1/media/{id}", get(downloads::get).put(put::put))
             .route("/v1/media/{id}/keep", post(downloads::keep))
             .route("/v1/media/{id}/link", post(downloads::link));
         let files = files.with_state(Arc::clone(self));
@@ -217,9 +198,9 @@ impl Media {
         // requests, which the layer of CORS gives.
         let clients = rest::finish(uploads.merge(files));
         let clients = rest::with_cors(clients, &self.rest, &headers::ALLOWED, &headers::EXPOSED)
-            .layer(from_fn_with_state(Arc::clone(self), uploads::add_version));
+            .layer(from_fn_with_state(Arc::clone(self), tus::add_version));
         // Nodes send each other no problem documents.
-        clients.merge(between::routes(self))
+        clients.merge(peer_server::routes(self))
     }
 
     fn status(&self) -> NodeStatus {

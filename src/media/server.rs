@@ -9,11 +9,12 @@ use actors::files::repair::Repair;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 
-use super::peer::BUFFER;
-use super::{Media, Others, between};
+use super::replication::peer_client::BUFFER;
+use super::replication::peer_server;
+use super::{Media, RemoteNodes};
 use crate::config::Config;
-use crate::rest::{self, ConnectionLimit, Listening, ServerSettings, TrustedProxies};
-use crate::tls::Tls;
+use crate::http::tls::Tls;
+use crate::http::{self, ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies};
 
 /// Number of threads. They only move bytes: the disk and the hashes have threads of their own.
 const THREADS: usize = 2;
@@ -29,13 +30,13 @@ pub struct Listener(TcpListener);
 /// Running media service. Stops when it is dropped.
 pub struct Server {
     runtime: Option<Runtime>,
-    stage: watch::Sender<Listening>,
+    stage: watch::Sender<ListenerStage>,
 }
 
 impl Listener {
     /// Opens the media port.
     pub fn open(address: SocketAddr) -> io::Result<Self> {
-        rest::bind_for_files(address).map(Self)
+        http::bind_for_files(address).map(Self)
     }
 }
 
@@ -54,13 +55,13 @@ impl Server {
             })
             .enable_all()
             .build()?;
-        Ok(Self { runtime: Some(runtime), stage: watch::Sender::new(Listening::Open) })
+        Ok(Self { runtime: Some(runtime), stage: watch::Sender::new(ListenerStage::Open) })
     }
 
     /// Serves clients and the other nodes, and repairs the files of this node.
     pub fn serve(
         &self,
-        (media, repair): (&Arc<Media>, Repair<Others>),
+        (media, repair): (&Arc<Media>, Repair<RemoteNodes>),
         (Listener(listener), connections, tls): (Listener, ConnectionLimit, Option<Tls>),
         config: &Config,
     ) {
@@ -73,10 +74,10 @@ impl Server {
             buffer_max: BUFFER,
             tls,
             // The other nodes sign their requests.
-            unencrypted: Some(between::routes(media)),
+            unencrypted: Some(peer_server::routes(media)),
         };
         let listening = self.stage.subscribe();
-        runtime.spawn(rest::serve(listener, media.router(), settings, listening));
+        runtime.spawn(http::serve(listener, media.router(), settings, listening));
         runtime.spawn(Arc::clone(media).measure());
         runtime.spawn(Arc::clone(media).retry_silent());
         runtime.spawn(Arc::clone(media).clean_bucket());
@@ -86,7 +87,7 @@ impl Server {
 
     /// Accepts no more connections. Requests in progress have a few seconds to end.
     pub fn leave(&self) {
-        self.stage.send_replace(Listening::Closed);
+        self.stage.send_replace(ListenerStage::Closed);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Leaving: empties this node after an operator has removed it from the cluster map.
+//! Decommission: empties this node after an operator has removed it from the cluster map.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use actors::router::Router;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::draining::Draining;
+use super::drain::NodeDrain;
 use crate::admin::Drain;
 
 /// Time between two looks at the map and at the node.
@@ -17,7 +17,7 @@ const POLL: Duration = Duration::from_secs(1);
 
 /// Drains the node as soon as it leaves, and reports when its clients and files are gone. The shard
 /// workers move the shards. Never returns.
-pub(super) async fn watch(router: Router, draining: Arc<Draining>, data: PathBuf) {
+pub(super) async fn watch(router: Router, draining: Arc<NodeDrain>, data: PathBuf) {
     let stays = || router.map().stays(router.me());
     loop {
         while stays() {

@@ -19,11 +19,11 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::observed::View;
-use crate::admin::{Drain, IsStopping};
+use super::status::View;
+use crate::admin::{Drain, StopInProgress};
 use crate::config::Config;
 use crate::gateway::ConnectionRegistry;
-use crate::rest::Listening;
+use crate::http::ListenerStage;
 
 /// Time between two checks of a condition.
 const POLL: Duration = Duration::from_millis(20);
@@ -31,7 +31,7 @@ const POLL: Duration = Duration::from_millis(20);
 const UPGRADES_WITHIN: Duration = Duration::from_secs(1);
 
 /// Drain of this node.
-pub(super) struct Draining {
+pub(super) struct NodeDrain {
     /// Limit for the whole drain.
     timeout: Duration,
     /// Time in which load balancers notice it.
@@ -42,7 +42,7 @@ pub(super) struct Draining {
     registry: Arc<ConnectionRegistry>,
     view: Arc<View>,
     /// Stage of the client listener.
-    listener: watch::Sender<Listening>,
+    listener: watch::Sender<ListenerStage>,
     progress: Mutex<Progress>,
 }
 
@@ -53,15 +53,15 @@ enum Progress {
     Stopping,
 }
 
-impl Draining {
+impl NodeDrain {
     /// Creates the drain of a running node, with the receiver for its client listener.
     pub(super) fn new(
         config: &Config,
         node: &chat::Node,
         registry: &Arc<ConnectionRegistry>,
         view: &Arc<View>,
-    ) -> (Arc<Self>, watch::Receiver<Listening>) {
-        let (listener, listening) = watch::channel(Listening::Open);
+    ) -> (Arc<Self>, watch::Receiver<ListenerStage>) {
+        let (listener, listening) = watch::channel(ListenerStage::Open);
         let draining = Self {
             timeout: config.process.drain_timeout,
             notice: config.process.drain_notice,
@@ -87,7 +87,7 @@ impl Draining {
             Progress::Serving | Progress::Stopping => tokio::spawn(Arc::clone(self).empty()),
         };
         let _its_own_limits_end_it = timeout(left(), steps).await;
-        self.listener.send_replace(Listening::Closed);
+        self.listener.send_replace(ListenerStage::Closed);
         let answered = async {
             for server in servers {
                 let _ended = server.await;
@@ -114,7 +114,7 @@ impl Draining {
         // `readyz` answers 503 from here on.
         self.router.set_draining(true);
         self.router.announce();
-        self.listener.send_replace(Listening::Leaving);
+        self.listener.send_replace(ListenerStage::Leaving);
         let notice = if self.view.is_probed() { self.notice } else { Duration::ZERO };
         let notice = notice.min(left() / 2);
         tracing::info!(notice_s = notice.as_secs_f32(), "node draining");
@@ -161,7 +161,7 @@ impl Draining {
     }
 }
 
-impl Drain for Draining {
+impl Drain for NodeDrain {
     fn begin(self: Arc<Self>) {
         let mut progress = self.progress();
         if matches!(*progress, Progress::Serving) {
@@ -169,19 +169,19 @@ impl Drain for Draining {
         }
     }
 
-    fn undo(&self) -> Result<(), IsStopping> {
+    fn undo(&self) -> Result<(), StopInProgress> {
         let mut progress = self.progress();
         match &*progress {
             Progress::Draining(steps) => steps.abort(),
             Progress::Serving => return Ok(()),
-            Progress::Stopping => return Err(IsStopping),
+            Progress::Stopping => return Err(StopInProgress),
         }
         *progress = Progress::Serving;
         self.registry.set_draining(false);
         self.router.set_draining(false);
         self.workers.take_back();
         self.router.announce();
-        self.listener.send_replace(Listening::Open);
+        self.listener.send_replace(ListenerStage::Open);
         tracing::info!("drain ended: the node accepts clients again");
         Ok(())
     }

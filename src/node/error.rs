@@ -10,7 +10,7 @@ use actors::store::StoreError;
 
 use crate::auth::KeysRefused;
 use crate::config::UnknownNode;
-use crate::tls::BadCertificate;
+use crate::http::tls::BadCertificate;
 
 /// Reason why a node failed to start or stopped unexpectedly.
 #[derive(Debug, thiserror::Error)]

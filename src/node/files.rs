@@ -8,9 +8,10 @@ use axum::Router as Routes;
 
 use super::{NodeError, other, test_faults};
 use crate::config::{self, Config};
+use crate::http::ConnectionLimit;
+use crate::http::tls::Tls;
 use crate::media::{self, Information, Listener, Media, Server};
-use crate::rest::{ConnectionLimit, Rest};
-use crate::tls::Tls;
+use crate::rest::Rest;
 
 /// Time that transfers in progress have to end when the node stops. Clients continue them at another
 /// node.

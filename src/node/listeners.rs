@@ -14,8 +14,9 @@ use tokio::task::JoinHandle;
 
 use super::{NodeError, listen};
 use crate::config::{self, Config};
-use crate::rest::{self, ConnectionLimit, Listening, ServerSettings, TrustedProxies};
-use crate::tls::Tls;
+use crate::http::tls::Tls;
+use crate::http::{self, ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies};
+use crate::rest::{self};
 
 /// Maximum number of connections to the admin listener.
 const OPERATORS_MAX: u32 = 64;
@@ -30,19 +31,19 @@ pub(super) struct Listeners {
 type BothRoutes = (Routes, Routes);
 
 /// Servers of a starting node.
-pub(super) struct Starting {
+pub(super) struct StartupServers {
     clients: watch::Sender<Option<Routes>>,
     operator: watch::Sender<Option<Routes>>,
-    stage: watch::Sender<Listening>,
+    stage: watch::Sender<ListenerStage>,
 }
 
 /// Servers of a started node.
-pub(super) struct Served {
+pub(super) struct RunningServers {
     /// Servers of the client listener, one on each worker thread.
     pub(super) clients: Vec<JoinHandle<io::Result<()>>>,
     operator: JoinHandle<io::Result<()>>,
     /// The admin listener closes when this is dropped.
-    _operator_stage: watch::Sender<Listening>,
+    _operator_stage: watch::Sender<ListenerStage>,
 }
 
 impl Listeners {
@@ -80,27 +81,31 @@ impl Listeners {
     }
 
     /// Answers on both ports until `serve`.
-    pub(super) fn answer_while_starting(&self) -> io::Result<Starting> {
+    pub(super) fn answer_while_starting(&self) -> io::Result<StartupServers> {
         // Each connection closes after its answer, so that the next one reaches the started node.
-        let (stage, listening) = watch::channel(Listening::Leaving);
+        let (stage, listening) = watch::channel(ListenerStage::Leaving);
         let answer = |(listener, settings): &(TcpListener, ServerSettings)| {
             let (started, routes) = watch::channel(None);
             let (listener, routes) = (listener.try_clone()?, rest::while_starting(routes));
-            tokio::spawn(rest::serve(listener, routes, settings.clone(), listening.clone()));
+            tokio::spawn(http::serve(listener, routes, settings.clone(), listening.clone()));
             io::Result::Ok(started)
         };
-        Ok(Starting { clients: answer(&self.clients)?, operator: answer(&self.operator)?, stage })
+        Ok(StartupServers {
+            clients: answer(&self.clients)?,
+            operator: answer(&self.operator)?,
+            stage,
+        })
     }
 
     /// Serves clients on the runtimes of the workers, and operators on the present one. `listening` is
     /// the stage of the client listener.
     pub(super) fn serve(
         self,
-        starting: &Starting,
+        starting: &StartupServers,
         workers: &[Handle],
         (clients, operator): BothRoutes,
-        listening: watch::Receiver<Listening>,
-    ) -> io::Result<Served> {
+        listening: watch::Receiver<ListenerStage>,
+    ) -> io::Result<RunningServers> {
         starting.clients.send_replace(Some(clients.clone()));
         starting.operator.send_replace(Some(operator.clone()));
         // The client port closes when the servers drop their listeners, so `self` must not keep one.
@@ -108,18 +113,18 @@ impl Listeners {
         let mut servers = Vec::new();
         for worker in workers {
             let (listener, routes) = (listener.try_clone()?, clients.clone());
-            let server = rest::serve(listener, routes, settings.clone(), listening.clone());
+            let server = http::serve(listener, routes, settings.clone(), listening.clone());
             servers.push(worker.spawn(server));
         }
         let (listener, operators) = self.operator;
-        let (operator_stage, listening) = watch::channel(Listening::Open);
-        let operator = tokio::spawn(rest::serve(listener, operator, operators, listening));
-        starting.stage.send_replace(Listening::Closed);
-        Ok(Served { clients: servers, operator, _operator_stage: operator_stage })
+        let (operator_stage, listening) = watch::channel(ListenerStage::Open);
+        let operator = tokio::spawn(http::serve(listener, operator, operators, listening));
+        starting.stage.send_replace(ListenerStage::Closed);
+        Ok(RunningServers { clients: servers, operator, _operator_stage: operator_stage })
     }
 }
 
-impl Served {
+impl RunningServers {
     /// Closes the admin listener.
     pub(super) fn close(&self) {
         self.operator.abort();

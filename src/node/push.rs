@@ -1,4 +1,4 @@
-//! Notifying: starts the senders of push notifications, and removes the subscriptions that browsers
+//! Push: starts the senders of push notifications, and removes the subscriptions that browsers
 //! have ended.
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::{NodeError, other};
 use crate::config::Config;
-use crate::push::{self, Ended, Notifier, WebPush, WebSettings};
+use crate::push::{self, EndedSubscription, Notifier, WebPush, WebSettings};
 
 /// Time to remove a subscription. The next notification reports it again.
 const REMOVED_WITHIN: Duration = Duration::from_secs(10);
@@ -23,7 +23,7 @@ pub(super) struct Senders {
     pub(super) push: Option<worker::Push>,
     /// Sender to browsers.
     pub(super) web: Option<Arc<WebPush>>,
-    ended: Option<UnboundedReceiver<Ended>>,
+    ended: Option<UnboundedReceiver<EndedSubscription>>,
 }
 
 impl Senders {
@@ -45,7 +45,10 @@ impl Senders {
 
     /// Removes the subscriptions that their push services do not know. Never returns while the
     /// senders work.
-    pub(super) async fn remove_ended(ended: Option<UnboundedReceiver<Ended>>, router: Router) {
+    pub(super) async fn remove_ended(
+        ended: Option<UnboundedReceiver<EndedSubscription>>,
+        router: Router,
+    ) {
         let Some(mut ended) = ended else { return };
         while let Some((user, subscription)) = ended.recv().await {
             let question = Question::EndSubscription(subscription);
@@ -56,7 +59,7 @@ impl Senders {
     }
 
     /// Returns the subscriptions for `remove_ended`.
-    pub(super) const fn take_ended(&mut self) -> Option<UnboundedReceiver<Ended>> {
+    pub(super) const fn take_ended(&mut self) -> Option<UnboundedReceiver<EndedSubscription>> {
         self.ended.take()
     }
 }
@@ -73,7 +76,7 @@ fn operator(config: &Config) -> Result<Option<Notifier>, NodeError> {
 
 /// Creates the sender to browsers. A node without one works, because people can chat without
 /// notifications.
-fn browsers(config: &Config) -> Option<(Arc<WebPush>, UnboundedReceiver<Ended>)> {
+fn browsers(config: &Config) -> Option<(Arc<WebPush>, UnboundedReceiver<EndedSubscription>)> {
     if !config.notifies_browsers() {
         return None;
     }

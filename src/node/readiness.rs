@@ -80,7 +80,7 @@ impl fmt::Display for NotReady {
 
 /// Shard as seen by this node.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Seen {
+pub(super) struct ShardObservation {
     pub(super) shard: ShardId,
     /// Whether its leader is reachable and serves requests.
     pub(super) is_led: bool,
@@ -104,7 +104,7 @@ pub(super) struct Readiness {
 
 impl Readiness {
     /// Evaluates all shards. `running` is the time since the start of the node.
-    pub(super) fn observe(&mut self, shards: &[Seen], running: Duration) {
+    pub(super) fn observe(&mut self, shards: &[ShardObservation], running: Duration) {
         let complete = shards.iter().filter(|seen| seen.is_led && seen.is_current);
         self.complete.extend(complete.map(|seen| seen.shard));
         self.reason = match self.has_started {
@@ -114,9 +114,9 @@ impl Readiness {
         self.has_started |= self.reason.is_none();
     }
 
-    fn starting(&self, shards: &[Seen], running: Duration) -> Option<NotReady> {
+    fn starting(&self, shards: &[ShardObservation], running: Duration) -> Option<NotReady> {
         let of = shards.len();
-        let missing: Vec<&Seen> =
+        let missing: Vec<&ShardObservation> =
             shards.iter().filter(|seen| !self.complete.contains(&seen.shard)).collect();
         let leaderless = missing.iter().filter(|seen| !seen.is_led).count();
         let replicas = missing.len() - leaderless;
@@ -128,7 +128,7 @@ impl Readiness {
         }
     }
 
-    fn cut_off(&mut self, shards: &[Seen], running: Duration) -> Option<NotReady> {
+    fn cut_off(&mut self, shards: &[ShardObservation], running: Duration) -> Option<NotReady> {
         let (cut_off, of) = (shards.iter().filter(|seen| seen.is_cut_off).count(), shards.len());
         if cut_off * CUT_OFF_SHARE < of {
             self.cut_off_since = None;
@@ -159,13 +159,13 @@ mod tests {
     use super::*;
 
     const SHARDS: u16 = 64;
-    const GOOD: Seen =
-        Seen { shard: ShardId(0), is_led: true, is_cut_off: false, is_current: true };
+    const GOOD: ShardObservation =
+        ShardObservation { shard: ShardId(0), is_led: true, is_cut_off: false, is_current: true };
 
     /// Returns all shards. `change` receives each of them with its number.
-    fn shards(change: impl Fn(u16, &mut Seen)) -> Vec<Seen> {
+    fn shards(change: impl Fn(u16, &mut ShardObservation)) -> Vec<ShardObservation> {
         let seen = |number| {
-            let mut seen = Seen { shard: ShardId(number), ..GOOD };
+            let mut seen = ShardObservation { shard: ShardId(number), ..GOOD };
             change(number, &mut seen);
             seen
         };
@@ -199,9 +199,14 @@ mod tests {
 
     #[test]
     fn one_lost_shard_takes_no_node_out_of_service() {
-        let lost = |n: u16, seen: &mut Seen| {
+        let lost = |n: u16, seen: &mut ShardObservation| {
             if n == 9 {
-                *seen = Seen { is_led: false, is_cut_off: true, is_current: false, ..*seen };
+                *seen = ShardObservation {
+                    is_led: false,
+                    is_cut_off: true,
+                    is_current: false,
+                    ..*seen
+                };
             }
         };
         let mut running = started();

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 
 use crate::audit;
 use crate::auth::{Mailboxes, Tokens};
-use crate::gateway::{self, TokenRefused, Verified};
+use crate::gateway::{self, TokenRefused, VerifiedToken};
 
 /// Time for the questions about one mailbox.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ impl gateway::Tokens for SocketTokens {
         Box::pin(self.tokens.look_up(token, &self.router))
     }
 
-    fn verify(&self, token: &str) -> Result<Verified, TokenRefused> {
+    fn verify(&self, token: &str) -> Result<VerifiedToken, TokenRefused> {
         let verified = self.tokens.verify(token)?;
         audit::about(&verified.user);
         Ok(verified)

@@ -3,7 +3,7 @@
 mod empty_disks;
 mod files;
 mod gauges;
-mod lasting;
+mod outages;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,17 +24,17 @@ use actors::router::{ProfilePurpose, Router, UserPage};
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
 
-use super::draining::Probes;
-use super::readiness::{NotReady, Readiness, Seen};
+use super::drain::Probes;
+use super::readiness::{NotReady, Readiness, ShardObservation};
 use crate::admin::{
-    self, ClusterView, LevelView, NodeState, NodeView, Observed, ProblemView, Recorder,
-    ReplicaView, SessionView, ShardView, WhereView, Whom,
+    self, ClusterView, LevelView, NodeState, NodeView, ProblemView, Recorder, ReplicaView,
+    SessionView, ShardView, StatusSource, WhereQuery, WhereView,
 };
 use crate::config::Config;
 use crate::gateway::ConnectionRegistry;
 use crate::media::Media;
 use crate::rest::{self, Pending};
-use lasting::Lasting;
+use outages::Outages;
 
 /// Time between two updates from the workers.
 const EVERY: Duration = Duration::from_secs(1);
@@ -58,7 +58,7 @@ pub(super) struct View {
     own: RwLock<Vec<ShardStatus>>,
     readiness: Mutex<Readiness>,
     probes: Mutex<Probes>,
-    lasting: Mutex<Lasting>,
+    lasting: Mutex<Outages>,
     recorder: Recorder,
     /// Last selected metrics of this node.
     metrics: Mutex<Metrics>,
@@ -136,7 +136,7 @@ impl View {
             let lost_link =
                 self.router.leader(*shard).is_some_and(|(_, leader)| !self.router.is_up(leader));
             let status = own.binary_search_by_key(shard, |status| status.shard);
-            Seen {
+            ShardObservation {
                 shard: *shard,
                 is_led,
                 is_cut_off: lost_link && reachable * 2 > nodes.len(),
@@ -144,7 +144,7 @@ impl View {
                     || status.is_ok_and(|at| self.is_current(&own[at], health.get(shard))),
             }
         };
-        let shards: Vec<Seen> = self.router.map().placement.iter().map(seen).collect();
+        let shards: Vec<ShardObservation> = self.router.map().placement.iter().map(seen).collect();
         let mut readiness = lock(&self.readiness);
         let had_started = readiness.has_started();
         readiness.observe(&shards, self.router.running());
@@ -327,7 +327,7 @@ impl View {
     }
 }
 
-impl Observed for View {
+impl StatusSource for View {
     fn cluster(&self) -> ClusterView {
         let (health, map) = (self.health(), self.router.nodes());
         let mut view = ClusterView {
@@ -354,11 +354,11 @@ impl Observed for View {
         Box::pin(self.recount())
     }
 
-    fn where_is(&self, whom: Whom) -> Pending<'_, Result<WhereView, Refusal>> {
+    fn where_is(&self, whom: WhereQuery) -> Pending<'_, Result<WhereView, Refusal>> {
         Box::pin(async move {
             let user = match whom {
-                Whom::User(user) => user,
-                Whom::Group(group) => actors::ids::UserId::of_group(&group),
+                WhereQuery::User(user) => user,
+                WhereQuery::Group(group) => actors::ids::UserId::of_group(&group),
             };
             let shard = self.shard(&self.router.map(), self.router.shard_of(&user), &self.health());
             let sessions = match self.router.ask(&user, Question::Sessions, PATIENCE).await {

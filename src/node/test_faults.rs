@@ -8,7 +8,7 @@ use actors::{clock, node as chat};
 use rand::Rng;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::media::Trial;
+use crate::media::TestFaults;
 
 /// Variable for crash tests: with it, each SIGUSR1 makes the actors of one random user fail.
 const CRASH_ON_SIGNAL: &str = "ROOKERY_CRASH_ON_SIGUSR1";
@@ -26,11 +26,11 @@ const FILES_FAULT: &str = "ROOKERY_FILES_FAULT";
 const FILES_REPAIR: &str = "ROOKERY_FILES_REPAIR_MS";
 
 /// Returns the settings for tests of stored files.
-pub(super) fn files() -> Trial {
+pub(super) fn files() -> TestFaults {
     let text = |name| std::env::var(name).ok();
     let fault = text(FILES_FAULT).and_then(|step| step.parse().ok()).map(Fault::Abort);
     let pause = text(FILES_REPAIR).and_then(|time| time.parse().ok()).map(Duration::from_millis);
-    Trial { fault, repair: pause.map(|pause| (pause, pause * 5)) }
+    TestFaults { fault, repair: pause.map(|pause| (pause, pause * 5)) }
 }
 
 /// Crashes actors at each SIGUSR1, if enabled.

@@ -147,7 +147,7 @@ mod tests {
 
     #[test]
     fn the_protocol_page_lists_exactly_these() {
-        let page = include_str!("../docs/protocol/errors.md");
+        let page = include_str!("../../docs/protocol/errors.md");
         let (_, list) = page.split_once("\nCodes: ").expect("the page has a list");
         let (list, _) = list.split_once(". ").expect("the list ends");
         let listed: Vec<&str> =

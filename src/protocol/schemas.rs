@@ -124,7 +124,7 @@ mod tests {
     use utoipa::PartialSchema;
 
     use super::*;
-    use crate::names;
+    use crate::protocol::names;
 
     /// Checks that a schema and the parser of the name accept the same texts.
     #[track_caller]

@@ -9,17 +9,17 @@ use aws_lc_rs::hmac;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{HeaderMap, Request, Uri, header};
-use hyper_util::client::legacy::connect::{Connect, HttpConnector};
-use hyper_util::client::legacy::{Builder, Client};
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::Connect;
 use serde::Serialize;
 
 use super::Settings;
 use super::rules::Answer;
 use super::signature::{id, key, sign};
+use crate::http::client::{self, KeepAlive, PlainClient};
 
-/// Time after which an unused connection is closed.
-const IDLE: Duration = Duration::from_secs(30);
+/// Reuse of connections to push services.
+pub(super) const KEEP_ALIVE: KeepAlive = KeepAlive::For(Duration::from_secs(30));
 /// Maximum size of a response body, in bytes. The body is read only so that the connection can be
 /// reused.
 const ANSWER_MAX: usize = 64 * 1024;
@@ -54,7 +54,7 @@ pub(super) struct Service {
     url: Uri,
     key: hmac::Key,
     timeout: Duration,
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: PlainClient<Full<Bytes>>,
 }
 
 impl Service {
@@ -64,7 +64,7 @@ impl Service {
         if url.scheme_str() != Some("http") || url.host().is_none() {
             return Err(bad());
         }
-        let (key, client) = (key(&settings.secret), pooled().build_http());
+        let (key, client) = (key(&settings.secret), client::plain(KEEP_ALIVE));
         Ok(Self { url, key, timeout: settings.timeout, client })
     }
 
@@ -101,13 +101,6 @@ pub(super) fn body(notice: &Notice) -> Option<Vec<u8>> {
         id: &id(notice),
     };
     serde_json::to_vec(&body).ok()
-}
-
-/// Returns a client that reuses its connections for a short time. It follows no redirects.
-pub(super) fn pooled() -> Builder {
-    let mut builder = Client::builder(TokioExecutor::new());
-    builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE);
-    builder
 }
 
 /// Sends a request and waits for the response until the timeout.

@@ -19,8 +19,6 @@ mod subscription;
 mod tests;
 mod vapid;
 mod web;
-#[cfg(test)]
-mod web_tests;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,11 +30,11 @@ use futures_util::stream::FuturesUnordered;
 use rand::Rng;
 use tokio::sync::mpsc;
 
-use rules::{Answer, Next, Queue, Then};
+use rules::{Answer, Decision, NextStep, Queue};
 
 pub use http::BadAddress;
 pub use subscription::BadSubscription;
-pub use web::{Ended, NoWebPush, WebPush, WebSettings};
+pub use web::{EndedSubscription, NoWebPush, WebPush, WebSettings};
 
 /// Capacity of the channel from the workers to a queue. Further notices are dropped.
 const UNDER_WAY_MAX: usize = 4_096;
@@ -126,11 +124,11 @@ async fn tell(service: Arc<Service>, mut notices: mpsc::Receiver<Notice>) {
     loop {
         let wait = loop {
             match queue.next(since(started)) {
-                Next::Send(ticket, notice) => {
+                NextStep::Send(ticket, notice) => {
                     let service = Arc::clone(&service);
                     in_flight.push(async move { (ticket, service.post(&notice).await) });
                 }
-                Next::Wait(wait) => break wait,
+                NextStep::Wait(wait) => break wait,
             }
         };
         service.show_waiting(queue.waiting());
@@ -154,19 +152,19 @@ fn since(started: Instant) -> Duration {
     clock::monotonic().saturating_duration_since(started)
 }
 
-fn answered(queue: &mut Queue, ticket: u64, answer: Answer, now: Duration) -> Option<Then> {
+fn answered(queue: &mut Queue, ticket: u64, answer: Answer, now: Duration) -> Option<Decision> {
     let (notice, then) = queue.answered(ticket, answer, now, rand::rng().random())?;
     match then {
-        Then::Refuse(status) => {
+        Decision::Refuse(status) => {
             tracing::warn!(status, user = %notice.user, device = %notice.device, "push service refused a notice: notice dropped");
         }
-        Then::GiveUp => {
+        Decision::GiveUp => {
             tracing::warn!(user = %notice.user, device = %notice.device, "push service unavailable for an hour: notice dropped");
         }
-        Then::Forget => {
+        Decision::Forget => {
             tracing::debug!(user = %notice.user, device = %notice.device, "push service does not know the device: notice dropped");
         }
-        Then::Done | Then::Again(_) | Then::Replaced => {}
+        Decision::Done | Decision::Again(_) | Decision::Replaced => {}
     }
     Some(then)
 }

@@ -31,7 +31,7 @@ pub(super) enum Answer {
 
 /// Decision about a notice after a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Then {
+pub(super) enum Decision {
     /// The service accepted the notice.
     Done,
     /// Send the notice again after this time.
@@ -46,7 +46,7 @@ pub(super) enum Then {
     GiveUp,
 }
 
-impl Then {
+impl Decision {
     /// Returns the label `result` of the metric `rookery_push_total`.
     pub(super) const fn label(self) -> &'static str {
         match self {
@@ -62,7 +62,7 @@ impl Then {
 
 /// Next step of the sender.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum NextStep {
     /// Send this notice, then call `answered` with this ticket.
     Send(u64, Notice),
     /// Wait for this time, or until a notice or a response arrives.
@@ -72,7 +72,7 @@ pub(super) enum Next {
 type Key = (UserId, DeviceId, Conversation);
 
 #[derive(Debug)]
-struct Waiting {
+struct QueuedNotice {
     notice: Notice,
     since: Duration,
     tries: u32,
@@ -84,11 +84,11 @@ struct Waiting {
 pub(super) struct Queue {
     tickets: u64,
     /// Waiting notices by ticket, the oldest first.
-    waiting: BTreeMap<u64, Waiting>,
+    waiting: BTreeMap<u64, QueuedNotice>,
     due: BTreeSet<(Duration, u64)>,
     /// Ticket of the waiting notice of each device and conversation; there is at most one.
     of: BTreeMap<Key, u64>,
-    in_flight: BTreeMap<u64, Waiting>,
+    in_flight: BTreeMap<u64, QueuedNotice>,
     /// Devices that the service does not know, as they were at that time.
     gone: BTreeMap<(UserId, DeviceId), Activity>,
 }
@@ -130,7 +130,7 @@ impl Queue {
             return Some("replaced");
         }
         self.tickets += 1;
-        self.put(self.tickets, Waiting { notice, since: now, tries: 0, due: now });
+        self.put(self.tickets, QueuedNotice { notice, since: now, tries: 0, due: now });
         let oldest =
             *self.waiting.first_key_value().filter(|_| self.waiting.len() > WAITING_MAX)?.0;
         self.drop(oldest);
@@ -138,19 +138,19 @@ impl Queue {
     }
 
     /// Returns the next step at the time `now`.
-    pub(super) fn next(&mut self, now: Duration) -> Next {
+    pub(super) fn next(&mut self, now: Duration) -> NextStep {
         if self.in_flight.len() >= IN_FLIGHT_MAX {
-            return Next::Wait(None);
+            return NextStep::Wait(None);
         }
-        let Some((due, ticket)) = self.due.first().copied() else { return Next::Wait(None) };
+        let Some((due, ticket)) = self.due.first().copied() else { return NextStep::Wait(None) };
         if due > now {
-            return Next::Wait(Some(due - now));
+            return NextStep::Wait(Some(due - now));
         }
-        let Some(mut waiting) = self.drop(ticket) else { return Next::Wait(None) };
+        let Some(mut waiting) = self.drop(ticket) else { return NextStep::Wait(None) };
         waiting.tries += 1;
         let notice = waiting.notice.clone();
         self.in_flight.insert(ticket, waiting);
-        Next::Send(ticket, notice)
+        NextStep::Send(ticket, notice)
     }
 
     /// Handles the result of a request. `chance` is a random number that spreads the retries.
@@ -160,20 +160,20 @@ impl Queue {
         answer: Answer,
         now: Duration,
         chance: u32,
-    ) -> Option<(Notice, Then)> {
+    ) -> Option<(Notice, Decision)> {
         let mut sent = self.in_flight.remove(&ticket)?;
         let notice = sent.notice.clone();
         let age = now.saturating_sub(sent.since);
         let mut then = decide(answer, (sent.tries, age), chance);
         match then {
-            Then::Again(_) if self.of.contains_key(&key(&notice)) => then = Then::Replaced,
-            Then::Again(_) if self.is_gone(&notice) => then = Then::Forget,
-            Then::Again(wait) => {
+            Decision::Again(_) if self.of.contains_key(&key(&notice)) => then = Decision::Replaced,
+            Decision::Again(_) if self.is_gone(&notice) => then = Decision::Forget,
+            Decision::Again(wait) => {
                 sent.due = now + wait;
                 self.put(ticket, sent);
             }
-            Then::Forget => self.forget(&notice),
-            Then::Done | Then::Replaced | Then::Refuse(_) | Then::GiveUp => {}
+            Decision::Forget => self.forget(&notice),
+            Decision::Done | Decision::Replaced | Decision::Refuse(_) | Decision::GiveUp => {}
         }
         Some((notice, then))
     }
@@ -183,13 +183,13 @@ impl Queue {
         u32::try_from(self.waiting.len()).unwrap_or(u32::MAX)
     }
 
-    fn put(&mut self, ticket: u64, waiting: Waiting) {
+    fn put(&mut self, ticket: u64, waiting: QueuedNotice) {
         self.due.insert((waiting.due, ticket));
         self.of.insert(key(&waiting.notice), ticket);
         self.waiting.insert(ticket, waiting);
     }
 
-    fn drop(&mut self, ticket: u64) -> Option<Waiting> {
+    fn drop(&mut self, ticket: u64) -> Option<QueuedNotice> {
         let waiting = self.waiting.remove(&ticket)?;
         self.due.remove(&(waiting.due, ticket));
         self.of.remove(&key(&waiting.notice));
@@ -244,16 +244,16 @@ fn key(notice: &Notice) -> Key {
 }
 
 /// Decides about a notice from the result, the number of attempts and the age.
-fn decide(answer: Answer, (tries, age): (u32, Duration), chance: u32) -> Then {
+fn decide(answer: Answer, (tries, age): (u32, Duration), chance: u32) -> Decision {
     let asked = match answer {
-        Answer::Status(200..=299, _) => return Then::Done,
-        Answer::Status(410, _) => return Then::Forget,
+        Answer::Status(200..=299, _) => return Decision::Done,
+        Answer::Status(410, _) => return Decision::Forget,
         Answer::Status(408 | 429 | 500..=599, retry_after) => retry_after.unwrap_or_default(),
-        Answer::Status(status, _) => return Then::Refuse(status),
+        Answer::Status(status, _) => return Decision::Refuse(status),
         Answer::Nothing => Duration::ZERO,
     };
     let wait = asked.max(backoff(tries, chance));
-    if age.saturating_add(wait) > GIVE_UP_AFTER { Then::GiveUp } else { Then::Again(wait) }
+    if age.saturating_add(wait) > GIVE_UP_AFTER { Decision::GiveUp } else { Decision::Again(wait) }
 }
 
 /// Returns the time before the next attempt: doubled for each attempt, with a random factor from

@@ -10,7 +10,7 @@ use hyper::HeaderMap;
 use proptest::prelude::*;
 
 use super::http::{Service, retry_after};
-use super::rules::{Answer, Next, Queue, Then};
+use super::rules::{Answer, Decision, NextStep, Queue};
 use super::signature::{id, key, sign};
 use super::{Settings, start};
 
@@ -43,13 +43,13 @@ fn secs(secs: u64) -> Duration {
 #[track_caller]
 fn sent(queue: &mut Queue, now: Duration) -> (u64, Notice) {
     match queue.next(now) {
-        Next::Send(ticket, notice) => (ticket, notice),
-        Next::Wait(wait) => panic!("no notice to send; next step after {wait:?}"),
+        NextStep::Send(ticket, notice) => (ticket, notice),
+        NextStep::Wait(wait) => panic!("no notice to send; next step after {wait:?}"),
     }
 }
 
 #[track_caller]
-fn then(queue: &mut Queue, ticket: u64, answer: Answer, now: Duration) -> Then {
+fn then(queue: &mut Queue, ticket: u64, answer: Answer, now: Duration) -> Decision {
     let (_, then) = queue.answered(ticket, answer, now, u32::MAX).expect("the ticket is in flight");
     queue.check();
     then
@@ -131,8 +131,8 @@ fn an_accepted_notice_is_sent_once() {
     assert_eq!(queue.take(notice("bob", "ann", 1), secs(0)), None);
     let (ticket, sent_notice) = sent(&mut queue, secs(0));
     assert_eq!(sent_notice, notice("bob", "ann", 1));
-    assert_eq!(then(&mut queue, ticket, Answer::Status(204, None), secs(1)), Then::Done);
-    assert_eq!(queue.next(secs(9_999)), Next::Wait(None));
+    assert_eq!(then(&mut queue, ticket, Answer::Status(204, None), secs(1)), Decision::Done);
+    assert_eq!(queue.next(secs(9_999)), NextStep::Wait(None));
 }
 
 #[test]
@@ -144,20 +144,20 @@ fn failed_notices_are_retried_for_an_hour() {
     for failure in failures {
         let (ticket, _) = sent(&mut queue, now);
         match then(&mut queue, ticket, *failure, now) {
-            Then::Again(wait) => {
-                assert_eq!(queue.next(now), Next::Wait(Some(wait)), "no retry before its time");
+            Decision::Again(wait) => {
+                assert_eq!(queue.next(now), NextStep::Wait(Some(wait)), "no retry before its time");
                 waits.push(wait.as_secs());
                 now += wait;
             }
             end => {
-                assert_eq!(end, Then::GiveUp);
+                assert_eq!(end, Decision::GiveUp);
                 break;
             }
         }
     }
     assert_eq!(waits[..11], [1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300]);
     assert!(now <= HOUR && now + secs(300) > HOUR, "{now:?}");
-    assert_eq!(queue.next(HOUR * 2), Next::Wait(None));
+    assert_eq!(queue.next(HOUR * 2), NextStep::Wait(None));
 }
 
 #[test]
@@ -166,16 +166,16 @@ fn retry_after_is_respected() {
     queue.take(notice("bob", "ann", 1), secs(0));
     let (ticket, _) = sent(&mut queue, secs(0));
     let busy = |after: u64| Answer::Status(429, Some(secs(after)));
-    assert_eq!(then(&mut queue, ticket, busy(77), secs(0)), Then::Again(secs(77)));
-    assert_eq!(queue.next(secs(76)), Next::Wait(Some(secs(1))));
+    assert_eq!(then(&mut queue, ticket, busy(77), secs(0)), Decision::Again(secs(77)));
+    assert_eq!(queue.next(secs(76)), NextStep::Wait(Some(secs(1))));
     let (ticket, _) = sent(&mut queue, secs(77));
     assert_eq!(
         then(&mut queue, ticket, busy(0), secs(77)),
-        Then::Again(secs(2)),
+        Decision::Again(secs(2)),
         "the backoff is the minimum"
     );
     let (ticket, _) = sent(&mut queue, secs(79));
-    assert_eq!(then(&mut queue, ticket, busy(7_200), secs(79)), Then::GiveUp);
+    assert_eq!(then(&mut queue, ticket, busy(7_200), secs(79)), Decision::GiveUp);
 }
 
 #[test]
@@ -185,8 +185,8 @@ fn what_is_refused_is_dropped() {
         queue.take(notice("bob", "ann", 1), secs(0));
         let (ticket, _) = sent(&mut queue, secs(0));
         let refused = then(&mut queue, ticket, Answer::Status(status, None), secs(0));
-        assert_eq!(refused, Then::Refuse(status));
-        assert_eq!(queue.next(HOUR), Next::Wait(None));
+        assert_eq!(refused, Decision::Refuse(status));
+        assert_eq!(queue.next(HOUR), NextStep::Wait(None));
     }
 }
 
@@ -199,13 +199,13 @@ fn an_unknown_device_gets_no_notice_until_it_is_active() {
     let (first, _) = sent(&mut queue, secs(0));
     let (second, _) = sent(&mut queue, secs(0));
     queue.take(notice("bob", "eve", 7), secs(0));
-    assert_eq!(then(&mut queue, first, Answer::Status(410, None), secs(1)), Then::Forget);
+    assert_eq!(then(&mut queue, first, Answer::Status(410, None), secs(1)), Decision::Forget);
     // The notice being sent, the waiting one and the next one are for the same device.
-    assert_eq!(then(&mut queue, second, Answer::Nothing, secs(1)), Then::Forget);
+    assert_eq!(then(&mut queue, second, Answer::Nothing, secs(1)), Decision::Forget);
     assert_eq!(queue.take(notice("bob", "ann", 8), secs(2)), Some("gone"));
     let (_, other) = sent(&mut queue, secs(2));
     assert_eq!(other, notice("dan", "cat", 6));
-    assert_eq!(queue.next(HOUR), Next::Wait(None));
+    assert_eq!(queue.next(HOUR), NextStep::Wait(None));
     let again = || notice("bob", "ann", 9);
     let active = [
         Notice { seen: Timestamp(1_001), ..again() },
@@ -234,9 +234,9 @@ fn a_newer_notice_replaces_the_waiting_one() {
         "the first notice is being sent, not waiting"
     );
     assert_eq!(queue.take(notice("bob", "ann", 9), secs(1)), Some("replaced"));
-    assert_eq!(then(&mut queue, ticket, Answer::Nothing, secs(1)), Then::Replaced);
+    assert_eq!(then(&mut queue, ticket, Answer::Nothing, secs(1)), Decision::Replaced);
     assert_eq!(sent(&mut queue, secs(1)).1, notice("bob", "ann", 9));
-    assert_eq!(queue.next(HOUR), Next::Wait(None));
+    assert_eq!(queue.next(HOUR), NextStep::Wait(None));
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn waiting_and_parallel_notices_are_limited() {
     queue.check();
     let flying: Vec<(u64, Notice)> = (0..16).map(|_| sent(&mut queue, secs(0))).collect();
     assert_eq!(flying[0].1, notice("u2", "ann", 2), "the oldest was dropped");
-    assert_eq!(queue.next(secs(0)), Next::Wait(None));
+    assert_eq!(queue.next(secs(0)), NextStep::Wait(None));
     then(&mut queue, flying[3].0, Answer::Status(200, None), secs(0));
     sent(&mut queue, secs(0));
 }
@@ -297,7 +297,7 @@ proptest! {
                         status => Answer::Status(status, None),
                     };
                     let (notice, then) = queue.answered(ticket, answer, now, 1 << 30).unwrap();
-                    if let Then::Again(wait) = then {
+                    if let Decision::Again(wait) = then {
                         prop_assert!(wait >= Duration::from_millis(500) && wait <= secs(300));
                         prop_assert!(status != 429 || wait >= secs(50));
                         not_before.insert(notice.n, now + wait);
@@ -307,7 +307,7 @@ proptest! {
                 }
             }
             queue.check();
-            while let Next::Send(ticket, notice) = queue.next(now) {
+            while let NextStep::Send(ticket, notice) = queue.next(now) {
                 prop_assert!(!over.contains(&notice.n), "{:?} was over", notice);
                 prop_assert!(not_before.get(&notice.n).is_none_or(|at| *at <= now));
                 flying.insert(ticket, notice);
@@ -322,7 +322,7 @@ proptest! {
                 queue.answered(ticket, Answer::Nothing, now, 1 << 30);
             }
             now += secs(300);
-            while let Next::Send(ticket, notice) = queue.next(now) {
+            while let NextStep::Send(ticket, notice) = queue.next(now) {
                 flying.insert(ticket, notice);
             }
         }

@@ -1,5 +1,8 @@
 //! Web Push (RFC 8030, 8291): sends encrypted notices to the push services of browsers.
 
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,17 +16,14 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue, USER_AGENT};
 use hyper::{Request, Uri};
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
 use tokio::sync::mpsc;
 use web_push_native::WebPushBuilder;
 
-use super::http::{AGENT, body, exchange, pooled};
+use super::http::{AGENT, KEEP_ALIVE, body, exchange};
 use super::rules::Answer;
 use super::subscription::{BadSubscription, Subscription};
 use super::vapid::VapidKey;
-use crate::https;
+use crate::http::client::{self, HttpsClient};
 
 /// Time for which a push service keeps a notice for a browser that is not running.
 const KEPT: Duration = Duration::from_secs(7 * 86_400);
@@ -57,14 +57,14 @@ pub enum NoWebPush {
 }
 
 /// Push subscription that has ended, and its user.
-pub type Ended = (UserId, Box<str>);
+pub type EndedSubscription = (UserId, Box<str>);
 
 /// Sender of notices to browsers.
 pub struct WebPush {
     settings: WebSettings,
     keys: Vec<VapidKey>,
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
-    ended: mpsc::UnboundedSender<Ended>,
+    client: HttpsClient<Full<Bytes>>,
+    ended: mpsc::UnboundedSender<EndedSubscription>,
 }
 
 impl WebPush {
@@ -74,13 +74,13 @@ impl WebPush {
     /// [`NoWebPush`] if this machine cannot encrypt connections.
     pub fn new(
         settings: WebSettings,
-    ) -> Result<(Arc<Self>, mpsc::UnboundedReceiver<Ended>), NoWebPush> {
+    ) -> Result<(Arc<Self>, mpsc::UnboundedReceiver<EndedSubscription>), NoWebPush> {
         let keys: Option<Vec<_>> =
             settings.secrets.iter().map(|secret| VapidKey::derive(secret)).collect();
         let keys = keys.filter(|keys| !keys.is_empty()).ok_or(NoWebPush::Key)?;
-        let connector = https::connector()?;
+        let client = client::https(KEEP_ALIVE)?;
         let (ended, receiver) = mpsc::unbounded_channel();
-        Ok((Arc::new(Self { settings, keys, client: pooled().build(connector), ended }), receiver))
+        Ok((Arc::new(Self { settings, keys, client, ended }), receiver))
     }
 
     /// Returns the public key with which browsers subscribe (`applicationServerKey`).

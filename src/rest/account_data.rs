@@ -20,11 +20,11 @@ use futures_util::stream::{self, Stream};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::authentication::{Caller, Within};
+use super::authentication::{Caller, TimedBackend};
 use super::problem::{Code, Problem};
 use super::{Rest, history};
-use crate::auth::Verified;
-use crate::schemas::{Device, DeviceLabel, Group, Role, SeenBy, User};
+use crate::auth::VerifiedToken;
+use crate::protocol::schemas::{Device, DeviceLabel, Group, Role, SeenBy, User};
 
 /// Attempts to reach a shard leader before an export is aborted.
 const TRIES: usize = 10;
@@ -191,7 +191,7 @@ pub(super) async fn erase_account(rest: &Rest, user: &UserId) -> Result<usize, P
 pub(super) struct Copies(Arc<Mutex<BTreeSet<UserId>>>);
 
 /// Export in progress. Dropping this allows the user the next export.
-struct Copying {
+struct ExportGuard {
     copies: Copies,
     user: UserId,
 }
@@ -201,7 +201,7 @@ impl Copies {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn begin(&self, user: &UserId) -> Result<Copying, Problem> {
+    fn begin(&self, user: &UserId) -> Result<ExportGuard, Problem> {
         let mut users = self.users();
         if users.contains(user) {
             let detail = "another export of this user is in progress; wait until it has ended";
@@ -212,11 +212,11 @@ impl Copies {
             return Err(Problem::new(Code::Unavailable, detail).after(COPIES_AGAIN));
         }
         users.insert(user.clone());
-        Ok(Copying { copies: self.clone(), user: user.clone() })
+        Ok(ExportGuard { copies: self.clone(), user: user.clone() })
     }
 }
 
-impl Drop for Copying {
+impl Drop for ExportGuard {
     fn drop(&mut self) {
         self.copies.users().remove(&self.user);
     }
@@ -272,7 +272,7 @@ pub(super) async fn export(
 /// Streams an export part by part. `permit` is dropped at the end of the stream.
 fn lines<P: Send + 'static>(
     rest: Arc<Rest>,
-    caller: Verified,
+    caller: VerifiedToken,
     about: Vec<u8>,
     permit: P,
 ) -> impl Stream<Item = Result<Bytes, std::io::Error>> + Send {
@@ -296,8 +296,8 @@ fn lines<P: Send + 'static>(
 }
 
 /// Ends an export whose token was revoked in the meantime. A shard without a leader does not end it.
-async fn check(rest: &Rest, caller: &Verified) -> Result<(), Refusal> {
-    match rest.access.check(caller, &Within(rest)).await {
+async fn check(rest: &Rest, caller: &VerifiedToken) -> Result<(), Refusal> {
+    match rest.access.check(caller, &TimedBackend(rest)).await {
         Err(Refusal::Unavailable) => Ok(()),
         checked => checked,
     }

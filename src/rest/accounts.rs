@@ -18,13 +18,13 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::authentication::Within;
+use super::authentication::TimedBackend;
 use super::problem::{Code, Problem};
 use super::rate_limits::limited_address;
 use super::{Rest, input, peer_of};
 use crate::audit;
-use crate::auth::{Issued, NewLogin, Verdict, Verified, access_of, is_mark};
-use crate::schemas::User;
+use crate::auth::{IssuedToken, NewLogin, Verdict, VerifiedToken, access_of, is_mark};
+use crate::protocol::schemas::User;
 use forms::{Change, ChangePasswordRequest, Login, LoginRequest, RegisterRequest, registration_of};
 
 pub(super) use forms::{LogoutRequest, change_of, login_of, new_password};
@@ -268,14 +268,14 @@ pub(super) async fn create(rest: &Rest, user: &UserId, hash: Box<str>) -> Result
 struct Origin {
     address: Option<IpAddr>,
     /// Valid token in the request, with its text.
-    token: Option<(Verified, String)>,
+    token: Option<(VerifiedToken, String)>,
 }
 
 impl Origin {
     /// Ignores the token of the request if it was revoked, or if that is unknown.
     async fn forget_revoked(&mut self, rest: &Rest) {
         if let Some((verified, _)) = &self.token
-            && rest.access.check(verified, &Within(rest)).await.is_err()
+            && rest.access.check(verified, &TimedBackend(rest)).await.is_err()
         {
             self.token = None;
         }
@@ -331,7 +331,7 @@ async fn judge(
 async fn compare(rest: &Rest, user: &UserId, password: String) -> Result<Option<Account>, Problem> {
     // Read before the password: if another request changes the password in the meantime, the new
     // token is revoked, too.
-    let access = match access_of(user, &Within(rest)).await {
+    let access = match access_of(user, &TimedBackend(rest)).await {
         // The answer must not reveal that the account existed.
         Err(Refusal::Gone) => Arc::default(),
         access => access?,
@@ -371,7 +371,7 @@ pub(super) async fn stored_password(
     }
 }
 
-fn admit(user: &UserId, issued: Issued, status: StatusCode) -> Response {
+fn admit(user: &UserId, issued: IssuedToken, status: StatusCode) -> Response {
     let token = TokenResponse {
         user: user.to_string(),
         token: issued.token,

@@ -1,4 +1,4 @@
-//! Audited requests: records the result of each request about accounts and tokens.
+//! Audit events of requests: records the result of each request about accounts and tokens.
 
 use axum::body::Body;
 use axum::extract::MatchedPath;

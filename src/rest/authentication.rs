@@ -13,7 +13,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::problem::Problem;
 use super::{Pending, Rest, input};
 use crate::audit;
-use crate::auth::{Mailboxes, Verified};
+use crate::auth::{Mailboxes, VerifiedToken};
 
 /// Authenticated user of a request with a body. The handler takes the request slot with
 /// `Rest::body`.
@@ -41,9 +41,9 @@ impl FromRequestParts<Arc<Rest>> for Caller {
 }
 
 /// Access to the shard leaders within the timeout of a request.
-pub(super) struct Within<'a>(pub(super) &'a Rest);
+pub(super) struct TimedBackend<'a>(pub(super) &'a Rest);
 
-impl Mailboxes for Within<'_> {
+impl Mailboxes for TimedBackend<'_> {
     fn ask<'a>(
         &'a self,
         user: &'a UserId,
@@ -62,11 +62,11 @@ impl Rest {
     /// Verifies the bearer token, applies the user's rate limit, and refuses a revoked token. Creates
     /// the mailbox of a user of the operator's issuer at the first request: such users never
     /// register, and without a mailbox no answer would reach them.
-    pub(super) async fn caller(&self, headers: &HeaderMap) -> Result<Verified, Problem> {
-        let verified = self.tokens.admit(input::bearer(headers)?, &Within(self)).await?;
+    pub(super) async fn caller(&self, headers: &HeaderMap) -> Result<VerifiedToken, Problem> {
+        let verified = self.tokens.admit(input::bearer(headers)?, &TimedBackend(self)).await?;
         audit::about(&verified.user);
         self.rate_limits.request(&verified.user)?;
-        if let Err(refusal) = self.access.check(&verified, &Within(self)).await {
+        if let Err(refusal) = self.access.check(&verified, &TimedBackend(self)).await {
             if matches!(refusal, Refusal::Revoked | Refusal::Locked | Refusal::OtherDevice) {
                 self.tokens.log_refusal(refusal);
             }

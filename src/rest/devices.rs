@@ -15,11 +15,11 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::accounts::LogoutRequest;
-use super::authentication::Within;
+use super::authentication::TimedBackend;
 use super::problem::{Code, Problem};
 use super::{Rest, input};
 use crate::auth::access_of;
-use crate::schemas::{Device, DeviceLabel};
+use crate::protocol::schemas::{Device, DeviceLabel};
 
 /// Devices of the caller.
 #[derive(Serialize, ToSchema)]
@@ -65,7 +65,7 @@ pub(super) async fn list(
     let current = match &caller.grant.device {
         Some(device) => Some(device.clone()),
         None => {
-            let access = access_of(&caller.user, &Within(&rest)).await?;
+            let access = access_of(&caller.user, &TimedBackend(&rest)).await?;
             access.device_of(caller.grant.login).cloned()
         }
     };

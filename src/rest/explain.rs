@@ -81,8 +81,9 @@ pub(super) async fn explain(
         _ => Vec::new(),
     };
     let entry = one_message::find(&rest, &user, mid).await?;
-    let (n, way) =
-        entry.and_then(|entry| Some((entry.n, Way::of(entry, &user)?))).ok_or_else(|| {
+    let (n, way) = entry
+        .and_then(|entry| Some((entry.n, MessageOrigin::of(entry, &user)?)))
+        .ok_or_else(|| {
             let detail = format!(
                 "the log of {user} has no message {mid}: it belongs to other users, or has expired"
             );
@@ -114,7 +115,7 @@ pub(super) async fn explain(
 }
 
 /// Origin and place of a message.
-struct Way {
+struct MessageOrigin {
     conv: Conversation,
     from: UserId,
     device: String,
@@ -122,7 +123,7 @@ struct Way {
     at: u64,
 }
 
-impl Way {
+impl MessageOrigin {
     /// Reads an entry in the log of `owner`. `None` if it is no message.
     fn of(entry: Entry, owner: &UserId) -> Option<Self> {
         let (conv, from, device, seq, at) = match entry.what {

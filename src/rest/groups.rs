@@ -24,7 +24,7 @@ use serde_json::value::RawValue;
 use super::authentication::{Authenticated, Caller};
 use super::problem::{Code, Problem};
 use super::{Rest, input};
-use crate::schemas::{self, Group, User};
+use crate::protocol::schemas::{self, Group, User};
 use forms::{
     AddMembersRequest, CreateGroupRequest, CreateGroupResponse, EmptyResponse, GroupDetails,
     GroupMember, GroupReceiptsResponse, GroupSummary, GroupsResponse, MemberReceipt,
@@ -128,7 +128,7 @@ pub(super) async fn info(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     let asked = Question::GroupInfo { by: by.clone() };
     let answer = question(&rest, &group, asked).await?;
     let (_, info, access) = answer.into_group().ok_or_else(Problem::internal)?;
@@ -175,7 +175,7 @@ pub(super) async fn receipts(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     let Answer::Progress(members) = question(&rest, &group, Question::Progress { by }).await?
     else {
         return Err(Problem::internal());
@@ -208,7 +208,7 @@ pub(super) async fn update(
     Authenticated(by): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     let (bytes, _permit) = rest.body(request).await?;
     let draft: UpdateGroupRequest<'_> = input::object(&bytes)?;
     let text = |name, raw| input::optional_text(name, raw);
@@ -258,7 +258,7 @@ pub(super) async fn add(
     Authenticated(by): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     let (bytes, _permit) = rest.body(request).await?;
     let draft: AddMembersRequest<'_> = input::object(&bytes)?;
     let users = draft.users.map(|raw| names("users", raw)).transpose()?.unwrap_or_default();
@@ -290,7 +290,7 @@ pub(super) async fn remove(
     Path((group, user)): Path<(String, String)>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     let user = input::name("user", UserId::parse(&user))?;
     ask(&rest, &group, by, Call::Remove(vec![user])).await
 }
@@ -319,7 +319,7 @@ pub(super) async fn set_role(
     Authenticated(by): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     let user = input::name("user", UserId::parse(&user))?;
     let (bytes, _permit) = rest.body(request).await?;
     let draft: SetMemberRoleRequest<'_> = input::object(&bytes)?;
@@ -349,7 +349,7 @@ pub(super) async fn leave(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     ask(&rest, &group, by, Call::Leave).await
 }
 

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::header::ACCESS_CONTROL_REQUEST_METHOD;
-use axum::http::{Method, Request};
+use axum::http::Request;
 use axum::middleware::from_fn;
 use axum::{Json, Router};
 use serde::Serialize;
@@ -61,16 +60,6 @@ pub fn while_starting(started: watch::Receiver<Option<Router>>) -> Router {
         }
     };
     routes(Arc::new(|| Err(STARTING.to_owned()))).layer(from_fn(request_context)).fallback(wait)
-}
-
-/// Answers OPTIONS on the health paths like GET, as some load balancers use it for their checks. A
-/// browser's CORS preflight request stays unchanged.
-pub(super) fn accept_options(request: &mut Request<Body>) {
-    let is_health = matches!(request.uri().path(), "/healthz" | "/readyz");
-    let is_preflight = request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
-    if request.method() == Method::OPTIONS && is_health && !is_preflight {
-        *request.method_mut() = Method::GET;
-    }
 }
 
 /// Liveness check: answers while the process runs.

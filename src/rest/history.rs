@@ -20,8 +20,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::authentication::Caller;
 use super::problem::{Code, Problem};
 use super::{Rest, input};
-use crate::schemas::{self, Conv, Device, Group, Mid, User};
-use crate::{json, names};
+use crate::protocol::schemas::{self, Conv, Device, Group, Mid, User};
+use crate::protocol::{json, names};
 
 /// Default number of conversations or messages in one answer.
 const LIMIT_USUAL: u16 = 50;
@@ -33,7 +33,7 @@ const END: u64 = u64::MAX >> 11;
 /// Query parameters of the conversation list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Asked {
+pub(super) struct PageQuery {
     /// Maximum number of conversations in the answer, 1 to 200.
     #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
     limit: Option<String>,
@@ -133,7 +133,7 @@ pub(super) struct Message<'a> {
 
 /// Returns a log entry as a message; `None` if the entry is no message.
 pub(super) fn exported<'a>(entry: &'a Entry, user: &'a UserId) -> Option<Message<'a>> {
-    message(entry, user, Numbered::Yes)
+    message(entry, user, LogNumbers::Yes)
 }
 
 /// Conversation of the caller with a user or a group.
@@ -217,12 +217,12 @@ struct MessagesResponse<'a> {
     path = "/v1/conversations",
     operation_id = "list_conversations",
     tag = "messages",
-    params(Asked),
+    params(PageQuery),
     responses((status = 200, description = "A page of conversations.", body = ConversationsResponse)),
 )]
 pub(super) async fn conversations(
     State(rest): State<Arc<Rest>>,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<PageQuery>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     let before = number("cursor", asked.cursor.as_deref(), END)?.map(Number);
@@ -265,7 +265,7 @@ pub(super) async fn page(
     let conv = conv.map_err(|_| Problem::field("conv", "must be u:<user> or g:<group>"))?;
     let wanted = HistoryFilter { conv: Some(conv), ..wanted(&part)? };
     let (direction, question) = (Direction::of(&wanted), Question::History(Box::new(wanted)));
-    Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, Numbered::Yes))
+    Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, LogNumbers::Yes))
 }
 
 /// Reads the messages of all conversations of the caller, in pages.
@@ -290,7 +290,7 @@ pub(super) async fn search(
     let from = from.map(|from| input::name("from", UserId::parse(&from)));
     let wanted = HistoryFilter { from: from.transpose()?, ..wanted(&part)? };
     let (direction, question) = (Direction::of(&wanted), Question::History(Box::new(wanted)));
-    Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, Numbered::Yes))
+    Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, LogNumbers::Yes))
 }
 
 /// Reads the messages of a group in the group's own order, in pages. Only for members.
@@ -322,7 +322,7 @@ pub(super) async fn group_log(
     if answer.is_none() {
         return Err(Problem::new(Code::NotFound, format!("no such group: {group}")).of("group"));
     }
-    Ok(encode_page(answer, &by, direction, Numbered::No))
+    Ok(encode_page(answer, &by, direction, LogNumbers::No))
 }
 
 /// Sends a question to the user's shard leader. Returns `None` if the user has no mailbox.
@@ -340,7 +340,7 @@ pub(super) async fn ask(
 
 /// Whether messages in an answer have their number `n` of the user's log.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Numbered {
+enum LogNumbers {
     Yes,
     No,
 }
@@ -363,7 +363,7 @@ fn encode_page(
     answer: Option<Answer>,
     user: &UserId,
     direction: Direction,
-    numbered: Numbered,
+    numbered: LogNumbers,
 ) -> Response {
     let (entries, head, next) = match answer {
         Some(Answer::History { entries, head, more }) => {
@@ -399,7 +399,7 @@ fn chat<'a>(
         name: profile.and_then(|profile| profile.name.as_deref()),
         avatar: profile.and_then(|profile| profile.avatar.as_deref()),
         conv: conversation.conv.to_string(),
-        last: conversation.last.as_ref().and_then(|entry| message(entry, user, Numbered::Yes)),
+        last: conversation.last.as_ref().and_then(|entry| message(entry, user, LogNumbers::Yes)),
         unread: conversation.unread,
         delivered: conversation.sent_delivered.0,
         read: conversation.sent_read.0,
@@ -409,7 +409,7 @@ fn chat<'a>(
     }
 }
 
-fn message<'a>(entry: &'a Entry, user: &'a UserId, numbered: Numbered) -> Option<Message<'a>> {
+fn message<'a>(entry: &'a Entry, user: &'a UserId, numbered: LogNumbers) -> Option<Message<'a>> {
     let (mid, conv, from, device, seq, at, cid, content) = match &entry.what {
         EntryKind::Message { mid, from, device, seq, content } => {
             (mid, Conversation::User(from.clone()), from, device, seq, entry.at, None, content)
@@ -425,7 +425,7 @@ fn message<'a>(entry: &'a Entry, user: &'a UserId, numbered: Numbered) -> Option
     let is_there = !content.is_erased();
     let client = content.extra.client();
     Some(Message {
-        n: (numbered == Numbered::Yes).then_some(entry.n.0),
+        n: (numbered == LogNumbers::Yes).then_some(entry.n.0),
         mid: mid.to_string(),
         conv: conv.to_string(),
         from: from.as_str(),

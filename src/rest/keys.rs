@@ -23,7 +23,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::authentication::{Authenticated, Caller};
 use super::problem::Problem;
 use super::{Rest, input};
-use crate::schemas::{Device, User};
+use crate::protocol::schemas::{Device, User};
 
 /// Device chain of a user.
 #[derive(Serialize, ToSchema)]

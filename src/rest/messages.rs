@@ -19,8 +19,9 @@ use utoipa::ToSchema;
 use super::authentication::Authenticated;
 use super::problem::{Code, Problem};
 use super::{Rest, input};
-use crate::schemas::{self, Conv, Mid};
-use crate::{json, names, traffic};
+use crate::protocol::schemas::{self, Conv, Mid};
+use crate::protocol::{json, names};
+use crate::traffic;
 
 /// Device name of messages sent over HTTP.
 const DEVICE: &str = "http";

@@ -11,7 +11,7 @@
 
 mod account_data;
 mod accounts;
-mod audited;
+mod audit_events;
 mod authentication;
 mod devices;
 mod documents;
@@ -20,7 +20,6 @@ mod explain;
 mod groups;
 mod health;
 mod history;
-mod idle;
 mod input;
 mod keys;
 mod messages;
@@ -30,10 +29,7 @@ mod operators;
 mod people;
 mod presence;
 mod problem;
-mod proxies;
-mod proxy_protocol;
 mod rate_limits;
-mod serve;
 #[cfg(test)]
 mod tests;
 mod turn;
@@ -65,21 +61,21 @@ use utoipa_axum::routes;
 
 use crate::auth::{AccessCache, Passwords, Tokens};
 use crate::config::Config;
-use crate::group_links::GroupLinks;
+use crate::protocol::group_links::GroupLinks;
 use documents::Documents;
 use rate_limits::RateLimits;
 
+pub use crate::http::{
+    ConnectionLimit, ConnectionPermit, ListenerStage as Listening, Peer, ServerSettings,
+    TrustedProxies, bind, bind_for_files, serve,
+};
 pub use documents::openapi;
 pub use explain::{Explanation, Reached, SenderKnows};
 pub use health::{Ready, while_starting};
 pub use operators::{Account, AccountDevice, AccountList, AccountState, LoginBy};
 pub use problem::{Code, Problem};
-pub use proxies::TrustedProxies;
-pub use serve::{
-    ConnectionLimit, ConnectionPermit, Listening, Peer, ServerSettings, bind, bind_for_files, serve,
-};
 
-pub(crate) use audited::audited;
+pub(crate) use audit_events::audited;
 pub(crate) use documents::openapi_with;
 pub(crate) use health::routes as health_routes;
 pub(crate) use input::bearer;
@@ -331,7 +327,7 @@ pub(crate) fn in_common<S: Clone + Send + Sync + 'static>(
     rest: &Arc<Rest>,
 ) -> Router<S> {
     routes
-        .route_layer(from_fn(audited::audited))
+        .route_layer(from_fn(audit_events::audited))
         .route_layer(from_fn(etag::etag))
         .route_layer(from_fn_with_state(Arc::clone(rest), rate_limits::slow))
 }

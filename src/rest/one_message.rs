@@ -17,7 +17,7 @@ use super::authentication::Caller;
 use super::history::{Message, ask, exported};
 use super::problem::{Code, Problem};
 use super::{Rest, input};
-use crate::schemas::Mid;
+use crate::protocol::schemas::Mid;
 
 /// Maximum number of searches for one message. Each search reads some thousand entries of the log.
 const SEARCHES_MAX: usize = 16;

@@ -20,7 +20,7 @@ use utoipa::ToSchema;
 use super::authentication::{Authenticated, Caller};
 use super::problem::{Code, Problem};
 use super::{Rest, input};
-use crate::schemas::{SeenBy, User};
+use crate::protocol::schemas::{SeenBy, User};
 
 /// New profile values. Missing fields keep their value.
 #[derive(Deserialize, ToSchema)]

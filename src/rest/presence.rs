@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 use super::authentication::Caller;
 use super::problem::Problem;
 use super::{Rest, input, people};
-use crate::schemas::User;
+use crate::protocol::schemas::User;
 
 /// Online status of a user, as the caller may see it.
 #[derive(Serialize, ToSchema)]

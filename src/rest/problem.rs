@@ -13,7 +13,7 @@ use utoipa::ToSchema;
 
 use crate::auth::{NotAdmitted, NotRenewed, PasswordRefused, SigningFailed, TokenRefused};
 
-pub use crate::codes::Code;
+pub use crate::protocol::codes::Code;
 
 /// Media type of a problem document.
 pub(super) const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");

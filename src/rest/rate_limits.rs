@@ -61,11 +61,11 @@ pub(super) struct Guess<'a> {
     rate_limits: &'a RateLimits,
     user: &'a UserId,
     from: Option<IpAddr>,
-    counted: Counted<'a>,
+    counted: ReservedLimit<'a>,
 }
 
 /// Limit that has the reservation.
-enum Counted<'a> {
+enum ReservedLimit<'a> {
     /// The limit for the user at this address.
     AtAddress,
     /// Also the limit for the user at all addresses together.
@@ -81,13 +81,13 @@ impl Guess<'_> {
     pub(super) fn give_back(self) {
         let Self { rate_limits: limits, user, from, counted } = self;
         match counted {
-            Counted::AtAddress => limits.guesses.give_back(&(user, from)),
-            Counted::AtAllAddresses => {
+            ReservedLimit::AtAddress => limits.guesses.give_back(&(user, from)),
+            ReservedLimit::AtAllAddresses => {
                 limits.guesses.give_back(&(user, from));
                 limits.guesses_of_user.give_back(user);
             }
-            Counted::InReserve(_) => limits.reserve.give_back(user),
-            Counted::WithToken(token, _) => limits.guesses_with_token.give_back(&token),
+            ReservedLimit::InReserve(_) => limits.reserve.give_back(user),
+            ReservedLimit::WithToken(token, _) => limits.guesses_with_token.give_back(&token),
         }
     }
 
@@ -100,8 +100,8 @@ impl Guess<'_> {
     /// Keeps the reservation: the password is wrong. Fails if the usual limits are used up.
     pub(super) fn wrong(self) -> Result<(), Problem> {
         match self.counted {
-            Counted::AtAddress | Counted::AtAllAddresses => Ok(()),
-            Counted::InReserve(slowed) | Counted::WithToken(_, slowed) => Err(slowed),
+            ReservedLimit::AtAddress | ReservedLimit::AtAllAddresses => Ok(()),
+            ReservedLimit::InReserve(slowed) | ReservedLimit::WithToken(_, slowed) => Err(slowed),
         }
     }
 }
@@ -149,9 +149,9 @@ impl RateLimits {
         };
         let token = token.filter(|token| self.guesses_with_token.take(token, now).is_ok());
         let counted = match token {
-            Some(token) => Counted::WithToken(token, slowed),
+            Some(token) => ReservedLimit::WithToken(token, slowed),
             None if may_reserve && self.reserve.take(user, now).is_ok() => {
-                Counted::InReserve(slowed)
+                ReservedLimit::InReserve(slowed)
             }
             None => return Err(slowed),
         };
@@ -163,15 +163,15 @@ impl RateLimits {
         user: &UserId,
         from: Option<IpAddr>,
         now: Timestamp,
-    ) -> Result<Counted<'static>, Problem> {
+    ) -> Result<ReservedLimit<'static>, Problem> {
         let slowed = |wait| limited("too many wrong passwords; try again later", wait);
         self.guesses.take(&(user, from), now).map_err(slowed)?;
         // Attackers with many addresses cannot lock users out at their known login addresses.
         if self.known_addresses.knows(&(user, from)) {
-            return Ok(Counted::AtAddress);
+            return Ok(ReservedLimit::AtAddress);
         }
         match self.guesses_of_user.take(user, now) {
-            Ok(()) => Ok(Counted::AtAllAddresses),
+            Ok(()) => Ok(ReservedLimit::AtAllAddresses),
             Err(wait) => {
                 self.guesses.give_back(&(user, from));
                 Err(slowed(wait))

@@ -11,12 +11,12 @@ use actors::packet::{Answer, Question};
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 
-use super::{Office, Signer, claims, jwks, with};
+use super::{IssuerFixture, Signer, claims, jwks, with};
 use crate::auth::{Mailboxes, TokenRefused, Tokens, is_mark};
 
 /// A mailbox: password or mark, profile, and whether it was erased.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Stored {
+struct StoredMailbox {
     password: Option<Box<str>>,
     profile: Profile,
     is_erased: bool,
@@ -25,18 +25,19 @@ struct Stored {
 /// Mailboxes that follow the rules of the shards.
 #[derive(Default)]
 struct Shards {
-    users: Mutex<BTreeMap<String, Stored>>,
+    users: Mutex<BTreeMap<String, StoredMailbox>>,
     /// Whether the shards are still at level 1.
     are_old: bool,
 }
 
 impl Shards {
     fn add(&self, user: &str, password: Option<&str>) {
-        let stored = Stored { password: password.map(Into::into), ..Stored::default() };
+        let stored =
+            StoredMailbox { password: password.map(Into::into), ..StoredMailbox::default() };
         self.users.lock().unwrap().insert(user.to_owned(), stored);
     }
 
-    fn get(&self, user: &str) -> Option<Stored> {
+    fn get(&self, user: &str) -> Option<StoredMailbox> {
         self.users.lock().unwrap().get(user).cloned()
     }
 
@@ -45,7 +46,7 @@ impl Shards {
         let stored = users.get_mut(user.as_str());
         let Some(stored) = stored else {
             let Question::Register(password) = question else { return Err(Refusal::NotFound) };
-            let new = Stored { password: Some(password), ..Stored::default() };
+            let new = StoredMailbox { password: Some(password), ..StoredMailbox::default() };
             users.insert(user.to_string(), new);
             return Ok(Answer::Done);
         };
@@ -81,7 +82,7 @@ impl Mailboxes for Shards {
 }
 
 struct Cluster {
-    office: Office,
+    office: IssuerFixture,
     signer: Signer,
     tokens: Tokens,
     shards: Shards,
@@ -90,7 +91,7 @@ struct Cluster {
 impl Cluster {
     fn new() -> Self {
         let signer = Signer::new("k1", Algorithm::EdDSA);
-        let office = Office::new(&jwks(&[&signer]));
+        let office = IssuerFixture::new(&jwks(&[&signer]));
         let tokens = office.tokens("jwks").with_clock(|| super::NOW);
         Self { office, signer, tokens, shards: Shards::default() }
     }
@@ -114,7 +115,7 @@ async fn a_local_account_and_a_user_of_the_issuer_never_share_a_mailbox() {
     let alice = cluster.user(&claims()).await;
     assert!(alice.starts_with("alice-") && alice.len() == 22, "{alice}");
     // The name stays, also when the local account is erased.
-    let erased = Stored { is_erased: true, ..Stored::default() };
+    let erased = StoredMailbox { is_erased: true, ..StoredMailbox::default() };
     cluster.shards.users.lock().unwrap().insert("alice".to_owned(), erased);
     let started =
         Cluster { tokens: cluster.office.tokens("jwks").with_clock(|| super::NOW), ..cluster };

@@ -58,9 +58,9 @@ impl KeyServer {
 }
 
 /// Mailboxes that are free for every user.
-struct Free;
+struct FreeMailboxes;
 
-impl Mailboxes for Free {
+impl Mailboxes for FreeMailboxes {
     fn ask<'a>(
         &'a self,
         _user: &'a UserId,
@@ -78,13 +78,16 @@ async fn keys_are_cached_and_loaded_again_for_an_unknown_one() {
     let tokens = server.tokens();
     let (first, second) = (one.sign(&claims()), two.sign(&claims()));
     for _ in 0..5 {
-        assert_eq!(tokens.admit(&first, &Free).await.unwrap().user.as_str(), "alice");
+        assert_eq!(tokens.admit(&first, &FreeMailboxes).await.unwrap().user.as_str(), "alice");
     }
     assert_eq!(server.requests.load(Ordering::SeqCst), 1);
-    assert_eq!(tokens.admit(&second, &Free).await, Err(TokenRefused::Invalid.into()));
+    assert_eq!(tokens.admit(&second, &FreeMailboxes).await, Err(TokenRefused::Invalid.into()));
     server.say(ok(&jwks(&[&one, &two])));
-    assert!(tokens.admit(&second, &Free).await.is_ok(), "the provider has changed its keys");
-    assert!(tokens.admit(&first, &Free).await.is_ok());
+    assert!(
+        tokens.admit(&second, &FreeMailboxes).await.is_ok(),
+        "the provider has changed its keys"
+    );
+    assert!(tokens.admit(&first, &FreeMailboxes).await.is_ok());
     assert_eq!(server.requests.load(Ordering::SeqCst), 3);
 }
 
@@ -95,10 +98,10 @@ async fn invented_keys_do_not_flood_the_server() {
     let tokens = server.tokens();
     let stranger = Signer::new("k0", Algorithm::ES256).sign(&claims());
     for _ in 0..50 {
-        assert!(tokens.admit(&stranger, &Free).await.is_err());
+        assert!(tokens.admit(&stranger, &FreeMailboxes).await.is_err());
     }
     assert!(server.requests.load(Ordering::SeqCst) <= 5);
-    assert!(tokens.admit(&one.sign(&claims()), &Free).await.is_ok());
+    assert!(tokens.admit(&one.sign(&claims()), &FreeMailboxes).await.is_ok());
 }
 
 #[tokio::test]
@@ -116,13 +119,13 @@ async fn a_cluster_starts_without_the_server_and_keeps_its_keys_later() {
     for answer in broken {
         let server = KeyServer::start(answer.clone()).await;
         let tokens = server.tokens();
-        let refused = tokens.admit(&token, &Free).await;
+        let refused = tokens.admit(&token, &FreeMailboxes).await;
         assert_eq!(refused, Err(NotAdmitted::Token(TokenRefused::NoKeys)), "{answer:.40}");
         server.say(ok(&keys));
-        assert!(tokens.admit(&token, &Free).await.is_ok());
+        assert!(tokens.admit(&token, &FreeMailboxes).await.is_ok());
         server.say(answer);
         tokens.reload().await;
-        assert!(tokens.admit(&token, &Free).await.is_ok());
+        assert!(tokens.admit(&token, &FreeMailboxes).await.is_ok());
         assert!(tokens.verify_at(&token, Timestamp(NOW.0 + 1)).is_ok());
     }
 }

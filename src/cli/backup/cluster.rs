@@ -9,7 +9,7 @@ use actors::packet::backup::{Reply, Request, Step};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use rookery::admin::BackupView;
-use rookery::media::Listed;
+use rookery::media::Listing;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::time::{sleep, sleep_until};
@@ -167,9 +167,10 @@ impl Cluster {
     }
 
     /// Returns a list of the nodes. Asks again while it is incomplete.
-    async fn listed<T: DeserializeOwned>(&mut self, path: &str) -> Result<Listed<T>, Failure> {
+    async fn listed<T: DeserializeOwned>(&mut self, path: &str) -> Result<Listing<T>, Failure> {
         loop {
-            let listed: Listed<T> = parse(&self.call(Method::GET, path, None, LIST_WITHIN).await?)?;
+            let listed: Listing<T> =
+                parse(&self.call(Method::GET, path, None, LIST_WITHIN).await?)?;
             if listed.is_complete || !self.waits_for_files().await {
                 return Ok(listed);
             }
@@ -186,14 +187,14 @@ impl Cluster {
 }
 
 impl FileSource for Cluster {
-    async fn directories(&mut self) -> Result<Listed<u16>, Failure> {
+    async fn directories(&mut self) -> Result<Listing<u16>, Failure> {
         if !self.find_node_with_files().await {
-            return Ok(Listed { items: Vec::new(), is_complete: !self.may_have_files });
+            return Ok(Listing { items: Vec::new(), is_complete: !self.may_have_files });
         }
         self.listed("/admin/backup/directories").await
     }
 
-    async fn list(&mut self, prefix: u16) -> Result<Listed<(FileId, Stored)>, Failure> {
+    async fn list(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure> {
         self.listed(&format!("/admin/backup/directories/{prefix}")).await
     }
 

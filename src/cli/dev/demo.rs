@@ -2,7 +2,7 @@
 
 mod picture;
 mod stories;
-mod tune;
+mod voice_message;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -137,7 +137,7 @@ struct Person {
 }
 
 /// Message of the script, as the cluster has stored it.
-struct Written {
+struct StoredMessage {
     by: usize,
     place: Place,
     mid: String,
@@ -198,7 +198,7 @@ async fn upload_picture(media: &Media, scene: &picture::Scene) -> Result<Attachm
 }
 
 async fn upload_tune(media: &Media) -> Result<Attachment, MediaError> {
-    let tune = tune::Tune::play();
+    let tune = voice_message::Tune::play();
     Ok(Attachment {
         media_type: "audio/wav".to_owned(),
         ms: Some(tune.length_ms()),
@@ -215,7 +215,7 @@ async fn drain(mut events: mpsc::Receiver<Event>) {
 struct Script<'a> {
     people: &'a [Person],
     groups: Vec<String>,
-    written: Vec<Written>,
+    written: Vec<StoredMessage>,
 }
 
 impl Script<'_> {
@@ -275,13 +275,13 @@ impl Script<'_> {
         // Reactions and votes refer to messages, but nothing refers to them.
         if !kind.starts_with('.') {
             let (mid, seq, is_poll) = (accepted.mid, accepted.seq, kind == "poll");
-            self.written.push(Written { by, place, mid, seq, is_poll });
+            self.written.push(StoredMessage { by, place, mid, seq, is_poll });
         }
         Ok(())
     }
 
     fn read(&self, by: usize, place: Place) {
-        let is_theirs = |written: &&Written| match place {
+        let is_theirs = |written: &&StoredMessage| match place {
             Group(_) => written.place == place,
             With(other) => written.by == other && written.place == With(by),
         };

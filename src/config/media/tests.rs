@@ -1,6 +1,6 @@
 //! Tests: addresses of the media service, and their defaults.
 
-use super::{Config, MediaAddress};
+use crate::config::{Config, MediaAddress};
 
 const REST: &str = "[cluster]\nname='x'\ncookie='0123456789abcdef'\n\
                     [auth]\ntoken_secret='0123456789abcdef0123456789abcdef'\n";

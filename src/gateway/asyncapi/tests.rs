@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use testkit::client::schema_check::ApiDocument;
 
 use super::asyncapi;
-use crate::codes::Code;
 use crate::gateway::wire::{EVENTS, Format, OPS, decode};
+use crate::protocol::codes::Code;
 
 /// Returns whether a node knows a request of this name.
 fn is_op(name: &str) -> bool {

@@ -22,8 +22,8 @@ fn fill(share: &mut Share) -> usize {
 
 #[test]
 fn a_refused_message_gets_a_retry_time() {
-    let pressure = Arc::default();
-    let (mut one, mut other) = (Share::of(&pressure), Share::of(&pressure));
+    let load_limit = Arc::default();
+    let (mut one, mut other) = (Share::of(&load_limit), Share::of(&load_limit));
     assert_eq!(fill(&mut one), LIMIT_MIN);
     assert_eq!(
         other.room(MOST),
@@ -45,8 +45,8 @@ fn a_refused_message_gets_a_retry_time() {
 
 #[test]
 fn the_limit_follows_the_answer_rate() {
-    let pressure = Arc::default();
-    let mut share = Share::of(&pressure);
+    let load_limit = Arc::default();
+    let mut share = Share::of(&load_limit);
     for second in 1..=3 {
         for _ in 0..9_000 {
             share.take();
@@ -56,8 +56,8 @@ fn the_limit_follows_the_answer_rate() {
     }
     assert!((8_990..=9_001).contains(&fill(&mut share)), "{}", share.in_flight);
     drop(share);
-    assert_eq!(pressure.slots(5_000), 4_375);
-    let mut share = Share::of(&pressure);
+    assert_eq!(load_limit.slots(5_000), 4_375);
+    let mut share = Share::of(&load_limit);
     // For some seconds, the node answers only one message per second.
     for second in 4..=20 {
         share.take();
@@ -69,8 +69,8 @@ fn the_limit_follows_the_answer_rate() {
 
 #[test]
 fn retry_times_grow_with_the_waiting_messages() {
-    let pressure = Arc::default();
-    let (mut one, mut other) = (Share::of(&pressure), Share::of(&pressure));
+    let load_limit = Arc::default();
+    let (mut one, mut other) = (Share::of(&load_limit), Share::of(&load_limit));
     fill(&mut one);
     other.take();
     one.without_slot(LIMIT_MIN);
@@ -79,33 +79,33 @@ fn retry_times_grow_with_the_waiting_messages() {
     assert_eq!(other.room(MOST), Err(WAIT_MAX));
     other.without_slot(0);
     drop((one, other));
-    assert_eq!(pressure.wait(), WAIT_MIN);
-    assert_eq!(pressure.in_flight.load(Ordering::Relaxed), 0, "all capacity is returned");
+    assert_eq!(load_limit.wait(), WAIT_MIN);
+    assert_eq!(load_limit.in_flight.load(Ordering::Relaxed), 0, "all capacity is returned");
 }
 
 /// Expected number of messages of a connection, in flight and waiting for capacity.
 #[derive(Debug, Clone, Copy, Default)]
-struct Has {
+struct ExpectedLoad {
     in_flight: usize,
     waiting: usize,
 }
 
 /// Connections, each with its expected numbers.
 struct World {
-    pressure: Arc<Pressure>,
+    load_limit: Arc<LoadLimit>,
     most: usize,
     now: Duration,
-    sockets: Vec<(Share, Has)>,
+    sockets: Vec<(Share, ExpectedLoad)>,
 }
 
 impl World {
-    fn has(&self) -> Has {
+    fn has(&self) -> ExpectedLoad {
         let has = self.sockets.iter().map(|(_, has)| has);
-        let sum = |all: Has, one: &Has| Has {
+        let sum = |all: ExpectedLoad, one: &ExpectedLoad| ExpectedLoad {
             in_flight: all.in_flight + one.in_flight,
             waiting: all.waiting + one.waiting,
         };
-        has.fold(Has::default(), sum)
+        has.fold(ExpectedLoad::default(), sum)
     }
 
     fn step(&mut self, what: u8, who: usize, count: usize) {
@@ -153,7 +153,7 @@ impl World {
                 has.waiting = count % 7 * has.waiting / 7;
                 share.without_slot(has.waiting);
             }
-            _ => self.sockets[who] = (Share::of(&self.pressure), Has::default()),
+            _ => self.sockets[who] = (Share::of(&self.load_limit), ExpectedLoad::default()),
         }
     }
 }
@@ -164,21 +164,21 @@ proptest! {
         most in prop::sample::select(vec![1_usize, 7, 300, LIMIT_MIN, 5_000, 16_384]),
         steps in prop::collection::vec((any::<u8>(), any::<usize>(), 0_usize..1_500), 0..200),
     ) {
-        let pressure = Arc::default();
-        let sockets = (0..9).map(|_| (Share::of(&pressure), Has::default())).collect();
+        let load_limit = Arc::default();
+        let sockets = (0..9).map(|_| (Share::of(&load_limit), ExpectedLoad::default())).collect();
         let mut world =
-            World { pressure: Arc::clone(&pressure), most, now: Duration::ZERO, sockets };
+            World { load_limit: Arc::clone(&load_limit), most, now: Duration::ZERO, sockets };
         for (what, who, count) in steps {
             world.now += at(count as u64);
             world.step(what, who, count);
-            let (has, figures) = (world.has(), pressure.figures());
+            let (has, figures) = (world.has(), load_limit.figures());
             prop_assert_eq!((figures.in_flight, figures.without_slot), (has.in_flight, has.waiting));
             prop_assert!(has.in_flight <= most, "{} of {}", has.in_flight, most);
-            prop_assert!((WAIT_MIN..=WAIT_MAX).contains(&pressure.wait()));
-            prop_assert!(pressure.slots(most) <= most);
+            prop_assert!((WAIT_MIN..=WAIT_MAX).contains(&load_limit.wait()));
+            prop_assert!(load_limit.slots(most) <= most);
         }
         world.sockets.clear();
-        let figures = pressure.figures();
+        let figures = load_limit.figures();
         prop_assert_eq!((figures.in_flight, figures.without_slot), (0, 0));
     }
 }

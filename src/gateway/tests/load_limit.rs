@@ -15,8 +15,8 @@ use proptest::prelude::ProptestConfig;
 use proptest::{prop_assert, prop_assert_eq, proptest};
 use serde_json::json;
 
-use super::super::act::Act;
-use super::super::pressure::{Pressure, Share};
+use super::super::action::Action;
+use super::super::load_limit::{LoadLimit, Share};
 use super::super::rules::Connection;
 use super::super::wire::{Body, Code, Error, Format, Outgoing, decode};
 use super::super::{Limits, Now, Tokens};
@@ -27,12 +27,12 @@ fn at(ms: u64) -> Now {
 }
 
 /// Reply to a message.
-type Heard = Result<(), Error>;
+type SendReply = Result<(), Error>;
 
 /// Connections with a shared limit, and a shard leader that answers on request.
 struct World {
     limits: Limits,
-    pressure: Arc<Pressure>,
+    load_limit: Arc<LoadLimit>,
     sockets: Vec<Connection>,
     /// Unsent replies of the leader, each with the index of its connection.
     request: VecDeque<(usize, ShardEvent)>,
@@ -45,16 +45,22 @@ impl World {
     /// Opens connections that share a limit of `slots` messages in flight.
     fn new(sockets: usize, slots: usize) -> Self {
         let limits = Limits { frames_per_second: 0, sends_max: slots, ..Limits::default() };
-        let pressure: Arc<Pressure> = Arc::default();
+        let load_limit: Arc<LoadLimit> = Arc::default();
         let open = |_| {
             let id = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
             let session = Session::new(id, 4, Arc::clone(&limits.session));
-            Connection::new(session, Share::of(&pressure), &limits, at(0))
+            Connection::new(session, Share::of(&load_limit), &limits, at(0))
         };
         let connections = (0..sockets).map(open).collect();
         let (request, refusal) = (VecDeque::new(), None);
-        let mut world =
-            Self { sockets: connections, limits, pressure, request, refusal, reported: Vec::new() };
+        let mut world = Self {
+            sockets: connections,
+            limits,
+            load_limit,
+            request,
+            refusal,
+            reported: Vec::new(),
+        };
         for socket in 0..sockets {
             let auth = json!({"id": "a", "op": "auth", "d": {"token": "good", "device": "phone"}});
             world.say(socket, &auth, 0);
@@ -63,15 +69,15 @@ impl World {
     }
 
     /// Handles a frame of a client, and returns the immediate replies to its messages.
-    fn say(&mut self, socket: usize, frame: &serde_json::Value, ms: u64) -> Vec<(u64, Heard)> {
+    fn say(&mut self, socket: usize, frame: &serde_json::Value, ms: u64) -> Vec<(u64, SendReply)> {
         let frame = decode(Format::Json, frame.to_string().as_bytes()).unwrap();
         let admit = |token: &str| Ok(SessionsSupervisor.verify(token)?);
-        let mut acts = Vec::new();
-        self.sockets[socket].frame(frame, &self.limits, at(ms), admit, &mut acts);
-        self.perform(socket, acts, ms)
+        let mut actions = Vec::new();
+        self.sockets[socket].frame(frame, &self.limits, at(ms), admit, &mut actions);
+        self.perform(socket, actions, ms)
     }
 
-    fn send(&mut self, socket: usize, number: u64, ms: u64) -> Vec<(u64, Heard)> {
+    fn send(&mut self, socket: usize, number: u64, ms: u64) -> Vec<(u64, SendReply)> {
         let to = format!("u:u{socket}");
         let d = json!({"to": to, "cid": format!("c{number}"), "kind": "text", "body": ""});
         self.say(socket, &json!({"id": number.to_string(), "op": "send", "d": d}), ms)
@@ -86,27 +92,27 @@ impl World {
 
     /// Sends the oldest reply of the leader. Returns the connection and the replies that its client
     /// gets.
-    fn answer(&mut self, ms: u64) -> Option<(usize, Vec<(u64, Heard)>)> {
+    fn answer(&mut self, ms: u64) -> Option<(usize, Vec<(u64, SendReply)>)> {
         let (socket, mut tell) = self.request.pop_front()?;
         if let (Some(refusal), ShardEvent::Sent { result, .. }) = (self.refusal, &mut tell) {
             *result = Err(refusal);
         }
-        let mut acts = Vec::new();
-        self.sockets[socket].inbound(Inbound::Tell(tell), at(ms), &mut acts);
-        Some((socket, self.perform(socket, acts, ms)))
+        let mut actions = Vec::new();
+        self.sockets[socket].inbound(Inbound::Tell(tell), at(ms), &mut actions);
+        Some((socket, self.perform(socket, actions, ms)))
     }
 
-    fn perform(&mut self, socket: usize, acts: Vec<Act>, ms: u64) -> Vec<(u64, Heard)> {
-        let (mut replies, mut queue) = (Vec::new(), VecDeque::from(acts));
-        while let Some(act) = queue.pop_front() {
-            match act {
-                Act::Tell(Outgoing::Ok { re, body: Body::Sent(_) }) => {
+    fn perform(&mut self, socket: usize, actions: Vec<Action>, ms: u64) -> Vec<(u64, SendReply)> {
+        let (mut replies, mut queue) = (Vec::new(), VecDeque::from(actions));
+        while let Some(action) = queue.pop_front() {
+            match action {
+                Action::Tell(Outgoing::Ok { re, body: Body::Sent(_) }) => {
                     replies.push((re.parse().unwrap(), Ok(())));
                 }
-                Act::Tell(Outgoing::Err { re, error }) => {
+                Action::Tell(Outgoing::Err { re, error }) => {
                     replies.push((re.unwrap().parse().unwrap(), Err(error)));
                 }
-                Act::LeaderRequest(request) => {
+                Action::LeaderRequest(request) => {
                     let is_send = matches!(request.ask, ShardRequest::Send { .. });
                     let tells = answers(request, None).into_iter();
                     if is_send {
@@ -119,8 +125,8 @@ impl World {
                     }
                     queue.extend(more);
                 }
-                Act::Answered(refused, took) => self.reported.push((refused, took)),
-                Act::Close(why) => panic!("the connection must stay open: {why:?}"),
+                Action::Answered(refused, took) => self.reported.push((refused, took)),
+                Action::Close(why) => panic!("the connection must stay open: {why:?}"),
                 _ => {}
             }
         }
@@ -147,9 +153,9 @@ fn a_message_that_is_never_repeated_delays_others_only_briefly() {
     assert_eq!(world.wait(2, 100), 200 + 4_000 * 1_000 / 2_048);
     let due = world.sockets[0].due(at(100)).as_millis();
     assert_eq!(due, 2_200, "the announced retry time plus a round trip");
-    let mut acts = Vec::new();
-    world.sockets[0].sweep(at(2_200), &mut acts);
-    assert_eq!(acts, []);
+    let mut actions = Vec::new();
+    world.sockets[0].sweep(at(2_200), &mut actions);
+    assert_eq!(actions, []);
     assert_eq!(world.wait(1, 2_200), 200);
     let due = world.sockets[0].due(at(2_200)).as_millis();
     assert_eq!(due, 5_000, "only the ping for a silent client is left");
@@ -190,7 +196,7 @@ fn final_refusals_count_as_answered_messages() {
             world.send(0, 1, sent / 4);
             world.answer(sent / 4);
         }
-        let slots = world.pressure.slots(16_384);
+        let slots = world.load_limit.slots(16_384);
         assert!((3_990..=4_000).contains(&slots), "{refusal:?}: {slots}");
     }
 }
@@ -238,7 +244,7 @@ impl Senders {
         }
     }
 
-    fn hear(&mut self, socket: usize, heard: Vec<(u64, Heard)>, ms: u64) {
+    fn hear(&mut self, socket: usize, heard: Vec<(u64, SendReply)>, ms: u64) {
         for (number, heard) in heard {
             let tries = self.on_way.remove(&(socket, number)).expect("the message is in flight");
             self.tries_most = self.tries_most.max(tries);
@@ -269,7 +275,7 @@ proptest! {
         let (mut ms, mut budget) = (0, 0);
         while !senders.agenda.is_empty() || !senders.on_way.is_empty() {
             senders.send(&mut world, ms);
-            prop_assert!(world.pressure.figures().in_flight <= slots);
+            prop_assert!(world.load_limit.figures().in_flight <= slots);
             budget += pace;
             for _ in 0..budget / 1_000 {
                 let Some((socket, replies)) = world.answer(ms) else { break };
@@ -281,7 +287,7 @@ proptest! {
         prop_assert!(senders.accepted.values().all(|accepted| accepted.is_sorted()));
         let accepted: usize = senders.accepted.values().map(Vec::len).sum();
         prop_assert_eq!(accepted, sockets * usize::try_from(each).unwrap());
-        let figures = world.pressure.figures();
+        let figures = world.load_limit.figures();
         prop_assert_eq!((figures.in_flight, figures.without_slot), (0, 0));
     }
 }

@@ -13,13 +13,13 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::model::node;
-use crate::auth::By;
-use crate::gateway::act::Act;
+use crate::auth::TokenSource;
+use crate::gateway::action::Action;
 use crate::gateway::close_reason::{CloseReason, NotAdmitted};
-use crate::gateway::pressure::Share;
+use crate::gateway::load_limit::Share;
 use crate::gateway::rules::Connection;
 use crate::gateway::wire::{Body, Code, Outgoing, decode};
-use crate::gateway::{Format, Limits, Now, TokenRefused, Verified};
+use crate::gateway::{Format, Limits, Now, TokenRefused, VerifiedToken};
 
 fn at(ms: u64) -> Now {
     Now { running: Duration::from_millis(ms), wall: Timestamp(ms) }
@@ -55,7 +55,7 @@ impl Bench {
     }
 
     /// Sends `auth` with a token of `user` that expires at `expires_ms`. Returns the reply.
-    fn auth(&mut self, ms: u64, user: &str, expires_ms: u64, more: Value) -> Vec<Act> {
+    fn auth(&mut self, ms: u64, user: &str, expires_ms: u64, more: Value) -> Vec<Action> {
         self.auth_with(&Grant::default(), ms, user, expires_ms, more)
     }
 
@@ -66,10 +66,10 @@ impl Bench {
         user: &str,
         expires_ms: u64,
         more: Value,
-    ) -> Vec<Act> {
-        let mut acts = self.say(grant, ms, user, expires_ms, more);
-        acts.retain(|act| matches!(act, Act::Tell(_) | Act::Close(_)));
-        acts
+    ) -> Vec<Action> {
+        let mut actions = self.say(grant, ms, user, expires_ms, more);
+        actions.retain(|action| matches!(action, Action::Tell(_) | Action::Close(_)));
+        actions
     }
 
     /// Sends `auth`, and returns all actions.
@@ -80,7 +80,7 @@ impl Bench {
         user: &str,
         expires_ms: u64,
         more: Value,
-    ) -> Vec<Act> {
+    ) -> Vec<Action> {
         let mut d = json!({"token": user, "device": "phone"});
         d.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         let text = json!({"id": "a", "op": "auth", "d": d}).to_string();
@@ -88,14 +88,19 @@ impl Bench {
         let admit = |user: &str| {
             let (user, expires_at) = (UserId::parse(user).unwrap(), Timestamp(expires_ms));
             match expires_ms > ms {
-                true => Ok(Verified { user, expires_at, by: By::Issuer, grant: grant.clone() }),
+                true => Ok(VerifiedToken {
+                    user,
+                    expires_at,
+                    by: TokenSource::Issuer,
+                    grant: grant.clone(),
+                }),
                 false => Err(NotAdmitted::Token(TokenRefused::Expired)),
             }
         };
-        let mut acts = Vec::new();
-        self.connection.frame(frame, &self.limits, at(ms), admit, &mut acts);
-        let asked = acts.iter().find_map(|act| match act {
-            Act::LeaderRequest(LeaderRequest {
+        let mut actions = Vec::new();
+        self.connection.frame(frame, &self.limits, at(ms), admit, &mut actions);
+        let asked = actions.iter().find_map(|action| match action {
+            Action::LeaderRequest(LeaderRequest {
                 ask: ShardRequest::Question { request, .. },
                 ..
             }) => Some(*request),
@@ -104,23 +109,23 @@ impl Bench {
         if let Some(request) = asked {
             let answer = Ok(Answer::Access(Box::new(self.access.clone())));
             let answer = Inbound::Tell(ShardEvent::Answer { request, answer });
-            self.connection.inbound(answer, at(ms), &mut acts);
+            self.connection.inbound(answer, at(ms), &mut actions);
         }
-        acts
+        actions
     }
 
-    fn sweep(&mut self, ms: u64) -> Vec<Act> {
-        let mut acts = Vec::new();
-        self.connection.sweep(at(ms), &mut acts);
-        acts
+    fn sweep(&mut self, ms: u64) -> Vec<Action> {
+        let mut actions = Vec::new();
+        self.connection.sweep(at(ms), &mut actions);
+        actions
     }
 }
 
 /// Returns the code of a refused request.
-fn refusal(acts: &[Act]) -> Option<Code> {
-    match acts {
-        [Act::Tell(Outgoing::Err { error, .. })] => Some(error.code),
-        [Act::Tell(Outgoing::Ok { body: Body::Auth { position, .. }, .. })] => {
+fn refusal(actions: &[Action]) -> Option<Code> {
+    match actions {
+        [Action::Tell(Outgoing::Err { error, .. })] => Some(error.code),
+        [Action::Tell(Outgoing::Ok { body: Body::Auth { position, .. }, .. })] => {
             assert_eq!((position.from, position.head), (Number(3), Number(3)));
             None
         }
@@ -131,11 +136,11 @@ fn refusal(acts: &[Act]) -> Option<Code> {
 #[test]
 fn a_late_login_counts_from_the_opening_of_its_connection() {
     let mut bench = Bench::open();
-    let acts = bench.say(&Grant::default(), 3_000, "alice", 1 << 40, json!({}));
-    let since = acts.iter().find_map(|act| match act {
-        Act::LeaderRequest(LeaderRequest { ask: ShardRequest::Attach { since, .. }, .. }) => {
-            Some(*since)
-        }
+    let actions = bench.say(&Grant::default(), 3_000, "alice", 1 << 40, json!({}));
+    let since = actions.iter().find_map(|action| match action {
+        Action::LeaderRequest(LeaderRequest {
+            ask: ShardRequest::Attach { since, .. }, ..
+        }) => Some(*since),
         _ => None,
     });
     assert_eq!(since, Some(Timestamp(0)));
@@ -147,11 +152,11 @@ fn the_leader_hears_of_a_client_with_a_long_interval() {
     bench.auth(1, "alice", 1 << 40, json!({"heartbeat_ms": 300_000}));
     for ms in (30_000..300_000).step_by(30_000) {
         assert!(bench.connection.due(at(ms)) <= at(ms + 30_000).running);
-        let acts = bench.sweep(ms + 30_000);
-        let is_sign = |act: &Act| {
-            matches!(act, Act::LeaderRequest(LeaderRequest { ask: ShardRequest::Alive, .. }))
+        let actions = bench.sweep(ms + 30_000);
+        let is_sign = |action: &Action| {
+            matches!(action, Action::LeaderRequest(LeaderRequest { ask: ShardRequest::Alive, .. }))
         };
-        assert!(acts.iter().any(is_sign), "after {ms} ms: {acts:?}");
+        assert!(actions.iter().any(is_sign), "after {ms} ms: {actions:?}");
     }
 }
 
@@ -161,13 +166,13 @@ fn a_client_that_only_answers_pings_stays_connected() {
     // Like a browser with a hidden tab: the program sends nothing, and pongs come 100 ms later.
     for ms in (5_000..600_000).step_by(5_100) {
         assert_eq!(bench.connection.due(at(ms - 1)), at(ms).running);
-        assert_eq!(bench.sweep(ms), [Act::Ping]);
+        assert_eq!(bench.sweep(ms), [Action::Ping]);
         bench.connection.heard(at(ms + 100), &mut Vec::new());
     }
     let last = 5_000 + 5_100 * 116 + 100;
-    assert_eq!(bench.sweep(last + 5_000), [Act::Ping]);
+    assert_eq!(bench.sweep(last + 5_000), [Action::Ping]);
     assert_eq!(bench.sweep(last + 14_999), []);
-    assert_eq!(bench.sweep(last + 15_000), [Act::Close(CloseReason::HeartbeatLost)]);
+    assert_eq!(bench.sweep(last + 15_000), [Action::Close(CloseReason::HeartbeatLost)]);
 }
 
 #[test]
@@ -186,8 +191,8 @@ fn a_newer_token_extends_the_life_of_the_connection() {
         let reply = bench.auth(2_000, user, expires_ms, more);
         assert_eq!(refusal(&reply), code, "{user} {expires_ms}");
     }
-    assert_eq!(bench.sweep(8_999), [Act::Ping]);
-    assert_eq!(bench.sweep(9_000), [Act::Close(CloseReason::TokenExpired)]);
+    assert_eq!(bench.sweep(8_999), [Action::Ping]);
+    assert_eq!(bench.sweep(9_000), [Action::Close(CloseReason::TokenExpired)]);
 }
 
 #[test]
@@ -201,15 +206,15 @@ fn a_revoked_token_does_not_replace_a_valid_one() {
     let bound = Grant { device, ..other.clone() };
     let reply = bench.auth_with(&bound, 100, "alice", 9_000, json!({}));
     assert_eq!(refusal(&reply), Some(Code::Unauthenticated), "a token of another device");
-    assert_eq!(bench.sweep(1_000), [Act::Close(CloseReason::TokenExpired)]);
+    assert_eq!(bench.sweep(1_000), [Action::Close(CloseReason::TokenExpired)]);
 
     let mut bench = Bench::new(1_000);
     assert_eq!(refusal(&bench.auth_with(&other, 100, "alice", 9_000, json!({}))), None);
     bench.access.revoke(Revocation::Login(LoginId(2)), Timestamp(2));
     let told = Inbound::Tell(ShardEvent::Revoked(Box::new(bench.access.clone())));
-    let mut acts = Vec::new();
-    bench.connection.inbound(told, at(200), &mut acts);
-    assert_eq!(acts, [Act::Close(CloseReason::Revoked)], "the newer token counts");
+    let mut actions = Vec::new();
+    bench.connection.inbound(told, at(200), &mut actions);
+    assert_eq!(actions, [Action::Close(CloseReason::Revoked)], "the newer token counts");
 }
 
 #[tokio::test]

@@ -30,9 +30,10 @@ use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::{Bytes, Message};
 
-use crate::auth::By;
+use crate::auth::TokenSource;
 use crate::gateway::{
-    Backend, ConnectionRegistry, Format, GatewayEnv, Limits, TokenRefused, Tokens, Verified, serve,
+    Backend, ConnectionRegistry, Format, GatewayEnv, Limits, TokenRefused, Tokens, VerifiedToken,
+    serve,
 };
 
 /// Shard leader that answers every request at once, unless a test changes its behaviour.
@@ -226,13 +227,13 @@ impl Tokens for SessionsSupervisor {
         Box::pin(std::future::ready(()))
     }
 
-    fn verify(&self, token: &str) -> Result<Verified, TokenRefused> {
+    fn verify(&self, token: &str) -> Result<VerifiedToken, TokenRefused> {
         let user = UserId::parse("alice").unwrap();
         let expires_at = |ms| clock::wall().after(Duration::from_millis(ms));
-        let (by, grant) = (By::Issuer, Grant::default());
+        let (by, grant) = (TokenSource::Issuer, Grant::default());
         match token {
-            "good" => Ok(Verified { user, expires_at: expires_at(3_600_000), by, grant }),
-            "short" => Ok(Verified { user, expires_at: expires_at(50), by, grant }),
+            "good" => Ok(VerifiedToken { user, expires_at: expires_at(3_600_000), by, grant }),
+            "short" => Ok(VerifiedToken { user, expires_at: expires_at(50), by, grant }),
             "expired" => Err(TokenRefused::Expired),
             "broken" => panic!("crash requested by a test"),
             _ => Err(TokenRefused::Invalid),

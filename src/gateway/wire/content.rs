@@ -3,7 +3,7 @@
 use actors::message::Content;
 
 use super::writer::Writer;
-use crate::json;
+use crate::protocol::json;
 
 /// Returns the number of fields of a message content.
 pub(super) fn written(content: &Content) -> usize {

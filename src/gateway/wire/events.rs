@@ -177,7 +177,7 @@ pub(crate) struct Encoder<'a> {
 }
 
 /// Message fields besides the content.
-struct Written<'a> {
+struct MessageHeader<'a> {
     mid: MessageId,
     conv: Conversation,
     from: &'a UserId,
@@ -338,12 +338,13 @@ impl Encoder<'_> {
         match &entry.what {
             EntryKind::Message { mid, from, device, seq, content } => {
                 let conv = Conversation::User(from.clone());
-                let message = Written { mid: *mid, conv, from, device, seq: *seq, at: entry.at };
+                let message =
+                    MessageHeader { mid: *mid, conv, from, device, seq: *seq, at: entry.at };
                 self.message(entry.n, &message, content)
             }
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
                 let conv = Conversation::Group(group.clone());
-                let message = Written { mid: *mid, conv, from, device, seq: *seq, at: *at };
+                let message = MessageHeader { mid: *mid, conv, from, device, seq: *seq, at: *at };
                 self.message(entry.n, &message, content)
             }
             EntryKind::Group { group, seq, at, by, news } => {
@@ -409,7 +410,7 @@ impl Encoder<'_> {
         }
     }
 
-    fn message(self, n: Number, message: &Written<'_>, content: &Content) -> Vec<u8> {
+    fn message(self, n: Number, message: &MessageHeader<'_>, content: &Content) -> Vec<u8> {
         let mut frame = self.event("message", Some(n), FRAME_ABOUT + content.weight());
         frame.map(6 + written(content));
         mid(&mut frame, message.mid);

@@ -14,7 +14,7 @@ use super::raw::Raw;
 use super::request::{Request, fields, flag, parsed, text, whole, wrong};
 use super::writer::Writer;
 use super::{Code, Error};
-use crate::group_links::{self, GroupLink};
+use crate::protocol::group_links::{self, GroupLink};
 
 /// Request about a group.
 #[derive(Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ fn of<'a, const N: usize>(
     names: &[&str; N],
 ) -> Result<(GroupId, [Option<Raw<'a>>; N]), Error> {
     let found = fields(d, names)?;
-    Ok((parsed("group", found[0], crate::names::group)?, found))
+    Ok((parsed("group", found[0], crate::protocol::names::group)?, found))
 }
 
 fn create(d: Raw<'_>) -> Result<GroupRequest, Error> {
@@ -191,7 +191,7 @@ fn receipts(d: Raw<'_>) -> Result<GroupRequest, Error> {
         // The reply covers all messages, so the number is only checked.
         let _any = Seq(whole("seq", Some(seq))?);
     }
-    match parsed("conv", conv, crate::names::conversation)? {
+    match parsed("conv", conv, crate::protocol::names::conversation)? {
         Conversation::Group(group) => Ok(GroupRequest::Receipts(group)),
         Conversation::User(_) => Err(wrong("conv", "g:<group>")),
     }

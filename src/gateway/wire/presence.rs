@@ -7,7 +7,7 @@ use super::Error;
 use super::raw::Raw;
 use super::request::{Request, fields, flag, parsed, present, wrong};
 use super::writer::Writer;
-use crate::names;
+use crate::protocol::names;
 
 /// Maximum number of users in one request.
 const NAMED_MAX: usize = 100;

@@ -14,7 +14,7 @@ use super::presence::{self, PresenceRequest};
 use super::raw::Raw;
 use super::signal::{self, SignalRequest};
 use super::{Code, Error, Format};
-use crate::{json, names};
+use crate::protocol::{json, names};
 
 /// Maximum length of an `id`, in characters.
 const ID_CHARACTERS_MAX: usize = 64;
@@ -31,7 +31,7 @@ const HEARTBEAT_MS: RangeInclusive<u64> = 1_000..=300_000;
 
 /// Error in a WebSocket message that is no frame. The connection closes with code 4300.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Unparsable {
+pub(crate) enum FrameError {
     /// The message violates the rules of the format.
     Malformed(Format),
     /// The message is valid, but no object.
@@ -117,17 +117,17 @@ pub(crate) struct Draft {
 }
 
 /// Decodes a frame. Fails only if the message is no frame; other errors are in `Frame::request`.
-pub(crate) fn decode(format: Format, bytes: &[u8]) -> Result<Frame, Unparsable> {
+pub(crate) fn decode(format: Format, bytes: &[u8]) -> Result<Frame, FrameError> {
     let raw = match format {
         Format::Json => {
-            let malformed = |_| Unparsable::Malformed(format);
+            let malformed = |_| FrameError::Malformed(format);
             Raw::Json(std::str::from_utf8(bytes).map_err(malformed)?)
         }
         Format::Msgpack => Raw::Msgpack(bytes),
     };
     let [id, op, d] = raw.fields(&["id", "op", "d"]).ok_or_else(|| match raw.is_no_object() {
-        true => Unparsable::NotAnObject,
-        false => Unparsable::Malformed(format),
+        true => FrameError::NotAnObject,
+        false => FrameError::Malformed(format),
     })?;
     let op = text("op", op);
     let auth = op.as_deref() == Ok("auth");

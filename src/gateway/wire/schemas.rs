@@ -17,7 +17,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::Schema;
 
-use crate::codes::Code::{
+use crate::protocol::codes::Code::{
     self, Blocked, Conflict, Forbidden, Gone, MailboxFull, NotFound, TooLarge, Unauthenticated,
     Unavailable,
 };

@@ -10,7 +10,7 @@ use super::raw::Raw;
 use super::request::{fields, flag, parsed, text};
 use super::writer::Writer;
 use super::{Code, Error};
-use crate::names;
+use crate::protocol::names;
 
 /// Maximum size of a signal's body, in bytes.
 const BODY_BYTES_MAX: usize = 16 * 1024;

@@ -19,7 +19,7 @@ use testkit::client::schema_check::ApiDocument;
 use super::people::PeopleBody;
 use super::{Body, Code, Draft, Error, Format, Greeting, GroupBody, GroupRequest, Outgoing};
 use super::{Encoder, Login, PresenceRequest, Request, decode};
-use crate::group_links::GroupLinks;
+use crate::protocol::group_links::GroupLinks;
 
 fn ask(text: &str) -> Result<Request, Error> {
     decode(Format::Json, text.as_bytes()).expect("a frame").request

@@ -116,7 +116,7 @@ impl Writer {
             Format::Msgpack => {
                 let start = self.bytes.len();
                 let mut from = serde_json::Deserializer::from_str(json);
-                if Convert(&mut self.bytes).deserialize(&mut from).is_err() {
+                if MsgpackConverter(&mut self.bytes).deserialize(&mut from).is_err() {
                     self.bytes.truncate(start);
                     self.null();
                 }
@@ -193,9 +193,9 @@ pub(super) fn escape(text: &str, json: &mut Vec<u8>) {
 
 /// Converts JSON into MessagePack while parsing. The length of a map or list is filled in at its
 /// end.
-struct Convert<'b>(&'b mut Vec<u8>);
+struct MsgpackConverter<'b>(&'b mut Vec<u8>);
 
-impl<'de> DeserializeSeed<'de> for Convert<'_> {
+impl<'de> DeserializeSeed<'de> for MsgpackConverter<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<(), D::Error> {
@@ -203,11 +203,11 @@ impl<'de> DeserializeSeed<'de> for Convert<'_> {
     }
 }
 
-impl Convert<'_> {
-    fn write(self, act: impl FnOnce(&mut Writer)) {
+impl MsgpackConverter<'_> {
+    fn write(self, action: impl FnOnce(&mut Writer)) {
         let bytes = std::mem::take(self.0);
         let mut writer = Writer { format: Format::Msgpack, bytes, first: true };
-        act(&mut writer);
+        action(&mut writer);
         *self.0 = writer.bytes;
     }
 
@@ -222,7 +222,7 @@ impl Convert<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Convert<'_> {
+impl<'de> Visitor<'de> for MsgpackConverter<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -264,7 +264,7 @@ impl<'de> Visitor<'de> for Convert<'_> {
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<(), A::Error> {
         let index = self.open(0xdd);
         let mut length = 0;
-        while list.next_element_seed(Convert(self.0))?.is_some() {
+        while list.next_element_seed(MsgpackConverter(self.0))?.is_some() {
             length += 1;
         }
         self.close(index, length);
@@ -274,8 +274,8 @@ impl<'de> Visitor<'de> for Convert<'_> {
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
         let index = self.open(0xdf);
         let mut length = 0;
-        while map.next_key_seed(Convert(self.0))?.is_some() {
-            map.next_value_seed(Convert(self.0))?;
+        while map.next_key_seed(MsgpackConverter(self.0))?.is_some() {
+            map.next_value_seed(MsgpackConverter(self.0))?;
             length += 1;
         }
         self.close(index, length);

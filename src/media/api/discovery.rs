@@ -1,4 +1,4 @@
-//! Information for clients: address and limits of the media service. The chat port has it, too.
+//! Discovery: address and limits of the media service. The chat port has it, too.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::retention;
 use crate::config::{Config, MediaAddress};
+use crate::media::retention;
 use crate::rest::{self, Code, Problem, Rest};
 
 /// Address and limits of the media service.
@@ -39,13 +39,13 @@ impl Information {
     }
 
     /// Returns the URL of a path of the media service.
-    pub(super) fn address(&self, path: &str) -> String {
+    pub(crate) fn address(&self, path: &str) -> String {
         format!("{}{path}", self.url)
     }
 }
 
 /// State of the route.
-type Shared = (Arc<Rest>, Option<Information>);
+type RouteState = (Arc<Rest>, Option<Information>);
 
 /// Returns the route. `None`: this node runs without the media service.
 pub fn routes(rest: &Arc<Rest>, information: Option<Information>) -> Router {
@@ -54,7 +54,7 @@ pub fn routes(rest: &Arc<Rest>, information: Option<Information>) -> Router {
 }
 
 /// The same route with its OpenAPI description, still without state.
-pub(super) fn api_routes() -> OpenApiRouter<Shared> {
+pub(crate) fn api_routes() -> OpenApiRouter<RouteState> {
     OpenApiRouter::new().routes(routes!(information))
 }
 
@@ -71,7 +71,7 @@ pub(super) fn api_routes() -> OpenApiRouter<Shared> {
     extensions(("x-codes" = json!(["unavailable"]))),
 )]
 async fn information(
-    State((rest, information)): State<Shared>,
+    State((rest, information)): State<RouteState>,
     headers: HeaderMap,
 ) -> Result<Json<Information>, Problem> {
     rest.user(&headers).await?;

@@ -22,13 +22,13 @@ use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::Media;
-use super::failed::Failed;
-use super::finding::Found;
 use super::headers::{self, Part};
-use super::limits::Transfer;
-use super::signature;
-use super::store::{OpenFile, PIECE, Store};
+use crate::media::Media;
+use crate::media::policy::limits::Transfer;
+use crate::media::replication::backend::{OpenFile, PIECE, Store};
+use crate::media::replication::error::StoreError;
+use crate::media::replication::lookup::FileLocation;
+use crate::media::replication::signature;
 use crate::rest::{Code, Problem};
 
 /// Headers of all answers with the content of a file. No browser treats the content as a page.
@@ -41,7 +41,7 @@ const SAFE: [(HeaderName, HeaderValue); 5] = [
 ];
 
 /// Reads a part of a file, and changes to another node if one fails.
-pub(super) struct Download {
+pub(crate) struct Download {
     id: FileId,
     stores: std::vec::IntoIter<Store>,
     file: Option<OpenFile>,
@@ -49,12 +49,12 @@ pub(super) struct Download {
 }
 
 impl Download {
-    pub(super) fn new(found: &Found, part: Range<u64>) -> Self {
+    pub(crate) fn new(found: &FileLocation, part: Range<u64>) -> Self {
         Self { id: found.id, stores: found.stores.clone().into_iter(), file: None, part }
     }
 
     /// Returns the next bytes, or `None` at the end.
-    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Failed> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
         while !self.part.is_empty() {
             let error = match &self.file {
                 Some(file) => {
@@ -66,11 +66,11 @@ impl Download {
                             self.part.start += bytes.len() as u64;
                             return Ok(Some(bytes));
                         }
-                        Ok(_) => Failed::Missing,
+                        Ok(_) => StoreError::Missing,
                         Err(error) => error,
                     }
                 }
-                None => Failed::Missing,
+                None => StoreError::Missing,
             };
             if self.file.take().is_some() {
                 tracing::warn!(file = %self.id, %error, "reading from another node");
@@ -85,7 +85,7 @@ impl Download {
 
     /// Returns the part as the body of a request or an answer. `first` are its first bytes, if they
     /// were read already. The connection asks for the next piece while it sends the last one.
-    pub(super) fn into_body(self, first: Option<Bytes>, permit: Option<Transfer>) -> Body {
+    pub(crate) fn into_body(self, first: Option<Bytes>, permit: Option<Transfer>) -> Body {
         let state = (self, first, permit);
         Body::from_stream(stream::unfold(state, |(mut download, first, permit)| async {
             let piece = match first {
@@ -104,7 +104,7 @@ impl Download {
 /// Query of a signed link.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Link {
+pub(crate) struct Link {
     /// End of a signed link, in milliseconds since the Unix epoch.
     until: Option<u64>,
     /// Signature of a signed link. Such a request needs no token.
@@ -141,7 +141,7 @@ fn not_found() -> Problem {
     ),
     extensions(("x-codes" = json!(["not_found", "416 bad_request", "unavailable"]))),
 )]
-pub(super) async fn get(
+pub(crate) async fn get(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
     Query(link): Query<Link>,
@@ -207,7 +207,7 @@ pub(super) async fn get(
 /// Returns the answer with a part of a file.
 async fn content(
     media: &Media,
-    found: &Found,
+    found: &FileLocation,
     part: Part,
     only_head: bool,
 ) -> Result<Response, Problem> {
@@ -244,7 +244,11 @@ async fn content(
 impl Media {
     /// Returns the address at which a client can fetch a file from the bucket itself. Content delivery
     /// networks, which use signed links, follow no redirects.
-    async fn direct(&self, found: &Found, is_public: bool) -> Result<Option<String>, Failed> {
+    async fn direct(
+        &self,
+        found: &FileLocation,
+        is_public: bool,
+    ) -> Result<Option<String>, StoreError> {
         let settings = self.settings.bucket.as_ref().filter(|bucket| bucket.direct);
         let is_for_network = is_public && self.settings.cdn_url.is_some();
         match found.stores.first() {
@@ -258,7 +262,8 @@ impl Media {
 
 /// New expiry date of a file.
 #[derive(Serialize, ToSchema)]
-pub(super) struct Kept {
+#[schema(as = Kept)]
+pub(crate) struct ExpiryResponse {
     /// Expiry date of the file, in milliseconds since the Unix epoch.
     until_ms: u64,
 }
@@ -272,14 +277,14 @@ pub(super) struct Kept {
     operation_id = "keep_file",
     tag = "files",
     params(("id" = String, Path, description = "Id of the file.", example = "ijvfpj3lcda6mi7akdila4lzkozijcil")),
-    responses((status = 200, description = "New expiry date.", body = Kept)),
+    responses((status = 200, description = "New expiry date.", body = ExpiryResponse)),
     extensions(("x-codes" = json!(["not_found", "unavailable"]))),
 )]
-pub(super) async fn keep(
+pub(crate) async fn keep(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
     headers: HeaderMap,
-) -> Result<Json<Kept>, Problem> {
+) -> Result<Json<ExpiryResponse>, Problem> {
     media.rest.user(&headers).await?;
     let id = id_of(&id)?;
     let found = media.find(&id).await?.ok_or_else(not_found)?;
@@ -287,13 +292,14 @@ pub(super) async fn keep(
     let kept = join_all(found.stores.iter().map(|store| store.keep(&id, until))).await;
     // Nodes that did not answer learn the later date from the others.
     let latest = kept.into_iter().flatten().map(|stored| stored.until).max();
-    let latest = latest.ok_or_else(|| Problem::from(Failed::Node("file not kept".to_owned())))?;
-    Ok(Json(Kept { until_ms: latest.0 }))
+    let latest =
+        latest.ok_or_else(|| Problem::from(StoreError::Node("file not kept".to_owned())))?;
+    Ok(Json(ExpiryResponse { until_ms: latest.0 }))
 }
 
 /// Link to a file that needs no token.
 #[derive(Serialize, ToSchema)]
-pub(super) struct SignedLink {
+pub(crate) struct SignedLink {
     /// Address of the file.
     url: String,
     /// End of the link, in milliseconds since the Unix epoch.
@@ -312,7 +318,7 @@ pub(super) struct SignedLink {
     responses((status = 200, description = "Link and its end.", body = SignedLink)),
     extensions(("x-codes" = json!(["not_found", "unavailable"]))),
 )]
-pub(super) async fn link(
+pub(crate) async fn link(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
     headers: HeaderMap,

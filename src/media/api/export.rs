@@ -14,15 +14,15 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use super::Media;
-use super::failed::Failed;
-use super::peer::Peer;
-use super::store::PIECE;
+use crate::media::Media;
+use crate::media::replication::backend::PIECE;
+use crate::media::replication::error::StoreError;
+use crate::media::replication::peer_client::Peer;
 use crate::rest::{Code, Problem};
 
 /// List that the answering nodes have made together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listed<T> {
+pub struct Listing<T> {
     /// Items in rising order.
     pub items: Vec<T>,
     /// Whether so few nodes are silent that each new file has a copy on another one.
@@ -36,7 +36,7 @@ struct Offset {
 }
 
 /// Returns the calls of a backup. They check no token: the caller adds this.
-pub(super) fn routes(media: Arc<Media>) -> Router {
+pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new()
         .route("/admin/backup/directories", get(directories))
         .route("/admin/backup/directories/{directory}", get(files))
@@ -45,10 +45,10 @@ pub(super) fn routes(media: Arc<Media>) -> Router {
 }
 
 /// `GET /admin/backup/directories`: the placement prefixes that have files.
-async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listed<u16>>, Problem> {
+async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listing<u16>>, Problem> {
     let (mut summaries, is_complete) =
         media.ask_peers(|peer| async move { peer.summary().await }).await;
-    summaries.push(media.disk.summary().await.map_err(Failed::from)?);
+    summaries.push(media.disk.summary().await.map_err(StoreError::from)?);
     let mut used = BTreeSet::new();
     for digests in summaries.iter().flat_map(|summary| [&summary.digests, &summary.catalogue]) {
         let prefixes = (0..DIRECTORIES).zip(digests).filter(|(_, digest)| **digest != 0);
@@ -57,7 +57,7 @@ async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listed<u16>
     if let Some(bucket) = &media.bucket {
         used.extend(bucket.directories().await?);
     }
-    Ok(Json(Listed { items: used.into_iter().collect(), is_complete }))
+    Ok(Json(Listing { items: used.into_iter().collect(), is_complete }))
 }
 
 /// `GET /admin/backup/directories/{directory}`: its files, also blocked ones and those without a
@@ -65,13 +65,13 @@ async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listed<u16>
 async fn files(
     State(media): State<Arc<Media>>,
     Path(prefix): Path<u16>,
-) -> Result<Json<Listed<(FileId, Stored)>>, Problem> {
+) -> Result<Json<Listing<(FileId, Stored)>>, Problem> {
     if prefix >= DIRECTORIES {
         return Err(Problem::new(Code::BadRequest, "no directory of files has this number"));
     }
     let (mut lists, is_complete) =
         media.ask_peers(|peer| async move { peer.list(prefix).await }).await;
-    lists.push(media.disk.expected(prefix).await.map_err(Failed::from)?);
+    lists.push(media.disk.expected(prefix).await.map_err(StoreError::from)?);
     if let Some(bucket) = &media.bucket {
         lists.push(bucket.list(prefix).await?);
     }
@@ -79,7 +79,7 @@ async fn files(
     lists.into_iter().for_each(|list| Stored::merge_into(&mut files, list));
     let now = Timestamp(media.expiry_clock.load(Ordering::Relaxed));
     files.retain(|_, stored| stored.blocked || stored.until >= now);
-    Ok(Json(Listed { items: files.into_iter().collect(), is_complete }))
+    Ok(Json(Listing { items: files.into_iter().collect(), is_complete }))
 }
 
 /// `GET /admin/backup/files/{id}?from=`: up to 1 MiB of a file.
@@ -89,9 +89,9 @@ async fn piece(
     Query(Offset { from }): Query<Offset>,
 ) -> Result<Bytes, Problem> {
     let id = FileId::from_str(&id)?;
-    let found = media.find(&id).await?.ok_or(Failed::Missing)?;
+    let found = media.find(&id).await?.ok_or(StoreError::Missing)?;
     let length = found.stored.size.saturating_sub(from).min(PIECE as u64) as usize;
-    let mut failed = Failed::Missing;
+    let mut failed = StoreError::Missing;
     for store in &found.stores {
         match async { store.open(&id).await?.read(from, length).await }.await {
             Ok(bytes) => return Ok(bytes),
@@ -105,7 +105,7 @@ impl Media {
     /// Returns the answers of the other nodes, and whether each new file is on an answering node.
     async fn ask_peers<T, A>(&self, ask: impl Fn(Arc<Peer>) -> A) -> (Vec<T>, bool)
     where
-        A: Future<Output = Result<T, Failed>>,
+        A: Future<Output = Result<T, StoreError>>,
     {
         let peers = self.peers.all();
         join_all(peers.values().map(|peer| peer.refresh())).await;

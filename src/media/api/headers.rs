@@ -8,23 +8,23 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use crate::rest::{Code, Problem};
 
 /// Supported version of the tus protocol.
-pub(super) const VERSION: &str = "1.0.0";
+pub(crate) const VERSION: &str = "1.0.0";
 /// Supported extensions of the tus protocol.
-pub(super) const EXTENSIONS: &str = "creation,creation-with-upload,termination";
+pub(crate) const EXTENSIONS: &str = "creation,creation-with-upload,termination";
 
-pub(super) const TUS_RESUMABLE: HeaderName = HeaderName::from_static("tus-resumable");
-pub(super) const TUS_VERSION: HeaderName = HeaderName::from_static("tus-version");
-pub(super) const TUS_EXTENSION: HeaderName = HeaderName::from_static("tus-extension");
-pub(super) const TUS_MAX_SIZE: HeaderName = HeaderName::from_static("tus-max-size");
-pub(super) const UPLOAD_LENGTH: HeaderName = HeaderName::from_static("upload-length");
-pub(super) const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
-pub(super) const UPLOAD_METADATA: HeaderName = HeaderName::from_static("upload-metadata");
-pub(super) const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-method-override");
-pub(super) const MEDIA_ID: HeaderName = HeaderName::from_static("media-id");
-pub(super) const MEDIA_UNTIL: HeaderName = HeaderName::from_static("media-until");
+pub(crate) const TUS_RESUMABLE: HeaderName = HeaderName::from_static("tus-resumable");
+pub(crate) const TUS_VERSION: HeaderName = HeaderName::from_static("tus-version");
+pub(crate) const TUS_EXTENSION: HeaderName = HeaderName::from_static("tus-extension");
+pub(crate) const TUS_MAX_SIZE: HeaderName = HeaderName::from_static("tus-max-size");
+pub(crate) const UPLOAD_LENGTH: HeaderName = HeaderName::from_static("upload-length");
+pub(crate) const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
+pub(crate) const UPLOAD_METADATA: HeaderName = HeaderName::from_static("upload-metadata");
+pub(crate) const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-method-override");
+pub(crate) const MEDIA_ID: HeaderName = HeaderName::from_static("media-id");
+pub(crate) const MEDIA_UNTIL: HeaderName = HeaderName::from_static("media-until");
 
 /// Request headers that web pages may send.
-pub(super) const ALLOWED: [HeaderName; 7] = [
+pub(crate) const ALLOWED: [HeaderName; 7] = [
     TUS_RESUMABLE,
     UPLOAD_LENGTH,
     UPLOAD_OFFSET,
@@ -35,7 +35,7 @@ pub(super) const ALLOWED: [HeaderName; 7] = [
 ];
 
 /// Response headers that web pages may read.
-pub(super) const EXPOSED: [HeaderName; 10] = [
+pub(crate) const EXPOSED: [HeaderName; 10] = [
     UPLOAD_OFFSET,
     UPLOAD_LENGTH,
     TUS_RESUMABLE,
@@ -49,7 +49,7 @@ pub(super) const EXPOSED: [HeaderName; 10] = [
 ];
 
 /// Refuses another version of the tus protocol.
-pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Problem> {
+pub(crate) fn check_version(headers: &HeaderMap) -> Result<(), Problem> {
     match headers.get(TUS_RESUMABLE) {
         Some(version) if version != VERSION => {
             let detail = "unsupported version of the tus protocol: send `Tus-Resumable: 1.0.0`";
@@ -61,14 +61,14 @@ pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Problem> {
 }
 
 /// Returns whether a request has the content type of upload bytes.
-pub(super) fn has_upload_type(headers: &HeaderMap) -> bool {
+pub(crate) fn has_upload_type(headers: &HeaderMap) -> bool {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     kind.eq_ignore_ascii_case("application/offset+octet-stream")
 }
 
 /// Parses a header with a number of bytes. Returns `None` if the header is missing.
-pub(super) fn bytes(
+pub(crate) fn bytes(
     headers: &HeaderMap,
     name: &HeaderName,
     field: &'static str,
@@ -85,23 +85,23 @@ pub(super) fn bytes(
 }
 
 /// Returns the value of `Content-Length`.
-pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
+pub(crate) fn content_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
 /// Values of `Upload-Metadata` that the node uses.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Metadata {
+pub(crate) struct Metadata {
     /// SHA-256 of the file.
-    pub(super) sha256: Option<[u8; 32]>,
+    pub(crate) sha256: Option<[u8; 32]>,
     /// Whether the file is encrypted.
-    pub(super) sealed: bool,
+    pub(crate) sealed: bool,
 }
 
 impl Metadata {
     /// Parses the header: pairs of a key and a value in Base64, separated by commas. Other keys, such
     /// as `filename`, are ignored.
-    pub(super) fn of(headers: &HeaderMap) -> Result<Self, Problem> {
+    pub(crate) fn of(headers: &HeaderMap) -> Result<Self, Problem> {
         let mut metadata = Self::default();
         for value in headers.get_all(UPLOAD_METADATA) {
             let text = value.to_str().map_err(|_| bad_metadata())?;
@@ -130,7 +130,7 @@ fn hash(value: &str) -> Result<[u8; 32], Problem> {
 }
 
 /// Parses a SHA-256 in hexadecimal digits.
-pub(super) fn hex_hash(text: &str) -> Option<[u8; 32]> {
+pub(crate) fn hex_hash(text: &str) -> Option<[u8; 32]> {
     let digits = text.as_bytes();
     if digits.len() != 64 {
         return None;
@@ -145,7 +145,7 @@ pub(super) fn hex_hash(text: &str) -> Option<[u8; 32]> {
 
 /// Part of a file that a request asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Part {
+pub(crate) enum Part {
     /// The whole file.
     Whole,
     /// Bytes from `from` to before `to`.
@@ -157,7 +157,7 @@ pub(super) enum Part {
 impl Part {
     /// Returns the requested part of a file with `size` bytes (RFC 9110, section 14). Several ranges,
     /// and those with another unit, are ignored, as the RFC permits.
-    pub(super) fn of(headers: &HeaderMap, size: u64, tag: &str) -> Self {
+    pub(crate) fn of(headers: &HeaderMap, size: u64, tag: &str) -> Self {
         let text = headers.get(RANGE).and_then(|range| range.to_str().ok()).unwrap_or_default();
         let Some((first, last)) = text
             .trim()
@@ -188,19 +188,19 @@ impl Part {
 }
 
 /// Returns whether the client already has the file with this `ETag`.
-pub(super) fn is_known(headers: &HeaderMap, tag: &str) -> bool {
+pub(crate) fn is_known(headers: &HeaderMap, tag: &str) -> bool {
     let lists = headers.get_all(IF_NONE_MATCH).iter().filter_map(|value| value.to_str().ok());
     let mut tags = lists.flat_map(|list| list.split(','));
     tags.any(|known| matches!(known.trim().trim_start_matches("W/"), known if known == tag || known == "*"))
 }
 
 /// Returns the `ETag` of a file: its id in quotes.
-pub(super) fn tag(id: &impl std::fmt::Display) -> String {
+pub(crate) fn tag(id: &impl std::fmt::Display) -> String {
     format!("\"{id}\"")
 }
 
 /// Adds the `ETag` to response headers.
-pub(super) fn add_tag(headers: &mut HeaderMap, tag: &str) {
+pub(crate) fn add_tag(headers: &mut HeaderMap, tag: &str) {
     if let Ok(tag) = HeaderValue::from_str(tag) {
         headers.insert(ETAG, tag);
     }

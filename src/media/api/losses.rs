@@ -8,8 +8,8 @@ use axum::routing::get;
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 
-use super::Media;
-use super::failed::Failed;
+use crate::media::Media;
+use crate::media::replication::error::StoreError;
 use crate::rest::{Code, Problem};
 
 /// Maximum number of files in an answer. Keeps the answer below 1 MiB.
@@ -36,7 +36,7 @@ pub struct LostFile {
 }
 
 /// Returns the calls about lost files. They check no token: the caller adds this.
-pub(super) fn routes(media: Arc<Media>) -> Router {
+pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/lost", get(lost).delete(lost)).with_state(media)
 }
 
@@ -57,7 +57,7 @@ async fn lost(State(media): State<Arc<Media>>, method: Method) -> Result<Json<Lo
     });
     let lost = LostFiles { count: counted.lost(), files: files.collect() };
     if method == Method::DELETE {
-        census.forget().await.map_err(Failed::from)?;
+        census.forget().await.map_err(StoreError::from)?;
         // After a failure, the next regular count shows the change.
         let _shown_later = media.count(&mut census).await;
     }

@@ -4,17 +4,20 @@
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 
-use super::{downloads, information, uploads, whole};
+use super::discovery;
+use super::downloads;
+use super::put;
+use super::tus;
 use crate::rest;
 
 /// Calls on the media port.
 #[derive(OpenApi)]
 #[openapi(paths(
-    uploads::create,
-    uploads::head,
-    uploads::patch,
-    uploads::delete,
-    whole::put,
+    tus::create,
+    tus::head,
+    tus::patch,
+    tus::delete,
+    put::put,
     downloads::get,
     downloads::keep,
     downloads::link,
@@ -26,7 +29,7 @@ struct Calls;
 pub fn openapi() -> Value {
     let calls = Calls::openapi();
     let own: Vec<String> = calls.paths.paths.keys().cloned().collect();
-    let mut all = information::api_routes().into_openapi();
+    let mut all = discovery::api_routes().into_openapi();
     all.merge(calls);
     let mut document = rest::openapi_with(all);
     let servers = json!([{

@@ -10,12 +10,12 @@ use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
 use tokio::time::timeout;
 
-use super::Media;
 use super::downloads::Download;
-use super::failed::{Failed, blocked};
-use super::finding::{Found, Search};
-use super::store::{Store, Writer};
-use super::storing::{Done, IDLE, Ongoing};
+use crate::media::Media;
+use crate::media::replication::backend::{Store, Writer};
+use crate::media::replication::error::{StoreError, blocked};
+use crate::media::replication::lookup::{FileLocation, Search};
+use crate::media::replication::upload::{CompletedUpload, IDLE, OngoingUpload};
 use crate::rest::{Code, Problem};
 
 /// Length of the proof. Shorter files are sent whole.
@@ -24,7 +24,10 @@ const PROOF: u64 = 64 << 10;
 impl Media {
     /// Returns the stored file that an upload repeats, if its last bytes are a proof. Those of an
     /// unencrypted file could be guessed.
-    pub(super) async fn repeated(&self, plan: &Plan) -> Result<Option<Found>, Problem> {
+    pub(in crate::media) async fn repeated(
+        &self,
+        plan: &Plan,
+    ) -> Result<Option<FileLocation>, Problem> {
         let Some(sha256) = plan.sha256 else { return Ok(None) };
         match self.search(&self.key.id(&sha256)).await {
             Search::Found(found) => {
@@ -38,12 +41,12 @@ impl Media {
     }
 
     /// Compares the last bytes of a file, and completes the upload if they are right.
-    pub(super) async fn prove(
+    pub(in crate::media) async fn prove(
         &self,
-        upload: Ongoing,
-        found: &Found,
+        upload: OngoingUpload,
+        found: &FileLocation,
         body: Body,
-    ) -> Result<Done, Problem> {
+    ) -> Result<CompletedUpload, Problem> {
         let from = proof_begins(upload.plan.length);
         let length = usize::try_from(upload.plan.length - from).unwrap_or_default();
         let incomplete = || {
@@ -71,19 +74,23 @@ impl Media {
 
     /// Completes the upload of a stored file: extends its expiry date, and copies it to storage nodes
     /// that lack it.
-    async fn grant(&self, upload: Ongoing, found: &Found) -> Result<Done, Problem> {
+    async fn grant(
+        &self,
+        upload: OngoingUpload,
+        found: &FileLocation,
+    ) -> Result<CompletedUpload, Problem> {
         let until = self.until();
         let kept = join_all(upload.stores.iter().map(|store| store.keep(&found.id, until))).await;
         let mut latest = until;
         for (kept, store) in kept.into_iter().zip(&upload.stores) {
             let stored = match kept {
-                Err(Failed::Missing) => self.copy_file(&upload, found, store, until).await?,
+                Err(StoreError::Missing) => self.copy_file(&upload, found, store, until).await?,
                 kept => kept?,
             };
             latest = latest.max(stored.until);
         }
         self.discard(&upload.name).await;
-        let done = Done { id: found.id, size: upload.plan.length, until: latest };
+        let done = CompletedUpload { id: found.id, size: upload.plan.length, until: latest };
         self.finished.remember(upload.name, done);
         Ok(done)
     }
@@ -91,11 +98,11 @@ impl Media {
     /// Copies a stored file to a storage node that lacks it.
     async fn copy_file(
         &self,
-        Ongoing { name, plan, .. }: &Ongoing,
-        found: &Found,
+        OngoingUpload { name, plan, .. }: &OngoingUpload,
+        found: &FileLocation,
         store: &Store,
         until: Timestamp,
-    ) -> Result<Stored, Failed> {
+    ) -> Result<Stored, StoreError> {
         // The node may have received all bytes, but failed before it stored the file.
         if let Ok(stored) = store.finish(name, &found.id, until).await {
             return Ok(stored);
@@ -116,7 +123,7 @@ impl Media {
 }
 
 /// Returns the offset at which the upload of a stored file begins.
-pub(super) const fn proof_begins(length: u64) -> u64 {
+pub(crate) const fn proof_begins(length: u64) -> u64 {
     length.saturating_sub(PROOF)
 }
 

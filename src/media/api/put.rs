@@ -1,4 +1,4 @@
-//! Whole files: uploads in a single request, for scripts and bots.
+//! Upload by `PUT`: a whole file in a single request, for scripts and bots.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use axum::http::{Request, StatusCode};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::Media;
-use super::failed::blocked;
-use super::finding::Search;
 use super::headers::{self, Metadata};
-use super::uploads::discard;
+use super::tus::discard;
+use crate::media::Media;
+use crate::media::replication::error::blocked;
+use crate::media::replication::lookup::Search;
 use crate::rest::{Code, Problem};
 
 /// Stored file.
 #[derive(Serialize, ToSchema)]
-pub(super) struct StoredFile {
+pub(crate) struct StoredFile {
     /// Id of the file.
     id: String,
     /// Size of the file, in bytes.
@@ -45,7 +45,7 @@ pub(super) struct StoredFile {
     ),
     extensions(("x-codes" = json!(["411 bad_request", "conflict", "unavailable"]))),
 )]
-pub(super) async fn put(
+pub(crate) async fn put(
     State(media): State<Arc<Media>>,
     Path(hash): Path<String>,
     request: Request<Body>,

@@ -1,4 +1,4 @@
-//! Blocking: operators remove a file for ever.
+//! Takedown: operators remove a file for ever.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -10,12 +10,12 @@ use axum::http::StatusCode;
 use axum::routing::put;
 use futures_util::future::join_all;
 
-use super::Media;
-use super::failed::Failed;
+use crate::media::Media;
+use crate::media::replication::error::StoreError;
 use crate::rest::{Code, Problem};
 
 /// Returns the call that blocks a file.
-pub(super) fn routes(media: Arc<Media>) -> Router {
+pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/{id}/blocked", put(block)).with_state(media)
 }
 
@@ -34,7 +34,7 @@ async fn block(
 
 impl Media {
     /// Deletes a file on all nodes, and refuses it from then on.
-    pub(super) async fn block(&self, id: &FileId) -> Result<(), Failed> {
+    pub(in crate::media) async fn block(&self, id: &FileId) -> Result<(), StoreError> {
         if let Some(bucket) = self.bucket() {
             bucket.block(id).await?;
         }
@@ -51,7 +51,7 @@ impl Media {
     }
 
     /// Deletes a file on this node, and refuses it from then on.
-    pub(super) async fn block_here(&self, id: &FileId) -> Result<(), FilesError> {
+    pub(in crate::media) async fn block_here(&self, id: &FileId) -> Result<(), FilesError> {
         self.edge.remove(id).await;
         self.disk.block(id).await
     }

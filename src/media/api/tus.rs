@@ -1,4 +1,4 @@
-//! Uploads: the tus 1.0 protocol, with the extensions *creation*, *creation-with-upload* and
+//! tus 1.0: resumable uploads, with the extensions *creation*, *creation-with-upload* and
 //! *termination*.
 
 use std::str::FromStr;
@@ -16,10 +16,10 @@ use axum::response::{IntoResponse, Response};
 use http_body_util::BodyExt;
 use rand::Rng;
 
-use super::Media;
 use super::headers::{self, Metadata};
 use super::possession::proof_begins;
-use super::storing::{Done, Ongoing};
+use crate::media::Media;
+use crate::media::replication::upload::{CompletedUpload, OngoingUpload};
 use crate::rest::{Code, Problem};
 
 /// Bytes of a refused body that are read and discarded. Most clients read an answer only after they
@@ -29,14 +29,14 @@ const DISCARDED_MAX: usize = 4 << 20;
 const DISCARDED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Progress of an upload after a request.
-pub(super) struct Progress {
+pub(crate) struct Progress {
     offset: u64,
     length: u64,
-    pub(super) done: Option<Done>,
+    pub(crate) done: Option<CompletedUpload>,
 }
 
 impl Progress {
-    fn done(done: Done) -> Self {
+    fn done(done: CompletedUpload) -> Self {
         Self { offset: done.size, length: done.size, done: Some(done) }
     }
 
@@ -52,7 +52,7 @@ impl Progress {
 }
 
 /// Middleware: adds the version of the protocol to all answers about uploads.
-pub(super) async fn add_version(
+pub(crate) async fn add_version(
     State(media): State<Arc<Media>>,
     request: Request<Body>,
     next: Next,
@@ -74,7 +74,7 @@ pub(super) async fn add_version(
 }
 
 /// `OPTIONS /v1/uploads`: the middleware adds the headers.
-pub(super) async fn options() -> StatusCode {
+pub(crate) async fn options() -> StatusCode {
     StatusCode::NO_CONTENT
 }
 
@@ -104,7 +104,7 @@ pub(super) async fn options() -> StatusCode {
     )),
     extensions(("x-codes" = json!(["too_large", "412 bad_request", "unavailable"]))),
 )]
-pub(super) async fn create(
+pub(crate) async fn create(
     State(media): State<Arc<Media>>,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
@@ -149,7 +149,7 @@ pub(super) async fn create(
     )),
     extensions(("x-codes" = json!(["not_found", "412 bad_request", "unavailable"]))),
 )]
-pub(super) async fn head(
+pub(crate) async fn head(
     State(media): State<Arc<Media>>,
     Path(name): Path<String>,
     all: HeaderMap,
@@ -201,7 +201,7 @@ pub(super) async fn head(
     )),
     extensions(("x-codes" = json!(["not_found", "conflict", "412 bad_request", "415 bad_request", "unavailable"]))),
 )]
-pub(super) async fn patch(
+pub(crate) async fn patch(
     State(media): State<Arc<Media>>,
     Path(name): Path<String>,
     request: Request<Body>,
@@ -240,7 +240,7 @@ pub(super) async fn patch(
     responses((status = 204, description = "The upload is deleted, or did not exist.")),
     extensions(("x-codes" = json!(["not_found", "412 bad_request"]))),
 )]
-pub(super) async fn delete(
+pub(crate) async fn delete(
     State(media): State<Arc<Media>>,
     Path(name): Path<String>,
     all: HeaderMap,
@@ -254,7 +254,7 @@ pub(super) async fn delete(
 }
 
 /// `POST /v1/uploads/{upload}` with `X-HTTP-Method-Override`, for clients that cannot send `PATCH`.
-pub(super) async fn other_method(
+pub(crate) async fn other_method(
     media: State<Arc<Media>>,
     name: Path<String>,
     request: Request<Body>,
@@ -293,7 +293,11 @@ impl Media {
     }
 
     /// Starts an upload.
-    pub(super) async fn start(&self, user: &UserId, plan: Plan) -> Result<Ongoing, Problem> {
+    pub(in crate::media) async fn start(
+        &self,
+        user: &UserId,
+        plan: Plan,
+    ) -> Result<OngoingUpload, Problem> {
         if plan.length > self.settings.size_max {
             let max = self.settings.size_max;
             let detail = format!("the file is too large: at most {max} bytes are allowed");
@@ -308,7 +312,7 @@ impl Media {
     }
 
     /// Returns the progress of an upload. Completes the upload if all bytes are there.
-    async fn progress(self: &Arc<Self>, upload: Ongoing) -> Result<Progress, Problem> {
+    async fn progress(self: &Arc<Self>, upload: OngoingUpload) -> Result<Progress, Problem> {
         let length = upload.plan.length;
         if upload.offset == length {
             return self.complete(upload).await.map(Progress::done);
@@ -321,10 +325,10 @@ impl Media {
     }
 
     /// Receives bytes of an upload. Without an offset, the body is the whole file.
-    pub(super) async fn take(
+    pub(in crate::media) async fn take(
         self: &Arc<Self>,
         user: &UserId,
-        upload: Ongoing,
+        upload: OngoingUpload,
         offset: Option<u64>,
         body: Body,
     ) -> Result<Progress, Problem> {
@@ -354,12 +358,12 @@ impl Media {
         if offset < length {
             return Ok(Progress { offset, length, done: None });
         }
-        self.complete(Ongoing { offset, ..upload }).await.map(Progress::done)
+        self.complete(OngoingUpload { offset, ..upload }).await.map(Progress::done)
     }
 }
 
 /// Reads a refused body for a short time, so that the client can read the answer.
-pub(super) fn discard(mut body: Body) {
+pub(crate) fn discard(mut body: Body) {
     tokio::spawn(tokio::time::timeout(DISCARDED_WITHIN, async move {
         let mut discarded = 0;
         while let Some(Ok(frame)) = body.frame().await {

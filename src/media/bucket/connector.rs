@@ -7,15 +7,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use http_body_util::BodyExt;
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector as Tcp;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
     HttpResponse, HttpResponseBody, HttpService,
 };
+
+use crate::http::client::{self, HttpsClient, KeepAlive};
 
 /// Time in which the bucket must begin its answer. A part of 8 MiB can take a while to send.
 const ANSWER: Duration = Duration::from_secs(60);
@@ -24,14 +22,12 @@ const IDLE: Duration = Duration::from_secs(30);
 
 /// HTTP client of the bucket.
 #[derive(Debug, Clone)]
-pub(super) struct Connector(Client<HttpsConnector<Tcp>, HttpRequestBody>);
+pub(super) struct Connector(HttpsClient<HttpRequestBody>);
 
 impl Connector {
     /// Fails if this machine has no CA certificates.
     pub(super) fn new() -> std::io::Result<Self> {
-        let mut builder = Client::builder(TokioExecutor::new());
-        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE);
-        Ok(Self(builder.build(crate::https::connector()?)))
+        client::https(KeepAlive::For(IDLE)).map(Self)
     }
 }
 

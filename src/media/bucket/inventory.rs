@@ -7,14 +7,14 @@ use actors::files::{FileId, Stored, directory_name};
 use futures_util::TryStreamExt as _;
 use object_store::ObjectMeta;
 
-use super::{Bucket, Failed};
+use super::{Bucket, StoreError};
 
 /// Number of records that are read at the same time.
 const READ_AT_ONCE: usize = 16;
 
 impl Bucket {
     /// Returns the placement prefixes that have files.
-    pub(in crate::media) async fn directories(&self) -> Result<BTreeSet<u16>, Failed> {
+    pub(in crate::media) async fn directories(&self) -> Result<BTreeSet<u16>, StoreError> {
         let records = self.backend.list(Some(&self.path("records")));
         let prefixes = records.try_filter_map(|record| ready(Ok(id_of(&record))));
         Ok(prefixes.map_ok(|id| id.prefix()).try_collect().await?)
@@ -24,7 +24,7 @@ impl Bucket {
     pub(in crate::media) async fn list(
         &self,
         prefix: u16,
-    ) -> Result<Vec<(FileId, Stored)>, Failed> {
+    ) -> Result<Vec<(FileId, Stored)>, StoreError> {
         // Buckets list their objects in the order of the names.
         let start = self.path(&format!("records/{}", directory_name(prefix)));
         let records = self.backend.list_with_offset(Some(&self.path("records")), &start);

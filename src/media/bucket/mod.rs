@@ -35,10 +35,10 @@ use object_store::path::Path;
 use object_store::signer::Signer;
 use object_store::{ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
 
-use super::failed::Failed;
 use crate::config;
+use crate::media::replication::error::StoreError;
 use connector::Connector;
-use uploads::Open;
+use uploads::OpenUpload;
 
 /// Milliseconds of a day.
 const DAY: u64 = 86_400_000;
@@ -76,7 +76,7 @@ pub(super) struct Bucket {
     /// ends the effect of an error that was only temporary.
     lacks_conditions: AtomicBool,
     /// Uploads that this node is receiving.
-    open: Mutex<HashMap<UploadName, Arc<tokio::sync::Mutex<Open>>>>,
+    open: Mutex<HashMap<UploadName, Arc<tokio::sync::Mutex<OpenUpload>>>>,
 }
 
 impl Bucket {
@@ -134,7 +134,7 @@ impl Bucket {
     }
 
     /// Returns an object, or `None` if it does not exist.
-    async fn get(&self, path: &Path) -> Result<Option<Bytes>, Failed> {
+    async fn get(&self, path: &Path) -> Result<Option<Bytes>, StoreError> {
         let got = async { self.backend.get(path).await?.bytes().await };
         match in_time(got).await? {
             Ok(bytes) => Ok(Some(bytes)),
@@ -143,13 +143,13 @@ impl Bucket {
         }
     }
 
-    async fn put(&self, path: &Path, bytes: impl Into<Bytes>) -> Result<(), Failed> {
+    async fn put(&self, path: &Path, bytes: impl Into<Bytes>) -> Result<(), StoreError> {
         self.backend.put(path, bytes.into().into()).await?;
         Ok(())
     }
 
     /// Writes a short text if there is none yet. Returns the text that is there.
-    async fn choose(&self, path: &Path, text: &str) -> Result<String, Failed> {
+    async fn choose(&self, path: &Path, text: &str) -> Result<String, StoreError> {
         use object_store::Error::{AlreadyExists, Precondition};
         let mut refusal = None;
         if !self.lacks_conditions.load(Ordering::Relaxed) {
@@ -173,7 +173,7 @@ impl Bucket {
     }
 
     /// Deletes an object, if it exists.
-    async fn delete(&self, path: &Path) -> Result<(), Failed> {
+    async fn delete(&self, path: &Path) -> Result<(), StoreError> {
         match self.backend.delete(path).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(error.into()),
@@ -181,7 +181,7 @@ impl Bucket {
     }
 
     /// Returns the description of a file, also of a blocked one.
-    pub(super) async fn stored(&self, id: &FileId) -> Result<Option<Stored>, Failed> {
+    pub(super) async fn stored(&self, id: &FileId) -> Result<Option<Stored>, StoreError> {
         let record = self.get(&self.path(&format!("records/{id}"))).await?;
         let stored = record.map(|bytes| records::read(&bytes)).transpose()?;
         // An expired file may be deleted at any moment, so no client is told that it exists.
@@ -189,23 +189,23 @@ impl Bucket {
     }
 
     /// Writes the description of a file that is not blocked.
-    async fn describe(&self, id: &FileId, stored: &Stored) -> Result<(), Failed> {
+    async fn describe(&self, id: &FileId, stored: &Stored) -> Result<(), StoreError> {
         let day = stored.until.0 / DAY;
         self.put(&self.path(&format!("until/{day}/{id}")), Bytes::new()).await?;
         self.put(&self.path(&format!("records/{id}")), records::write(stored)).await?;
         // An operator can block the file at the same moment, and this record can replace theirs.
         if self.get(&self.path(&format!("blocked/{id}"))).await?.is_some() {
             self.block(id).await?;
-            return Err(Failed::Blocked);
+            return Err(StoreError::Blocked);
         }
         Ok(())
     }
 
     /// Moves the expiry date of a file forward. An earlier date changes nothing.
-    pub(super) async fn keep(&self, id: &FileId, until: Timestamp) -> Result<Stored, Failed> {
-        let stored = self.stored(id).await?.ok_or(Failed::Missing)?;
+    pub(super) async fn keep(&self, id: &FileId, until: Timestamp) -> Result<Stored, StoreError> {
+        let stored = self.stored(id).await?.ok_or(StoreError::Missing)?;
         if stored.blocked {
-            return Err(Failed::Blocked);
+            return Err(StoreError::Blocked);
         }
         if until.0 <= stored.until.0 {
             return Ok(stored);
@@ -216,7 +216,7 @@ impl Bucket {
     }
 
     /// Deletes the content of a file, and refuses the file from then on.
-    pub(super) async fn block(&self, id: &FileId) -> Result<(), Failed> {
+    pub(super) async fn block(&self, id: &FileId) -> Result<(), StoreError> {
         self.put(&self.path(&format!("blocked/{id}")), Bytes::new()).await?;
         self.put(&self.path(&format!("records/{id}")), records::write(&Stored::BLOCKED)).await?;
         self.delete(&self.path(&format!("files/{id}"))).await
@@ -228,14 +228,14 @@ impl Bucket {
         id: &FileId,
         from: u64,
         length: usize,
-    ) -> Result<Bytes, Failed> {
+    ) -> Result<Bytes, StoreError> {
         let range = from..from + length as u64;
         let path = self.path(&format!("files/{id}"));
         Ok(in_time(self.backend.get_range(&path, range)).await??)
     }
 
     /// Returns an address at which a client can fetch the file without this node.
-    pub(super) async fn address(&self, id: &FileId) -> Result<String, Failed> {
+    pub(super) async fn address(&self, id: &FileId) -> Result<String, StoreError> {
         let path = self.path(&format!("files/{id}"));
         Ok(self.backend.signed_url(Method::GET, &path, SIGNED_FOR).await?.into())
     }
@@ -246,7 +246,7 @@ impl Bucket {
         &self,
         expiry_clock: Timestamp,
         now: Timestamp,
-    ) -> Result<usize, Failed> {
+    ) -> Result<usize, StoreError> {
         self.lacks_conditions.store(false, Ordering::Relaxed);
         let mut deleted = 0;
         let days = self.backend.list_with_delimiter(Some(&self.path("until"))).await?;
@@ -266,7 +266,7 @@ impl Bucket {
     }
 
     /// Deletes the file of a mark if it has expired. Returns whether it had.
-    async fn expire(&self, mark: &Path, now: Timestamp) -> Result<bool, Failed> {
+    async fn expire(&self, mark: &Path, now: Timestamp) -> Result<bool, StoreError> {
         let id: Option<FileId> = mark.filename().and_then(|name| name.parse().ok());
         let Some(id) = id else { return Ok(false) };
         let record = self.path(&format!("records/{id}"));
@@ -283,14 +283,18 @@ impl Bucket {
     }
 
     /// Returns the plan of an upload, and how many of its bytes are in the bucket.
-    pub(super) async fn progress(&self, name: &UploadName) -> Result<Option<Progress>, Failed> {
+    pub(super) async fn progress(&self, name: &UploadName) -> Result<Option<Progress>, StoreError> {
         let upload = self.opened(name);
         let mut upload = upload.lock().await;
         Ok(upload.load(self, name).await?.then(|| upload.progress()))
     }
 
     /// Starts an upload, or continues the one with this name.
-    pub(super) async fn begin(&self, name: &UploadName, plan: &Plan) -> Result<Progress, Failed> {
+    pub(super) async fn begin(
+        &self,
+        name: &UploadName,
+        plan: &Plan,
+    ) -> Result<Progress, StoreError> {
         let upload = self.opened(name);
         let mut upload = upload.lock().await;
         if !upload.load(self, name).await? {
@@ -299,7 +303,7 @@ impl Bucket {
         let progress = upload.progress();
         if (progress.plan.length, progress.plan.sha256) != (plan.length, plan.sha256) {
             let detail = "this upload exists with another length or hash: delete it first";
-            return Err(Failed::Wrong(detail.to_owned()));
+            return Err(StoreError::Wrong(detail.to_owned()));
         }
         Ok(progress)
     }
@@ -310,17 +314,17 @@ impl Bucket {
         name: &UploadName,
         offset: u64,
         bytes: Bytes,
-    ) -> Result<u64, Failed> {
+    ) -> Result<u64, StoreError> {
         self.opened(name).lock().await.append(self, name, offset, bytes).await
     }
 
     /// Stores the bytes that do not fill a part. Returns how many bytes are in the bucket.
-    pub(super) async fn flush(&self, name: &UploadName) -> Result<u64, Failed> {
+    pub(super) async fn flush(&self, name: &UploadName) -> Result<u64, StoreError> {
         self.opened(name).lock().await.flush(self, name).await
     }
 
     /// Returns the SHA-256 of a complete upload.
-    pub(super) async fn hash(&self, name: &UploadName) -> Result<[u8; 32], Failed> {
+    pub(super) async fn hash(&self, name: &UploadName) -> Result<[u8; 32], StoreError> {
         self.opened(name).lock().await.hash(self, name).await
     }
 
@@ -330,11 +334,11 @@ impl Bucket {
         name: &UploadName,
         id: &FileId,
         until: Timestamp,
-    ) -> Result<Stored, Failed> {
+    ) -> Result<Stored, StoreError> {
         let upload = self.opened(name);
         let mut upload = upload.lock().await;
         let stored = match self.stored(id).await? {
-            Some(stored) if stored.blocked => return Err(Failed::Blocked),
+            Some(stored) if stored.blocked => return Err(StoreError::Blocked),
             Some(_) => self.keep(id, until).await?,
             None => {
                 let stored = upload.store(self, name, id, until).await?;
@@ -348,7 +352,7 @@ impl Bucket {
     }
 
     /// Deletes an upload, if it exists.
-    pub(super) async fn discard(&self, name: &UploadName) -> Result<(), Failed> {
+    pub(super) async fn discard(&self, name: &UploadName) -> Result<(), StoreError> {
         let upload = self.opened(name);
         upload.lock().await.discard(self, name).await?;
         self.close(name);
@@ -364,7 +368,7 @@ impl Bucket {
         });
     }
 
-    fn opened(&self, name: &UploadName) -> Arc<tokio::sync::Mutex<Open>> {
+    fn opened(&self, name: &UploadName) -> Arc<tokio::sync::Mutex<OpenUpload>> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(open.entry(name.clone()).or_default())
     }
@@ -375,12 +379,12 @@ impl Bucket {
 }
 
 /// Ends a request whose answer stops arriving. The connection has no such timeout.
-async fn in_time<T>(request: impl Future<Output = T>) -> Result<T, Failed> {
-    let late = |_| Failed::Node("the bucket did not send all data in time".to_owned());
+async fn in_time<T>(request: impl Future<Output = T>) -> Result<T, StoreError> {
+    let late = |_| StoreError::Node("the bucket did not send all data in time".to_owned());
     tokio::time::timeout(WITHIN, request).await.map_err(late)
 }
 
-impl From<object_store::Error> for Failed {
+impl From<object_store::Error> for StoreError {
     fn from(error: object_store::Error) -> Self {
         match error {
             object_store::Error::NotFound { .. } => Self::Missing,

@@ -4,7 +4,7 @@ use actors::files::Stored;
 use actors::ids::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::Failed;
+use super::StoreError;
 
 const VERSION: u8 = 1;
 
@@ -24,12 +24,12 @@ pub(super) fn write(stored: &Stored) -> Vec<u8> {
     serde_json::to_vec(&record).unwrap_or_default()
 }
 
-pub(super) fn read(bytes: &[u8]) -> Result<Stored, Failed> {
+pub(super) fn read(bytes: &[u8]) -> Result<Stored, StoreError> {
     let record: Record = serde_json::from_slice(bytes)
-        .map_err(|error| Failed::Node(format!("the bucket has a damaged record: {error}")))?;
+        .map_err(|error| StoreError::Node(format!("the bucket has a damaged record: {error}")))?;
     if record.version > VERSION {
         let detail = "a newer version of this program wrote the bucket: install it again";
-        return Err(Failed::Node(detail.to_owned()));
+        return Err(StoreError::Node(detail.to_owned()));
     }
     let Record { size, sha256, sealed, until_ms, blocked, .. } = record;
     Ok(Stored { size, sha256, sealed, until: Timestamp(until_ms), blocked })

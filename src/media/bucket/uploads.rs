@@ -21,14 +21,14 @@ use object_store::multipart::PartId;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStoreExt};
 
-use super::{Bucket, DAY, Failed};
+use super::{Bucket, DAY, StoreError};
 
 /// Size of all parts but the last. Buckets demand at least 5 MiB, and some demand equal sizes.
 pub(super) const PART: usize = 8 << 20;
 
 /// Upload that this node receives.
 #[derive(Default)]
-pub(super) struct Open {
+pub(super) struct OpenUpload {
     plan: Option<Plan>,
     multipart: Option<String>,
     parts: Vec<PartId>,
@@ -46,7 +46,7 @@ pub(super) struct Open {
     pub(super) is_used: bool,
 }
 
-impl Open {
+impl OpenUpload {
     fn end(&self) -> u64 {
         (self.parts.len() * PART + self.rest.len()) as u64
     }
@@ -55,8 +55,8 @@ impl Open {
         (self.parts.len() * PART + self.rest_stored) as u64
     }
 
-    fn plan(&self) -> Result<Plan, Failed> {
-        self.plan.ok_or(Failed::Missing)
+    fn plan(&self) -> Result<Plan, StoreError> {
+        self.plan.ok_or(StoreError::Missing)
     }
 
     pub(super) fn progress(&self) -> Progress {
@@ -66,7 +66,11 @@ impl Open {
 
     /// Reads the state of the upload from the bucket, because another node may have continued it.
     /// Returns whether the upload exists.
-    pub(super) async fn load(&mut self, at: &Bucket, name: &UploadName) -> Result<bool, Failed> {
+    pub(super) async fn load(
+        &mut self,
+        at: &Bucket,
+        name: &UploadName,
+    ) -> Result<bool, StoreError> {
         self.is_used = true;
         let folder = folder(at, name);
         let objects: Vec<ObjectMeta> = at.backend.list(Some(&folder)).try_collect().await?;
@@ -82,8 +86,8 @@ impl Open {
         let rests = sizes.iter().filter(|(name, _)| name.starts_with(&rest_prefix(parts)));
         let longest = rests.max_by_key(|(_, size)| **size);
         let (rest_name, rest) = longest.map_or(("", 0), |(name, size)| (name.as_str(), *size));
-        let read = async |name: &str| -> Result<Bytes, Failed> {
-            at.get(&folder.clone().join(name)).await?.ok_or(Failed::Missing)
+        let read = async |name: &str| -> Result<Bytes, StoreError> {
+            at.get(&folder.clone().join(name)).await?.ok_or(StoreError::Missing)
         };
         let is_current =
             self.plan.is_some() && self.parts.len() == parts && self.rest_stored as u64 == rest;
@@ -98,7 +102,7 @@ impl Open {
         *self = Self { is_used: true, ..Self::default() };
         let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
         let plan = read("plan").await?;
-        let damaged = |error| Failed::Node(format!("the bucket has a damaged upload: {error}"));
+        let damaged = |error| StoreError::Node(format!("the bucket has a damaged upload: {error}"));
         self.plan = Some(serde_json::from_slice(&plan).map_err(damaged)?);
         if sizes.contains_key("multipart") {
             self.multipart = Some(text(read("multipart").await?));
@@ -124,7 +128,7 @@ impl Open {
         at: &Bucket,
         name: &UploadName,
         plan: &Plan,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), StoreError> {
         let json = serde_json::to_vec(plan).unwrap_or_default();
         at.put(&folder(at, name).join("plan"), json).await?;
         let hasher = Some(Context::new(&SHA256));
@@ -139,17 +143,17 @@ impl Open {
         name: &UploadName,
         offset: u64,
         mut bytes: Bytes,
-    ) -> Result<u64, Failed> {
+    ) -> Result<u64, StoreError> {
         self.is_used = true;
         let plan = self.plan()?;
-        let known = self.end().checked_sub(offset).ok_or(Failed::Gap(self.end()))?;
+        let known = self.end().checked_sub(offset).ok_or(StoreError::Gap(self.end()))?;
         if known >= bytes.len() as u64 {
             return Ok(self.end());
         }
         let _known = bytes.split_to(usize::try_from(known).unwrap_or(usize::MAX));
         if self.end() + bytes.len() as u64 > plan.length {
             let detail = format!("the upload has a length of {} bytes", plan.length);
-            return Err(Failed::Wrong(detail));
+            return Err(StoreError::Wrong(detail));
         }
         self.received += bytes.len() as u64;
         if let Some(hasher) = &mut self.hasher {
@@ -167,7 +171,7 @@ impl Open {
     }
 
     /// Stores the collected bytes as the next part.
-    async fn store_part(&mut self, at: &Bucket, name: &UploadName) -> Result<(), Failed> {
+    async fn store_part(&mut self, at: &Bucket, name: &UploadName) -> Result<(), StoreError> {
         let folder = folder(at, name);
         let data = folder.clone().join("data");
         let multipart = match &self.multipart {
@@ -196,7 +200,11 @@ impl Open {
     }
 
     /// Stores the bytes that do not fill a part, so that any node can continue after them.
-    pub(super) async fn flush(&mut self, at: &Bucket, name: &UploadName) -> Result<u64, Failed> {
+    pub(super) async fn flush(
+        &mut self,
+        at: &Bucket,
+        name: &UploadName,
+    ) -> Result<u64, StoreError> {
         let plan = self.plan()?;
         let end = self.end();
         // A complete upload becomes a file at once, from memory.
@@ -224,10 +232,10 @@ impl Open {
         &mut self,
         at: &Bucket,
         name: &UploadName,
-    ) -> Result<[u8; 32], Failed> {
+    ) -> Result<[u8; 32], StoreError> {
         let plan = self.plan()?;
         if self.end() < plan.length {
-            return Err(Failed::Wrong("the upload is not complete".to_owned()));
+            return Err(StoreError::Wrong("the upload is not complete".to_owned()));
         }
         if let Some(hasher) = &self.hasher {
             return Ok(array(&hasher.clone().finish()));
@@ -245,7 +253,7 @@ impl Open {
     }
 
     /// Joins the parts to the object `data`.
-    async fn assemble(&mut self, at: &Bucket, name: &UploadName) -> Result<(), Failed> {
+    async fn assemble(&mut self, at: &Bucket, name: &UploadName) -> Result<(), StoreError> {
         let data = folder(at, name).join("data");
         // An earlier attempt may have joined them. Then the parts no longer exist.
         match at.backend.head(&data).await {
@@ -253,7 +261,7 @@ impl Open {
             Err(object_store::Error::NotFound { .. }) => {}
             Err(error) => return Err(error.into()),
         }
-        let multipart = self.multipart.clone().ok_or(Failed::Missing)?;
+        let multipart = self.multipart.clone().ok_or(StoreError::Missing)?;
         let mut parts = self.parts.clone();
         if !self.rest.is_empty() {
             let rest = self.rest.clone().freeze();
@@ -270,13 +278,13 @@ impl Open {
         name: &UploadName,
         id: &FileId,
         until: Timestamp,
-    ) -> Result<Stored, Failed> {
+    ) -> Result<Stored, StoreError> {
         let plan = self.plan()?;
         let sha256 = self.hash(at, name).await?;
         if plan.sha256.is_some_and(|expected| expected != sha256) {
             self.discard(at, name).await?;
             let detail = "the SHA-256 of the upload does not match its content: upload it again";
-            return Err(Failed::Wrong(detail.to_owned()));
+            return Err(StoreError::Wrong(detail.to_owned()));
         }
         let file = at.path(&format!("files/{id}"));
         if self.multipart.is_some() {
@@ -289,7 +297,11 @@ impl Open {
     }
 
     /// Deletes the upload.
-    pub(super) async fn discard(&mut self, at: &Bucket, name: &UploadName) -> Result<(), Failed> {
+    pub(super) async fn discard(
+        &mut self,
+        at: &Bucket,
+        name: &UploadName,
+    ) -> Result<(), StoreError> {
         *self = Self::default();
         discard(at, &folder(at, name)).await
     }
@@ -297,7 +309,7 @@ impl Open {
 
 impl Bucket {
     /// Deletes uploads without progress for a day.
-    pub(super) async fn clean_uploads(&self, now: Timestamp) -> Result<(), Failed> {
+    pub(super) async fn clean_uploads(&self, now: Timestamp) -> Result<(), StoreError> {
         let uploads = self.backend.list_with_delimiter(Some(&self.path("uploads"))).await?;
         for upload in uploads.common_prefixes {
             let objects: Vec<_> = self.backend.list(Some(&upload)).try_collect().await?;
@@ -312,7 +324,7 @@ impl Bucket {
 }
 
 /// Deletes all objects of an upload. The plan goes last, so that an interrupted deletion is repeated.
-async fn discard(at: &Bucket, folder: &Path) -> Result<(), Failed> {
+async fn discard(at: &Bucket, folder: &Path) -> Result<(), StoreError> {
     if let Some(multipart) = at.get(&folder.clone().join("multipart")).await? {
         let multipart = String::from_utf8_lossy(&multipart).into_owned();
         // Fails if the multipart upload is complete.
@@ -328,7 +340,7 @@ async fn discard(at: &Bucket, folder: &Path) -> Result<(), Failed> {
 }
 
 /// Returns the id of the multipart upload of an upload. Creates one unless another node was first.
-async fn begin_multipart(at: &Bucket, folder: &Path) -> Result<String, Failed> {
+async fn begin_multipart(at: &Bucket, folder: &Path) -> Result<String, StoreError> {
     let (data, marker) = (folder.clone().join("data"), folder.clone().join("multipart"));
     let new = at.backend.create_multipart(&data).await?;
     let mut chosen = at.choose(&marker, &new).await;

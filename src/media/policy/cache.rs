@@ -1,4 +1,4 @@
-//! Edge: cache of hot files that other nodes store. All nodes then serve them.
+//! Edge cache: hot files that other nodes store. All nodes then serve them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,17 +9,17 @@ use actors::files::{DIRECTORIES, Disk, FileId, FilesError, Plan, Stored, UploadN
 use actors::ids::Timestamp;
 use tokio::sync::OnceCell;
 
-use super::Media;
-use super::downloads::Download;
-use super::failed::Failed;
-use super::finding::Found;
 use super::popularity::Popularity;
+use crate::media::Media;
+use crate::media::api::downloads::Download;
+use crate::media::replication::error::StoreError;
+use crate::media::replication::lookup::FileLocation;
 
 /// Time after which a storage node is asked again whether the file is blocked.
 const FRESH: Duration = Duration::from_secs(600);
 
 /// Cached files of one node.
-pub(super) struct Edge {
+pub(crate) struct EdgeCache {
     /// Maximum size of all cached files, in bytes.
     bytes_max: u64,
     disk: Disk,
@@ -31,23 +31,23 @@ pub(super) struct Edge {
 
 struct Cache {
     disk: Disk,
-    files: Mutex<BTreeMap<FileId, Cached>>,
+    files: Mutex<BTreeMap<FileId, CachedFile>>,
 }
 
 /// Cached file.
-struct Cached {
+struct CachedFile {
     size: u64,
     /// Last time at which a storage node had the file, and had not blocked it. `None` after a start.
     confirmed: Option<Instant>,
 }
 
-impl Edge {
-    pub(super) fn new(disk: Disk, bytes_max: u64) -> Self {
+impl EdgeCache {
+    pub(crate) fn new(disk: Disk, bytes_max: u64) -> Self {
         Self { bytes_max, disk, cache: OnceCell::new(), copying: tokio::sync::Mutex::default() }
     }
 
     /// Returns a cached file that has not expired.
-    pub(super) async fn get(&self, id: &FileId, now: Timestamp) -> Option<(Stored, Disk)> {
+    pub(crate) async fn get(&self, id: &FileId, now: Timestamp) -> Option<(Stored, Disk)> {
         let cache = self.cache.get().filter(|cache| cache.is_confirmed(id))?;
         let stored = cache.disk.stored(id).await.ok().flatten();
         match stored.filter(|stored| stored.until > now) {
@@ -60,7 +60,7 @@ impl Edge {
     }
 
     /// Removes a file from the cache.
-    pub(super) async fn remove(&self, id: &FileId) {
+    pub(crate) async fn remove(&self, id: &FileId) {
         let Some(cache) = self.cache.get() else { return };
         if let Err(error) = cache.remove(id).await {
             tracing::warn!(file = %id, %error, "cached file not deleted");
@@ -68,7 +68,7 @@ impl Edge {
     }
 
     /// Copies a hot file into the cache, unless a copy is already in progress.
-    async fn add(&self, found: &Found, popularity: &Popularity) -> Result<(), Failed> {
+    async fn add(&self, found: &FileLocation, popularity: &Popularity) -> Result<(), StoreError> {
         let Ok(_copying) = self.copying.try_lock() else { return Ok(()) };
         let cache = self.cache.get_or_try_init(|| Cache::open(&self.disk)).await?;
         let (id, size) = (found.id, found.stored.size);
@@ -98,7 +98,7 @@ impl Edge {
             at = cache.disk.append(&name, at, piece).await?;
         }
         cache.disk.finish(&name, &id, until).await?;
-        cache.files().insert(id, Cached { size, confirmed: Some(now) });
+        cache.files().insert(id, CachedFile { size, confirmed: Some(now) });
         tracing::info!(file = %id, size, "hot file cached");
         Ok(())
     }
@@ -110,7 +110,7 @@ impl Cache {
         let mut files = BTreeMap::new();
         for directory in 0..DIRECTORIES {
             let list = disk.list(directory).await?;
-            let cached = |stored: Stored| Cached { size: stored.size, confirmed: None };
+            let cached = |stored: Stored| CachedFile { size: stored.size, confirmed: None };
             files.extend(list.into_iter().map(|(id, stored)| (id, cached(stored))));
         }
         Ok(Self { disk, files: Mutex::new(files) })
@@ -131,14 +131,14 @@ impl Cache {
         confirmed.is_some_and(|at| now.saturating_duration_since(at) < FRESH)
     }
 
-    fn files(&self) -> MutexGuard<'_, BTreeMap<FileId, Cached>> {
+    fn files(&self) -> MutexGuard<'_, BTreeMap<FileId, CachedFile>> {
         self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Media {
     /// Copies a hot file into the cache of this node, in the background.
-    pub(super) fn cache(self: &Arc<Self>, found: &Found) {
+    pub(in crate::media) fn cache(self: &Arc<Self>, found: &FileLocation) {
         if self.settings.edge_max == 0 || found.is_here {
             return;
         }
@@ -146,7 +146,7 @@ impl Media {
         tokio::spawn(async move {
             match media.edge.add(&found, &media.popularity).await {
                 // A full disk would cause a log line for each request.
-                Ok(()) | Err(Failed::Full) => {}
+                Ok(()) | Err(StoreError::Full) => {}
                 Err(error) => tracing::warn!(file = %found.id, %error, "hot file not cached"),
             }
         });

@@ -17,7 +17,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 const KNOWN_MAX: usize = 10_000;
 
 /// Limits of one node.
-pub(super) struct Limits {
+pub(crate) struct Limits {
     transfers: Arc<Semaphore>,
     transfers_max: usize,
     users: Mutex<HashMap<UserId, Usage>>,
@@ -36,12 +36,12 @@ struct Usage {
 }
 
 /// Permission for one transfer, until it is dropped.
-pub(super) struct Transfer {
+pub(crate) struct Transfer {
     _slot: OwnedSemaphorePermit,
 }
 
 /// Permission for one upload, until it is dropped.
-pub(super) struct Upload {
+pub(crate) struct Upload {
     limits: Arc<Limits>,
     user: UserId,
     _transfer: Transfer,
@@ -49,7 +49,7 @@ pub(super) struct Upload {
 
 impl Limits {
     /// Takes the limits from the configuration.
-    pub(super) fn new(settings: &config::Media) -> Arc<Self> {
+    pub(crate) fn new(settings: &config::Media) -> Arc<Self> {
         Arc::new(Self {
             transfers: Arc::new(Semaphore::new(settings.transfers_max as usize)),
             transfers_max: settings.transfers_max as usize,
@@ -60,12 +60,12 @@ impl Limits {
     }
 
     /// Returns whether any transfer is in progress.
-    pub(super) fn has_transfers(&self) -> bool {
+    pub(crate) fn has_transfers(&self) -> bool {
         self.transfers.available_permits() < self.transfers_max
     }
 
     /// Begins a transfer.
-    pub(super) fn transfer(&self) -> Result<Transfer, Problem> {
+    pub(crate) fn transfer(&self) -> Result<Transfer, Problem> {
         let slot = self.transfers.clone().try_acquire_owned().map_err(|_| {
             let detail = "the node has its maximum number of transfers; try again in a second";
             Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1))
@@ -75,7 +75,7 @@ impl Limits {
     }
 
     /// Begins an upload of up to `bytes` bytes.
-    pub(super) fn upload(self: &Arc<Self>, user: &UserId, bytes: u64) -> Result<Upload, Problem> {
+    pub(crate) fn upload(self: &Arc<Self>, user: &UserId, bytes: u64) -> Result<Upload, Problem> {
         let transfer = self.transfer()?;
         let now = clock::monotonic();
         let mut users = self.users();
@@ -135,7 +135,7 @@ impl Usage {
 
 impl Upload {
     /// Counts received bytes.
-    pub(super) fn count(&self, bytes: u64) {
+    pub(crate) fn count(&self, bytes: u64) {
         if let Some(usage) = self.limits.users().get_mut(&self.user) {
             usage.bytes = usage.bytes.saturating_add(bytes);
         }

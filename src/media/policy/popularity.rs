@@ -12,7 +12,7 @@ const WINDOW: Duration = Duration::from_secs(600);
 const FILES_MAX: usize = 50_000;
 
 /// Requests for the files of one node.
-pub(super) struct Popularity {
+pub(crate) struct Popularity {
     /// Number of requests after which a file is hot.
     hot_after: u32,
     files: Mutex<HashMap<FileId, Requests>>,
@@ -28,12 +28,12 @@ struct Requests {
 }
 
 impl Popularity {
-    pub(super) fn new(hot_after: u32) -> Self {
+    pub(crate) fn new(hot_after: u32) -> Self {
         Self { hot_after, files: Mutex::default() }
     }
 
     /// Counts a request at `now`. Returns whether the file was hot before.
-    pub(super) fn request(&self, id: &FileId, now: Instant) -> bool {
+    pub(crate) fn request(&self, id: &FileId, now: Instant) -> bool {
         let mut files = self.files();
         if files.len() >= FILES_MAX {
             files.retain(|_, requests| now.saturating_duration_since(requests.since) < WINDOW);
@@ -53,7 +53,7 @@ impl Popularity {
     }
 
     /// Returns the number of recent requests for a file.
-    pub(super) fn requests(&self, id: &FileId) -> u32 {
+    pub(crate) fn requests(&self, id: &FileId) -> u32 {
         let requests = self.files().get(id).copied();
         requests.map_or(0, |requests| requests.count.max(requests.before))
     }

@@ -1,4 +1,4 @@
-//! Scanning: asks a service of the operator before the first download of an unencrypted file.
+//! Scanner: asks a service of the operator before the first download of an unencrypted file.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,18 +8,14 @@ use actors::files::FileId;
 use axum::body::Body;
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{Request, StatusCode};
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 use tokio::sync::OnceCell;
 
-use super::Media;
-use super::downloads::Download;
-use super::failed::blocked;
-use super::finding::Found;
-use super::headers::MEDIA_ID;
-use crate::https;
+use crate::http::client::{self, HttpsClient, KeepAlive};
+use crate::media::Media;
+use crate::media::api::downloads::Download;
+use crate::media::api::headers::MEDIA_ID;
+use crate::media::replication::error::blocked;
+use crate::media::replication::lookup::FileLocation;
 use crate::rest::{Code, Problem};
 
 /// Time for the answer of the service.
@@ -31,16 +27,16 @@ const KNOWN_MAX: usize = 50_000;
 type Pending = Arc<OnceCell<bool>>;
 
 /// Client of the service.
-pub(super) struct Scanner {
+pub(crate) struct Scanner {
     url: String,
-    client: Client<HttpsConnector<HttpConnector>, Body>,
+    client: HttpsClient<Body>,
     known: Mutex<HashMap<FileId, Pending>>,
 }
 
 impl Scanner {
     /// Creates the client. Fails if this machine has no CA certificates.
-    pub(super) fn new(url: &str) -> std::io::Result<Self> {
-        let client = Client::builder(TokioExecutor::new()).build(https::connector()?);
+    pub(crate) fn new(url: &str) -> std::io::Result<Self> {
+        let client = client::https(KeepAlive::Default)?;
         Ok(Self { url: url.to_owned(), client, known: Mutex::default() })
     }
 
@@ -53,7 +49,7 @@ impl Scanner {
     }
 
     /// Sends the file. Returns whether the service permits it.
-    async fn ask(&self, found: &Found) -> Result<bool, String> {
+    async fn ask(&self, found: &FileLocation) -> Result<bool, String> {
         let size = found.stored.size;
         let request = Request::post(&self.url)
             .header(CONTENT_TYPE, "application/octet-stream")
@@ -73,7 +69,7 @@ impl Scanner {
 
 impl Media {
     /// Refuses an unencrypted file that the service of the operator does not permit, and blocks it.
-    pub(super) async fn scan(&self, found: &Found) -> Result<(), Problem> {
+    pub(in crate::media) async fn scan(&self, found: &FileLocation) -> Result<(), Problem> {
         let Some(scanner) = self.scanner.as_ref().filter(|_| !found.stored.sealed) else {
             return Ok(());
         };

@@ -1,4 +1,4 @@
-//! Slowing: slows uploads down while messages take longer than usual.
+//! Throttle: slows uploads down while messages take longer than usual.
 //!
 //! Owns      the speed limit of all uploads to this node, and the usual time of a message.
 //! Promises  messages get the processors and the disk first. Uploads keep at least `SLOWEST`.
@@ -35,7 +35,7 @@ const MUCH_FASTER: f64 = 1.5;
 const FORGETTING: f64 = 1.000_5;
 
 /// Speed limit of uploads.
-pub(super) struct Slowing {
+pub(crate) struct Throttle {
     start: Instant,
     state: Mutex<State>,
 }
@@ -82,13 +82,13 @@ impl Speed {
     }
 }
 
-impl Slowing {
-    pub(super) fn new() -> Self {
+impl Throttle {
+    pub(crate) fn new() -> Self {
         Self { start: clock::monotonic(), state: Mutex::default() }
     }
 
     /// Waits until an upload may continue with these bytes.
-    pub(super) async fn wait(&self, bytes: usize) {
+    pub(crate) async fn wait(&self, bytes: usize) {
         let now = clock::monotonic().saturating_duration_since(self.start);
         let wait = self.take(bytes, now, traffic::accepted);
         if !wait.is_zero() {
@@ -137,7 +137,7 @@ mod tests {
 
     /// Uploads at the permitted speed, at most 1,000 MiB per second, beside messages.
     struct Bench {
-        slowing: Slowing,
+        throttle: Throttle,
         now: Duration,
         sent: (u64, Duration),
     }
@@ -148,7 +148,7 @@ mod tests {
         fn run(&mut self, seconds: u32, messages: u32, time: impl Fn(f64) -> Duration) -> f64 {
             let (begin, mut pieces) = (self.now, 0.0);
             while self.now < begin + Duration::from_secs(seconds.into()) {
-                let wait = self.slowing.take(1 << 20, self.now, || self.sent);
+                let wait = self.throttle.take(1 << 20, self.now, || self.sent);
                 let step = wait.max(Duration::from_millis(1));
                 let more = messages * u32::try_from(step.as_millis()).unwrap();
                 self.now += step;
@@ -162,8 +162,8 @@ mod tests {
 
     #[test]
     fn uploads_are_slow_while_they_delay_messages() {
-        let slowing = Slowing::new();
-        let mut bench = Bench { slowing, now: Duration::ZERO, sent: (0, Duration::ZERO) };
+        let throttle = Throttle::new();
+        let mut bench = Bench { throttle, now: Duration::ZERO, sent: (0, Duration::ZERO) };
         assert!(bench.run(2, 0, |_| QUICK) > 900.0, "without messages");
         // A time without uploads.
         bench.now += Duration::from_secs(10);

@@ -1,4 +1,4 @@
-//! Store: files on this node's disk, on another node, or in a bucket.
+//! Storage backend: files on this node's disk, on another node, or in a bucket.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,20 +13,20 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::bucket::Bucket;
-use super::failed::Failed;
-use super::peer::{Finish, Peer};
+use super::error::StoreError;
+use super::peer_client::{Finish, Peer};
+use crate::media::bucket::Bucket;
 
 /// Blocks of an upload that may wait for one store.
 const IN_FLIGHT: usize = 4;
 /// Time in which a store must accept a block. Its disk may be flushing 8 MiB.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Bytes that a node copies from another one in one piece.
-pub(super) const PIECE: usize = 1 << 20;
+pub(crate) const PIECE: usize = 1 << 20;
 
 /// Place for files.
 #[derive(Clone)]
-pub(super) enum Store {
+pub(crate) enum Store {
     /// This node.
     Here(NodeId, Disk),
     /// Another node.
@@ -47,7 +47,7 @@ impl fmt::Display for Store {
 
 impl Store {
     /// Returns the node of this storage. `None` for the bucket.
-    pub(super) fn node(&self) -> Option<NodeId> {
+    pub(crate) fn node(&self) -> Option<NodeId> {
         match self {
             Self::Here(node, _) => Some(*node),
             Self::There(peer) => Some(peer.id),
@@ -55,7 +55,11 @@ impl Store {
         }
     }
 
-    pub(super) async fn begin(&self, name: &UploadName, plan: &Plan) -> Result<Progress, Failed> {
+    pub(crate) async fn begin(
+        &self,
+        name: &UploadName,
+        plan: &Plan,
+    ) -> Result<Progress, StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.begin(name, *plan).await?),
             Self::There(peer) => peer.begin(name, plan).await,
@@ -63,7 +67,7 @@ impl Store {
         }
     }
 
-    pub(super) async fn progress(&self, name: &UploadName) -> Result<Option<Progress>, Failed> {
+    pub(crate) async fn progress(&self, name: &UploadName) -> Result<Option<Progress>, StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.progress(name).await?),
             Self::There(peer) => peer.progress(name).await,
@@ -71,7 +75,7 @@ impl Store {
         }
     }
 
-    pub(super) async fn hash(&self, name: &UploadName) -> Result<[u8; 32], Failed> {
+    pub(crate) async fn hash(&self, name: &UploadName) -> Result<[u8; 32], StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.hash(name).await?),
             Self::There(peer) => peer.hash(name).await,
@@ -80,12 +84,12 @@ impl Store {
     }
 
     /// Stores a complete upload as a file.
-    pub(super) async fn finish(
+    pub(crate) async fn finish(
         &self,
         name: &UploadName,
         id: &FileId,
         until: Timestamp,
-    ) -> Result<Stored, Failed> {
+    ) -> Result<Stored, StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.finish(name, id, until).await?),
             Self::There(peer) => peer.finish(name, &Finish { id: id.to_string(), until }).await,
@@ -94,7 +98,7 @@ impl Store {
     }
 
     /// Adds a file to the catalogue of a node. A bucket has none.
-    pub(super) async fn remember(&self, id: &FileId, stored: Stored) -> Result<(), Failed> {
+    pub(crate) async fn remember(&self, id: &FileId, stored: Stored) -> Result<(), StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.remember(id, stored).await?),
             Self::There(peer) => peer.remember(id, stored).await,
@@ -102,7 +106,7 @@ impl Store {
         }
     }
 
-    pub(super) async fn discard(&self, name: &UploadName) -> Result<(), Failed> {
+    pub(crate) async fn discard(&self, name: &UploadName) -> Result<(), StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.discard(name).await?),
             Self::There(peer) => peer.discard(name).await,
@@ -111,16 +115,16 @@ impl Store {
     }
 
     /// Reads bytes of an upload.
-    pub(super) async fn received(&self, name: &UploadName, from: u64) -> Result<Bytes, Failed> {
+    pub(crate) async fn received(&self, name: &UploadName, from: u64) -> Result<Bytes, StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.received(name, from, PIECE).await?),
             Self::There(peer) => peer.read(&format!("uploads/{name}"), from, PIECE).await,
             // The parts of an unfinished upload cannot be read, and no store needs them.
-            Self::Bucket(_) => Err(Failed::Missing),
+            Self::Bucket(_) => Err(StoreError::Missing),
         }
     }
 
-    pub(super) async fn stored(&self, id: &FileId) -> Result<Option<Stored>, Failed> {
+    pub(crate) async fn stored(&self, id: &FileId) -> Result<Option<Stored>, StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.stored(id).await?),
             Self::There(peer) => peer.stored(&id.to_string()).await,
@@ -128,7 +132,7 @@ impl Store {
         }
     }
 
-    pub(super) async fn keep(&self, id: &FileId, until: Timestamp) -> Result<Stored, Failed> {
+    pub(crate) async fn keep(&self, id: &FileId, until: Timestamp) -> Result<Stored, StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.keep(id, until).await?),
             Self::There(peer) => peer.keep(&id.to_string(), until).await,
@@ -136,7 +140,7 @@ impl Store {
         }
     }
 
-    pub(super) async fn block(&self, id: &FileId) -> Result<(), Failed> {
+    pub(crate) async fn block(&self, id: &FileId) -> Result<(), StoreError> {
         match self {
             Self::Here(_, disk) => Ok(disk.block(id).await?),
             Self::There(peer) => peer.block(&id.to_string()).await,
@@ -145,7 +149,7 @@ impl Store {
     }
 
     /// Opens a file for several reads.
-    pub(super) async fn open(&self, id: &FileId) -> Result<OpenFile, Failed> {
+    pub(crate) async fn open(&self, id: &FileId) -> Result<OpenFile, StoreError> {
         match self {
             Self::Here(_, disk) => Ok(OpenFile::Here(disk.reader(id).await?)),
             Self::There(peer) => Ok(OpenFile::There(Arc::clone(peer), format!("files/{id}"))),
@@ -156,7 +160,7 @@ impl Store {
     /// Writes the blocks of an upload as they arrive, until their sender is dropped. The task
     /// flushes the received bytes even if the request of the client is cancelled. Returns the number
     /// of bytes on disk.
-    fn write(&self, name: &UploadName, offset: u64, blocks: Receiver<Bytes>) -> Writing {
+    fn write(&self, name: &UploadName, offset: u64, blocks: Receiver<Bytes>) -> WriteTask {
         let name = name.clone();
         match self {
             Self::Here(_, disk) => tokio::spawn(write_here(disk.clone(), name, offset, blocks)),
@@ -183,7 +187,7 @@ async fn write_here(
     name: UploadName,
     mut offset: u64,
     mut blocks: Receiver<Bytes>,
-) -> Result<u64, Failed> {
+) -> Result<u64, StoreError> {
     let mut writes = FuturesOrdered::new();
     while let Some(block) = blocks.recv().await {
         if writes.len() >= IN_FLIGHT {
@@ -198,7 +202,7 @@ async fn write_here(
 }
 
 /// Task that writes blocks to one store and returns the number of bytes on its disk.
-type Writing = JoinHandle<Result<u64, Failed>>;
+type WriteTask = JoinHandle<Result<u64, StoreError>>;
 
 /// Writes blocks to a bucket.
 async fn write_bucket(
@@ -206,7 +210,7 @@ async fn write_bucket(
     name: UploadName,
     mut offset: u64,
     mut blocks: Receiver<Bytes>,
-) -> Result<u64, Failed> {
+) -> Result<u64, StoreError> {
     while let Some(block) = blocks.recv().await {
         let length = block.len() as u64;
         bucket.append(&name, offset, block).await?;
@@ -216,11 +220,11 @@ async fn write_bucket(
 }
 
 /// Upload whose bytes go to several stores at the same time.
-pub(super) struct Writer(Vec<(Sender<Bytes>, Writing)>);
+pub(crate) struct Writer(Vec<(Sender<Bytes>, WriteTask)>);
 
 impl Writer {
     /// Continues an upload at `offset` on all stores.
-    pub(super) fn new(stores: &[Store], name: &UploadName, offset: u64) -> Self {
+    pub(crate) fn new(stores: &[Store], name: &UploadName, offset: u64) -> Self {
         let open = |store: &Store| {
             let waiting = match store {
                 Store::Here(..) | Store::Bucket(_) => 1,
@@ -234,7 +238,7 @@ impl Writer {
 
     /// Sends a block to all stores. The slowest one sets the pace. Returns whether all accept more
     /// blocks; if not, `close` has the reason.
-    pub(super) async fn write(&self, block: &Bytes) -> bool {
+    pub(crate) async fn write(&self, block: &Bytes) -> bool {
         for (sender, _) in &self.0 {
             if !matches!(timeout(PATIENCE, sender.send(block.clone())).await, Ok(Ok(()))) {
                 return false;
@@ -244,7 +248,7 @@ impl Writer {
     }
 
     /// Waits until all stores have flushed. Returns the number of bytes that are on disk everywhere.
-    pub(super) async fn close(self) -> Result<u64, Failed> {
+    pub(crate) async fn close(self) -> Result<u64, StoreError> {
         // All stores flush at the same time.
         let (senders, tasks): (Vec<_>, Vec<_>) = self.0.into_iter().unzip();
         drop(senders);
@@ -252,9 +256,9 @@ impl Writer {
         for mut task in tasks {
             let Ok(written) = timeout(PATIENCE, &mut task).await else {
                 task.abort();
-                return Err(Failed::Node("a storage node does not answer".to_owned()));
+                return Err(StoreError::Node("a storage node does not answer".to_owned()));
             };
-            let written = written.map_err(|error| Failed::Node(error.to_string()))?;
+            let written = written.map_err(|error| StoreError::Node(error.to_string()))?;
             flushed = flushed.min(written?);
         }
         Ok(flushed)
@@ -262,7 +266,7 @@ impl Writer {
 }
 
 /// Open file of one store.
-pub(super) enum OpenFile {
+pub(crate) enum OpenFile {
     /// On this node's disk.
     Here(Reader),
     /// On another node, with its path there.
@@ -274,7 +278,7 @@ pub(super) enum OpenFile {
 impl OpenFile {
     /// Reads up to `length` bytes, at most to the next multiple of [`PIECE`]. Aligned reads of a
     /// whole piece are the fastest.
-    pub(super) async fn read(&self, from: u64, length: usize) -> Result<Bytes, Failed> {
+    pub(crate) async fn read(&self, from: u64, length: usize) -> Result<Bytes, StoreError> {
         match self {
             Self::Here(reader) => Ok(reader.read(from, length).await?),
             Self::There(peer, file) => peer.read(file, from, length).await,

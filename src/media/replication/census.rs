@@ -1,4 +1,4 @@
-//! Counter: runs the census of the files, and gives out only counts that are still valid.
+//! Census: counts the copies of the files, and gives out only counts that are still valid.
 //!
 //! A count is valid while the same processes are connected under the same cluster map. So a node that
 //! returns with an empty disk never counts with its earlier copies.
@@ -15,8 +15,8 @@ use futures_util::future::join_all;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::timeout;
 
-use super::store::Store;
-use super::{Media, Others, number};
+use super::backend::Store;
+use crate::media::{Media, RemoteNodes, number};
 
 /// Time between two counts while all files have their copies.
 const EVERY: Duration = Duration::from_secs(20);
@@ -38,7 +38,7 @@ pub struct Roster {
 
 /// Completed census.
 #[derive(Debug)]
-pub struct Counted {
+pub struct CensusResult {
     /// Copies of all files.
     pub count: Count,
     /// Whether all nodes have answered that may still have files. Files without a copy are then lost.
@@ -48,17 +48,17 @@ pub struct Counted {
 }
 
 /// Census of this node, with its last result.
-pub(super) struct Counter {
-    pub(super) census: Mutex<Census<Others>>,
+pub(crate) struct CensusRunner {
+    pub(crate) census: Mutex<Census<RemoteNodes>>,
     roster: watch::Sender<Roster>,
-    last: watch::Sender<Option<Arc<Counted>>>,
+    last: watch::Sender<Option<Arc<CensusResult>>>,
     /// Signal that ends the pause before the next count.
     wanted: Notify,
     /// Signal that ends the pause before the next repair.
     repair: Arc<Notify>,
 }
 
-impl Counted {
+impl CensusResult {
     /// Returns the number of files that have no copy on any node.
     #[must_use]
     pub fn lost(&self) -> u64 {
@@ -70,8 +70,8 @@ impl Counted {
     }
 }
 
-impl Counter {
-    pub(super) fn new(census: Census<Others>, repair: Arc<Notify>) -> Self {
+impl CensusRunner {
+    pub(crate) fn new(census: Census<RemoteNodes>, repair: Arc<Notify>) -> Self {
         Self {
             census: Mutex::new(census),
             roster: watch::Sender::default(),
@@ -84,7 +84,7 @@ impl Counter {
 
 impl Media {
     /// Returns the last count if it is valid for these processes. Other processes start a new count.
-    pub fn counted(&self, roster: &Roster) -> Option<Arc<Counted>> {
+    pub fn counted(&self, roster: &Roster) -> Option<Arc<CensusResult>> {
         self.counter
             .roster
             .send_if_modified(|known| std::mem::replace(known, roster.clone()) != *roster);
@@ -102,7 +102,7 @@ impl Media {
     }
 
     /// Counts regularly, and after each change of the processes. Never returns.
-    pub(super) async fn count_regularly(self: Arc<Self>) {
+    pub(in crate::media) async fn count_regularly(self: Arc<Self>) {
         // The alerts need these gauges from the start.
         for name in ["rookery_media_lost_files", "rookery_media_single_copies"] {
             metrics::gauge!(name).set(0.0);
@@ -131,10 +131,10 @@ impl Media {
     }
 
     /// Counts the copies on all connected nodes, and publishes the result.
-    pub(super) async fn count(
+    pub(in crate::media) async fn count(
         &self,
-        census: &mut Census<Others>,
-    ) -> Result<Arc<Counted>, NotCounted> {
+        census: &mut Census<RemoteNodes>,
+    ) -> Result<Arc<CensusResult>, NotCounted> {
         let (roster, began) = (self.counter.roster.borrow().clone(), clock::monotonic());
         let peers = self.peers.all();
         let connected = peers.values().filter(|peer| roster.up.contains_key(&peer.id));
@@ -143,7 +143,7 @@ impl Media {
         let count = census.count(&asked).await?;
         let is_complete =
             peers.keys().all(|node| count.nodes.contains(node) || self.peers.is_lost(*node));
-        let counted = Arc::new(Counted { count, is_complete, roster, began });
+        let counted = Arc::new(CensusResult { count, is_complete, roster, began });
         let before = self.counter.last.send_replace(Some(Arc::clone(&counted)));
         if counted.lost() > before.map_or(0, |before| before.lost()) {
             let files = counted.lost();
@@ -158,13 +158,13 @@ impl Media {
 
     /// Returns the number of files that only this node had at the last count, although others should
     /// have them, too.
-    pub(super) fn single_copies(&self) -> u64 {
+    pub(in crate::media) fn single_copies(&self) -> u64 {
         let last = self.counter.last.borrow().clone().filter(|_| self.copies() > 1);
         last.map_or(0, |last| last.count.tally.files(|holders| holders == [self.me]))
     }
 
     /// Adds a new file to the catalogues of all nodes, in the background.
-    pub(super) fn announce(self: &Arc<Self>, id: FileId, stored: Stored) {
+    pub(in crate::media) fn announce(self: &Arc<Self>, id: FileId, stored: Stored) {
         let media = Arc::clone(self);
         let remember = async move |store: Store| {
             if let Err(error) = store.remember(&id, stored).await {

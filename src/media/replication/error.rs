@@ -1,4 +1,4 @@
-//! Failed operations on stored files, here or on another node.
+//! Errors of operations on stored files, here or on another node.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::rest::{Code, Problem};
 /// Reason why a node did not carry out an operation on its files. Nodes send it to each other.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Failed {
+pub(crate) enum StoreError {
     /// The node does not have the upload or the file.
     #[error("upload or file not found")]
     Missing,
@@ -31,7 +31,7 @@ pub(super) enum Failed {
     Node(String),
 }
 
-impl From<FilesError> for Failed {
+impl From<FilesError> for StoreError {
     fn from(error: FilesError) -> Self {
         match error {
             FilesError::NoUpload { .. } | FilesError::NoFile { .. } => Self::Missing,
@@ -47,21 +47,21 @@ impl From<FilesError> for Failed {
     }
 }
 
-impl From<Failed> for Problem {
-    fn from(failed: Failed) -> Self {
+impl From<StoreError> for Problem {
+    fn from(failed: StoreError) -> Self {
         let unavailable = |detail: &'static str| {
             Self::new(Code::Unavailable, detail).after(Duration::from_secs(1))
         };
         match failed {
-            Failed::Missing => Self::new(Code::NotFound, "no such upload or file"),
-            Failed::Gap(end) => {
+            StoreError::Missing => Self::new(Code::NotFound, "no such upload or file"),
+            StoreError::Gap(end) => {
                 let detail = format!("the upload continues at {end}: ask for its offset");
                 Self::new(Code::Conflict, detail)
             }
-            Failed::Wrong(detail) => Self::new(Code::BadRequest, detail),
-            Failed::Blocked => blocked(),
-            Failed::Full => unavailable("the disks of the nodes are full; tell the operator"),
-            Failed::Node(error) => {
+            StoreError::Wrong(detail) => Self::new(Code::BadRequest, detail),
+            StoreError::Blocked => blocked(),
+            StoreError::Full => unavailable("the disks of the nodes are full; tell the operator"),
+            StoreError::Node(error) => {
                 tracing::warn!(error, "storage node failed");
                 unavailable("a storage node failed; try again, and another one takes its place")
             }
@@ -70,6 +70,6 @@ impl From<Failed> for Problem {
 }
 
 /// Returns the refusal of a file that an operator has blocked.
-pub(super) fn blocked() -> Problem {
+pub(crate) fn blocked() -> Problem {
     Problem::new(Code::Gone, "this file was removed by an operator")
 }

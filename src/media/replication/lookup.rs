@@ -1,4 +1,4 @@
-//! Finding: chooses the storage nodes of a file, and finds the nodes that have it.
+//! Lookup: chooses the storage nodes of a file, and finds the nodes that have it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,10 +7,10 @@ use actors::files::{FileId, Stored, rules};
 use actors::ids::NodeId;
 use futures_util::future::join_all;
 
-use super::Media;
-use super::failed::blocked;
-use super::peer::FRESH;
-use super::store::Store;
+use super::backend::Store;
+use super::error::blocked;
+use super::peer_client::FRESH;
+use crate::media::Media;
 use crate::rest::{Code, Problem};
 
 /// Time between two status requests to a node that does not answer. `refresh` skips earlier ones.
@@ -18,17 +18,17 @@ const RETRY_EVERY: Duration = FRESH;
 
 /// Stored file, and the nodes that can serve it, the best one first.
 #[derive(Clone)]
-pub(super) struct Found {
-    pub(super) id: FileId,
-    pub(super) stored: Stored,
-    pub(super) stores: Vec<Store>,
+pub(crate) struct FileLocation {
+    pub(crate) id: FileId,
+    pub(crate) stored: Stored,
+    pub(crate) stores: Vec<Store>,
     /// Whether this node has the file, stored or cached.
-    pub(super) is_here: bool,
+    pub(crate) is_here: bool,
 }
 
 /// Result of a search on all nodes.
-pub(super) enum Search {
-    Found(Found),
+pub(crate) enum Search {
+    Found(FileLocation),
     /// An operator has blocked the file.
     Blocked,
     /// No node has the file.
@@ -41,7 +41,7 @@ impl Media {
     /// Returns the storage nodes for files with this placement prefix: the first nodes in its rank
     /// order that answer and have space. Refuses if there are too few, because a single copy does not
     /// count as safe.
-    pub(super) async fn storage(&self, prefix: u16) -> Result<Vec<Store>, Problem> {
+    pub(in crate::media) async fn storage(&self, prefix: u16) -> Result<Vec<Store>, Problem> {
         if let Some(bucket) = self.bucket() {
             return Ok(vec![bucket]);
         }
@@ -69,7 +69,7 @@ impl Media {
 
     /// Asks nodes again that did not answer, so that the status soon shows their return. Never
     /// returns.
-    pub(super) async fn retry_silent(self: Arc<Self>) {
+    pub(in crate::media) async fn retry_silent(self: Arc<Self>) {
         loop {
             tokio::time::sleep(RETRY_EVERY).await;
             let peers = self.peers.all();
@@ -79,14 +79,17 @@ impl Media {
     }
 
     /// Returns all other nodes with a media service, in the rank order of this prefix.
-    pub(super) fn others(&self, prefix: u16) -> Vec<Store> {
+    pub(in crate::media) fn others(&self, prefix: u16) -> Vec<Store> {
         let members: Vec<NodeId> = self.peers.all().keys().copied().collect();
         let ranked = rules::storage_nodes(prefix, &members, members.len());
         ranked.into_iter().filter_map(|node| self.store(node)).collect()
     }
 
     /// Finds a file. `None` if every node reports that it is missing.
-    pub(super) async fn find(&self, id: &FileId) -> Result<Option<Found>, Problem> {
+    pub(in crate::media) async fn find(
+        &self,
+        id: &FileId,
+    ) -> Result<Option<FileLocation>, Problem> {
         match self.search(id).await {
             Search::Found(found) => Ok(Some(found)),
             Search::Blocked => Err(blocked()),
@@ -101,14 +104,14 @@ impl Media {
 
     /// Looks for a file in the bucket, if there is one, then on this node, then on the others. The
     /// nodes still have files from before there was a bucket.
-    pub(super) async fn search(&self, id: &FileId) -> Search {
+    pub(in crate::media) async fn search(&self, id: &FileId) -> Search {
         let mut is_bucket_silent = false;
         if let Some(bucket) = self.bucket() {
             match bucket.stored(id).await {
                 Ok(Some(stored)) if stored.blocked => return Search::Blocked,
                 Ok(Some(stored)) => {
                     let stores = vec![bucket];
-                    return Search::Found(Found { id: *id, stored, stores, is_here: true });
+                    return Search::Found(FileLocation { id: *id, stored, stores, is_here: true });
                 }
                 Ok(None) => {}
                 Err(error) => {
@@ -129,7 +132,7 @@ impl Media {
             Ok(Some(stored)) if stored.blocked => return Search::Blocked,
             Ok(Some(stored)) => {
                 let stores = std::iter::once(self.here()).chain(others).collect();
-                return Search::Found(Found { id: *id, stored, stores, is_here: true });
+                return Search::Found(FileLocation { id: *id, stored, stores, is_here: true });
             }
             Ok(None) => {}
             // Another node may have a good copy.
@@ -137,7 +140,7 @@ impl Media {
         }
         if let Some((stored, disk)) = self.edge.get(id, (self.clock)()).await {
             let stores = std::iter::once(Store::Here(self.me, disk)).chain(others).collect();
-            return Search::Found(Found { id: *id, stored, stores, is_here: true });
+            return Search::Found(FileLocation { id: *id, stored, stores, is_here: true });
         }
         self.refresh().await;
         let answers = join_all(others.iter().map(|store| store.stored(id))).await;
@@ -157,7 +160,7 @@ impl Media {
             }
         }
         match found {
-            Some(stored) => Search::Found(Found { id: *id, stored, stores, is_here: false }),
+            Some(stored) => Search::Found(FileLocation { id: *id, stored, stores, is_here: false }),
             None if silent => Search::Unknown,
             None => Search::Missing,
         }

@@ -1,4 +1,4 @@
-//! Peer: storage of another node, over signed HTTP requests.
+//! Peer client: storage of another node, over signed HTTP requests.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -13,19 +13,17 @@ use axum::http::{HeaderName, Method, Request, StatusCode};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::failed::Failed;
-use super::signature::{self, Signed};
+use super::error::StoreError;
+use super::signature::{self, SignedParts};
+use crate::http::client::{self, KeepAlive, PlainClient};
 
 /// Header with the signature of a request between nodes.
-pub(super) const SIGNATURE: HeaderName = HeaderName::from_static("node-signature");
+pub(crate) const SIGNATURE: HeaderName = HeaderName::from_static("node-signature");
 /// Time for which the status of another node is used.
-pub(super) const FRESH: Duration = Duration::from_secs(3);
+pub(crate) const FRESH: Duration = Duration::from_secs(3);
 /// Time for the answer to a status request. A busy node can need seconds.
 const STATUS_WITHIN: Duration = Duration::from_secs(3);
 /// Time for the answer to a request without much work.
@@ -39,40 +37,40 @@ const IDLE: Duration = Duration::from_secs(10);
 /// Maximum size of an answer, in bytes. The longest are lists of files.
 const ANSWER_MAX: usize = 64 << 20;
 /// Size of the buffers for one connection, in bytes.
-pub(super) const BUFFER: usize = 256 << 10;
+pub(crate) const BUFFER: usize = 256 << 10;
 
 /// Returns the time by the cluster clock.
-pub(super) type ClusterClock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
+pub(crate) type ClusterClock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
 /// Client for all other nodes.
-pub(super) type NodeClient = Client<HttpConnector, Body>;
+pub(crate) type NodeClient = PlainClient<Body>;
 
 /// Storage status that a node shows to the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct NodeStatus {
+pub(crate) struct NodeStatus {
     /// Whether the node has space for new files.
-    pub(super) has_space: bool,
+    pub(crate) has_space: bool,
     /// Number of files that only this node has, although others should have them, too. Nodes of
     /// earlier versions add up these numbers.
-    pub(super) single_copies: u64,
+    pub(crate) single_copies: u64,
     /// Time that decides about deletions, as known to the node.
-    pub(super) expiry_clock: Timestamp,
+    pub(crate) expiry_clock: Timestamp,
 }
 
 /// Another node.
-pub(super) struct Peer {
-    pub(super) id: NodeId,
+pub(crate) struct Peer {
+    pub(crate) id: NodeId,
     name: String,
     dial: String,
     key: MediaKey,
     clock: ClusterClock,
     client: NodeClient,
-    status: Mutex<Known>,
+    status: Mutex<LastStatus>,
 }
 
 /// Last known status of another node.
 #[derive(Default, Clone, Copy)]
-struct Known {
+struct LastStatus {
     /// `None` if the node did not answer.
     status: Option<NodeStatus>,
     asked: Option<Instant>,
@@ -80,25 +78,18 @@ struct Known {
 
 /// Body of the request that completes an upload.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Finish {
-    pub(super) id: String,
-    pub(super) until: Timestamp,
+pub(crate) struct Finish {
+    pub(crate) id: String,
+    pub(crate) until: Timestamp,
 }
 
 /// Returns a client for all other nodes.
-pub(super) fn client() -> NodeClient {
-    let mut connector = HttpConnector::new();
-    connector.set_connect_timeout(Some(CONNECT_WITHIN));
-    connector.set_nodelay(true);
-    Client::builder(TokioExecutor::new())
-        .pool_timer(TokioTimer::new())
-        .pool_idle_timeout(IDLE)
-        .http1_max_buf_size(BUFFER)
-        .build(connector)
+pub(crate) fn client() -> NodeClient {
+    client::for_files(KeepAlive::For(IDLE), CONNECT_WITHIN, BUFFER)
 }
 
 impl Peer {
-    pub(super) fn new(
+    pub(crate) fn new(
         (id, name, dial): (NodeId, &str, &str),
         key: MediaKey,
         clock: ClusterClock,
@@ -109,17 +100,17 @@ impl Peer {
     }
 
     /// Returns the last status, or `None` if the node did not answer.
-    pub(super) fn status(&self) -> Option<NodeStatus> {
+    pub(crate) fn status(&self) -> Option<NodeStatus> {
         self.known().status
     }
 
     /// Returns whether the node did not answer the last request.
-    pub(super) fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         let known = self.known();
         known.asked.is_some() && known.status.is_none()
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, LastStatus> {
         self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -132,11 +123,11 @@ impl Peer {
                 "media service of a node"
             );
         }
-        *known = Known { status, asked: Some(clock::monotonic()) };
+        *known = LastStatus { status, asked: Some(clock::monotonic()) };
     }
 
     /// Asks for the status of the node if the last answer is old. So idle nodes exchange nothing.
-    pub(super) async fn refresh(&self) {
+    pub(crate) async fn refresh(&self) {
         let now = clock::monotonic();
         let is_fresh = |asked: Instant| now.saturating_duration_since(asked) < FRESH;
         if !self.known().asked.is_some_and(is_fresh) {
@@ -145,19 +136,19 @@ impl Peer {
     }
 
     /// Asks for the status of the node.
-    pub(super) async fn ask_status(&self) {
+    pub(crate) async fn ask_status(&self) {
         let status = self.ask(Method::GET, "/nodes/status", Body::empty(), STATUS_WITHIN).await;
         self.set_status(status.ok());
     }
 
     /// Sends a request and reads the JSON answer.
-    pub(super) async fn ask<T: DeserializeOwned>(
+    pub(crate) async fn ask<T: DeserializeOwned>(
         &self,
         method: Method,
         target: &str,
         body: Body,
         within: Duration,
-    ) -> Result<T, Failed> {
+    ) -> Result<T, StoreError> {
         let exchange = async {
             let body = self.send(method, target, body).await?;
             Limited::new(body, ANSWER_MAX).collect().await.map_err(|error| self.failed(&error))
@@ -168,8 +159,8 @@ impl Peer {
     }
 
     /// Sends a request and returns the body of the answer.
-    async fn send(&self, method: Method, target: &str, body: Body) -> Result<Incoming, Failed> {
-        let signed = Signed { method: method.as_str(), target, to: &self.name };
+    async fn send(&self, method: Method, target: &str, body: Body) -> Result<Incoming, StoreError> {
+        let signed = SignedParts { method: method.as_str(), target, to: &self.name };
         let signature = signature::sign(&self.key, signed, (self.clock)());
         let request = Request::builder()
             .method(method)
@@ -198,34 +189,43 @@ impl Peer {
         })
     }
 
-    fn failed(&self, error: &dyn std::fmt::Display) -> Failed {
-        Failed::Node(format!("node {}: {error}", self.name))
+    fn failed(&self, error: &dyn std::fmt::Display) -> StoreError {
+        StoreError::Node(format!("node {}: {error}", self.name))
     }
 
-    async fn get<T: DeserializeOwned>(&self, target: &str, within: Duration) -> Result<T, Failed> {
+    async fn get<T: DeserializeOwned>(
+        &self,
+        target: &str,
+        within: Duration,
+    ) -> Result<T, StoreError> {
         self.ask(Method::GET, target, Body::empty(), within).await
     }
 
-    pub(super) async fn summary(&self) -> Result<Summary, Failed> {
+    pub(crate) async fn summary(&self) -> Result<Summary, StoreError> {
         // After a start, the node reads the records of all its files first.
         self.get("/nodes/summary", LATE).await
     }
 
-    pub(super) async fn list(&self, directory: u16) -> Result<Vec<(FileId, Stored)>, Failed> {
+    pub(crate) async fn list(&self, directory: u16) -> Result<Vec<(FileId, Stored)>, StoreError> {
         self.get(&format!("/nodes/directories/{directory}"), LATE).await
     }
 
-    pub(super) async fn catalogue(&self, directory: u16) -> Result<Entries, Failed> {
+    pub(crate) async fn catalogue(&self, directory: u16) -> Result<Entries, StoreError> {
         self.get(&format!("/nodes/catalogue/{directory}"), LATE).await
     }
 
-    pub(super) async fn remember(&self, id: &FileId, stored: Stored) -> Result<(), Failed> {
+    pub(crate) async fn remember(&self, id: &FileId, stored: Stored) -> Result<(), StoreError> {
         let target = format!("/nodes/files/{id}/remember");
         self.ask(Method::POST, &target, json(&stored), SOON).await
     }
 
     /// Reads bytes of an upload (`uploads/…`) or a file (`files/…`).
-    pub(super) async fn read(&self, what: &str, from: u64, length: usize) -> Result<Bytes, Failed> {
+    pub(crate) async fn read(
+        &self,
+        what: &str,
+        from: u64,
+        length: usize,
+    ) -> Result<Bytes, StoreError> {
         let target = format!("/nodes/{what}/bytes?from={from}&length={length}");
         let exchange = async {
             let body = self.send(Method::GET, &target, Body::empty()).await?;
@@ -236,23 +236,27 @@ impl Peer {
         read.map_err(|_| self.failed(&"no answer in time"))?
     }
 
-    pub(super) async fn begin(&self, name: &UploadName, plan: &Plan) -> Result<Progress, Failed> {
+    pub(crate) async fn begin(
+        &self,
+        name: &UploadName,
+        plan: &Plan,
+    ) -> Result<Progress, StoreError> {
         let target = format!("/nodes/uploads/{name}");
         self.ask(Method::PUT, &target, json(plan), SOON).await
     }
 
-    pub(super) async fn progress(&self, name: &UploadName) -> Result<Option<Progress>, Failed> {
+    pub(crate) async fn progress(&self, name: &UploadName) -> Result<Option<Progress>, StoreError> {
         self.get(&format!("/nodes/uploads/{name}"), SOON).await
     }
 
     /// Sends the bytes of an upload as they arrive. Returns the number of bytes on the disk of the
     /// node.
-    pub(super) async fn append(
+    pub(crate) async fn append(
         &self,
         name: &UploadName,
         offset: u64,
         bytes: Body,
-    ) -> Result<u64, Failed> {
+    ) -> Result<u64, StoreError> {
         let target = format!("/nodes/uploads/{name}?offset={offset}");
         // The other end closes the connection if no byte arrives for a while.
         let body = self.send(Method::PATCH, &target, bytes).await?;
@@ -261,34 +265,38 @@ impl Peer {
         serde_json::from_slice(&bytes).map_err(|error| self.failed(&error))
     }
 
-    pub(super) async fn hash(&self, name: &UploadName) -> Result<[u8; 32], Failed> {
+    pub(crate) async fn hash(&self, name: &UploadName) -> Result<[u8; 32], StoreError> {
         self.get(&format!("/nodes/uploads/{name}/hash"), LATE).await
     }
 
-    pub(super) async fn finish(&self, name: &UploadName, how: &Finish) -> Result<Stored, Failed> {
+    pub(crate) async fn finish(
+        &self,
+        name: &UploadName,
+        how: &Finish,
+    ) -> Result<Stored, StoreError> {
         let target = format!("/nodes/uploads/{name}/finish");
         self.ask(Method::POST, &target, json(how), LATE).await
     }
 
-    pub(super) async fn discard(&self, name: &UploadName) -> Result<(), Failed> {
+    pub(crate) async fn discard(&self, name: &UploadName) -> Result<(), StoreError> {
         let target = format!("/nodes/uploads/{name}");
         self.ask(Method::DELETE, &target, Body::empty(), SOON).await
     }
 
     /// Returns the description of a file. Fails at once while the node does not answer.
-    pub(super) async fn stored(&self, id: &str) -> Result<Option<Stored>, Failed> {
+    pub(crate) async fn stored(&self, id: &str) -> Result<Option<Stored>, StoreError> {
         if self.status().is_none() {
             return Err(self.failed(&"no answer to status requests"));
         }
         self.get(&format!("/nodes/files/{id}"), SOON).await
     }
 
-    pub(super) async fn keep(&self, id: &str, until: Timestamp) -> Result<Stored, Failed> {
+    pub(crate) async fn keep(&self, id: &str, until: Timestamp) -> Result<Stored, StoreError> {
         let target = format!("/nodes/files/{id}/keep?until={}", until.0);
         self.ask(Method::POST, &target, Body::empty(), SOON).await
     }
 
-    pub(super) async fn block(&self, id: &str) -> Result<(), Failed> {
+    pub(crate) async fn block(&self, id: &str) -> Result<(), StoreError> {
         let target = format!("/nodes/files/{id}/block");
         self.ask(Method::POST, &target, Body::empty(), SOON).await
     }

@@ -1,7 +1,7 @@
-//! Requests between nodes: gives the other nodes access to the files on this node's disk.
+//! Peer server: gives the other nodes access to the files on this node's disk.
 //!
 //! Each request is signed with a key derived from the cluster's cookie. A refusal has status 409 and
-//! a [`Failed`] as JSON.
+//! a [`StoreError`] as JSON.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -21,11 +21,11 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use serde::Deserialize;
 
-use super::Media;
-use super::failed::Failed;
-use super::peer::{Finish, NodeStatus, SIGNATURE};
-use super::signature::{self, Signed};
-use super::store::{PIECE, Store, Writer};
+use super::backend::{PIECE, Store, Writer};
+use super::error::StoreError;
+use super::peer_client::{Finish, NodeStatus, SIGNATURE};
+use super::signature::{self, SignedParts};
+use crate::media::Media;
 use crate::rest::{Code, Problem};
 
 /// Time in which the next bytes of an upload must arrive. Longer than the same time for clients, so
@@ -34,31 +34,31 @@ const IDLE: Duration = Duration::from_secs(60);
 /// Maximum size of a JSON body, in bytes.
 const JSON_MAX: usize = 64 << 10;
 
-type Answer<T> = Result<Json<T>, Refused>;
+type Answer<T> = Result<Json<T>, PeerRefusal>;
 
 /// Refusal of a request between nodes.
-struct Refused(Failed);
+struct PeerRefusal(StoreError);
 
-impl IntoResponse for Refused {
+impl IntoResponse for PeerRefusal {
     fn into_response(self) -> Response {
         (StatusCode::CONFLICT, Json(self.0)).into_response()
     }
 }
 
-impl From<FilesError> for Refused {
+impl From<FilesError> for PeerRefusal {
     fn from(error: FilesError) -> Self {
         Self(error.into())
     }
 }
 
-impl From<BadName> for Refused {
+impl From<BadName> for PeerRefusal {
     fn from(bad: BadName) -> Self {
-        Self(Failed::Wrong(format!("invalid {}: must be {}", bad.what, bad.shape)))
+        Self(StoreError::Wrong(format!("invalid {}: must be {}", bad.what, bad.shape)))
     }
 }
 
 /// Routes for the other nodes.
-pub(super) fn routes(media: &Arc<Media>) -> Router {
+pub(crate) fn routes(media: &Arc<Media>) -> Router {
     Router::new()
         .route("/nodes/status", get(status))
         .route("/nodes/uploads/{name}", get(progress).put(begin).patch(append).delete(discard))
@@ -85,7 +85,7 @@ async fn only_nodes(
     next: Next,
 ) -> Response {
     let target = request.uri().path_and_query().map_or("", |target| target.as_str());
-    let signed = Signed { method: request.method().as_str(), target, to: &media.name };
+    let signed = SignedParts { method: request.method().as_str(), target, to: &media.name };
     let header = request.headers().get(SIGNATURE).and_then(|value| value.to_str().ok());
     let now = (media.clock)();
     if !header.is_some_and(|header| signature::is_signed(&media.key, signed, header, now)) {
@@ -116,14 +116,14 @@ async fn begin(
 
 /// Position of the first byte in the body.
 #[derive(Deserialize)]
-struct At {
+struct BodyOffset {
     offset: u64,
 }
 
 async fn append(
     State(media): State<Arc<Media>>,
     Path(name): Path<String>,
-    Query(At { offset }): Query<At>,
+    Query(BodyOffset { offset }): Query<BodyOffset>,
     body: Body,
 ) -> Answer<u64> {
     let name = UploadName::from_str(&name)?;
@@ -136,7 +136,7 @@ async fn append(
             break;
         }
     }
-    writer.close().await.map(Json).map_err(Refused)
+    writer.close().await.map(Json).map_err(PeerRefusal)
 }
 
 async fn discard(State(media): State<Arc<Media>>, Path(name): Path<String>) -> Answer<()> {
@@ -154,7 +154,7 @@ async fn received(
     State(media): State<Arc<Media>>,
     Path(name): Path<String>,
     Query(Span { from, length }): Query<Span>,
-) -> Result<Bytes, Refused> {
+) -> Result<Bytes, PeerRefusal> {
     let name = UploadName::from_str(&name)?;
     Ok(media.disk.received(&name, from, length.min(PIECE)).await?)
 }
@@ -180,20 +180,20 @@ async fn read(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
     Query(Span { from, length }): Query<Span>,
-) -> Result<Bytes, Refused> {
+) -> Result<Bytes, PeerRefusal> {
     Ok(media.disk.read(&FileId::from_str(&id)?, from, length.min(PIECE)).await?)
 }
 
 /// New expiry date.
 #[derive(Deserialize)]
-struct Until {
+struct NewExpiry {
     until: u64,
 }
 
 async fn keep(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
-    Query(Until { until }): Query<Until>,
+    Query(NewExpiry { until }): Query<NewExpiry>,
 ) -> Answer<Stored> {
     Ok(Json(media.disk.keep(&FileId::from_str(&id)?, Timestamp(until)).await?))
 }

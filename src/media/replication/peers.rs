@@ -7,16 +7,16 @@ use actors::files::MediaKey;
 use actors::ids::NodeId;
 use actors::map::{ClusterMap, Member, Role};
 
-use super::peer::{self, ClusterClock, NodeClient, Peer};
+use super::peer_client::{self, ClusterClock, NodeClient, Peer};
 use crate::config;
 
 /// Returns the cluster map with the newest addresses. The pointer changes with the content.
 pub type Nodes = Arc<dyn Fn() -> Arc<ClusterMap> + Send + Sync>;
 
-type All = Arc<BTreeMap<NodeId, Arc<Peer>>>;
+type PeerMap = Arc<BTreeMap<NodeId, Arc<Peer>>>;
 
 /// Other nodes that have a media service.
-pub(super) struct Peers {
+pub(crate) struct Peers {
     me: NodeId,
     nodes: Nodes,
     key: MediaKey,
@@ -24,21 +24,29 @@ pub(super) struct Peers {
     client: NodeClient,
     settings: config::Media,
     /// Peers of the map that was seen last.
-    known: Mutex<Option<(Arc<ClusterMap>, All)>>,
+    known: Mutex<Option<(Arc<ClusterMap>, PeerMap)>>,
 }
 
 impl Peers {
-    pub(super) fn new(
+    pub(crate) fn new(
         (me, nodes): (NodeId, Nodes),
         key: MediaKey,
         clock: ClusterClock,
         settings: config::Media,
     ) -> Self {
-        Self { me, nodes, key, clock, client: peer::client(), settings, known: Mutex::default() }
+        Self {
+            me,
+            nodes,
+            key,
+            clock,
+            client: peer_client::client(),
+            settings,
+            known: Mutex::default(),
+        }
     }
 
     /// Returns the present peers, including those that leave.
-    pub(super) fn all(&self) -> All {
+    pub(crate) fn all(&self) -> PeerMap {
         let map = (self.nodes)();
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let before = match &*known {
@@ -55,28 +63,28 @@ impl Peers {
                 || Peer::new(of, self.key.clone(), Arc::clone(&self.clock), self.client.clone());
             Some((node, same.unwrap_or_else(new)))
         };
-        let all: All = Arc::new(map.others(self.me).filter_map(peer).collect());
+        let all: PeerMap = Arc::new(map.others(self.me).filter_map(peer).collect());
         *known = Some((map, Arc::clone(&all)));
         all
     }
 
     /// Returns one peer.
-    pub(super) fn get(&self, node: NodeId) -> Option<Arc<Peer>> {
+    pub(crate) fn get(&self, node: NodeId) -> Option<Arc<Peer>> {
         self.all().get(&node).cloned()
     }
 
     /// Returns whether a node, which can be this one, may receive files.
-    pub(super) fn stays(&self, node: NodeId) -> bool {
+    pub(crate) fn stays(&self, node: NodeId) -> bool {
         (self.nodes)().stays(node)
     }
 
     /// Returns whether an operator has removed a node without its files.
-    pub(super) fn is_lost(&self, node: NodeId) -> bool {
+    pub(crate) fn is_lost(&self, node: NodeId) -> bool {
         (self.nodes)().nodes.get(&node).is_some_and(|member| member.role == Role::Lost)
     }
 
     /// Returns the number of nodes that should store each file.
-    pub(super) fn copies(&self) -> usize {
+    pub(crate) fn copies(&self) -> usize {
         self.settings.copies_under(&(self.nodes)())
     }
 }

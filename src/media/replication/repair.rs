@@ -1,4 +1,4 @@
-//! Repairing: gives the repair and the census access to the files of the other nodes.
+//! Repair: gives the repair and the census access to the files of the other nodes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,19 +8,19 @@ use actors::files::{Entries, FileId, Stored};
 use actors::ids::{NodeId, Timestamp};
 use bytes::Bytes;
 
-use super::peer::Peer;
+use super::peer_client::Peer;
 use super::peers;
 
 /// Other nodes of the cluster.
 #[derive(Clone)]
-pub struct Others {
+pub struct RemoteNodes {
     peers: Arc<peers::Peers>,
     /// Time that decides about deletions, in milliseconds, as known to this node.
     expiry_clock: Arc<AtomicU64>,
 }
 
-impl Others {
-    pub(super) const fn new(peers: Arc<peers::Peers>, expiry_clock: Arc<AtomicU64>) -> Self {
+impl RemoteNodes {
+    pub(crate) const fn new(peers: Arc<peers::Peers>, expiry_clock: Arc<AtomicU64>) -> Self {
         Self { peers, expiry_clock }
     }
 
@@ -29,7 +29,7 @@ impl Others {
     }
 }
 
-impl Peers for Others {
+impl Peers for RemoteNodes {
     fn nodes(&self) -> Vec<NodeId> {
         self.peers.all().keys().copied().collect()
     }

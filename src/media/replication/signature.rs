@@ -15,25 +15,25 @@ const QUARTER: Duration = Duration::from_secs(6 * 3_600);
 
 /// Signed parts of a request between nodes.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Signed<'a> {
+pub(crate) struct SignedParts<'a> {
     /// HTTP method.
-    pub(super) method: &'a str,
+    pub(crate) method: &'a str,
     /// Path and query.
-    pub(super) target: &'a str,
+    pub(crate) target: &'a str,
     /// Name of the node that the request is for.
-    pub(super) to: &'a str,
+    pub(crate) to: &'a str,
 }
 
 /// Returns the signature of a request at this time: the time in milliseconds, a dot, and an HMAC.
-pub(super) fn sign(key: &MediaKey, request: Signed<'_>, at: Timestamp) -> String {
+pub(crate) fn sign(key: &MediaKey, request: SignedParts<'_>, at: Timestamp) -> String {
     let tag = key.sign(Purpose::Node, text(request, at).as_bytes());
     format!("{}.{}", at.0, URL_SAFE_NO_PAD.encode(tag))
 }
 
 /// Checks the signature of a request that arrives at `now`.
-pub(super) fn is_signed(
+pub(crate) fn is_signed(
     key: &MediaKey,
-    request: Signed<'_>,
+    request: SignedParts<'_>,
     signature: &str,
     now: Timestamp,
 ) -> bool {
@@ -44,7 +44,7 @@ pub(super) fn is_signed(
 }
 
 /// Returns path and query of a link to a file, and the end of the link.
-pub(super) fn link(key: &MediaKey, id: &FileId, now: Timestamp) -> (String, Timestamp) {
+pub(crate) fn link(key: &MediaKey, id: &FileId, now: Timestamp) -> (String, Timestamp) {
     let quarter = millis(QUARTER);
     let until = Timestamp((now.0 / quarter + 2) * quarter);
     let signature = URL_SAFE_NO_PAD.encode(key.sign(Purpose::Link, &link_text(id, until)));
@@ -52,7 +52,7 @@ pub(super) fn link(key: &MediaKey, id: &FileId, now: Timestamp) -> (String, Time
 }
 
 /// Checks the query of a link.
-pub(super) fn is_link(
+pub(crate) fn is_link(
     key: &MediaKey,
     id: &FileId,
     (until, signature): (Timestamp, &str),
@@ -62,7 +62,7 @@ pub(super) fn is_link(
     tag.is_ok_and(|tag| key.is_signed(Purpose::Link, &link_text(id, until), &tag)) && now < until
 }
 
-fn text(Signed { method, target, to }: Signed<'_>, at: Timestamp) -> String {
+fn text(SignedParts { method, target, to }: SignedParts<'_>, at: Timestamp) -> String {
     format!("{method}\n{target}\n{to}\n{}", at.0)
 }
 
@@ -75,7 +75,8 @@ mod tests {
     use super::*;
 
     const NOW: Timestamp = Timestamp(1_767_225_600_000);
-    const REQUEST: Signed<'_> = Signed { method: "GET", target: "/nodes/status", to: "b" };
+    const REQUEST: SignedParts<'_> =
+        SignedParts { method: "GET", target: "/nodes/status", to: "b" };
 
     #[test]
     fn a_request_is_accepted_only_as_it_was_signed_and_soon() {
@@ -85,9 +86,9 @@ mod tests {
         assert!(is_signed(&key, REQUEST, &signature, late(60)));
         assert!(!is_signed(&key, REQUEST, &signature, late(61)), "a replay");
         for other in [
-            Signed { method: "PUT", ..REQUEST },
-            Signed { target: "/nodes/status?x", ..REQUEST },
-            Signed { to: "c", ..REQUEST },
+            SignedParts { method: "PUT", ..REQUEST },
+            SignedParts { target: "/nodes/status?x", ..REQUEST },
+            SignedParts { to: "c", ..REQUEST },
         ] {
             assert!(!is_signed(&key, other, &signature, NOW), "{other:?}");
         }

@@ -1,4 +1,4 @@
-//! Storing: sends the bytes of an upload to its storage nodes, and completes it.
+//! Replicated upload: sends the bytes of an upload to its storage nodes, and completes it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,51 +13,51 @@ use futures_util::future::join_all;
 use http_body_util::BodyExt;
 use tokio::time::timeout;
 
-use super::Media;
-use super::failed::Failed;
-use super::limits;
-use super::store::{Store, Writer};
+use super::backend::{Store, Writer};
+use super::error::StoreError;
+use crate::media::Media;
+use crate::media::policy::limits;
 use crate::rest::{Code, Problem};
 
 /// Time in which a client must send the next bytes.
-pub(super) const IDLE: Duration = Duration::from_secs(30);
+pub(crate) const IDLE: Duration = Duration::from_secs(30);
 /// Time for which a node remembers a completed upload, for clients that missed the answer.
 const REMEMBERED: Duration = Duration::from_secs(600);
 /// Maximum number of remembered uploads.
 const REMEMBERED_MAX: usize = 4_096;
 
 /// Unfinished upload with the same bytes on all of its storage nodes.
-pub(super) struct Ongoing {
-    pub(super) name: UploadName,
-    pub(super) plan: Plan,
-    pub(super) stores: Vec<Store>,
+pub(crate) struct OngoingUpload {
+    pub(crate) name: UploadName,
+    pub(crate) plan: Plan,
+    pub(crate) stores: Vec<Store>,
     /// Number of bytes on disk.
-    pub(super) offset: u64,
+    pub(crate) offset: u64,
 }
 
 /// Completed upload.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Done {
-    pub(super) id: FileId,
-    pub(super) size: u64,
-    pub(super) until: Timestamp,
+pub(crate) struct CompletedUpload {
+    pub(crate) id: FileId,
+    pub(crate) size: u64,
+    pub(crate) until: Timestamp,
 }
 
 /// Recently completed uploads.
 #[derive(Default)]
-pub(super) struct Finished(Mutex<HashMap<UploadName, (Instant, Done)>>);
+pub(crate) struct RecentUploads(Mutex<HashMap<UploadName, (Instant, CompletedUpload)>>);
 
-impl Finished {
-    pub(super) fn get(&self, name: &UploadName) -> Option<Done> {
+impl RecentUploads {
+    pub(crate) fn get(&self, name: &UploadName) -> Option<CompletedUpload> {
         let (at, done) = self.known().get(name).copied()?;
         (clock::monotonic().saturating_duration_since(at) < REMEMBERED).then_some(done)
     }
 
-    pub(super) fn forget(&self, name: &UploadName) {
+    pub(crate) fn forget(&self, name: &UploadName) {
         self.known().remove(name);
     }
 
-    pub(super) fn remember(&self, name: UploadName, done: Done) {
+    pub(crate) fn remember(&self, name: UploadName, done: CompletedUpload) {
         let (now, mut known) = (clock::monotonic(), self.known());
         if known.len() >= REMEMBERED_MAX {
             known.retain(|_, (at, _)| now.saturating_duration_since(*at) < REMEMBERED);
@@ -68,17 +68,21 @@ impl Finished {
         known.insert(name, (now, done));
     }
 
-    fn known(&self) -> MutexGuard<'_, HashMap<UploadName, (Instant, Done)>> {
+    fn known(&self) -> MutexGuard<'_, HashMap<UploadName, (Instant, CompletedUpload)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Media {
     /// Starts an upload on its storage nodes, or continues the one with this name.
-    pub(super) async fn begin(&self, name: UploadName, plan: Plan) -> Result<Ongoing, Problem> {
+    pub(in crate::media) async fn begin(
+        &self,
+        name: UploadName,
+        plan: Plan,
+    ) -> Result<OngoingUpload, Problem> {
         let stores = self.storage(name.prefix()).await?;
         let begun = join_all(stores.iter().map(|store| store.begin(&name, &plan))).await;
-        let states: Result<Vec<_>, Failed> =
+        let states: Result<Vec<_>, StoreError> =
             begun.into_iter().map(|state| state.map(Some)).collect();
         let (states, started) = (states?, Progress { plan, flushed: 0 });
         let furthest = states.iter().flatten().max_by_key(|state| state.flushed);
@@ -87,10 +91,13 @@ impl Media {
     }
 
     /// Finds an unfinished upload. If a storage node lacks a part, copies it from another node.
-    pub(super) async fn resume(&self, name: UploadName) -> Result<Option<Ongoing>, Problem> {
+    pub(in crate::media) async fn resume(
+        &self,
+        name: UploadName,
+    ) -> Result<Option<OngoingUpload>, Problem> {
         let stores = self.storage(name.prefix()).await?;
         let states = join_all(stores.iter().map(|store| store.progress(&name))).await;
-        let states = states.into_iter().collect::<Result<Vec<_>, Failed>>()?;
+        let states = states.into_iter().collect::<Result<Vec<_>, StoreError>>()?;
         let furthest = states.iter().flatten().max_by_key(|state| state.flushed).copied();
         if let Some(furthest) = furthest {
             return self.align(name, stores, &states, furthest, None).await.map(Some);
@@ -113,7 +120,7 @@ impl Media {
         states: &[Option<Progress>],
         Progress { plan, flushed: offset }: Progress,
         source: Option<Store>,
-    ) -> Result<Ongoing, Problem> {
+    ) -> Result<OngoingUpload, Problem> {
         let at = |state: &Option<Progress>| state.as_ref().map(|state| state.flushed);
         let best = states.iter().position(|state| at(state) == Some(offset));
         let source = source.or_else(|| best.map(|best| stores[best].clone()));
@@ -131,7 +138,7 @@ impl Media {
             let from = at(state).unwrap_or_default();
             copy(&name, source, store, from..offset).await?;
         }
-        Ok(Ongoing { name, plan, stores, offset })
+        Ok(OngoingUpload { name, plan, stores, offset })
     }
 
     /// Returns whether a storage node has completed an upload already.
@@ -142,9 +149,9 @@ impl Media {
 
     /// Receives bytes of an upload until the body ends. Returns how many bytes are on disk on all
     /// storage nodes.
-    pub(super) async fn receive(
+    pub(in crate::media) async fn receive(
         &self,
-        upload: &Ongoing,
+        upload: &OngoingUpload,
         offset: u64,
         mut body: Body,
         permit: &limits::Upload,
@@ -177,7 +184,7 @@ impl Media {
             permit.count(bytes.len() as u64);
             metrics::counter!("rookery_media_bytes_total", "way" => "in")
                 .increment(bytes.len() as u64);
-            self.slowing.wait(bytes.len()).await;
+            self.throttle.wait(bytes.len()).await;
             if !writer.write(&bytes).await {
                 break;
             }
@@ -188,7 +195,10 @@ impl Media {
 
     /// Stores a complete upload as a file on all of its storage nodes. Continues if the request is
     /// cancelled.
-    pub(super) async fn complete(self: &Arc<Self>, upload: Ongoing) -> Result<Done, Problem> {
+    pub(in crate::media) async fn complete(
+        self: &Arc<Self>,
+        upload: OngoingUpload,
+    ) -> Result<CompletedUpload, Problem> {
         let media = Arc::clone(self);
         let completing = tokio::spawn(async move { media.finish(upload).await });
         completing.await.unwrap_or_else(|error| {
@@ -197,16 +207,16 @@ impl Media {
         })
     }
 
-    async fn finish(self: &Arc<Self>, upload: Ongoing) -> Result<Done, Problem> {
-        let Ongoing { name, plan, stores, .. } = upload;
+    async fn finish(self: &Arc<Self>, upload: OngoingUpload) -> Result<CompletedUpload, Problem> {
+        let OngoingUpload { name, plan, stores, .. } = upload;
         let sha256 = match (plan.sha256, stores.first()) {
             (None, Some(store)) => store.hash(&name).await?,
             (sha256, _) => sha256.unwrap_or_default(),
         };
         let (id, until) = (self.key.id(&sha256), self.until());
         let finished = join_all(stores.iter().map(|store| store.finish(&name, &id, until))).await;
-        let stored = finished.into_iter().collect::<Result<Vec<Stored>, Failed>>();
-        if let Err(Failed::Wrong(_) | Failed::Blocked) = &stored {
+        let stored = finished.into_iter().collect::<Result<Vec<Stored>, StoreError>>();
+        if let Err(StoreError::Wrong(_) | StoreError::Blocked) = &stored {
             self.discard(&name).await;
         }
         let stored = stored?.into_iter().reduce(Stored::merged);
@@ -220,18 +230,18 @@ impl Media {
                 "a node with this upload leaves the cluster; ask for the offset, and continue";
             return Err(Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1)));
         }
-        let done = Done { id, size: plan.length, until };
+        let done = CompletedUpload { id, size: plan.length, until };
         self.finished.remember(name, done);
         Ok(done)
     }
 
     /// Returns the expiry date of a file that is uploaded or kept at this moment.
-    pub(super) fn until(&self) -> Timestamp {
+    pub(in crate::media) fn until(&self) -> Timestamp {
         (self.clock)().after(self.retention)
     }
 
     /// Deletes an upload on all nodes that answer. The others delete it after a day.
-    pub(super) async fn discard(&self, name: &UploadName) {
+    pub(in crate::media) async fn discard(&self, name: &UploadName) {
         let stores = self.others(name.prefix()).into_iter().chain([self.here()]);
         let stores = stores.chain(self.bucket());
         for discarded in join_all(stores.map(async |store| store.discard(name).await)).await {
@@ -248,7 +258,7 @@ async fn copy(
     from: &Store,
     to: &Store,
     bytes: std::ops::Range<u64>,
-) -> Result<(), Failed> {
+) -> Result<(), StoreError> {
     let writer = Writer::new(std::slice::from_ref(to), name, bytes.start);
     let mut at = bytes.start;
     while at < bytes.end {
@@ -260,7 +270,7 @@ async fn copy(
     }
     let flushed = writer.close().await?;
     if flushed < bytes.end {
-        return Err(Failed::Node("an upload changed while a node copied it".to_owned()));
+        return Err(StoreError::Node("an upload changed while a node copied it".to_owned()));
     }
     Ok(())
 }

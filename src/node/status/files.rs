@@ -5,7 +5,7 @@ use actors::map::ClusterMap;
 
 use super::View;
 use crate::admin::{FilesView, NodeState, NodeView};
-use crate::media::{Counted, Media, Roster};
+use crate::media::{CensusResult, Media, Roster};
 
 impl View {
     fn running_media(&self) -> Option<&Media> {
@@ -56,13 +56,18 @@ impl View {
 
 /// Returns whether all remaining files have their copies on the nodes that stay. A node that runs
 /// without files cannot receive any.
-fn have_moved(counted: &Counted, map: &ClusterMap, copies: usize) -> bool {
+fn have_moved(counted: &CensusResult, map: &ClusterMap, copies: usize) -> bool {
     let staying = |nodes: &[NodeId]| nodes.iter().filter(|node| map.stays(**node)).count();
     let copies = copies.min(staying(&counted.count.nodes));
     counted.count.tally.files(|holders| !holders.is_empty() && staying(holders) < copies) == 0
 }
 
-fn described(counted: &Counted, copies: usize, map: &ClusterMap, nodes: &[NodeView]) -> FilesView {
+fn described(
+    counted: &CensusResult,
+    copies: usize,
+    map: &ClusterMap,
+    nodes: &[NodeView],
+) -> FilesView {
     let tally = &counted.count.tally;
     let all = || map.nodes.keys().copied().zip(nodes);
     // A draining node soon stops.

@@ -13,7 +13,7 @@ use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::{View, lock};
-use crate::admin::{self, ClusterView, MetricsView, Observed, Recorder};
+use crate::admin::{self, ClusterView, MetricsView, Recorder, StatusSource};
 
 impl View {
     /// Updates the gauges that only this node can measure.

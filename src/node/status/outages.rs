@@ -1,4 +1,4 @@
-//! Lasting troubles: times since which nodes are down and parts of the cluster are missing.
+//! Outages: times since which nodes are down and parts of the cluster are missing.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,9 @@ use crate::admin::{ClusterView, MissingView, NodeState, Part};
 /// First observation of each present trouble, in milliseconds since the Unix epoch. A node that is
 /// down counts as missing replicas, with its name.
 #[derive(Debug, Default)]
-pub(super) struct Lasting(BTreeMap<(Part, String), u64>);
+pub(super) struct Outages(BTreeMap<(Part, String), u64>);
 
-impl Lasting {
+impl Outages {
     /// Records the troubles of this moment, and forgets all others.
     pub(super) fn observe(&mut self, view: &ClusterView) {
         let down = view.nodes.iter().filter(|node| node.state == NodeState::Down);
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_trouble_keeps_the_time_of_its_beginning() {
-        let mut lasting = Lasting::default();
+        let mut lasting = Outages::default();
         lasting.observe(&view(10, &["c"], false));
         lasting.observe(&view(20, &["b", "c"], true));
         let mut now = view(30, &["b", "c"], true);

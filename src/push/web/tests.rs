@@ -18,10 +18,10 @@ use tokio::net::TcpListener;
 use web_push_native::p256::SecretKey;
 use web_push_native::p256::elliptic_curve::sec1::ToEncodedPoint;
 
-use super::rules::Answer;
-use super::tests::notice;
-use super::vapid::VapidKey;
-use super::{BadSubscription, WebPush, WebSettings};
+use crate::push::rules::Answer;
+use crate::push::tests::notice;
+use crate::push::vapid::VapidKey;
+use crate::push::{BadSubscription, WebPush, WebSettings};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 /// Key pair of a browser.

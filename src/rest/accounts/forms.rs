@@ -8,9 +8,9 @@ use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use crate::auth::NewLogin;
+use crate::protocol::schemas::{Device, DeviceLabel, User};
 use crate::rest::input;
 use crate::rest::problem::{Code, Problem};
-use crate::schemas::{Device, DeviceLabel, User};
 
 /// Maximum length of a password, in bytes.
 const PASSWORD_BYTES_MAX: usize = 256;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::schemas::{self, Group, Posters, Role, User};
+use crate::protocol::schemas::{self, Group, Posters, Role, User};
 
 /// Title, members and `cid` of a new group.
 #[derive(Deserialize, ToSchema)]

@@ -14,11 +14,11 @@ use axum::response::{IntoResponse, Response};
 
 use super::ask;
 use super::forms::{CreateGroupResponse, EmptyResponse, GroupLinkResponse, JoinGroupRequest};
-use crate::group_links;
+use crate::protocol::group_links;
+use crate::protocol::schemas::Group;
 use crate::rest::authentication::{Authenticated, Caller};
 use crate::rest::problem::{Code, Problem};
 use crate::rest::{Rest, input};
-use crate::schemas::Group;
 
 /// Creates a link by which users can join a group. Only for admins.
 ///
@@ -38,7 +38,7 @@ pub(in crate::rest) async fn create(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     let link = rest.links.create(&group);
     ask(&rest, &group, by, Call::Link(Some(link.hash()))).await?;
     let link = GroupLinkResponse { secret: link.secret, url: link.url };
@@ -62,7 +62,7 @@ pub(in crate::rest) async fn end(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::names::group(&group))?;
+    let group = input::name("group", crate::protocol::names::group(&group))?;
     ask(&rest, &group, by, Call::Link(None)).await
 }
 

@@ -7,9 +7,9 @@ use axum::body::Body;
 use axum::http::{Request, header};
 use serde_json::{Value, json};
 
-use super::{Played, Reply, SECRET, account, stage, stage_with};
+use super::{FakeBackend, Reply, SECRET, account, stage, stage_with};
 use crate::auth::Tokens;
-use crate::rest::Peer;
+use crate::http::Peer;
 
 #[tokio::test]
 async fn registration_returns_a_token_and_allows_login() {
@@ -38,21 +38,21 @@ async fn a_taken_user_name_is_refused() {
 
 #[tokio::test]
 async fn a_registration_succeeds_although_the_first_internal_answer_is_lost() {
-    let stage = stage_with(Played { forgetful: true, ..Played::default() }, |_| {});
+    let stage = stage_with(FakeBackend { forgetful: true, ..FakeBackend::default() }, |_| {});
     let reply = stage.post("/v1/register", account("bob", "correct horse")).await;
     assert_eq!(reply.status, 201, "{}", reply.body);
 }
 
 #[tokio::test]
 async fn registration_can_be_disabled() {
-    let stage = stage_with(Played::default(), |config| config.auth.open_registration = false);
+    let stage = stage_with(FakeBackend::default(), |config| config.auth.open_registration = false);
     let reply = stage.post("/v1/register", account("bob", "correct horse")).await;
     reply.refuses(403, "forbidden", "operator");
 }
 
 #[tokio::test]
 async fn registration_and_login_are_disabled_separately() {
-    let stage = stage_with(Played::default(), |config| config.auth.login = false);
+    let stage = stage_with(FakeBackend::default(), |config| config.auth.login = false);
     let reply = stage.post("/v1/register", account("bob", "correct horse")).await;
     assert_eq!(reply.status, 201, "{}", reply.body);
     let reply = stage.post("/v1/login", account("bob", "correct horse")).await;
@@ -107,7 +107,7 @@ async fn an_unknown_user_and_a_wrong_password_get_the_same_answer() {
 
 #[tokio::test]
 async fn wrong_passwords_are_limited_and_right_ones_are_not() {
-    let stage = stage_with(Played::default(), |c| c.limits.login_failures_per_minute = 2);
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.login_failures_per_minute = 2);
     stage.post("/v1/register", account("bob", "correct horse")).await;
     for _ in 0..3 {
         let reply = stage.post("/v1/login", account("bob", "correct horse")).await;
@@ -127,7 +127,8 @@ async fn wrong_passwords_are_limited_and_right_ones_are_not() {
 
 #[tokio::test]
 async fn wrong_passwords_from_many_addresses_are_limited_together() {
-    let stage = stage_with(Played::default(), |c| c.limits.login_failures_per_user_per_minute = 3);
+    let stage =
+        stage_with(FakeBackend::default(), |c| c.limits.login_failures_per_user_per_minute = 3);
     stage.post("/v1/register", account("bob", "correct horse")).await;
     let from = async |host: u8, user: &str, password: &str| {
         let mut request = Request::post("/v1/login")
@@ -154,7 +155,7 @@ async fn wrong_passwords_from_many_addresses_are_limited_together() {
 
 #[tokio::test]
 async fn logins_are_limited_by_address_except_on_loopback() {
-    let stage = stage_with(Played::default(), |c| c.limits.logins_per_address_per_minute = 2);
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.logins_per_address_per_minute = 2);
     let from = async |address: &str| {
         let mut request = Request::post("/v1/login")
             .header(header::CONTENT_TYPE, "application/json")
@@ -174,7 +175,7 @@ async fn logins_are_limited_by_address_except_on_loopback() {
 
 #[tokio::test]
 async fn users_at_a_known_login_address_are_not_locked_out_by_others() {
-    let stage = stage_with(Played::default(), |c| {
+    let stage = stage_with(FakeBackend::default(), |c| {
         c.limits.logins_per_address_per_minute = 4;
         c.limits.login_failures_per_minute = 2;
     });
@@ -202,7 +203,7 @@ async fn users_at_a_known_login_address_are_not_locked_out_by_others() {
 
 #[tokio::test]
 async fn login_and_registration_need_a_majority() {
-    let backend = Played { asks: Err(Refusal::Unavailable), ..Played::default() };
+    let backend = FakeBackend { asks: Err(Refusal::Unavailable), ..FakeBackend::default() };
     let stage = stage_with(backend, |_| {});
     for path in ["/v1/login", "/v1/register"] {
         let reply = stage.post(path, account("bob", "correct horse")).await;

@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::{Request, header};
 use serde_json::{Value, json};
 
-use super::{Played, SECRET, Stage, account, stage, stage_with};
+use super::{FakeBackend, SECRET, Stage, account, stage, stage_with};
 use crate::auth::Tokens;
 
 const PASSWORD: &str = "correct horse";
@@ -107,7 +107,8 @@ async fn only_the_right_password_shows_that_an_account_is_locked() {
 
 #[tokio::test]
 async fn a_user_without_a_mailbox_has_no_devices() {
-    let stage = stage_with(Played { asks: Err(Refusal::NotFound), ..Played::default() }, |_| {});
+    let stage =
+        stage_with(FakeBackend { asks: Err(Refusal::NotFound), ..FakeBackend::default() }, |_| {});
     let reply = stage.get("/v1/devices", &stage.token).await;
     assert_eq!((reply.status, &reply.body), (200, &json!({"devices": []})));
 }

@@ -8,7 +8,7 @@ use axum::body::Body;
 use axum::http::{Request, header};
 use serde_json::{Value, json};
 
-use super::{Played, SECRET, message, stage, stage_with};
+use super::{FakeBackend, SECRET, message, stage, stage_with};
 use crate::auth::Tokens;
 
 #[tokio::test]
@@ -35,7 +35,7 @@ async fn a_message_is_sent_and_answered() {
 #[tokio::test]
 async fn a_repeated_message_is_answered_with_200() {
     let dup = Accepted { mid: MessageId(7), seq: Seq(3), at: Timestamp(1_000), dup: true };
-    let stage = stage_with(Played { sends: Ok(dup), ..Played::default() }, |_| {});
+    let stage = stage_with(FakeBackend { sends: Ok(dup), ..FakeBackend::default() }, |_| {});
     let reply = stage.send(message()).await;
     assert_eq!((reply.status, &reply.body["dup"]), (200, &json!(true)));
 }
@@ -175,7 +175,8 @@ async fn sending_needs_a_valid_token() {
 #[tokio::test]
 async fn refusals_of_the_shard_leader_keep_their_codes() {
     let check = async |refusal: Refusal, status: u16, (code, words): (&str, &str), retry: bool| {
-        let stage = stage_with(Played { sends: Err(refusal), ..Played::default() }, |_| {});
+        let stage =
+            stage_with(FakeBackend { sends: Err(refusal), ..FakeBackend::default() }, |_| {});
         let reply = stage.send(message()).await;
         reply.refuses(status, code, words);
         assert_eq!(reply.body["retry"], retry);
@@ -187,7 +188,7 @@ async fn refusals_of_the_shard_leader_keep_their_codes() {
     check(Refusal::Unavailable, 503, ("unavailable", ""), true).await;
     check(Refusal::Overloaded, 429, ("rate_limited", ""), true).await;
 
-    let unknown = Played { sends: Err(Refusal::NotFound), ..Played::default() };
+    let unknown = FakeBackend { sends: Err(Refusal::NotFound), ..FakeBackend::default() };
     let stage = stage_with(unknown, |_| {});
     let reply = stage.send(json!({"to": "g:x", "cid": "c", "kind": "text", "body": ""})).await;
     reply.refuses(404, "not_found", "no such group: x");
@@ -195,7 +196,7 @@ async fn refusals_of_the_shard_leader_keep_their_codes() {
 
 #[tokio::test]
 async fn the_message_rate_of_a_user_is_limited() {
-    let stage = stage_with(Played::default(), |c| c.limits.http_messages_per_second = 1);
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.http_messages_per_second = 1);
     for _ in 0..2 {
         assert_eq!(stage.send(message()).await.status, 201);
     }
@@ -204,6 +205,6 @@ async fn the_message_rate_of_a_user_is_limited() {
 
 #[tokio::test]
 async fn requests_without_a_free_slot_are_refused() {
-    let stage = stage_with(Played::default(), |c| c.limits.http_requests_in_flight_max = 0);
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.http_requests_in_flight_max = 0);
     stage.send(message()).await.refuses(503, "unavailable", "maximum number of requests");
 }

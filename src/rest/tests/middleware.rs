@@ -9,9 +9,10 @@ use axum::routing::get;
 use axum::{Json, Router};
 use serde_json::{Value, json};
 
-use super::{Played, Reply, Stage, account, message, stage, stage_with};
+use super::{FakeBackend, Reply, Stage, account, message, stage, stage_with};
 use crate::config::Http;
-use crate::rest::{Peer, finish, in_common};
+use crate::http::Peer;
+use crate::rest::{finish, in_common};
 
 fn getting(path: &str) -> axum::http::request::Builder {
     Request::get(path)
@@ -109,7 +110,7 @@ async fn too_large_headers_get_problem_documents() {
 
 #[tokio::test]
 async fn the_request_rate_of_a_user_is_limited() {
-    let stage = stage_with(Played::default(), |c| c.limits.http_requests_per_second = 1);
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.http_requests_per_second = 1);
     for _ in 0..2 {
         assert_eq!(stage.post("/v1/token", "").await.status, 200);
     }
@@ -127,7 +128,7 @@ async fn the_request_rate_of_a_user_is_limited() {
 #[tokio::test]
 async fn the_request_rate_of_an_address_is_limited_except_on_loopback() {
     let stage =
-        stage_with(Played::default(), |c| c.limits.http_requests_per_address_per_second = 1);
+        stage_with(FakeBackend::default(), |c| c.limits.http_requests_per_address_per_second = 1);
     let from = async |address: &str, path: &str| {
         let mut request = Request::post(path).body(Body::empty()).unwrap();
         request.extensions_mut().insert(Peer(address.parse::<SocketAddr>().unwrap()));
@@ -166,11 +167,11 @@ async fn cross(stage: &Stage, method: Method, origin: &str) -> Reply {
 #[tokio::test]
 async fn only_configured_origins_may_call_the_api() {
     let (allow, page) = (header::ACCESS_CONTROL_ALLOW_ORIGIN, "https://chat.example.org");
-    let closed = stage_with(Played::default(), |c| c.http = Http::default());
+    let closed = stage_with(FakeBackend::default(), |c| c.http = Http::default());
     let reply = cross(&closed, Method::OPTIONS, page).await;
     assert!(!reply.headers.contains_key(&allow) && reply.status == 405);
 
-    let named = stage_with(Played::default(), |c| c.http.cors_origins = vec![page.to_owned()]);
+    let named = stage_with(FakeBackend::default(), |c| c.http.cors_origins = vec![page.to_owned()]);
     let reply = cross(&named, Method::OPTIONS, page).await;
     assert_eq!((reply.status, &reply.headers[&allow]), (200, &page.parse().unwrap()));
     let headers = reply.headers[header::ACCESS_CONTROL_ALLOW_HEADERS].to_str().unwrap();
@@ -185,7 +186,7 @@ async fn only_configured_origins_may_call_the_api() {
     let reply = cross(&named, Method::OPTIONS, "https://evil.example.org").await;
     assert!(!reply.headers.contains_key(&allow));
 
-    let open = stage_with(Played::default(), |c| c.http.cors_origins = vec!["*".to_owned()]);
+    let open = stage_with(FakeBackend::default(), |c| c.http.cors_origins = vec!["*".to_owned()]);
     let reply = cross(&open, Method::OPTIONS, "https://any.example.org").await;
     assert_eq!(reply.headers[&allow], "*");
 }

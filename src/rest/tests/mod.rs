@@ -7,11 +7,11 @@ mod documents;
 mod messages;
 mod middleware;
 mod operators;
-mod pages;
+mod pagination;
 mod passwords;
 mod people;
 mod presence;
-mod serving;
+mod server;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -41,7 +41,7 @@ use crate::config::Config;
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
 /// Simulated shard leaders: accounts in a map, and one answer to all messages.
-struct Played {
+struct FakeBackend {
     accounts: Mutex<BTreeMap<UserId, Box<str>>>,
     sent: Mutex<Vec<message::Send>>,
     asks: Result<(), Refusal>,
@@ -56,7 +56,7 @@ struct Played {
     forgetful: bool,
 }
 
-impl Default for Played {
+impl Default for FakeBackend {
     fn default() -> Self {
         let accepted =
             Accepted { mid: MessageId(7), seq: Seq(3), at: Timestamp(1_000), dup: false };
@@ -73,14 +73,14 @@ impl Default for Played {
     }
 }
 
-impl Played {
+impl FakeBackend {
     fn revoke(&self, user: &UserId, revocation: Revocation) {
         let mut access = self.access.lock().unwrap();
         access.entry(user.clone()).or_default().revoke(revocation, Timestamp(1_000));
     }
 }
 
-impl Backend for Played {
+impl Backend for FakeBackend {
     fn now(&self) -> Timestamp {
         actors::clock::wall()
     }
@@ -198,11 +198,11 @@ impl Backend for Played {
 struct Stage {
     router: Router,
     rest: Arc<Rest>,
-    backend: Arc<Played>,
+    backend: Arc<FakeBackend>,
     token: String,
 }
 
-fn stage_with(backend: Played, change: impl Fn(&mut Config)) -> Stage {
+fn stage_with(backend: FakeBackend, change: impl Fn(&mut Config)) -> Stage {
     let text = Config::dev(1, 8080, std::path::Path::new("data"), SECRET, "0123456789abcdef");
     let mut config = Config::parse("dev.toml", &text).unwrap();
     change(&mut config);
@@ -223,7 +223,7 @@ fn stage_with(backend: Played, change: impl Fn(&mut Config)) -> Stage {
 }
 
 fn stage() -> Stage {
-    stage_with(Played::default(), |_| {})
+    stage_with(FakeBackend::default(), |_| {})
 }
 
 /// Answer of the API.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Reply, Stage, account, stage, stage_with};
 use crate::rest::operator_routes;
-use crate::rest::tests::Played;
+use crate::rest::tests::FakeBackend;
 
 async fn call(stage: &Stage, method: &str, path: &str, body: impl Into<Body>) -> Reply {
     let routes: Router = crate::rest::finish(operator_routes(stage.rest.clone()));
@@ -19,7 +19,7 @@ async fn call(stage: &Stage, method: &str, path: &str, body: impl Into<Body>) ->
 
 #[tokio::test]
 async fn an_operator_adds_accounts_and_lists_them_in_pages() {
-    let stage = stage_with(Played::default(), |config| config.auth.open_registration = false);
+    let stage = stage_with(FakeBackend::default(), |config| config.auth.open_registration = false);
     for name in ["carol", "ann", "bob"] {
         let body = account(name, "correct horse");
         assert_eq!(call(&stage, "POST", "/admin/users", body).await.status, 201);
@@ -59,7 +59,8 @@ async fn wrong_accounts_are_refused() {
 #[tokio::test]
 async fn a_device_can_be_removed_only_once() {
     for refusal in [Refusal::NotFound, Refusal::AlreadyRemoved] {
-        let stage = stage_with(Played { asks: Err(refusal), ..Played::default() }, |_| {});
+        let stage =
+            stage_with(FakeBackend { asks: Err(refusal), ..FakeBackend::default() }, |_| {});
         let again = call(&stage, "DELETE", "/admin/users/ann/devices/tv", Body::empty()).await;
         let problem = again.refuses(404, "not_found", "the user ann has no such device");
         assert_eq!(problem.body["field"], "device");

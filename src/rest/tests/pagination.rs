@@ -7,7 +7,7 @@ use actors::message::{Content, Entry, EntryKind, Extra};
 use actors::packet::Answer;
 use serde_json::{Value, json};
 
-use super::{Played, Stage, stage_with};
+use super::{FakeBackend, Stage, stage_with};
 
 fn entries(ns: &[u64]) -> Vec<Entry> {
     entries_with(ns, None)
@@ -28,7 +28,7 @@ fn entries_with(ns: &[u64], client: Option<&str>) -> Vec<Entry> {
 }
 
 fn stage_of(answer: Answer) -> Stage {
-    stage_with(Played { pages: Some(answer), ..Played::default() }, |_| {})
+    stage_with(FakeBackend { pages: Some(answer), ..FakeBackend::default() }, |_| {})
 }
 
 #[tokio::test]

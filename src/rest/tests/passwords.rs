@@ -8,7 +8,7 @@ use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 use testkit::client::signer::{Signer, jwks};
 
-use super::{Played, Reply, SECRET, Stage, account, message, stage, stage_with};
+use super::{FakeBackend, Reply, SECRET, Stage, account, message, stage, stage_with};
 use crate::auth::Tokens;
 use crate::config::{self, Config};
 
@@ -48,7 +48,7 @@ async fn a_valid_token_is_exchanged_for_a_new_one() {
 
 #[tokio::test]
 async fn renewal_does_not_extend_the_session() {
-    let stage = stage_with(Played::default(), |config| config.auth.session = 2 * DAY);
+    let stage = stage_with(FakeBackend::default(), |config| config.auth.session = 2 * DAY);
     let tokens = Tokens::new(SECRET, "dev");
     let ago =
         |span: Duration| Timestamp(clock::wall().0 - u64::try_from(span.as_millis()).unwrap());
@@ -79,7 +79,7 @@ async fn a_password_change_needs_the_current_password() {
 
 #[tokio::test]
 async fn a_password_change_with_a_wrong_password_is_refused() {
-    let stage = stage_with(Played::default(), |c| c.limits.login_failures_per_minute = 2);
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.login_failures_per_minute = 2);
     let token = registered(&stage).await;
     let reply = change(&stage, &token, "wrong horse!", "battery staple").await;
     assert_eq!(reply.refuses(403, "forbidden", "`old`").body["field"], "old");
@@ -98,7 +98,7 @@ async fn a_password_change_with_a_wrong_password_is_refused() {
 
 #[tokio::test]
 async fn wrong_passwords_of_strangers_do_not_lock_out_the_owner() {
-    let stage = stage_with(Played::default(), |c| c.limits.login_failures_per_minute = 2);
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.login_failures_per_minute = 2);
     registered(&stage).await;
     let login = async |password: &str| stage.post("/v1/login", account("bob", password)).await;
     for _ in 0..2 {
@@ -113,7 +113,7 @@ async fn wrong_passwords_of_strangers_do_not_lock_out_the_owner() {
 
 #[tokio::test]
 async fn a_token_opens_the_login_when_strangers_have_used_up_all_limits() {
-    let stage = stage_with(Played::default(), |c| {
+    let stage = stage_with(FakeBackend::default(), |c| {
         c.limits.login_failures_per_minute = 2;
         c.limits.login_failures_per_user_per_minute = 2;
     });
@@ -198,7 +198,7 @@ async fn errors_name_the_wrong_field_of_a_password_change() {
 fn beside(signer: &Signer, dir: &tempfile::TempDir) -> Stage {
     let path = dir.path().join("jwks.json");
     std::fs::write(&path, jwks(&[signer])).unwrap();
-    stage_with(Played::default(), |config: &mut Config| {
+    stage_with(FakeBackend::default(), |config: &mut Config| {
         config.auth.issuer = Some(config::Issuer {
             public_key: None,
             jwks: Some(path.clone()),

@@ -6,7 +6,7 @@ use actors::ids::UserId;
 use actors::message::Refusal;
 use serde_json::json;
 
-use super::{Played, SECRET, account, stage, stage_with};
+use super::{FakeBackend, SECRET, account, stage, stage_with};
 use crate::auth::Tokens;
 
 #[tokio::test]
@@ -32,7 +32,10 @@ async fn unknown_users_and_invalid_tokens_are_refused() {
     reply.refuses(400, "bad_request", "user");
     let reply = stage.get("/v1/users/bob/presence", "nonsense").await;
     reply.refuses(401, "unauthenticated", "token");
-    let busy = stage_with(Played { asks: Err(Refusal::Unavailable), ..Played::default() }, |_| {});
+    let busy = stage_with(
+        FakeBackend { asks: Err(Refusal::Unavailable), ..FakeBackend::default() },
+        |_| {},
+    );
     let reply = busy.get("/v1/users/bob/presence", &busy.token).await;
     reply.refuses(503, "unavailable", "");
 }

@@ -9,11 +9,10 @@ use axum::http::{Request, header};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use super::{Played, stage, stage_with};
+use super::{FakeBackend, stage, stage_with};
 use crate::config::Config;
-use crate::rest::{
-    ConnectionLimit, Listening, ServerSettings, TrustedProxies, bind, serve, while_starting,
-};
+use crate::http::{ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies, bind, serve};
+use crate::rest::while_starting;
 
 #[tokio::test]
 async fn unknown_paths_and_methods_get_problem_documents() {
@@ -34,17 +33,17 @@ async fn unknown_paths_and_methods_get_problem_documents() {
 }
 
 /// API server on loopback.
-struct Served {
+struct TestServer {
     address: SocketAddr,
-    stage: watch::Sender<Listening>,
+    stage: watch::Sender<ListenerStage>,
     done: tokio::task::JoinHandle<std::io::Result<()>>,
 }
 
-fn served(connections_max: u32) -> Served {
+fn served(connections_max: u32) -> TestServer {
     served_by(connections_max, |_| {})
 }
 
-fn served_by(connections_max: u32, change: impl Fn(&mut Config)) -> Served {
+fn served_by(connections_max: u32, change: impl Fn(&mut Config)) -> TestServer {
     served_with(connections_max, change, Duration::from_secs(620), &[])
 }
 
@@ -53,10 +52,10 @@ fn served_with(
     change: impl Fn(&mut Config),
     idle_timeout: Duration,
     proxies: &[&str],
-) -> Served {
+) -> TestServer {
     let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = listener.local_addr().unwrap();
-    let (stage, listening) = watch::channel(Listening::Open);
+    let (stage, listening) = watch::channel(ListenerStage::Open);
     let proxies = proxies.iter().map(|network| network.parse().unwrap()).collect();
     let settings = ServerSettings {
         connections: ConnectionLimit::new(connections_max),
@@ -69,11 +68,11 @@ fn served_with(
     };
     let done = tokio::spawn(serve(
         listener,
-        stage_with(Played::default(), change).router,
+        stage_with(FakeBackend::default(), change).router,
         settings,
         listening,
     ));
-    Served { address, stage, done }
+    TestServer { address, stage, done }
 }
 
 /// Opens a connection, writes `text`, and reads until the connection is closed or silent.
@@ -100,7 +99,7 @@ async fn requests_are_served_over_a_socket_until_the_stop() {
     let (_, text) =
         conversations(served.address, "GET /v1/socket HTTP/1.1\r\nHost: x\r\n\r\n".into()).await;
     assert!(text.contains("127.0.0.1:"), "the upgrade handler knows the client address: {text}");
-    served.stage.send(Listening::Closed).unwrap();
+    served.stage.send(ListenerStage::Closed).unwrap();
     let done = tokio::time::timeout(Duration::from_secs(5), served.done).await;
     assert!(done.unwrap().unwrap().is_ok(), "an idle connection does not delay the stop");
     assert!(TcpStream::connect(served.address).is_err());
@@ -181,7 +180,7 @@ async fn a_leaving_node_closes_each_connection_after_its_answer() {
     let request = "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n";
     let (_open, text) = conversations(served.address, request.into()).await;
     assert!(!text.contains("connection: close"), "{text}");
-    served.stage.send(Listening::Leaving).unwrap();
+    served.stage.send(ListenerStage::Leaving).unwrap();
     let (_, text) = conversations(served.address, request.into()).await;
     assert!(text.starts_with("HTTP/1.1 200 ") && text.contains("connection: close"), "{text}");
 }
@@ -191,7 +190,7 @@ async fn connections_in_the_accept_queue_are_answered_after_the_stop() {
     let served = served(10);
     let mut queued = TcpStream::connect(served.address).unwrap();
     queued.write_all(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
-    served.stage.send(Listening::Closed).unwrap();
+    served.stage.send(ListenerStage::Closed).unwrap();
     // The server runs from here on.
     let answer = tokio::task::spawn_blocking(move || {
         let mut text = String::new();

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::schemas::{Cid, Conv, Device, Kind, MessageBody, Mid, Posters, Role, User};
+use crate::protocol::schemas::{Cid, Conv, Device, Kind, MessageBody, Mid, Posters, Role, User};
 
 /// Online status of a user, as the caller may see it.
 #[derive(ToSchema)]

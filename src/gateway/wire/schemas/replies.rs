@@ -5,7 +5,9 @@
 use utoipa::ToSchema;
 
 use super::events::UserPresence;
-use crate::schemas::{Device, DeviceLabel, Epoch, Group, Mid, Posters, Role, SeenBy, User};
+use crate::protocol::schemas::{
+    Device, DeviceLabel, Epoch, Group, Mid, Posters, Role, SeenBy, User,
+};
 
 /// Empty object: the request succeeded and has no further result.
 #[derive(ToSchema)]

@@ -5,7 +5,7 @@
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::schemas::{
+use crate::protocol::schemas::{
     Cid, Conv, Device, Group, Kind, MessageBody, Mid, Posters, Role, SeenBy, Title, User,
 };
 

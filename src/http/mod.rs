@@ -1,0 +1,20 @@
+//! HTTP transport: the server behind each listener of a node, and the clients for other servers.
+//!
+//! Owns      the accepted connections, until they end or become WebSockets.
+//! Promises  limits for the number of connections, and for the size and duration of a request head.
+//!           Only trusted proxies can name the address of a client.
+//! Never     defines routes: `rest`, `admin` and `media` bring their own.
+//! Fails by  closing the connection.
+
+pub mod client;
+mod idle_timeout;
+mod proxies;
+mod proxy_protocol;
+mod server;
+pub mod tls;
+
+pub use proxies::TrustedProxies;
+pub use server::{
+    ConnectionLimit, ConnectionPermit, ListenerStage, Peer, ServerSettings, bind, bind_for_files,
+    serve,
+};
