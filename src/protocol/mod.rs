@@ -6,6 +6,7 @@
 //! Fails by  returning the reason, from which each transport makes its own error.
 
 pub mod codes;
+pub(crate) mod draft;
 pub(crate) mod group_links;
 pub(crate) mod json;
 pub(crate) mod names;

@@ -1,12 +1,13 @@
 //! Messages: sending a message over HTTP.
 //!
-//! The rules are those of the WebSocket request `send`.
+//! `protocol::draft` validates the message, as for the WebSocket request `send`.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use actors::clock;
-use actors::ids::{Cid, Conversation, DeviceId, Kind, MessageId, UserId};
-use actors::message::{self, Accepted, Content, Extra, Refusal, TTL_S};
+use actors::ids::{Cid, Conversation, DeviceId, UserId};
+use actors::message::{self, Accepted, Refusal};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -19,14 +20,12 @@ use utoipa::ToSchema;
 use super::authentication::Authenticated;
 use super::problem::{Code, Problem};
 use super::{Rest, input};
+use crate::protocol::draft::{Draft, DraftFields, Fault, FieldValue, InvalidField};
 use crate::protocol::schemas::{self, Conv, Mid};
-use crate::protocol::{json, names};
 use crate::traffic;
 
 /// Device name of messages sent over HTTP.
 const DEVICE: &str = "http";
-/// Maximum length of the `client` object, in bytes of JSON.
-const CLIENT_BYTES_MAX: usize = 1_024;
 
 /// Message to send.
 #[derive(Deserialize, ToSchema)]
@@ -158,56 +157,46 @@ pub(super) fn compose(
     key: Option<Cid>,
     bytes: &[u8],
 ) -> Result<message::Send, Problem> {
-    let draft: SendMessageRequest<'_> = input::object(bytes)?;
-    let to = input::text("to", draft.to)?;
-    let to = names::conversation(&to);
-    // The parser's own error describes only the name after the colon.
-    let to = to.map_err(|_| Problem::field("to", "must be u:<user> or g:<group>"))?;
-    let cid = input::cid(draft.cid, key)?;
-    let kind = input::text("kind", draft.kind)?;
-    let body = input::text("body", draft.body)?;
-    if body.len() > body_max {
-        let detail = format!("`body` is too long: at most {body_max} bytes are allowed");
-        return Err(Problem::new(Code::TooLarge, detail).of("body"));
-    }
-    let reply_to = input::optional_text("reply_to", draft.reply_to)?;
-    let reply_to = reply_to.map(|mid| input::name("reply_to", MessageId::parse(&mid)));
-    let ttl_s = draft.ttl_s.map(|raw| {
-        let seconds = raw.get().parse().ok().filter(|seconds| TTL_S.contains(seconds));
-        seconds.ok_or_else(|| Problem::field("ttl_s", "must be an integer from 5 to 2592000"))
-    });
-    let mut extra = Extra::new(ttl_s.transpose()?, draft.client.map(client).transpose()?);
-    match draft.urgent.map(RawValue::get) {
-        None | Some("false") => {}
-        Some("true") => extra = extra.urgent(),
-        Some(_) => return Err(Problem::field("urgent", "must be `true` or `false`")),
-    }
-    let content = Content {
-        kind: input::name("kind", Kind::parse(&kind))?,
-        body: body.into(),
-        reply_to: reply_to.transpose()?,
-        extra,
-    };
-    Ok(message::Send {
-        from,
-        device: input::name("device", DeviceId::parse(DEVICE))?,
-        to,
-        cid,
-        content: Arc::new(content),
-    })
+    // serde refuses a field that appears twice.
+    let SendMessageRequest { to, cid, kind, body, reply_to, client, ttl_s, urgent } =
+        input::object(bytes)?;
+    let fields = DraftFields { to, kind, body, reply_to, client, ttl_s, urgent };
+    let Draft { to, cid, content } = fields.validate(input::cid(cid, key), body_max)?;
+    let device = input::name("device", DeviceId::parse(DEVICE))?;
+    Ok(message::Send { from, device, to, cid, content })
 }
 
-/// Checks the `client` object, and keeps its JSON text.
-fn client(raw: &RawValue) -> Result<Box<str>, Problem> {
-    let text = raw.get();
-    if !text.starts_with('{') {
-        return Err(Problem::field("client", "must be a JSON object"));
+impl<'a> FieldValue<'a> for &'a RawValue {
+    fn text(self) -> Option<Cow<'a, str>> {
+        serde_json::from_str(self.get()).ok().map(Cow::Owned)
     }
-    json::check(text)
-        .map_err(|error| Problem::field("client", &format!("must be strict JSON: {error}")))?;
-    if text.len() > CLIENT_BYTES_MAX {
-        let detail = format!("`client` is too long: at most {CLIENT_BYTES_MAX} bytes are allowed");
-        return Err(Problem::new(Code::TooLarge, detail).of("client"));
+
+    fn number(self) -> Option<u64> {
+        self.get().parse().ok()
     }
-    Ok(text.into())
+
+    fn flag(self) -> Option<bool> {
+        self.get().parse().ok()
+    }
+
+    fn object(self) -> Option<Cow<'a, str>> {
+        self.get().starts_with('{').then_some(Cow::Borrowed(self.get()))
+    }
+}
+
+impl From<InvalidField> for Problem {
+    fn from(InvalidField { field, fault }: InvalidField) -> Self {
+        match fault {
+            Fault::Missing => Self::field(field, "is missing"),
+            Fault::MustBe(shape) => Self::field(field, &format!("must be {shape}")),
+            // The parser's own error describes only the name after the colon.
+            Fault::NoConversation(_) => Self::field(field, "must be u:<user> or g:<group>"),
+            Fault::NoObject => Self::field(field, "must be a JSON object"),
+            Fault::NoFlag => Self::field(field, "must be `true` or `false`"),
+            Fault::TooLarge(max) => {
+                let detail = format!("`{field}` is too long: at most {max} bytes are allowed");
+                Self::new(Code::TooLarge, detail).of(field)
+            }
+        }
+    }
 }

@@ -30,7 +30,7 @@ pub(crate) use events::{Body, Encoder, Greeting, Outgoing};
 pub(crate) use group::{GroupBody, GroupRequest};
 pub(crate) use people::PeopleRequest;
 pub(crate) use presence::PresenceRequest;
-pub(crate) use request::{Draft, Frame, FrameError, Login, Request, decode};
+pub(crate) use request::{Frame, FrameError, Login, Request, decode};
 pub(crate) use schemas::{COMMON_ERRORS, EVENTS, Event, OPS, Op, REFUSED, Shape};
 pub(crate) use signal::SignalRequest;
 
@@ -38,6 +38,7 @@ use actors::ids::{DeviceId, MessageId, Number, Seq, Timestamp, millis};
 use actors::message::{Entry, EntryKind, Refusal};
 
 pub use crate::protocol::codes::Code;
+pub(crate) use crate::protocol::draft::Draft;
 
 /// Frame format of a connection, selected by the subprotocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,7 +1,7 @@
 //! MessagePack reader: reads values in place, and converts maps into JSON text (specification:
 //! msgpack.org).
 
-use super::raw::Raw;
+use super::raw::{Fields, Raw};
 use super::writer::escape;
 
 /// Maximum nesting depth of a map that is converted into JSON. Protects the stack; the limit for
@@ -101,16 +101,16 @@ fn value(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 pub(super) fn fields<'a, const N: usize>(
     bytes: &'a [u8],
     names: &[&str; N],
-) -> Option<[Option<Raw<'a>>; N]> {
+) -> Option<Fields<'a, N>> {
     let (Head::Map(length), mut rest) = head(bytes)? else { return None };
-    let mut fields = [None; N];
+    let mut fields = Fields::new();
     for _ in 0..length {
         let (key, after) = value(rest)?;
         let (found, after) = value(after)?;
         rest = after;
         let key = text(key);
         if let Some(index) = names.iter().position(|name| key == Some(name)) {
-            fields[index] = Some(Raw::Msgpack(found));
+            fields.set(index, Raw::Msgpack(found));
         }
     }
     rest.is_empty().then_some(fields)

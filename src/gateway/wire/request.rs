@@ -2,11 +2,10 @@
 
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::time::Duration;
 
-use actors::ids::{BadName, Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq};
-use actors::message::{Content, Extra, Resume, TTL_S};
+use actors::ids::{BadName, Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq};
+use actors::message::Resume;
 
 use super::group::{self, GroupRequest};
 use super::people::{self, PeopleRequest};
@@ -14,14 +13,13 @@ use super::presence::{self, PresenceRequest};
 use super::raw::Raw;
 use super::signal::{self, SignalRequest};
 use super::{Code, Error, Format};
-use crate::protocol::{json, names};
+use crate::protocol::draft::{Draft, DraftFields, Fault, FieldValue, InvalidField};
+use crate::protocol::names;
 
 /// Maximum length of an `id`, in characters.
 const ID_CHARACTERS_MAX: usize = 64;
 /// Maximum size of a message body, in bytes.
 const BODY_BYTES_MAX: usize = 32 * 1024;
-/// Maximum size of `client` as JSON, in bytes.
-const CLIENT_BYTES_MAX: usize = 1024;
 /// Maximum size of a push subscription, in bytes.
 const SUBSCRIPTION_BYTES_MAX: usize = 2_048;
 /// Maximum number of entries in one `pull`.
@@ -103,17 +101,6 @@ pub(crate) struct Login {
     pub resume: Option<Resume>,
     /// Time in which the client will send at least one frame.
     pub heartbeat: Option<Duration>,
-}
-
-/// Message without its sender.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Draft {
-    /// Recipient.
-    pub to: Conversation,
-    /// Id that makes a retry safe.
-    pub cid: Cid,
-    /// Content of the message.
-    pub content: Arc<Content>,
 }
 
 /// Decodes a frame. Fails only if the message is no frame; other errors are in `Frame::request`.
@@ -233,43 +220,32 @@ fn pull(d: Raw<'_>) -> Result<Request, Error> {
 
 fn send(d: Raw<'_>) -> Result<Request, Error> {
     let names = ["to", "cid", "kind", "body", "reply_to", "client", "ttl_s", "urgent"];
-    let [to, cid, kind, body, reply_to, client, ttl_s, urgent] = fields(d, &names)?;
-    let to = parsed("to", to, names::conversation)?;
-    let cid = parsed("cid", cid, Cid::parse)?;
-    let kind = parsed("kind", kind, Kind::parse)?;
-    let body = text("body", body)?;
-    if body.len() > BODY_BYTES_MAX {
-        return Err(Error::new(Code::TooLarge, "body: at most 32768 bytes"));
+    let found = d.scan(&names).ok_or_else(|| wrong("d", "an object"))?;
+    if let Some(index) = found.repeated {
+        return Err(wrong(names[index], "sent only once"));
     }
-    let reply_to = match reply_to.filter(|reply_to| !reply_to.is_null()) {
-        None => None,
-        some => Some(parsed("reply_to", some, MessageId::parse)?),
-    };
-    let client = client.filter(|client| !client.is_null()).map(client_data).transpose()?;
-    if client.as_ref().is_some_and(|client| client.len() > CLIENT_BYTES_MAX) {
-        return Err(Error::new(Code::TooLarge, "client: at most 1024 bytes"));
-    }
-    let ttl_s = ttl_s.filter(|ttl_s| !ttl_s.is_null()).map(|ttl_s| {
-        let seconds = ttl_s.number().and_then(|seconds| u32::try_from(seconds).ok());
-        let seconds = seconds.filter(|seconds| TTL_S.contains(seconds));
-        seconds.ok_or_else(|| wrong("ttl_s", "an integer from 5 to 2592000"))
-    });
-    let mut extra = Extra::new(ttl_s.transpose()?, client.map(|client| client.into()));
-    if let Some(urgent) = urgent.filter(|urgent| !urgent.is_null())
-        && flag("urgent", Some(urgent))?
-    {
-        extra = extra.urgent();
-    }
-    let content = Arc::new(Content { kind, body: body.into(), reply_to, extra });
-    Ok(Request::Send(Box::new(Draft { to, cid, content })))
+    let [to, cid, kind, body, reply_to, client, ttl_s, urgent] =
+        found.values.map(|value| value.filter(|value| !value.is_null()));
+    let fields = DraftFields { to, kind, body, reply_to, client, ttl_s, urgent };
+    let draft = fields.validate(parsed("cid", cid, Cid::parse), BODY_BYTES_MAX)?;
+    Ok(Request::Send(Box::new(draft)))
 }
 
-/// Returns the field `client` as JSON text, if all parsers can read it.
-fn client_data(client: Raw<'_>) -> Result<Cow<'_, str>, Error> {
-    let shape = "an object with strings as keys and with values that JSON has";
-    let client = client.object().ok_or_else(|| wrong("client", shape))?;
-    json::check(&client).map_err(|error| wrong("client", &format!("strict JSON: {error}")))?;
-    Ok(client)
+impl From<InvalidField> for Error {
+    fn from(InvalidField { field, fault }: InvalidField) -> Self {
+        match fault {
+            Fault::Missing => missing(field),
+            Fault::MustBe(shape) => wrong(field, &shape),
+            Fault::NoConversation(bad) => wrong(field, bad.shape),
+            Fault::NoObject => {
+                wrong(field, "an object with strings as keys and with values that JSON has")
+            }
+            Fault::NoFlag => wrong(field, "true or false"),
+            Fault::TooLarge(max) => {
+                Self::new(Code::TooLarge, format!("{field}: at most {max} bytes"))
+            }
+        }
+    }
 }
 
 pub(super) fn fields<'a, const N: usize>(
@@ -281,8 +257,7 @@ pub(super) fn fields<'a, const N: usize>(
 
 /// Returns a required field. `null` counts as missing.
 pub(super) fn present<'a>(name: &str, value: Option<Raw<'a>>) -> Result<Raw<'a>, Error> {
-    let missing = || Error::new(Code::BadRequest, format!("{name}: is missing"));
-    value.filter(|value| !value.is_null()).ok_or_else(missing)
+    value.filter(|value| !value.is_null()).ok_or_else(|| missing(name))
 }
 
 pub(super) fn text<'a>(name: &str, value: Option<Raw<'a>>) -> Result<Cow<'a, str>, Error> {
@@ -309,6 +284,10 @@ pub(super) fn parsed<T>(
     parse: impl FnOnce(&str) -> Result<T, BadName>,
 ) -> Result<T, Error> {
     parse(&text(name, value)?).map_err(|bad| wrong(name, bad.shape))
+}
+
+fn missing(name: &str) -> Error {
+    Error::new(Code::BadRequest, format!("{name}: is missing"))
 }
 
 pub(super) fn wrong(name: &str, shape: &str) -> Error {

@@ -54,6 +54,28 @@ fn invalid_frames_are_rejected() {
 }
 
 #[test]
+fn a_message_with_a_repeated_field_is_refused() {
+    let fields = [("to", "u:bob"), ("cid", "c"), ("kind", "text"), ("body", "hi")];
+    let in_both_formats = |more: &[(&str, &str)]| {
+        let all: Vec<_> = fields.iter().chain(more).collect();
+        let members: Vec<String> =
+            all.iter().map(|(key, text)| format!("{key:?}:{text:?}")).collect();
+        let json = format!(r#"{{"op":"send","d":{{{}}}}}"#, members.join(","));
+        let mut packed = b"\x82\xa2op\xa4send\xa1d".to_vec();
+        packed.push(0x80 + u8::try_from(all.len()).unwrap());
+        for (key, text) in all {
+            packed.extend([pack(&json!(key)), pack(&json!(text))].concat());
+        }
+        [ask(&json), decode(Format::Msgpack, &packed).expect("a frame").request]
+    };
+    for (key, text) in fields {
+        let refusal = Error::new(Code::BadRequest, format!("{key}: must be sent only once"));
+        assert_eq!(in_both_formats(&[(key, text)]), [Err(refusal.clone()), Err(refusal)]);
+    }
+    assert!(in_both_formats(&[("unknown", "a"), ("unknown", "b")]).iter().all(Result::is_ok));
+}
+
+#[test]
 fn requests_are_understood() {
     assert_eq!(ask(r#"{"op":"ping"}"#), Ok(Request::Ping(None)));
     assert_eq!(ask(r#"{"op":"ping","d":{"n":7}}"#), Ok(Request::Ping(Some(Number(7)))));

@@ -87,6 +87,21 @@ async fn client_data_that_strict_parsers_refuse_is_refused() {
 }
 
 #[tokio::test]
+async fn a_message_with_a_repeated_field_is_refused() {
+    let stage = stage();
+    let send = |more: &str| {
+        let fields = r#""to":"u:bob","cid":"c","kind":"text","body":"hi","urgent":null"#;
+        stage.post("/v1/messages", format!("{{{fields},{more}}}"))
+    };
+    for field in ["to", "cid", "kind", "body", "urgent"] {
+        let reply = send(&format!(r#""{field}":null"#)).await;
+        reply.refuses(400, "bad_request", &format!("duplicate field `{field}`"));
+    }
+    assert!(stage.backend.sent.lock().unwrap().is_empty());
+    assert_eq!(send(r#""unknown":1,"unknown":2"#).await.status, 201);
+}
+
+#[tokio::test]
 async fn the_id_of_a_group_is_enough() {
     let stage = stage();
     for to in ["XEQFQBPNY8S2KN2NMB33Y7", "g:XEQFQBPNY8S2KN2NMB33Y7"] {
