@@ -79,7 +79,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let mut senders = Senders::start(&config)?;
     let starting = listeners.answer_while_starting().map_err(other)?;
     let node = tokio::select! {
-        node = start(options::of(&config, (me, &own), joins, (links, senders.push.take()))) => node?,
+        node = start(options::of(&config, me, &own, joins, links, senders.push.take())) => node?,
         // The start can be interrupted at any point, as by a power cut.
         _asked_or_dropped = &mut stop => {
             tracing::info!(node = name, "node stopped before its start was complete");
@@ -106,17 +106,18 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         tokio::spawn(recorder.upkeep()),
     ];
     let rest = Arc::new(rest(&config, node.router(), &tokens));
-    let files = (files, listeners.connections(), tls);
-    let files = Files::start(&config, &own, &rest, node.router(), files)?;
+    let files =
+        Files::start(&config, &own, &rest, node.router(), files, listeners.connections(), tls)?;
     view.add_media(files.media());
-    let from = (&node, &registry, &view, started);
-    let (draining, listening) = NodeDrain::new(&config, &node, &registry, &view);
-    let leaving =
-        decommission::watch(node.router().clone(), Arc::clone(&draining), own.data.clone());
-    background.push(tokio::spawn(leaving));
-    let operators = operator_routes(&config, &own, node.router(), &view, &draining);
+    let (drain, listening) = NodeDrain::new(&config, &node, &registry, &view);
+    let decommission =
+        decommission::watch(node.router().clone(), Arc::clone(&drain), own.data.clone());
+    background.push(tokio::spawn(decommission));
+    let operators = operator_routes(&config, &own, node.router(), &view, &drain);
     let operators = operators.merge(files.operator_routes()).merge(backups.routes());
-    let routes = routes(&config, &own, from, (&tokens, senders.web), (rest, &files, operators))?;
+    let env = gateway_env(&config, &own, node.router(), &registry, &tokens, senders.web, started);
+    let clients = client_routes(&config, node.router(), env, &view, &rest, &files);
+    let routes = (clients, admin_routes(&config, &own, &view, rest, operators));
     let mut served =
         listeners.serve(&starting, node.runtimes(), routes, listening).map_err(other)?;
     tracing::info!(node = name, url = own.url, "node started");
@@ -125,7 +126,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         ended = failure(&node, &own) => ended,
     };
     if ended.is_ok() {
-        draining.finish(&mut served.clients).await;
+        drain.finish(&mut served.clients).await;
     }
     files.stop().await;
     background.iter().for_each(JoinHandle::abort);
@@ -196,24 +197,27 @@ fn operator_routes(
     own: &config::Node,
     router: &Router,
     view: &Arc<View>,
-    draining: &Arc<NodeDrain>,
+    drain: &Arc<NodeDrain>,
 ) -> Routes {
     let (data, media) = (own.data.clone(), config.media.clone());
     let nodes = admin::nodes_routes(router.clone(), data, view.clone(), media);
-    admin::drain_routes(view, draining).merge(nodes)
+    admin::drain_routes(view, drain).merge(nodes)
 }
 
-fn routes(
+/// Returns the settings and services that all WebSocket connections share.
+fn gateway_env(
     config: &Config,
     own: &config::Node,
-    (node, registry, view, started): (&chat::Node, &Arc<ConnectionRegistry>, &Arc<View>, Instant),
-    (tokens, web_push): (&Arc<Tokens>, Option<Arc<WebPush>>),
-    (rest, files, operators): (Arc<Rest>, &Files, Routes),
-) -> Result<(Routes, Routes), NodeError> {
+    router: &Router,
+    registry: &Arc<ConnectionRegistry>,
+    tokens: &Arc<Tokens>,
+    web_push: Option<Arc<WebPush>>,
+    started: Instant,
+) -> Arc<GatewayEnv> {
     let limits = &config.limits;
-    let env = Arc::new(GatewayEnv {
-        backend: Arc::new(node.router().clone()),
-        tokens: Arc::new(SocketTokens::new(Arc::clone(tokens), node.router().clone())),
+    Arc::new(GatewayEnv {
+        backend: Arc::new(router.clone()),
+        tokens: Arc::new(SocketTokens::new(Arc::clone(tokens), router.clone())),
         registry: Arc::clone(registry),
         limits: gateway::Limits {
             heartbeat: limits.heartbeat,
@@ -241,10 +245,21 @@ fn routes(
         server: concat!("rookery/", env!("CARGO_PKG_VERSION")).into(),
         node: own.name.as_str().into(),
         started,
-    });
+    })
+}
+
+/// Returns the routes of the client listener: HTTP API, WebSocket and web chat.
+fn client_routes(
+    config: &Config,
+    router: &Router,
+    env: Arc<GatewayEnv>,
+    view: &Arc<View>,
+    rest: &Arc<Rest>,
+    files: &Files,
+) -> Routes {
     let ready = Arc::clone(view);
-    let client_routes = rest::router(
-        Arc::clone(&rest),
+    let routes = rest::router(
+        Arc::clone(rest),
         Arc::new(move || admin::StatusSource::ready(&*ready)),
         rest::Sockets {
             upgrade: Arc::new(move |request| {
@@ -253,18 +268,28 @@ fn routes(
             }),
             document: gateway::asyncapi().to_string().into(),
         },
-        rest::Services { routes: files.information(&rest), openapi: crate::media::openapi() },
+        rest::Services { routes: files.information(rest), openapi: crate::media::openapi() },
     );
-    let client_routes = if config.http.chat {
-        client_routes.merge(pages::router(pages_settings(config, node.router())))
+    if config.http.chat {
+        routes.merge(pages::router(pages_settings(config, router)))
     } else {
-        client_routes
-    };
-    let observed: Arc<dyn admin::StatusSource> = view.clone();
+        routes
+    }
+}
+
+/// Returns the routes of the admin listener: admin API and the operator's page.
+fn admin_routes(
+    config: &Config,
+    own: &config::Node,
+    view: &Arc<View>,
+    rest: Arc<Rest>,
+    operators: Routes,
+) -> Routes {
+    let status: Arc<dyn admin::StatusSource> = view.clone();
     let guard = admin::Guard::new(config, own);
-    let admin_routes = admin::router(observed, view.recorder().clone(), rest, operators, guard);
+    let routes = admin::router(status, view.recorder().clone(), rest, operators, guard);
     let page = pages::operator_router(config.http.chat_files.clone());
-    Ok((client_routes, admin_routes.merge(page)))
+    routes.merge(page)
 }
 
 fn pages_settings(config: &Config, router: &Router) -> pages::Settings {

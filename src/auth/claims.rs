@@ -40,8 +40,10 @@ impl Claims {
     /// Creates the claims of a token that is valid from `now` to `end`. `iss` is the name of the
     /// cluster.
     pub(super) fn new(
-        (user, iss): (&UserId, &str),
-        (now, end): (Timestamp, Timestamp),
+        user: &UserId,
+        iss: &str,
+        now: Timestamp,
+        end: Timestamp,
         by: TokenSource,
         grant: &Grant,
     ) -> Self {

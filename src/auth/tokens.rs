@@ -252,7 +252,7 @@ impl Tokens {
         let NewLogin { revocations, device, label } = login;
         let (login, revocations) = (LoginId(rand::rng().random()), Some(revocations));
         let grant = Grant { login, revocations, since: now, device, label };
-        self.sign(user, (now, now.after(lifetime)), TokenSource::Ourselves, grant)
+        self.sign(user, now, now.after(lifetime), TokenSource::Ourselves, grant)
     }
 
     /// Issues a token in the name of an operator. For a short time, its user can set a new password
@@ -264,7 +264,7 @@ impl Tokens {
     ) -> Result<IssuedToken, SigningFailed> {
         let now = (self.clock)();
         let grant = Grant { login: LoginId(rand::rng().random()), since: now, ..Grant::default() };
-        self.sign(user, (now, now.after(lifetime)), TokenSource::Operator, grant)
+        self.sign(user, now, now.after(lifetime), TokenSource::Operator, grant)
     }
 
     /// Issues a new token for the user of a valid one. The new token expires at the latest
@@ -296,17 +296,18 @@ impl Tokens {
         if end <= now {
             return Err(NotRenewed::TooOld);
         }
-        Ok(self.sign(&verified.user, (now, end), TokenSource::Ourselves, verified.grant.clone())?)
+        Ok(self.sign(&verified.user, now, end, TokenSource::Ourselves, verified.grant.clone())?)
     }
 
     fn sign(
         &self,
         user: &UserId,
-        (now, end): (Timestamp, Timestamp),
+        now: Timestamp,
+        end: Timestamp,
         by: TokenSource,
         grant: Grant,
     ) -> Result<IssuedToken, SigningFailed> {
-        let claims = Claims::new((user, &self.name), (now, end), by, &grant);
+        let claims = Claims::new(user, &self.name, now, end, by, &grant);
         let mut header = Header::new(Algorithm::HS256);
         header.kid.clone_from(&self.encoding.kid);
         let token =

@@ -223,7 +223,10 @@ impl AdminClient {
 
 /// Converts the answer of a node.
 pub(crate) fn parse<T: DeserializeOwned>(answer: Value) -> Result<T, Failure> {
-    serde_json::from_value(answer).map_err(|error| {
-        Failure::new(format!("the node has another version than this program: {error}"))
-    })
+    serde_json::from_value(answer).map_err(other_version)
+}
+
+/// Returns the failure for an answer that this program does not understand.
+pub(crate) fn other_version(why: impl std::fmt::Display) -> Failure {
+    Failure::new(format!("the node has another version than this program: {why}"))
 }

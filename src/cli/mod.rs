@@ -350,7 +350,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Check { config, json } => check::run(&config, json),
         Command::Secrets { config, json } => secrets::run(&config, json),
         Command::RestoreData(RestoreData { config, name, list, data, json }) => {
-            restore_data::run(&config, &name, data.as_deref(), (list, json))
+            restore_data::run(&config, &name, data.as_deref(), list, json)
         }
         Command::Backup(options) => block_on(backup::run(options)),
         Command::Archive(options) => block_on(archive::run(options)),

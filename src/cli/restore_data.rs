@@ -12,7 +12,8 @@ pub(crate) fn run(
     config: &Path,
     node: &str,
     data: Option<&str>,
-    (list, json): (bool, bool),
+    list: bool,
+    json: bool,
 ) -> Outcome {
     let config = check::load(config)?;
     let (_, own) = config.node(node).map_err(|error| Failure::configuration(error.to_string()))?;

@@ -110,14 +110,14 @@ pub(crate) async fn run(user: User) -> Outcome {
 }
 
 async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outcome {
-    let done = |user: &str, what: &str| report(json, (user, what), None);
+    let done = |user: &str, what: &str| report(json, user, what, None);
     match command {
         UserCommand::Add { user, password } => {
             valid(&user)?;
             let NewPassword { password, is_generated } = password.read(&user)?;
             let body = json!({"user": user, "password": password});
             client.call(Method::POST, "/admin/users", Some(body)).await?;
-            report(json, (&user, "added"), is_generated.then_some(&password));
+            report(json, &user, "added", is_generated.then_some(&password));
         }
         UserCommand::List => list(client, json).await?,
         UserCommand::Show { user } => {
@@ -128,12 +128,12 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
             let path = format!("{}/password", path_of(&user)?);
             let NewPassword { password, is_generated } = password.read(&user)?;
             client.call(Method::PUT, &path, Some(json!({"password": password}))).await?;
-            report(json, (&user, "has a new password"), is_generated.then_some(&password));
+            report(json, &user, "has a new password", is_generated.then_some(&password));
         }
-        UserCommand::Lock { user } => change(client, &user, ("lock", "locked"), json).await?,
-        UserCommand::Unlock { user } => change(client, &user, ("unlock", "unlocked"), json).await?,
+        UserCommand::Lock { user } => change(client, &user, "lock", "locked", json).await?,
+        UserCommand::Unlock { user } => change(client, &user, "unlock", "unlocked", json).await?,
         UserCommand::Logout { user } => {
-            change(client, &user, ("logout", "logged out on all devices"), json).await?;
+            change(client, &user, "logout", "logged out on all devices", json).await?;
         }
         UserCommand::Delete { user, yes } => {
             let path = path_of(&user)?;
@@ -162,14 +162,9 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
     Ok(())
 }
 
-async fn change(
-    client: &AdminClient,
-    user: &str,
-    (action, done): (&str, &str),
-    json: bool,
-) -> Outcome {
+async fn change(client: &AdminClient, user: &str, action: &str, done: &str, json: bool) -> Outcome {
     client.call(Method::POST, &format!("{}/{action}", path_of(user)?), None).await?;
-    report(json, (user, done), None);
+    report(json, user, done, None);
     Ok(())
 }
 
@@ -183,7 +178,7 @@ fn valid(user: &str) -> Result<UserId, Failure> {
 }
 
 /// Reports a change of an account, with the password if it was generated.
-fn report(json: bool, (user, done): (&str, &str), password: Option<&String>) {
+fn report(json: bool, user: &str, done: &str, password: Option<&String>) {
     if json {
         return say(json!({"user": user, "done": done, "password": password}));
     }

@@ -10,7 +10,8 @@ impl Connection {
     pub(super) fn erase(
         &mut self,
         id: Option<Box<str>>,
-        (conv, mid): (Conversation, MessageId),
+        conv: Conversation,
+        mid: MessageId,
         actions: &mut Vec<Action>,
     ) {
         let request = self.in_flight.start(id, None, RequestSubject::Message(mid));

@@ -41,14 +41,21 @@ impl Connection {
                 let named = RequestSubject::Made(group.clone());
                 let call = Call::Create { title, members };
                 let request = self.in_flight.start(id, None, named);
-                return self.look_up(request, users, (group, call), now, out, actions);
+                return self.look_up(request, users, Lookup::Group(group, call), now, out, actions);
             }
             GroupRequest::Call(group, call) => {
                 if let Call::Add(users) = &call {
                     let users = users.clone();
                     let named = RequestSubject::To(Conversation::Group(group.clone()));
                     let request = self.in_flight.start(id, None, named);
-                    return self.look_up(request, users, (group, call), now, out, actions);
+                    return self.look_up(
+                        request,
+                        users,
+                        Lookup::Group(group, call),
+                        now,
+                        out,
+                        actions,
+                    );
                 }
                 (group, Question::Group { by, call: Box::new(call) })
             }
@@ -74,7 +81,8 @@ impl Connection {
     pub(super) fn link_created(
         &mut self,
         request: RequestRef,
-        (group, link): (GroupId, GroupLink),
+        group: GroupId,
+        link: GroupLink,
         now: Now,
         actions: &mut Vec<Action>,
     ) {
@@ -90,12 +98,12 @@ impl Connection {
         &mut self,
         request: RequestRef,
         users: Vec<UserId>,
-        (group, call): (GroupId, Call),
+        lookup: Lookup,
         now: Now,
         out: &mut Vec<Output>,
         actions: &mut Vec<Action>,
     ) {
-        self.looking.push((request, Lookup::Group(group, call)));
+        self.lookups.push((request, lookup));
         if users.is_empty() {
             self.looked(request, Ok(None), now, out, actions);
         } else {

@@ -87,7 +87,7 @@ impl Connection {
         let ends = now.running.saturating_add(verified.expires_at.since(now.wall));
         let renewal = Renewal { ends, heartbeat: login.heartbeat, grant: verified.grant };
         let request = self.in_flight.start(re, None, RequestSubject::Nothing);
-        self.looking.push((request, Lookup::Token(Box::new(renewal))));
+        self.lookups.push((request, Lookup::Token(Box::new(renewal))));
         self.session.question(request, Question::Access, now.running, out);
     }
 

@@ -216,7 +216,8 @@ pub trait Backend: Send + Sync {
         session: SessionId,
         request: u32,
         by: UserId,
-        message: (Conversation, MessageId),
+        conv: Conversation,
+        mid: MessageId,
         within: Duration,
     );
     /// Starts to report leader changes of a shard to a connection.
@@ -259,7 +260,8 @@ impl Backend for Router {
         session: SessionId,
         request: u32,
         by: UserId,
-        (conv, mid): (Conversation, MessageId),
+        conv: Conversation,
+        mid: MessageId,
         within: Duration,
     ) {
         self.erase_for(session, request, by, conv, mid, within);

@@ -53,7 +53,7 @@ impl Connection {
             PeopleRequest::Call(people::Call::Block(user)) => {
                 let named = RequestSubject::To(Conversation::User(user.clone()));
                 let request = self.in_flight.start(id, None, named);
-                self.looking.push((request, Lookup::Block(user.clone())));
+                self.lookups.push((request, Lookup::Block(user.clone())));
                 return actions.push(Action::LookUp(request, vec![user]));
             }
             PeopleRequest::Call(call) => {
@@ -72,8 +72,8 @@ impl Connection {
 
     /// Removes and returns the waiting part of a request, if there is one.
     pub(super) fn looked_for(&mut self, request: RequestRef) -> Option<Lookup> {
-        let found = self.looking.iter().position(|(waiting, _)| *waiting == request);
-        found.map(|index| self.looking.swap_remove(index).1)
+        let found = self.lookups.iter().position(|(waiting, _)| *waiting == request);
+        found.map(|index| self.lookups.swap_remove(index).1)
     }
 
     /// Handles the answer of a shard leader. For a list of group members, also requests their
@@ -92,7 +92,7 @@ impl Connection {
             Ok(answer @ (Answer::Group(..) | Answer::GroupAccess(..))) => {
                 let Some((group, info, access)) = answer.into_group() else { return };
                 let users = info.members.iter().map(|(user, _)| user.clone()).collect();
-                self.looking.push((request, Lookup::Names(group, info, access)));
+                self.lookups.push((request, Lookup::Names(group, info, access)));
                 actions.push(Action::Name(request, users));
             }
             answer => self.answer(request, answer.map(Body::from), now, actions),

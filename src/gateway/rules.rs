@@ -64,7 +64,7 @@ pub(super) struct Connection {
     pub(super) signals: Bucket,
     pub(super) settings: Bucket,
     /// Requests that wait for information about other users.
-    pub(super) looking: Vec<(RequestRef, Lookup)>,
+    pub(super) lookups: Vec<(RequestRef, Lookup)>,
     pub(super) order: Order,
     pub(super) heartbeat: Heartbeat,
     /// Next time at which the waiting session checks its timeouts.
@@ -89,7 +89,7 @@ impl Connection {
             typings: Bucket::default(),
             signals: Bucket::default(),
             settings: Bucket::default(),
-            looking: Vec::new(),
+            lookups: Vec::new(),
             order: Order::default(),
             heartbeat: Heartbeat::new(limits.heartbeat, now.running),
             tick: None,
@@ -315,7 +315,7 @@ impl Connection {
                 self.session.pull(request, after, limit, now.running, &mut out);
             }
             Request::Send(draft) => self.send(id, mark, *draft, now, &mut out),
-            Request::Erase(conv, mid) => self.erase(id, (conv, mid), actions),
+            Request::Erase(conv, mid) => self.erase(id, conv, mid, actions),
             Request::Group(asked) => self.group(id, *asked, limits, now, &mut out, actions),
             Request::Presence(asked) => self.presence(id, asked, limits, now, &mut out, actions),
             Request::Signal(asked) => self.signal(id, asked, limits, now, actions),

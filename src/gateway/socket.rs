@@ -336,7 +336,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                         let key = guard.env.push_key(subscription.as_deref());
                         checked.push((request, subscription, key));
                     }
-                    Action::Erase(request, conv, mid) => guard.erase(request, (conv, mid)),
+                    Action::Erase(request, conv, mid) => guard.erase(request, conv, mid),
                     Action::Signal(request, signal) => guard.signal(request, *signal),
                     Action::LeaderRequest(request) => failed.extend(guard.ask_leader(request)),
                     Action::Watch(shard) => guard.env.backend.watch(guard.id, shard),
@@ -349,7 +349,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
             }
             let now = guard.env.now();
             for (request, link, group) in links {
-                guard.connection.link_created(request, (group, link), now, &mut queue);
+                guard.connection.link_created(request, group, link, now, &mut queue);
             }
             for (request, subscription, key) in checked {
                 guard.connection.subscription_checked(request, subscription, key, now, &mut queue);
@@ -427,10 +427,10 @@ impl ConnectionGuard {
         self.env.backend.signal(self.id, request.0, signal, within);
     }
 
-    fn erase(&self, request: RequestRef, message: (Conversation, MessageId)) {
+    fn erase(&self, request: RequestRef, conv: Conversation, mid: MessageId) {
         let within = self.env.limits.session.leader_wait;
         if let Some(by) = self.connection.session().user() {
-            self.env.backend.erase(self.id, request.0, by.clone(), message, within);
+            self.env.backend.erase(self.id, request.0, by.clone(), conv, mid, within);
         }
     }
 

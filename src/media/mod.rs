@@ -84,6 +84,20 @@ pub struct Media {
     rest: Arc<Rest>,
 }
 
+/// Parts of the node that the media service uses.
+pub struct MediaEnv {
+    /// Id of this node.
+    pub me: NodeId,
+    /// Source of the cluster map.
+    pub nodes: Nodes,
+    /// Cluster clock.
+    pub clock: ClusterClock,
+    /// Address and limits of the service, for clients.
+    pub information: Information,
+    /// HTTP API, which authenticates the clients.
+    pub rest: Arc<Rest>,
+}
+
 /// Reason why the media service cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum NotOpened {
@@ -124,17 +138,17 @@ impl Media {
     /// Opens the files of a node. Returns the service and the repair of its files.
     pub fn open(
         config: &Config,
-        (me, own, nodes): (NodeId, &config::Node, Nodes),
-        (information, rest): (Information, Arc<Rest>),
-        clock: ClusterClock,
+        own: &config::Node,
+        env: MediaEnv,
         faults: TestFaults,
     ) -> Result<(Arc<Self>, Repair<RemoteNodes>), NotOpened> {
+        let MediaEnv { me, nodes, clock, information, rest } = env;
         let settings = config.media.clone();
         let options = DiskOptions { free_min: settings.free_min, fault: faults.fault };
         let disk = Disk::open(&own.data, options)?;
         let key = MediaKey::of(config.cluster.cookie.reveal());
         let peers =
-            Arc::new(Peers::new((me, nodes), key.clone(), Arc::clone(&clock), settings.clone()));
+            Arc::new(Peers::new(me, nodes, key.clone(), Arc::clone(&clock), settings.clone()));
         let usual = RepairOptions::default();
         let (pause, patience) = faults.repair.unwrap_or((usual.pause, usual.patience));
         let options = RepairOptions {

@@ -61,8 +61,11 @@ impl Server {
     /// Serves clients and the other nodes, and repairs the files of this node.
     pub fn serve(
         &self,
-        (media, repair): (&Arc<Media>, Repair<RemoteNodes>),
-        (Listener(listener), connections, tls): (Listener, ConnectionLimit, Option<Tls>),
+        media: &Arc<Media>,
+        repair: Repair<RemoteNodes>,
+        Listener(listener): Listener,
+        connections: ConnectionLimit,
+        tls: Option<Tls>,
         config: &Config,
     ) {
         let Some(runtime) = &self.runtime else { return };

@@ -10,7 +10,7 @@ use super::{NodeError, other, test_faults};
 use crate::config::{self, Config};
 use crate::http::ConnectionLimit;
 use crate::http::tls::Tls;
-use crate::media::{self, Information, Listener, Media, Server};
+use crate::media::{self, Information, Listener, Media, MediaEnv, Server};
 use crate::rest::Rest;
 
 /// Time that transfers in progress have to end when the node stops. Clients continue them at another
@@ -52,7 +52,9 @@ impl Files {
         own: &config::Node,
         rest: &Arc<Rest>,
         router: &Router,
-        (listener, connections, tls): (Option<Listener>, ConnectionLimit, Option<Tls>),
+        listener: Option<Listener>,
+        connections: ConnectionLimit,
+        tls: Option<Tls>,
     ) -> Result<Self, NodeError> {
         let without = Self { running: None, information: None };
         let Some((address, listener)) = own.media.as_ref().zip(listener) else {
@@ -61,10 +63,11 @@ impl Files {
         let clock = router.clone();
         let clock = Arc::new(move || clock.agreed());
         let information = Information::new(config, address);
-        let with = (information.clone(), Arc::clone(rest));
         let (me, cluster) = (router.me(), router.clone());
         let nodes = Arc::new(move || cluster.nodes());
-        let opened = Media::open(config, (me, own, nodes), with, clock, test_faults::files());
+        let env =
+            MediaEnv { me, nodes, clock, information: information.clone(), rest: Arc::clone(rest) };
+        let opened = Media::open(config, own, env, test_faults::files());
         let (media, repair) = match opened {
             Ok(opened) => opened,
             Err(error) => {
@@ -74,7 +77,7 @@ impl Files {
             }
         };
         let server = Server::start().map_err(other)?;
-        server.serve((&media, repair), (listener, connections, tls), config);
+        server.serve(&media, repair, listener, connections, tls, config);
         Ok(Self { running: Some((server, media)), information: Some(information) })
     }
 

@@ -20,9 +20,11 @@ use crate::config::{self, Config};
 /// Returns the options of the chat core.
 pub(super) fn of(
     config: &Config,
-    (me, own): (NodeId, &config::Node),
+    me: NodeId,
+    own: &config::Node,
     joins: bool,
-    (listener, push): (std::net::TcpListener, Option<worker::Push>),
+    listener: std::net::TcpListener,
+    push: Option<worker::Push>,
 ) -> chat::Options {
     let mut store = StoreOptions::new(Arc::new(|error: StoreError| {
         tracing::error!(%error, "disk failure: stopping the node at once");

@@ -58,7 +58,7 @@ pub(super) struct View {
     own: RwLock<Vec<ShardStatus>>,
     readiness: Mutex<Readiness>,
     probes: Mutex<Probes>,
-    lasting: Mutex<Outages>,
+    outages: Mutex<Outages>,
     recorder: Recorder,
     /// Last selected metrics of this node.
     metrics: Mutex<Metrics>,
@@ -87,7 +87,7 @@ impl View {
             own: RwLock::default(),
             readiness: Mutex::default(),
             probes: Mutex::default(),
-            lasting: Mutex::default(),
+            outages: Mutex::default(),
             recorder,
             metrics: Mutex::default(),
             media: OnceLock::new(),
@@ -346,7 +346,7 @@ impl StatusSource for View {
         self.mark_empty_disks(&map, &mut view);
         view.files = self.files(&map, &view.nodes);
         view.missing = admin::missing(&view);
-        lock(&self.lasting).add_to(&mut view);
+        lock(&self.outages).add_to(&mut view);
         view
     }
 

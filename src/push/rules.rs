@@ -164,7 +164,7 @@ impl Queue {
         let mut sent = self.in_flight.remove(&ticket)?;
         let notice = sent.notice.clone();
         let age = now.saturating_sub(sent.since);
-        let mut then = decide(answer, (sent.tries, age), chance);
+        let mut then = decide(answer, sent.tries, age, chance);
         match then {
             Decision::Again(_) if self.of.contains_key(&key(&notice)) => then = Decision::Replaced,
             Decision::Again(_) if self.is_gone(&notice) => then = Decision::Forget,
@@ -244,7 +244,7 @@ fn key(notice: &Notice) -> Key {
 }
 
 /// Decides about a notice from the result, the number of attempts and the age.
-fn decide(answer: Answer, (tries, age): (u32, Duration), chance: u32) -> Decision {
+fn decide(answer: Answer, tries: u32, age: Duration, chance: u32) -> Decision {
     let asked = match answer {
         Answer::Status(200..=299, _) => return Decision::Done,
         Answer::Status(410, _) => return Decision::Forget,

@@ -198,7 +198,7 @@ pub(super) async fn password(
                 return Err(Problem::new(Code::Forbidden, detail).of("old"));
             };
             let new = rest.passwords.hash(new).await?;
-            replace(&rest, &caller.user, (account.password, new), revocation).await
+            replace(&rest, &caller.user, account.password, new, revocation).await
         }
         None if rest.tokens.may_reset(&caller) => reset(&rest, &caller.user, new, revocation).await,
         None => Err(Problem::field("old", "is missing")),
@@ -221,7 +221,8 @@ async fn record_device(rest: &Rest, user: &UserId, grant: &Grant) {
 async fn replace(
     rest: &Rest,
     user: &UserId,
-    (old, new): (Box<str>, Box<str>),
+    old: Box<str>,
+    new: Box<str>,
     revocation: Option<Revocation>,
 ) -> Result<(), Problem> {
     match rest.backend.ask(user, Question::Password { old, new, revocation }, rest.timeout).await {
@@ -247,7 +248,7 @@ async fn reset(
             let detail = "this user logs in at the token issuer of the cluster and has no password";
             Err(Problem::new(Code::Forbidden, detail))
         }
-        Ok(old) => replace(rest, user, (old.unwrap_or_default(), new), revocation).await,
+        Ok(old) => replace(rest, user, old.unwrap_or_default(), new, revocation).await,
         Err(Refusal::NotFound) => Ok(create(rest, user, new).await?),
         Err(refusal) => Err(refusal.into()),
     }

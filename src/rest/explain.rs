@@ -91,7 +91,7 @@ pub(super) async fn explain(
         })?;
     let sender = match &way.conv {
         Conversation::User(peer) if way.from == *peer => {
-            sender_knows(&rest, &user, (peer, mid, way.seq)).await?
+            sender_knows(&rest, &user, peer, mid, way.seq).await?
         }
         _ => None,
     };
@@ -145,7 +145,9 @@ impl MessageOrigin {
 async fn sender_knows(
     rest: &Rest,
     user: &UserId,
-    (sender, mid, seq): (&UserId, MessageId, Seq),
+    sender: &UserId,
+    mid: MessageId,
+    seq: Seq,
 ) -> Result<Option<SenderKnows>, Problem> {
     let copy = one_message::find(rest, sender, mid).await?.is_some();
     let with_user = Conversation::User(user.clone());

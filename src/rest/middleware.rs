@@ -135,7 +135,8 @@ fn as_sent(origin: &str) -> String {
 /// safe, because the API never reads cookies. `allowed` and `exposed` are headers beyond the usual
 /// ones.
 pub(super) fn cors(
-    (origins, nodes): (&[String], Option<&NodeUrls>),
+    origins: &[String],
+    nodes: Option<&NodeUrls>,
     allowed: &[HeaderName],
     exposed: &[HeaderName],
 ) -> Option<CorsLayer> {

@@ -339,7 +339,7 @@ pub(crate) fn with_cors(
     allowed: &[HeaderName],
     exposed: &[HeaderName],
 ) -> Router {
-    match self::middleware::cors((&rest.cors_origins, rest.nodes.as_ref()), allowed, exposed) {
+    match self::middleware::cors(&rest.cors_origins, rest.nodes.as_ref(), allowed, exposed) {
         Some(cors) => routes.layer(cors),
         None => routes,
     }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, sleep_until};
 
 use crate::cli::Failure;
-use crate::cli::admin::{AdminClient, AdminOptions};
+use crate::cli::admin::{AdminClient, AdminOptions, other_version};
 use crate::cli::file_copy::FileSource;
 
 /// Time for which a request is repeated, while nodes restart or shards elect a leader.
@@ -211,9 +211,4 @@ impl FileSource for Cluster {
 
 fn parse<T: DeserializeOwned>(answer: &[u8]) -> Result<T, Failure> {
     serde_json::from_slice(answer).map_err(other_version)
-}
-
-/// Returns the failure for an answer that this program does not understand.
-pub(super) fn other_version(why: impl std::fmt::Display) -> Failure {
-    Failure::new(format!("the node has another version than this program: {why}"))
 }

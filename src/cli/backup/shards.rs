@@ -9,7 +9,8 @@ use actors::clock;
 use actors::ids::ShardId;
 use actors::packet::backup::{Reply, Step};
 
-use super::cluster::{Cluster, other_version};
+use super::cluster::Cluster;
+use crate::cli::admin::other_version;
 use crate::cli::{Failure, progress};
 
 /// Time between two reads of all logs. The leaders keep the entries in memory meanwhile.

@@ -107,7 +107,7 @@ impl DevLayout {
     ) -> Result<Config, Failure> {
         let file = self.config_file();
         if !file.exists() {
-            self.write(nodes.unwrap_or(NODES), (&secret(), &secret()), demo)?;
+            self.write(nodes.unwrap_or(NODES), &secret(), &secret(), demo)?;
             return check::load(&file);
         }
         self.add_chat(&file)?;
@@ -123,8 +123,8 @@ impl DevLayout {
         if self.matches(&config)? {
             return Ok(config);
         }
-        let secrets = (config.auth.token_secret.reveal(), config.cluster.cookie.reveal());
-        self.write(there, secrets, &config.http.demo_accounts)?;
+        let (secret, cookie) = (config.auth.token_secret.reveal(), config.cluster.cookie.reveal());
+        self.write(there, secret, cookie, &config.http.demo_accounts)?;
         check::load(&file)
     }
 
@@ -179,7 +179,7 @@ impl DevLayout {
             .is_some_and(|node| node.listen.port() == self.port && node.data.starts_with(&data)))
     }
 
-    fn write(&self, nodes: u16, (secret, cookie): (&str, &str), demo: &[DemoAccount]) -> Outcome {
+    fn write(&self, nodes: u16, secret: &str, cookie: &str, demo: &[DemoAccount]) -> Outcome {
         let text = Config::dev(nodes, self.port, &self.absolute()?, secret, cookie);
         debug_assert!(text.starts_with(MARK));
         replace(&self.config_file(), &(text + &http(demo)))

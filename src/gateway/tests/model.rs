@@ -128,7 +128,8 @@ impl Backend for Model {
         session: SessionId,
         request: u32,
         _: UserId,
-        (conv, _): (Conversation, MessageId),
+        conv: Conversation,
+        _: MessageId,
         _: Duration,
     ) {
         let known = conv.owner().as_str() == "bob";

@@ -277,7 +277,7 @@ impl Encoder<'_> {
         match body {
             Body::Done => frame.map(0),
             Body::Auth { user, device, position, heartbeat } => {
-                authenticated(&mut frame, (user, device), position, *heartbeat);
+                authenticated(&mut frame, user, device, position, *heartbeat);
             }
             Body::Sent(accepted) => {
                 frame.map(4);
@@ -447,7 +447,8 @@ impl Encoder<'_> {
 
 fn authenticated(
     frame: &mut Writer,
-    (user, device): (&UserId, &DeviceId),
+    user: &UserId,
+    device: &DeviceId,
     position: &Position,
     heartbeat: Duration,
 ) {

@@ -150,8 +150,7 @@ pub(crate) async fn get(
     let (id, wanted) = (id_of(&id)?, request.headers());
     let is_public = match (link.until, &link.sig) {
         (Some(until), Some(signature)) => {
-            let link = (Timestamp(until), signature.as_str());
-            if !signature::is_link(&media.key, &id, link, (media.clock)()) {
+            if !signature::is_link(&media.key, &id, Timestamp(until), signature, (media.clock)()) {
                 let detail = "this link is invalid or has ended; request a new one";
                 return Err(Problem::new(Code::Forbidden, detail));
             }

@@ -90,7 +90,9 @@ pub(crate) fn client() -> NodeClient {
 
 impl Peer {
     pub(crate) fn new(
-        (id, name, dial): (NodeId, &str, &str),
+        id: NodeId,
+        name: &str,
+        dial: &str,
         key: MediaKey,
         clock: ClusterClock,
         client: NodeClient,

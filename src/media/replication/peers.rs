@@ -29,7 +29,8 @@ pub(crate) struct Peers {
 
 impl Peers {
     pub(crate) fn new(
-        (me, nodes): (NodeId, Nodes),
+        me: NodeId,
+        nodes: Nodes,
         key: MediaKey,
         clock: ClusterClock,
         settings: config::Media,
@@ -58,9 +59,17 @@ impl Peers {
             let same = before.as_ref().and_then(|(seen, all)| {
                 all.get(&node).filter(|_| seen.nodes[&node].contact == *contact).cloned()
             });
-            let of = (node, contact.name.as_str(), contact.media.as_ref()?.dial.as_str());
-            let new =
-                || Peer::new(of, self.key.clone(), Arc::clone(&self.clock), self.client.clone());
+            let (name, dial) = (&contact.name, &contact.media.as_ref()?.dial);
+            let new = || {
+                Peer::new(
+                    node,
+                    name,
+                    dial,
+                    self.key.clone(),
+                    Arc::clone(&self.clock),
+                    self.client.clone(),
+                )
+            };
             Some((node, same.unwrap_or_else(new)))
         };
         let all: PeerMap = Arc::new(map.others(self.me).filter_map(peer).collect());

@@ -55,7 +55,8 @@ pub(crate) fn link(key: &MediaKey, id: &FileId, now: Timestamp) -> (String, Time
 pub(crate) fn is_link(
     key: &MediaKey,
     id: &FileId,
-    (until, signature): (Timestamp, &str),
+    until: Timestamp,
+    signature: &str,
     now: Timestamp,
 ) -> bool {
     let tag = URL_SAFE_NO_PAD.decode(signature);
@@ -111,9 +112,9 @@ mod tests {
         assert_eq!(link(&key, &id, later(5)), (address.clone(), until));
         assert_ne!(link(&key, &id, later(6)).0, address);
         let (_, signature) = address.split_once("&sig=").unwrap();
-        assert!(is_link(&key, &id, (until, signature), later(11)));
-        assert!(!is_link(&key, &id, (until, signature), later(12)), "ended");
-        assert!(!is_link(&key, &id, (later(13), signature), NOW), "another end");
-        assert!(!is_link(&key, &other, (until, signature), NOW), "another file");
+        assert!(is_link(&key, &id, until, signature, later(11)));
+        assert!(!is_link(&key, &id, until, signature, later(12)), "ended");
+        assert!(!is_link(&key, &id, later(13), signature, NOW), "another end");
+        assert!(!is_link(&key, &other, until, signature, NOW), "another file");
     }
 }

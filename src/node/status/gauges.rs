@@ -96,7 +96,7 @@ impl View {
     /// Updates the gauges of the whole cluster, and reports selected metrics to the other nodes.
     pub(super) fn report(&self) {
         let view = self.cluster();
-        lock(&self.lasting).observe(&view);
+        lock(&self.outages).observe(&view);
         let draining = f64::from(u8::from(self.router.is_draining()));
         metrics::gauge!("rookery_draining").set(draining);
         metrics::gauge!("rookery_shards_without_leader").set(number(admin::leaderless(&view)));

@@ -68,20 +68,20 @@ mod tests {
 
     #[test]
     fn a_trouble_keeps_the_time_of_its_beginning() {
-        let mut lasting = Outages::default();
-        lasting.observe(&view(10, &["c"], false));
-        lasting.observe(&view(20, &["b", "c"], true));
+        let mut outages = Outages::default();
+        outages.observe(&view(10, &["c"], false));
+        outages.observe(&view(20, &["b", "c"], true));
         let mut now = view(30, &["b", "c"], true);
-        lasting.add_to(&mut now);
+        outages.add_to(&mut now);
         let down: Vec<_> = now.nodes.iter().map(|node| node.down_since).collect();
         assert_eq!(down, [None, Some(20), Some(10)]);
         let since: Vec<_> =
             now.missing.iter().map(|missing| (missing.part, missing.since)).collect();
         assert_eq!(since, [(Part::Leaders, Some(20)), (Part::Replicas, Some(10))]);
-        lasting.observe(&view(40, &[], false));
-        lasting.observe(&view(50, &["c"], false));
+        outages.observe(&view(40, &[], false));
+        outages.observe(&view(50, &["c"], false));
         let mut again = view(60, &["c"], false);
-        lasting.add_to(&mut again);
+        outages.add_to(&mut again);
         assert_eq!(again.missing[0].since, Some(50), "the earlier failure is over");
     }
 }

@@ -113,12 +113,12 @@ impl LogoutRequest<'_> {
 
 pub(in crate::rest) fn login_of(bytes: &[u8]) -> Result<Login, Problem> {
     let LoginRequest { user, password, device, label } = input::object(bytes)?;
-    login_from((user, password), (device, label))
+    login_from(user, password, device, label)
 }
 
 pub(super) fn registration_of(bytes: &[u8]) -> Result<Login, Problem> {
     let RegisterRequest { user, password, device, label } = input::object(bytes)?;
-    let login = login_from((user, password), (device, label))?;
+    let login = login_from(user, password, device, label)?;
     if matches!(login.user.as_str(), "." | "..") {
         // Browsers and proxies remove such parts from paths.
         return Err(Problem::field("user", "must not be `.` or `..`"));
@@ -138,8 +138,10 @@ pub(in crate::rest) fn new_password(raw: Raw<'_>) -> Result<String, Problem> {
 type Raw<'a> = Option<&'a RawValue>;
 
 fn login_from(
-    (user, password): (Raw<'_>, Raw<'_>),
-    (device, label): (Raw<'_>, Raw<'_>),
+    user: Raw<'_>,
+    password: Raw<'_>,
+    device: Raw<'_>,
+    label: Raw<'_>,
 ) -> Result<Login, Problem> {
     let user = input::text("user", user)?;
     let user = input::name("user", UserId::parse(&user))?;

@@ -189,7 +189,7 @@ async fn sending_needs_a_valid_token() {
 
 #[tokio::test]
 async fn refusals_of_the_shard_leader_keep_their_codes() {
-    let check = async |refusal: Refusal, status: u16, (code, words): (&str, &str), retry: bool| {
+    let check = async |refusal: Refusal, status: u16, code: &str, words: &str, retry: bool| {
         let stage =
             stage_with(FakeBackend { sends: Err(refusal), ..FakeBackend::default() }, |_| {});
         let reply = stage.send(message()).await;
@@ -197,11 +197,11 @@ async fn refusals_of_the_shard_leader_keep_their_codes() {
         assert_eq!(reply.body["retry"], retry);
         assert_eq!(reply.headers.contains_key(header::RETRY_AFTER), retry);
     };
-    check(Refusal::NotFound, 404, ("not_found", "no such user: bob"), false).await;
-    check(Refusal::Conflict, 409, ("conflict", ""), false).await;
-    check(Refusal::MailboxFull, 507, ("mailbox_full", ""), true).await;
-    check(Refusal::Unavailable, 503, ("unavailable", ""), true).await;
-    check(Refusal::Overloaded, 429, ("rate_limited", ""), true).await;
+    check(Refusal::NotFound, 404, "not_found", "no such user: bob", false).await;
+    check(Refusal::Conflict, 409, "conflict", "", false).await;
+    check(Refusal::MailboxFull, 507, "mailbox_full", "", true).await;
+    check(Refusal::Unavailable, 503, "unavailable", "", true).await;
+    check(Refusal::Overloaded, 429, "rate_limited", "", true).await;
 
     let unknown = FakeBackend { sends: Err(Refusal::NotFound), ..FakeBackend::default() };
     let stage = stage_with(unknown, |_| {});
