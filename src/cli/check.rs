@@ -4,7 +4,8 @@ use std::path::Path;
 
 use rookery::auth::Tokens;
 use rookery::config::Config;
-use rookery::{pages, tls};
+use rookery::http::tls;
+use rookery::pages;
 use serde_json::json;
 
 use super::{Failure, Outcome, say};
