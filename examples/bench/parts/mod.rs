@@ -14,7 +14,7 @@ use clap::ValueEnum;
 
 use crate::Stage;
 use crate::figures::{Found, short};
-pub(crate) use comparison::messages;
+pub(crate) use comparison::talk;
 
 /// Number of open files for the largest measurement, with one for each user.
 pub(crate) const FILES_WANTED: u64 = 15_000 + 512;

@@ -114,7 +114,7 @@ async fn a_cluster_grows_from_one_node_to_five_and_shrinks_to_another_one() {
     let _share = capacity::reserve(Load::Heavy);
     let (cluster, alice, bob) = create("a").await;
     let photo = File::new(100_000);
-    let id = media::upload(&cluster.media_url("a"), &alice, &photo).await;
+    let id = transfers::upload(&cluster.media_url("a"), &alice, &photo).await;
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     traffic.goes_on(50).await;
 
@@ -155,8 +155,8 @@ async fn a_cluster_grows_from_one_node_to_five_and_shrinks_to_another_one() {
     restart(&cluster, "e", "e");
     traffic.goes_on(50).await;
     traffic.finish().await;
-    assert_eq!(media::copies(&cluster, &id).len(), 1);
-    assert_eq!(media::download(&cluster.media_url("e"), &bob, &id).await.bytes, photo.bytes);
+    assert_eq!(transfers::copies(&cluster, &id).len(), 1);
+    assert_eq!(transfers::download(&cluster.media_url("e"), &bob, &id).await.bytes, photo.bytes);
 }
 
 #[tokio::test]
@@ -227,21 +227,21 @@ async fn a_dead_node_is_replaced_and_refused_when_it_returns() {
 async fn five_copies_include_the_files_and_a_removal_waits_for_them() {
     let _share = capacity::reserve(Load::Heavy);
     let (cluster, alice, _) = create("abcde").await;
-    let id = media::upload(&cluster.media_url("a"), &alice, &File::new(1_000)).await;
+    let id = transfers::upload(&cluster.media_url("a"), &alice, &File::new(1_000)).await;
     let plan = refused(&cluster, "copies 5", 2, "add --yes").await;
     assert!(plan.contains("3 instead of 2") && plan.contains("2 failed nodes after it"), "{plan}");
     begin(&cluster, "copies 5").await;
     assert_eq!(nodes(&cluster, "wait").await.0, Some(0));
-    assert_eq!(media::copies(&cluster, &id).len(), 3);
+    assert_eq!(transfers::copies(&cluster, &id).len(), 3);
     begin(&cluster, "copies 3").await;
     eventually("the third copy should be deleted", || async {
-        (media::copies(&cluster, &id).len() == 2).then_some(())
+        (transfers::copies(&cluster, &id).len() == 2).then_some(())
     })
     .await;
     settles(&cluster, "a", "a b c d e").await;
 
     // A node with a copy dies, and the others have no room for another one.
-    let copy = media::copies(&cluster, &id).remove(0);
+    let copy = transfers::copies(&cluster, &id).remove(0);
     let dead =
         cluster.names().into_iter().find(|node| copy.starts_with(cluster.data(node))).unwrap();
     let (others, full) = (cluster.others(&dead), edited_copy(&cluster, FULL_DISK));
@@ -255,7 +255,7 @@ async fn five_copies_include_the_files_and_a_removal_waits_for_them() {
     cluster.kill9_all();
     others.iter().for_each(|node| start(&cluster, node, "abcde"));
     settles(&cluster, &others[0], &others.join(" ")).await;
-    assert_eq!(media::copies(&cluster, &id).len(), 2);
+    assert_eq!(transfers::copies(&cluster, &id).len(), 2);
 }
 
 #[tokio::test]
