@@ -1,4 +1,4 @@
-//! Copies: the users whose mailboxes can have a message of the group, to erase it everywhere.
+//! Former members: their mailboxes keep copies of the group's messages, which an erasure must reach.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,7 @@ impl Group {
 
     /// Records the members that leave with entry `seq`. `low` is the newest dropped entry of the
     /// group's log.
-    pub fn remember_leaving(&mut self, (by, news): (&UserId, &News), seq: Seq, low: Seq) {
+    pub fn remember_leaving(&mut self, by: &UserId, news: &News, seq: Seq, low: Seq) {
         let gone = match news {
             News::Removed(users) => users.as_slice(),
             News::Left => std::slice::from_ref(by),

@@ -46,6 +46,7 @@ use serde::{Deserialize, Serialize};
 pub use self::access::AccessRules;
 pub use self::former_members::FormerMembers;
 use self::receipts::Index;
+pub use self::receipts::SenderLookup;
 use crate::ids::{Seq, ShardId, Timestamp, UserId, shard_of};
 use crate::message::Refusal;
 use crate::message::group::{Info, Progress};

@@ -46,7 +46,7 @@ impl Index {
 
 /// Function that returns sender and sequence number of the messages in a range, in order. The range
 /// excludes the first argument and includes the second.
-pub(super) type SendersOf<'a> = &'a dyn Fn(Seq, Seq) -> Vec<(UserId, Seq)>;
+pub type SenderLookup<'a> = &'a dyn Fn(Seq, Seq) -> Vec<(UserId, Seq)>;
 
 impl Group {
     /// Rebuilds the indexes after the group was decoded.
@@ -59,13 +59,13 @@ impl Group {
     }
 
     /// Updates the progress of a member. Returns whether it has changed.
-    pub fn got(&mut self, by: &UserId, delivered: Seq, read: Seq, head: Seq) -> bool {
+    pub fn advance_member(&mut self, by: &UserId, had: Watermarks, head: Seq) -> bool {
         let Some(member) = self.members.get_mut(by) else {
             return false;
         };
         let old = member.at;
-        member.at.read = old.read.max(read.min(head));
-        member.at.delivered = old.delivered.max(delivered.min(head)).max(member.at.read);
+        member.at.read = old.read.max(had.read.min(head));
+        member.at.delivered = old.delivered.max(had.delivered.min(head)).max(member.at.read);
         let new = member.at;
         if new == old {
             return false;
@@ -79,25 +79,22 @@ impl Group {
 
     /// Returns the senders that must get a receipt after a change, with the progress of all other
     /// members. Each progress is reported once.
-    pub fn to_tell(
-        &mut self,
-        posts: &dyn Fn(Seq, Seq) -> Vec<(UserId, Seq)>,
-    ) -> Vec<(UserId, Watermarks)> {
-        let mut whom = BTreeSet::new();
+    pub fn due_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<(UserId, Watermarks)> {
+        let mut senders = BTreeSet::new();
         let delivered = Kind { of: |marks| &mut marks.delivered, set: |index| &index.delivered };
         let read = Kind { of: |marks| &mut marks.read, set: |index| &index.read };
         for kind in [delivered, read] {
-            self.sweep(kind, posts, &mut whom);
+            self.sweep(kind, posts, &mut senders);
         }
-        let receipts = whom.into_iter().filter_map(|user| {
-            let delivered = others(&self.index.delivered, &user)?;
-            let read = others(&self.index.read, &user)?;
+        let receipts = senders.into_iter().filter_map(|user| {
+            let delivered = lowest_except(&self.index.delivered, &user)?;
+            let read = lowest_except(&self.index.read, &user)?;
             self.members.contains_key(&user).then_some((user, Watermarks { delivered, read }))
         });
         receipts.collect()
     }
 
-    fn sweep(&mut self, kind: Kind, posts: SendersOf<'_>, whom: &mut BTreeSet<UserId>) {
+    fn sweep(&mut self, kind: Kind, posts: SenderLookup<'_>, senders: &mut BTreeSet<UserId>) {
         let mut lowest = (kind.set)(&self.index).iter();
         let Some((mut low, last)) = lowest.next().cloned() else {
             return;
@@ -115,7 +112,7 @@ impl Group {
             for (user, seq) in posts(from, low) {
                 let member = self.members.get_mut(&user);
                 if member.is_some_and(|member| *(kind.of)(&mut member.ahead) < seq) {
-                    whom.insert(user);
+                    senders.insert(user);
                 }
             }
         }
@@ -125,7 +122,7 @@ impl Group {
             let ahead = (kind.of)(&mut member.ahead);
             let from = std::mem::replace(ahead, next.max(*ahead)).max(low);
             if next > from && posts(from, next).iter().any(|(user, _)| *user == last) {
-                whom.insert(last);
+                senders.insert(last);
             }
         }
     }
@@ -139,7 +136,7 @@ struct Kind {
 }
 
 /// Returns the lowest progress of all members except one. `None` if there are no others.
-fn others(marks: &BTreeSet<(Seq, UserId)>, but: &UserId) -> Option<Seq> {
+fn lowest_except(marks: &BTreeSet<(Seq, UserId)>, but: &UserId) -> Option<Seq> {
     let mut others = marks.iter().filter(|(_, user)| user != but).map(|(seq, _)| *seq);
     if is_planted(Mutant::TicksOfTheFastest) { others.next_back() } else { others.next() }
 }

@@ -16,34 +16,35 @@
 //! are erased (`erasure::purge`).
 
 mod erasure_part;
+mod fuzz_target;
 mod loader;
 mod rows;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use erasure_part::ErasurePart;
+pub(crate) use fuzz_target::{fuzz, seeds};
 pub use loader::{Loader, profile};
 use rows::{RowRuns, RunList, Runs, drop_unless_put, save_rows};
 use serde::{Deserialize, Serialize};
 
-use super::cids;
+use super::backlog_size::BacklogSize;
 use super::conversation_index;
+use super::devices::Devices;
 use super::erasure::PurgeSchedule;
-use super::groups::Membership;
-use super::ledger::Row;
+use super::groups::Memberships;
 use super::log::SealedRun;
-use super::rules::{Device, LARGE_GROUP, Mailbox, Now, Peer, Policy};
+use super::password::Password;
+use super::peers::Peers;
+use super::rules::Mailbox;
 use super::sparse::{Empty as _, Sparse};
-use super::time_index::{BacklogSize, TimeMark};
+use super::time_index::TimeIndex;
 use crate::codec::{self, BadBytes};
 use crate::group::{AccessRules, Group};
-use crate::ids::{
-    Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Number, Seq, Timestamp, UserId,
-};
+use crate::ids::{Epoch, Number, Seq, Timestamp, UserId};
 use crate::level;
+use crate::message::Entry;
 use crate::message::access::Access;
-use crate::message::group::Call;
-use crate::message::{Content, Entry, Extra, Send, people};
 
 /// Size of a chunk of the head, in bytes. Small enough that sled does not move the value to a
 /// separate blob file, because each checkpoint writes the head anew.
@@ -80,12 +81,12 @@ impl CheckpointIndex {
 #[derive(Serialize, Deserialize)]
 struct Head {
     epoch: Epoch,
-    password: Option<Box<str>>,
-    devices: Vec<Device>,
-    peers: BTreeMap<UserId, Peer>,
+    password: Password,
+    devices: Devices,
+    peers: Peers,
     delivered: Number,
-    settled: VecDeque<TimeMark>,
-    arrived: VecDeque<TimeMark>,
+    settled: TimeIndex,
+    arrived: TimeIndex,
     low: Number,
     head: Number,
     newest_at: Timestamp,
@@ -99,7 +100,7 @@ struct Head {
 /// ids with the absolute number of the first id.
 #[derive(Default, Serialize, Deserialize)]
 struct Tail {
-    waiting: BacklogSize,
+    backlog: BacklogSize,
     first_cid: u64,
     cids: RunList,
 }
@@ -107,7 +108,7 @@ struct Tail {
 /// Third part of a head: the owner's memberships, and the group itself if the owner is a group.
 #[derive(Default, Serialize, Deserialize)]
 struct Groups {
-    groups: BTreeMap<GroupId, Membership>,
+    memberships: Memberships,
     group: Option<Box<Group>>,
 }
 
@@ -210,8 +211,8 @@ fn save_log(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, changes: &mut C
             .pop_front()
             .expect("the loop condition has checked that a run exists");
         changes.deletes.push(log_key(&owner, run));
-        if let Some(cleaning) = mailbox.log.purge.used() {
-            cleaning.runs.remove(&run.first);
+        if let Some(purge) = mailbox.log.purge.used() {
+            purge.forget_run(run);
         }
     }
     let changed = mailbox.log.purge.used().map(PurgeSchedule::take_changed);
@@ -241,13 +242,13 @@ fn save_log(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, changes: &mut C
 
 fn save_head(mailbox: &Mailbox, stored: &mut CheckpointIndex, level: u8, changes: &mut Changes) {
     let mut bytes = level::encode(level, &head(mailbox, stored));
-    let (waiting, cids) = (mailbox.waiting.clone(), stored.rows_of.cids.clone());
-    codec::append(&mut bytes, &Tail { waiting, first_cid: mailbox.cids.first(), cids });
+    let (backlog, cids) = (mailbox.backlog.clone(), stored.rows_of.cids.clone());
+    codec::append(&mut bytes, &Tail { backlog, first_cid: mailbox.cids.first(), cids });
     codec::append(&mut bytes, &groups(mailbox));
     codec::append(&mut bytes, &index(mailbox, stored.rows_of.conversations.clone()));
     codec::append(&mut bytes, &referred(mailbox));
     // Sixth part of a head: block list, privacy settings and profile.
-    codec::append(&mut bytes, mailbox.people());
+    codec::append(&mut bytes, &*mailbox.user_settings);
     if level >= 2 {
         // Seventh part: the owner's logins.
         codec::append(&mut bytes, mailbox.access());
@@ -284,7 +285,7 @@ fn append_keys(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
 }
 
 fn groups(mailbox: &Mailbox) -> Groups {
-    Groups { groups: mailbox.groups.clone(), group: mailbox.group.clone() }
+    Groups { memberships: mailbox.memberships.clone(), group: mailbox.group.clone() }
 }
 
 fn index(mailbox: &Mailbox, rows: RunList) -> Index {
@@ -310,7 +311,7 @@ fn group_access(mailbox: &Mailbox) -> AccessRules {
 #[cfg(test)]
 pub(super) fn last_bytes(mailbox: &Mailbox, stored: &CheckpointIndex) -> [usize; 3] {
     let index = codec::encode(&index(mailbox, stored.rows_of.conversations.clone()));
-    let people = codec::encode(mailbox.people());
+    let people = codec::encode(&*mailbox.user_settings);
     [people.len(), codec::encode(&referred(mailbox)).len(), index.len()]
 }
 
@@ -345,7 +346,7 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     let mut bytes = codec::encode(&head);
     codec::append(&mut bytes, &groups(mailbox));
     codec::append(&mut bytes, &referred(mailbox));
-    codec::append(&mut bytes, mailbox.people());
+    codec::append(&mut bytes, &*mailbox.user_settings);
     // Without these parts, states of level 1 keep their hash.
     if *mailbox.access() != Access::new() {
         codec::append(&mut bytes, mailbox.access());
@@ -378,66 +379,6 @@ pub fn evict(mailbox: &mut Mailbox, sealed_to: Number) {
 #[must_use]
 pub fn sealed_to(mailbox: &Mailbox) -> Number {
     mailbox.log.sealed.back().map_or(Number(0), |run| run.last)
-}
-
-/// For fuzzing: decodes a key or a value of a checkpoint. Returns whether the bytes were valid.
-pub(crate) fn fuzz(bytes: &[u8]) -> bool {
-    let Ok(owner) = UserId::parse("bob") else { return false };
-    let run = entries(bytes).is_ok()
-        || codec::decode_all::<Row>(bytes).is_ok()
-        || codec::decode_all::<cids::Row>(bytes).is_ok()
-        || codec::decode_all::<u32>(bytes).is_ok();
-    let Ok(opening) = Loader::new(owner, &[bytes.to_vec()]) else {
-        return run || head_of(bytes).is_some();
-    };
-    let values = vec![Vec::new(); opening.keys().len()];
-    if let Ok((mut mailbox, mut stored)) = opening.finish(&values) {
-        let _weight = mailbox.weight_of_memory() + mailbox.log().weight();
-        let _changes = save(&mut mailbox, &mut stored, level::NEWEST);
-    }
-    true
-}
-
-/// For fuzzing: returns valid keys and values.
-pub(crate) fn seeds() -> Vec<Pair> {
-    let (Ok(bob), Ok(device)) = (UserId::parse("bob"), DeviceId::parse("phone")) else {
-        return Vec::new();
-    };
-    let epoch = Epoch::new(Timestamp(1), 7);
-    let mut mailbox = Mailbox::new(bob.clone(), epoch);
-    let now = |n| Now {
-        level: level::NEWEST,
-        wall: Timestamp(n),
-        cautious: Timestamp(n),
-        policy: Policy::default(),
-        large: LARGE_GROUP,
-    };
-    for n in 1..=9 {
-        let now = now(n);
-        let (Ok(cid), Ok(kind)) = (Cid::parse(&format!("c-{n}")), Kind::parse("text")) else {
-            continue;
-        };
-        let content = Content { kind, body: "hello".into(), reply_to: None, extra: Extra::None };
-        let send = Send {
-            from: bob.clone(),
-            device: device.clone(),
-            to: Conversation::User(bob.clone()),
-            cid,
-            content: content.into(),
-        };
-        let _accepted = mailbox.append(send, MessageId(n.into()), now, &mut Vec::new());
-    }
-    if let Ok(ann) = UserId::parse("ann") {
-        let _blocked = mailbox.wants(people::Call::Block(ann), &mut Vec::new());
-    }
-    let mut puts = save(&mut mailbox, &mut CheckpointIndex::default(), level::NEWEST).puts;
-    if let Ok(club) = GroupId::parse("club") {
-        let mut group = Mailbox::new(UserId::of_group(&club), epoch);
-        let call = Call::Create { title: "Club".into(), members: vec![bob.clone()] };
-        let _made = group.call(&bob, &call, 4, now(1), &mut Vec::new());
-        puts.extend(save(&mut group, &mut CheckpointIndex::default(), level::OLDEST).puts);
-    }
-    puts
 }
 
 #[cfg(test)]
@@ -474,8 +415,8 @@ mod tests {
             change(&mut head, &mut tail, last);
             let bytes = codec::encode(&(head, tail, groups));
             let _any = fuzz(&bytes);
-            let opening = Loader::new(UserId::parse("bob").unwrap(), &[bytes]);
-            assert!(opening.is_err(), "change {at}");
+            let loader = Loader::new(UserId::parse("bob").unwrap(), &[bytes]);
+            assert!(loader.is_err(), "change {at}");
         }
     }
 
@@ -484,15 +425,15 @@ mod tests {
         let owner = UserId::parse("bob").unwrap();
         let disk: BTreeMap<Vec<u8>, Vec<u8>> = seeds().into_iter().collect();
         let read = |without: &[usize]| {
-            let opening = Loader::new(owner.clone(), &[disk[&chunk_key(&owner, 0)].clone()]);
-            let opening = opening.unwrap();
-            let mut values: Vec<_> = opening.keys().iter().map(|key| disk[key].clone()).collect();
+            let loader = Loader::new(owner.clone(), &[disk[&chunk_key(&owner, 0)].clone()]);
+            let loader = loader.unwrap();
+            let mut values: Vec<_> = loader.keys().iter().map(|key| disk[key].clone()).collect();
             let run = values.last_mut().unwrap();
             let all = entries(run).unwrap().into_iter().enumerate();
             run.clear();
             let kept = all.filter(|(at, _)| !without.contains(at));
             kept.for_each(|(_, entry)| codec::append(run, &entry));
-            opening.finish(&values).is_ok()
+            loader.finish(&values).is_ok()
         };
         assert!(read(&[]));
         assert!(read(&[0]), "earlier entries may be in another run");

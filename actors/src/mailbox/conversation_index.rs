@@ -5,12 +5,13 @@
 //! For a log of 100,000 entries they take 400 KB, and no further data needs to be kept consistent.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::sparse::Empty;
-use crate::ids::{Conversation, Number, Timestamp};
-use crate::message::EntryKind;
+use crate::ids::{Conversation, MessageId, Number, Timestamp, millis};
+use crate::message::{Entry, EntryKind};
 
 /// Number of entries between two recorded arrival times.
 const TIMED_EVERY: u64 = 64;
@@ -116,14 +117,9 @@ impl ConversationIndex {
         self.rows.range(skip.min(self.rows.len())..)
     }
 
-    /// Adds the next log entry, which covers the numbers `n` to `last` and arrived at `at`. The
-    /// entry before it arrived at `before`.
-    pub(super) fn push(
-        &mut self,
-        (n, last): (Number, Number),
-        (before, at): (Timestamp, Timestamp),
-        (what, level): (&EntryKind, u8),
-    ) {
+    /// Adds the next log entry. The entry before it arrived at `before`.
+    pub(super) fn push(&mut self, entry: &Entry, before: Timestamp, level: u8) {
+        let (n, last, at, what) = (entry.n, entry.last(), entry.at, &entry.what);
         let (conv, part) = match what {
             EntryKind::Message { from, .. } => {
                 (Some(Conversation::User(from.clone())), Part::Theirs)
@@ -202,7 +198,7 @@ impl ConversationIndex {
         let (from, to) = (clamp(after.0 + 1), clamp(before.0));
         let rows = self.rows.range(from.min(to)..to).enumerate().rev();
         rows.filter_map(move |(at, row)| {
-            let (of, part) = once(read(*row)?, mirror);
+            let (of, part) = read_once(*row, mirror)?;
             let wanted = id.is_none_or(|id| id == Some(of));
             wanted.then_some((Number(first + (from + at) as u64), part))
         })
@@ -336,6 +332,14 @@ impl ConversationIndex {
         later.last().map_or(Number(u64::MAX), |(_, n)| *n)
     }
 
+    /// Returns two entries between which a message must be, if it arrived at most `margin` before or
+    /// after the time in its id.
+    pub(super) fn around(&self, mid: MessageId, margin: Duration) -> (Number, Number) {
+        let accepted = u64::try_from(mid.0 >> 80).unwrap_or(u64::MAX);
+        let earliest = Timestamp(accepted.saturating_sub(millis(margin)));
+        (self.before(earliest), self.after(Timestamp(accepted).after(margin)))
+    }
+
     /// Returns the approximate memory size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
@@ -383,17 +387,16 @@ const fn read(row: u32) -> Option<(u32, Part)> {
     }
 }
 
-/// Decodes a row as `read` and `once` do. `None` also for silent messages.
+/// Decodes a row as `read_once` does. `None` also for silent messages.
 fn audible(row: u32, mirror: Option<u32>) -> Option<(u32, Part)> {
-    let decoded = read(row).filter(|_| row & SILENT == 0)?;
-    Some(once(decoded, mirror))
+    read_once(row, mirror).filter(|_| row & SILENT == 0)
 }
 
-/// Returns the row unchanged, except for the received copy of a message that the owner sent to
+/// Decodes a row as `read` does, except for the received copy of a message that the owner sent to
 /// themselves. That copy counts as a change, not as a message.
-fn once((id, part): (u32, Part), mirror: Option<u32>) -> (u32, Part) {
-    match part {
-        Part::Theirs if mirror == Some(id) => (id, Part::Change),
-        part => (id, part),
+fn read_once(row: u32, mirror: Option<u32>) -> Option<(u32, Part)> {
+    match read(row)? {
+        (id, Part::Theirs) if mirror == Some(id) => Some((id, Part::Change)),
+        decoded => Some(decoded),
     }
 }

@@ -1,29 +1,114 @@
-//! Devices: how the owner's devices connect, acknowledge entries and read conversations.
+//! Devices: the owner's devices, each with its cursor in the log.
 
-use std::collections::BTreeMap;
+use serde::{Deserialize, Serialize};
 
-use super::rules::{DEVICES_MAX, Device, Effect, Mailbox, Now, Peer};
-use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
-use crate::message::{EntryKind, Refusal};
+use super::rules::{Effect, Mailbox, Now};
+use crate::ids::{DeviceId, Number, Timestamp};
+use crate::message::Refusal;
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::{Envelope, EnvelopeKind};
+
+/// Maximum number of devices per user.
+pub const DEVICES_MAX: usize = 8;
+
+/// A device of the user.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Device {
+    /// Name of the device.
+    pub id: DeviceId,
+    /// Newest entry that the device has acknowledged, together with all entries before it.
+    pub acked: Number,
+    /// Time of the device's last activity.
+    pub seen: Timestamp,
+}
+
+/// Devices of a user, in the order of their registration.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Devices(Vec<Device>);
+
+impl Devices {
+    pub(super) fn get(&self, id: &DeviceId) -> Option<&Device> {
+        self.0.iter().find(|device| device.id == *id)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Device> {
+        self.0.iter()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.0.len() >= DEVICES_MAX
+    }
+
+    /// Returns the device with the oldest activity.
+    pub(super) fn least_active(&self) -> Option<&Device> {
+        self.0.iter().min_by_key(|device| device.seen)
+    }
+
+    /// Returns the newest entry that every device has acknowledged, or `None` without devices.
+    pub(super) fn slowest(&self) -> Option<Number> {
+        self.0.iter().map(|device| device.acked).min()
+    }
+
+    /// Adds a device with its cursor at `acked`. A known device only counts as active.
+    fn register(&mut self, id: &DeviceId, acked: Number, now: Now) -> Result<(), Refusal> {
+        if self.touch(id, now).is_some() {
+            return Ok(());
+        }
+        if self.is_full() {
+            return Err(Refusal::TooManyDevices);
+        }
+        // Most users have one device. Each replica stores this list, so it must not reserve more.
+        self.0.reserve_exact(1);
+        self.0.push(Device { id: id.clone(), acked, seen: now.wall });
+        Ok(())
+    }
+
+    /// Records that a device is active and has all entries up to `n`. Returns whether its cursor
+    /// has moved.
+    pub(super) fn acknowledge(&mut self, id: &DeviceId, n: Number, now: Now) -> bool {
+        let Some(device) = self.touch(id, now).filter(|device| n > device.acked) else {
+            return false;
+        };
+        device.acked = n;
+        if is_planted(Mutant::CursorGoesBack) && n.0.is_multiple_of(5) {
+            device.acked = Number(n.0 - 5);
+        }
+        true
+    }
+
+    /// Moves all cursors past the entries up to `n`, which the log has dropped.
+    pub(super) fn skip_to(&mut self, n: Number) {
+        for device in &mut self.0 {
+            device.acked = device.acked.max(n);
+        }
+    }
+
+    /// Removes the matching devices, and returns their names.
+    pub(super) fn remove_if(&mut self, matches: impl Fn(&Device) -> bool) -> Vec<DeviceId> {
+        self.0.extract_if(.., |device| matches(device)).map(|device| device.id).collect()
+    }
+
+    /// Panics if an invariant is broken. `delivered` is the newest delivered or dropped entry.
+    pub(super) fn check(&self, delivered: Number) {
+        assert!(self.0.len() <= DEVICES_MAX, "at most {DEVICES_MAX} devices");
+        for device in &self.0 {
+            assert!(device.acked <= delivered, "delivered covers every device");
+        }
+    }
+
+    /// Records the activity of a device, and returns the device if it is known.
+    fn touch(&mut self, id: &DeviceId, now: Now) -> Option<&mut Device> {
+        let device = self.0.iter_mut().find(|device| device.id == *id)?;
+        device.seen = now.time_after(device.seen);
+        Some(device)
+    }
+}
 
 impl Mailbox {
     /// Registers a device, starting at the oldest entry still kept. For a known device, updates
     /// only the time of its last activity.
     pub fn ensure_device(&mut self, device: &DeviceId, now: Now) -> Result<(), Refusal> {
-        if let Some(known) = self.devices.iter_mut().find(|d| d.id == *device) {
-            known.seen = now.time_after(known.seen);
-            return Ok(());
-        }
-        if self.devices.len() >= DEVICES_MAX {
-            return Err(Refusal::TooManyDevices);
-        }
-        let acked = self.log.low();
-        // Most users have one device. Each replica stores this list, so it must not reserve more.
-        self.devices.reserve_exact(1);
-        self.devices.push(Device { id: device.clone(), acked, seen: now.wall });
-        Ok(())
+        self.devices.register(device, self.log.low(), now)
     }
 
     /// Removes a device. Entries that it had not acknowledged need not be kept for it.
@@ -33,110 +118,18 @@ impl Mailbox {
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        let before = self.devices.len();
-        self.devices.retain(|d| d.id != *device);
-        if self.devices.len() == before {
+        if self.devices.remove_if(|known| known.id == *device).is_empty() {
             return Err(Refusal::NotFound);
         }
-        self.subscriptions.retain(|(of, _)| of != device);
+        self.subscriptions.retain_devices(|id| id != device);
         effects.push(Effect::DeviceGone(device.clone()));
         self.settle(now);
         Ok(())
     }
 
-    /// Records that a device is active and has all entries up to `n`. The acknowledged number never
-    /// decreases.
-    pub fn acknowledge(
-        &mut self,
-        device: &DeviceId,
-        n: Number,
-        now: Now,
-        effects: &mut Vec<Effect>,
-    ) {
-        let n = n.min(self.log.head());
-        let Some(known) = self.devices.iter_mut().find(|d| d.id == *device) else {
-            return;
-        };
-        known.seen = now.time_after(known.seen);
-        if n <= known.acked {
-            return;
-        }
-        known.acked = n;
-        if is_planted(Mutant::CursorGoesBack) && n.0.is_multiple_of(5) {
-            known.acked = Number(n.0 - 5);
-        }
-        self.deliver(n, effects);
-        self.settle(now);
-    }
-
-    /// Sends delivery receipts to the senders of all entries up to `n`.
-    fn deliver(&mut self, n: Number, effects: &mut Vec<Effect>) {
-        if n <= self.delivered {
-            return;
-        }
-        let mut newest: BTreeMap<&UserId, Seq> = BTreeMap::new();
-        for row in self.ledger.between(self.delivered, n) {
-            newest.insert(&row.from, row.seq);
-        }
-        for (from, seq) in newest {
-            let Some(peer) = self.peers.get_mut(from) else {
-                continue;
-            };
-            if seq > peer.delivered && !(is_planted(Mutant::TicksStop) && peer.delivered > Seq(0)) {
-                peer.delivered = seq;
-                effects.push(receipt_to(from, &self.owner, *peer));
-            }
-        }
-        self.deliver_groups(n, effects);
-        self.delivered = n;
-        self.waiting.drop_to(n);
-    }
-
-    /// Records that the user has read a conversation on a device. The other devices get an event.
-    pub fn read_on(
-        &mut self,
-        device: DeviceId,
-        conv: Conversation,
-        seq: Seq,
-        now: Now,
-        effects: &mut Vec<Effect>,
-    ) {
-        let read = self.read(&conv, seq, effects);
-        let others = self.devices.iter().any(|other| other.id != device);
-        if let Some(seq) = read.filter(|_| others) {
-            self.record(EntryKind::Read { conv, seq, device }, now, effects);
-        }
-    }
-
-    /// Records that the user has read a conversation up to and including `seq`. Reading implies
-    /// delivery. Returns the newest message read, or `None` if nothing has changed.
-    pub fn read(
-        &mut self,
-        conv: &Conversation,
-        seq: Seq,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Seq> {
-        let from = match conv {
-            Conversation::User(from) => from,
-            Conversation::Group(group) => return self.read_group(group, seq, effects),
-        };
-        let peer = self.peers.get_mut(from).filter(|peer| !peer.has_read(seq))?;
-        let seq = seq.min(peer.received);
-        peer.read = seq;
-        peer.delivered = peer.delivered.max(seq);
-        let peer = *peer;
-        effects.push(receipt_to(from, &self.owner, peer));
-        Some(seq)
-    }
-
     /// Returns the newest entry that every device has acknowledged. Without devices, returns
     /// `delivered`.
     pub(super) fn slowest(&self) -> Number {
-        self.devices.iter().map(|d| d.acked).min().unwrap_or(self.delivered)
+        self.devices.slowest().unwrap_or(self.delivered)
     }
-}
-
-fn receipt_to(to: &UserId, by: &UserId, peer: Peer) -> Effect {
-    let what = EnvelopeKind::Receipt { by: by.clone(), delivered: peer.delivered, read: peer.read };
-    Effect::Enclose(Envelope { to: to.clone(), what })
 }

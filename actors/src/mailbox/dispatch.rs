@@ -1,6 +1,7 @@
-//! Application of changes: passes each change to the rules of its subject.
+//! Dispatch: passes each `Change` of a mailbox to the rules of its subject.
 
 use super::change::{Change, Outcome};
+use super::password::Password;
 use super::rules::{Effect, Mailbox, Now};
 use crate::message::Refusal;
 
@@ -21,9 +22,11 @@ impl Mailbox {
             Change::Read { conv, seq } => drop(self.read(&conv, seq, effects)),
             Change::ReadOn { device, conv, seq } => self.read_on(device, conv, seq, now, effects),
             Change::Expire => self.expire(now, effects),
-            Change::Group { by, call, .. } => self.call(&by, &call, shards, now, effects)?,
+            Change::Group { by, call, .. } => {
+                self.apply_group_call(&by, &call, shards, now, effects)?
+            }
             Change::EraseMessage { by, mid, since, place } => {
-                self.erase_message(&by, mid, (since, place), now, effects)?;
+                self.erase_message(&by, mid, since, place, now, effects)?;
             }
             Change::EndMessages(ended) => self.end_messages(ended, now, effects),
             change => self.apply_to_account(change, now, effects)?,
@@ -38,11 +41,11 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
         match change {
-            Change::Register { password, .. } => self.set_password(password),
-            Change::Password { old, new } => self.change_password(&old, new, now.level)?,
+            Change::Register { password, .. } => self.password = Password::new(password),
+            Change::Password { old, new } => self.password.change(&old, new, now.level)?,
             Change::ChangePassword { old, new, revocation } => {
                 let is_repeated = self.password() == Some(&new);
-                self.change_password(&old, new, now.level)?;
+                self.password.change(&old, new, now.level)?;
                 if let Some(revocation) = revocation.filter(|_| !is_repeated) {
                     self.revoke(revocation, now, effects);
                 }
@@ -63,9 +66,9 @@ impl Mailbox {
             }
             Change::Revoke(revocation) => self.revoke(revocation, now, effects),
             Change::Subscribe { device, subscription } => self.subscribe(device, subscription)?,
-            Change::EndSubscription(subscription) => self.end_subscription(&subscription),
+            Change::EndSubscription(subscription) => self.subscriptions.end(&subscription),
             Change::Erase => self.erase(now.level, effects),
-            Change::People(call) => self.wants(call, effects)?,
+            Change::People(call) => self.change_settings(call, effects)?,
             Change::Keys { call, .. } => self.change_keys(call)?,
             // Creates the mailbox, which the shard has done.
             Change::Open { .. } => {}

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::rules::{Device, Effect, Mailbox, Now, Policy};
+use super::rules::{Effect, Mailbox, Now, Policy};
 use super::time_index::{TimeMark, to_the_end_of};
 use crate::group::Group;
 use crate::ids::{Number, Timestamp};
-use crate::packet::{Envelope, EnvelopeKind};
+use crate::packet::EnvelopeKind;
 
 impl Policy {
     fn history_of_references(self) -> Duration {
@@ -34,13 +34,12 @@ impl Mailbox {
     /// fetched, and drops old history and old `cid`s.
     pub fn expire(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let expiry = now.policy.expiry;
-        let unseen = |d: &Device| now.is_over(d.seen, expiry);
-        for device in self.devices.extract_if(.., |d| unseen(d)) {
+        for device in self.devices.remove_if(|device| now.is_over(device.seen, expiry)) {
             if let Some(access) = self.access.used() {
-                access.forget(&device.id);
+                access.forget(&device);
             }
-            self.subscriptions.retain(|(of, _)| *of != device.id);
-            effects.push(Effect::DeviceGone(device.id));
+            self.subscriptions.retain_devices(|id| *id != device);
+            effects.push(Effect::DeviceGone(device));
         }
         self.settle(now);
         let gone = self.overdue(now);
@@ -74,17 +73,13 @@ impl Mailbox {
     pub(super) fn drop_history(&mut self, now: Now) {
         let at_once = self.kept_for(now.policy).is_zero();
         let slowest = self.slowest();
-        while let Some(oldest) = self.settled.front() {
+        while let Some(oldest) = self.settled.oldest() {
             let clock = if at_once && oldest.n <= slowest { now.wall } else { now.cautious };
             if self.history_ends(oldest, slowest, now.policy) > clock {
                 break;
             }
-            let n = oldest.n;
-            self.log.drop_to(n);
-            for device in &mut self.devices {
-                device.acked = device.acked.max(n);
-            }
-            self.settled.pop_front();
+            self.drop_entries(oldest.n);
+            self.settled.drop_oldest();
         }
         self.forget_gone();
     }
@@ -93,7 +88,7 @@ impl Mailbox {
     ///
     /// A device that was added later may still lack them, and delays this by at most `expiry`.
     /// Without that limit, groups would have to keep their messages for ever.
-    fn history_ends(&self, settled: &TimeMark, slowest: Number, policy: Policy) -> Timestamp {
+    fn history_ends(&self, settled: TimeMark, slowest: Number, policy: Policy) -> Timestamp {
         let end = settled.since.after(to_the_end_of(self.kept_for(policy)));
         if settled.n <= slowest { end } else { end.after(policy.expiry) }
     }
@@ -103,36 +98,36 @@ impl Mailbox {
         let expiry = now.policy.expiry;
         let count = self.ledger.count_old(|at| now.is_over(at, expiry), |at| at > now.wall);
         let exact = self.ledger.last_of(count);
-        let coarse = self
-            .arrived
-            .iter()
-            .take_while(|m| now.is_over(m.since, to_the_end_of(expiry)))
-            .last()
-            .map_or(Number(0), |m| m.n);
+        let coarse = self.arrived.newest_old(|since| now.is_over(since, to_the_end_of(expiry)));
         let due = exact.max(coarse);
         // Entries that every device has are dropped by the history limit, not by expiry.
         if due > self.slowest() { due } else { Number(0) }
     }
 
+    /// Drops the entries up to `n`, and tells the senders of undelivered messages that these expired.
     pub(super) fn expire_to(&mut self, n: Number, effects: &mut Vec<Effect>) {
         for row in self.ledger.between(self.delivered.max(self.log.low()), n) {
             let delivered = self.peers.get(&row.from).is_some_and(|p| row.seq <= p.delivered);
             if !delivered {
                 let what =
                     EnvelopeKind::Expired { by: self.owner.clone(), mid: row.mid, seq: row.seq };
-                effects.push(Effect::Enclose(Envelope { to: row.from.clone(), what }));
+                effects.push(Effect::envelope(row.from.clone(), what));
             }
         }
-        self.log.drop_to(n);
-        for device in &mut self.devices {
-            device.acked = device.acked.max(n);
-        }
+        self.drop_entries(n);
         self.delivered = self.delivered.max(n);
-        self.waiting.drop_to(n);
-        self.expire_groups(n);
+        self.backlog.drop_to(n);
+        self.memberships.expire_to(n);
         self.forget_gone();
     }
 
+    /// Drops the entries up to `n` from the log.
+    fn drop_entries(&mut self, n: Number) {
+        self.log.drop_to(n);
+        self.devices.skip_to(n);
+    }
+
+    /// Removes dropped entries from the indexes.
     pub(super) fn forget_gone(&mut self) {
         let low = self.log.low();
         if let Some(conversations) = self.conversations.used() {
@@ -141,13 +136,8 @@ impl Mailbox {
         self.erasures.drop_to(low);
         // Entries that every device has are subject only to the history limit. Their arrival time
         // is not needed.
-        let arrived = low.max(self.slowest());
-        while self.arrived.front().is_some_and(|m| m.n <= arrived) {
-            self.arrived.pop_front();
-        }
-        while self.settled.front().is_some_and(|m| m.n <= low) {
-            self.settled.pop_front();
-        }
+        self.arrived.drop_to(low.max(self.slowest()));
+        self.settled.drop_to(low);
     }
 
     /// Returns the earliest time at which `expire` may have something to do.
@@ -155,13 +145,13 @@ impl Mailbox {
     pub fn due(&self, policy: Policy) -> Option<Timestamp> {
         let (expiry, slowest) = (policy.expiry, self.slowest());
         [
-            self.devices.iter().map(|d| d.seen.after(expiry)).min(),
+            self.devices.least_active().map(|device| device.seen.after(expiry)),
             self.ledger.oldest_at().map(|at| at.after(expiry)),
             // The due time of `cid`s is rounded up, so that one run of `expire` removes many.
             // Removing them later has no visible effect.
             self.cids.oldest_at().map(|at| at.after(to_the_end_of(expiry))),
-            self.arrived.front().map(|m| m.since.after(to_the_end_of(expiry))),
-            self.settled.front().map(|m| self.history_ends(m, slowest, policy)),
+            self.arrived.oldest().map(|m| m.since.after(to_the_end_of(expiry))),
+            self.settled.oldest().map(|m| self.history_ends(m, slowest, policy)),
         ]
         .into_iter()
         .flatten()

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use super::conversation_index::Part;
+use super::conversation_index::{ChatListRow, Part};
 use super::log::ReadResult;
+use super::receipts::Marks;
 use super::rules::Mailbox;
-use crate::ids::{Conversation, Number, Seq, Timestamp, millis};
+use crate::ids::{Conversation, Number, Timestamp};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 
 /// Maximum difference between an entry's time and the time in its message id. Two shards with
@@ -34,10 +35,8 @@ impl Mailbox {
             after = after.max(self.conversations.before(since));
         }
         if let Some(mid) = wanted.mid {
-            let at = Timestamp(u64::try_from(mid.0 >> 80).unwrap_or(u64::MAX));
-            let apart = millis(CLOCKS_APART);
-            after = after.max(self.conversations.before(Timestamp(at.0.saturating_sub(apart))));
-            before = before.min(self.conversations.after(at.after(CLOCKS_APART)));
+            let (from, to) = self.conversations.around(mid, CLOCKS_APART);
+            (after, before) = (after.max(from), before.min(to));
         }
         let (forward, offset) = (wanted.forward(), wanted.offset as usize);
         let skip = if searched.is_none() && !forward { offset } else { 0 };
@@ -80,22 +79,7 @@ impl Mailbox {
         let before = before.unwrap_or(Number(u64::MAX));
         let list = self.conversations.list(before, most, Some(&self.mirror()));
         let unread = self.unread_in(list.iter().map(|found| found.conv));
-        let conversation = |(found, unread): (&super::conversation_index::ChatListRow<'_>, u64)| {
-            let (conv, newest) = (found.conv.clone(), found.newest);
-            let none = ConversationSummary {
-                conv,
-                newest,
-                last: None,
-                unread,
-                received: Seq(0),
-                read: Seq(0),
-                sent_delivered: Seq(0),
-                sent_read: Seq(0),
-                title: None,
-            };
-            (self.marks_of(none), found.last)
-        };
-        list.iter().zip(unread).map(conversation).collect()
+        list.iter().zip(unread).map(|(row, unread)| (self.summary(row, unread), row.last)).collect()
     }
 
     /// Returns the conversations that contain messages of other users after `after`, up to and
@@ -157,46 +141,31 @@ impl Mailbox {
     /// Returns the number of entries between the owner's read watermark and the end of the
     /// conversation. In a group this includes the owner's own messages and group changes.
     fn behind(&self, conv: &Conversation) -> u64 {
-        let (received, read) = match conv {
-            // The owner has written these messages, so none is unread.
-            Conversation::User(user) if *user == self.owner => return 0,
-            Conversation::User(user) => {
-                let peer = self.peer(user);
-                (peer.received, peer.read)
-            }
-            Conversation::Group(group) => {
-                let Some(known) = self.groups.get(group) else { return 0 };
-                (known.marks().received, known.marks().had.read)
-            }
-        };
-        received.0.saturating_sub(read.0)
+        // The owner has written the notes to themselves, so none is unread.
+        if matches!(conv, Conversation::User(user) if *user == self.owner) {
+            return 0;
+        }
+        let Marks { received, had, .. } = self.marks(conv);
+        received.0.saturating_sub(had.read.0)
     }
 
-    /// Fills in the fields that come from the conversation's watermarks.
-    fn marks_of(&self, conversation: ConversationSummary) -> ConversationSummary {
-        match &conversation.conv {
-            Conversation::User(user) => {
-                let peer = self.peers.get(user).copied().unwrap_or_default();
-                ConversationSummary {
-                    received: peer.received,
-                    read: peer.read,
-                    sent_delivered: peer.sent_delivered,
-                    sent_read: peer.sent_read,
-                    ..conversation
-                }
-            }
-            Conversation::Group(group) => {
-                let Some(known) = self.groups.get(group) else { return conversation };
-                let marks = known.marks();
-                ConversationSummary {
-                    received: marks.received,
-                    read: marks.had.read,
-                    sent_delivered: marks.sent.delivered,
-                    sent_read: marks.sent.read,
-                    title: Some(known.title.clone()),
-                    ..conversation
-                }
-            }
+    /// Returns the summary of a conversation in the chat list, without its last message.
+    fn summary(&self, row: &ChatListRow<'_>, unread: u64) -> ConversationSummary {
+        let Marks { received, had, sent } = self.marks(row.conv);
+        let membership = match row.conv {
+            Conversation::User(_) => None,
+            Conversation::Group(group) => self.memberships.get(group),
+        };
+        ConversationSummary {
+            conv: row.conv.clone(),
+            newest: row.newest,
+            last: None,
+            unread,
+            received,
+            read: had.read,
+            sent_delivered: sent.delivered,
+            sent_read: sent.read,
+            title: membership.map(|known| known.title().into()),
         }
     }
 }

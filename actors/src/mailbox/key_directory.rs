@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use super::rules::{DEVICES_MAX, Mailbox};
+use super::devices::DEVICES_MAX;
+use super::rules::Mailbox;
 use super::sparse::Empty;
 use crate::ids::{DeviceId, UserId};
 use crate::message::Refusal;

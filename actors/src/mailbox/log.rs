@@ -8,7 +8,7 @@
 //! The *location* of an entry may differ from replica to replica: `SealedRun` lists the runs in this
 //! replica's checkpoints.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
@@ -70,8 +70,9 @@ impl Log {
         newest_at: Timestamp,
         sealed: VecDeque<SealedRun>,
         warm: VecDeque<Entry>,
+        to_purge: BTreeMap<Number, Timestamp>,
     ) -> Self {
-        let purge = PurgeSchedule::restore(&warm).into();
+        let purge = PurgeSchedule::restore(to_purge, &warm).into();
         Self { low, head, newest_at, sealed, warm, purge }
     }
 
@@ -112,7 +113,7 @@ impl Log {
         if self.warm.is_empty() {
             self.warm.shrink_to(4);
         }
-        self.cleaned();
+        self.note_removal();
     }
 
     /// Removes entries up to `n` from memory.

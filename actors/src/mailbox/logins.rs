@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::rules::{DEVICES_MAX, Effect, Mailbox, Now};
+use super::rules::{Effect, Mailbox, Now};
 use super::sparse::Empty;
 use crate::ids::DeviceId;
 use crate::message::Refusal;
@@ -36,8 +36,8 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
         self.access().check(grant, Some(device))?;
-        if self.device(device).is_none() && self.devices.len() >= DEVICES_MAX {
-            let silent = self.devices.iter().min_by_key(|device| device.seen);
+        if self.device(device).is_none() && self.devices.is_full() {
+            let silent = self.devices.least_active();
             let silent = silent.filter(|device| now.wall.since(device.seen) >= REPLACED_AFTER);
             let silent = silent.map(|device| device.id.clone()).ok_or(Refusal::TooManyDevices)?;
             self.log_out_device(silent, Some(grant.login), now, effects)?;
@@ -64,11 +64,13 @@ impl Mailbox {
         Ok(())
     }
 
-    /// Revokes tokens of the owner, or locks the account.
+    /// Revokes tokens of the owner, or locks the account. Ends the push subscriptions of the
+    /// revoked logins.
     pub fn revoke(&mut self, revocation: Revocation, now: Now, effects: &mut Vec<Effect>) {
         self.access.revoke(revocation, now.wall);
         effects.push(Effect::Revoked(Box::new(self.access().clone())));
-        self.end_old_subscriptions();
+        let (devices, access) = (&self.devices, &self.access);
+        self.subscriptions.retain_devices(|id| devices.get(id).is_some() && access.has_login(id));
     }
 }
 
@@ -76,6 +78,7 @@ impl Mailbox {
 mod tests {
     use super::*;
     use crate::ids::{Epoch, Timestamp, UserId};
+    use crate::mailbox::devices::DEVICES_MAX;
     use crate::mailbox::rules::{LARGE_GROUP, Policy};
 
     const DAY: u64 = 86_400_000;
@@ -110,7 +113,7 @@ mod tests {
         assert_eq!(remove("d1"), Err(Refusal::AlreadyRemoved));
         assert_eq!(remove("d0"), Err(Refusal::NotFound));
 
-        assert_eq!(mailbox.devices.len(), DEVICES_MAX);
+        assert_eq!(mailbox.devices().len(), DEVICES_MAX);
         mailbox.check();
     }
 }

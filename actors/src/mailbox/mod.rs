@@ -24,11 +24,12 @@ use ractor::{Actor, ActorProcessingErr, ActorRef, MessagingErr};
 use crate::clock;
 use crate::ids::UserId;
 
+mod backlog_size;
 pub mod change;
 pub mod checkpoint;
 pub mod cids;
 pub mod conversation_index;
-mod devices;
+pub mod devices;
 mod dispatch;
 pub mod erasure;
 mod expiry;
@@ -39,14 +40,17 @@ pub mod key_directory;
 pub mod ledger;
 pub mod log;
 mod logins;
+mod password;
+pub mod peers;
 mod queries;
+mod receipts;
 pub mod rules;
 pub mod send_queue;
 mod sparse;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
-pub mod time_index;
+mod time_index;
 mod user_settings;
 
 use send_queue::{Input, Output, SendQueue};

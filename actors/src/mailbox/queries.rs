@@ -1,13 +1,13 @@
 //! Mailbox queries: read-only access to the state of a mailbox.
 
-use super::rules::{Device, Mailbox, Peer};
+use super::cids::Cids;
+use super::devices::Device;
+use super::key_directory::KeyDirectory;
+use super::log::Log;
+use super::peers::Peer;
+use super::rules::Mailbox;
+use super::user_settings::UserSettings;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
-use crate::mailbox::cids::Cids;
-use crate::mailbox::groups::Membership;
-use crate::mailbox::key_directory::KeyDirectory;
-use crate::mailbox::log::Log;
-use crate::mailbox::time_index::TimeMark;
-use crate::mailbox::user_settings::UserSettings;
 use crate::message::access::Access;
 use crate::message::{DeviceInfo, Position, Resume, Resumed, Send};
 use crate::packet::Start;
@@ -17,7 +17,8 @@ impl Mailbox {
     #[must_use]
     pub fn delivers(&self, n: Number) -> bool {
         n > self.delivered
-            && (self.ledger.between(self.delivered, n).next().is_some() || self.delivers_groups(n))
+            && (self.ledger.between(self.delivered, n).next().is_some()
+                || self.memberships.has_undelivered_to(n))
     }
 
     /// Returns whether a message with this sender and `cid` was stored before.
@@ -67,7 +68,7 @@ impl Mailbox {
     /// Returns a device by its name.
     #[must_use]
     pub fn device(&self, device: &DeviceId) -> Option<&Device> {
-        self.devices.iter().find(|d| d.id == *device)
+        self.devices.get(device)
     }
 
     /// Returns all devices, as clients see them, but without their connections.
@@ -98,7 +99,7 @@ impl Mailbox {
     /// Returns the password hash, or `None` for users without a password.
     #[must_use]
     pub fn password(&self) -> Option<&str> {
-        self.password.as_deref()
+        self.password.hash()
     }
 
     /// Returns the log.
@@ -117,31 +118,25 @@ impl Mailbox {
     /// nothing.
     #[must_use]
     pub fn has_read(&self, conv: &Conversation, seq: Seq) -> bool {
-        match conv {
-            Conversation::User(user) => self.peer(user).has_read(seq),
-            Conversation::Group(group) => {
-                self.groups.get(group).is_none_or(|membership| membership.has_read(seq))
-            }
-        }
+        self.marks(conv).has_read(seq)
     }
 
     /// Returns the approximate memory size in bytes, without the log and the fixed part.
     #[must_use]
     pub fn weight_of_memory(&self) -> usize {
-        const PEER: usize = 96;
-        const MARK: usize = size_of::<TimeMark>();
         self.ledger.weight()
             + self.cids.weight()
             + self.conversations.weight()
             + self.erasures.weight()
-            + self.peers.len() * PEER
-            + (self.arrived.len() + self.settled.len()) * MARK
-            + self.waiting.weight()
-            + self.groups.values().map(Membership::weight).sum::<usize>()
+            + self.peers.weight()
+            + self.arrived.weight()
+            + self.settled.weight()
+            + self.backlog.weight()
+            + self.memberships.weight()
             + self.group.as_ref().map_or(0, |group| group.weight())
-            + self.people.used_weight(UserSettings::weight)
+            + self.user_settings.used_weight(UserSettings::weight)
             + self.access.used_weight(Access::weight)
-            + self.weight_of_subscriptions()
+            + self.subscriptions.weight()
             + self.keys.used_weight(KeyDirectory::weight)
     }
 
@@ -156,13 +151,13 @@ impl Mailbox {
     #[must_use]
     pub fn holds(&self, most: u64) -> bool {
         let all = self.undelivered();
-        all >= most && all.saturating_sub(self.posts_undelivered()) >= most
+        all >= most && all.saturating_sub(self.memberships.undelivered()) >= most
     }
 
     /// Returns the approximate size of the undelivered entries in bytes: never too low, and at most
     /// 16 KiB too high.
     #[must_use]
     pub const fn undelivered_bytes(&self) -> u64 {
-        self.waiting.bytes()
+        self.backlog.bytes()
     }
 }

@@ -4,36 +4,34 @@
 //! arguments and must end with the same mailbox. The result must not depend on which entries are in
 //! memory or on this node's disk.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::backlog_size::BacklogSize;
 use super::cids::Cids;
 use super::conversation_index::ConversationIndex;
+use super::devices::Devices;
 use super::erasure::ErasedIds;
-use super::groups::Membership;
+use super::groups::Memberships;
 use super::key_directory::KeyDirectory;
 use super::ledger::{Ledger, Row};
 use super::log::Log;
+use super::password::Password;
+use super::peers::Peers;
 use super::sparse::Sparse;
 use super::subscriptions::Subscriptions;
-use super::time_index::{BacklogSize, TimeMark, mark};
+use super::time_index::TimeIndex;
 use super::user_settings::UserSettings;
 use crate::group::{Group, Roster, Watermarks};
-use crate::ids::{
-    Cid, Conversation, DeviceId, Epoch, GroupId, MessageId, Number, Seq, Timestamp, UserId,
-};
+use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::message::access::Access;
 use crate::message::group::Call;
 use crate::message::people::AccountPart;
 use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Envelope, EnvelopeKind};
-
-/// Maximum number of devices per user.
-pub const DEVICES_MAX: usize = 8;
 
 /// Beginning of the text that marks the owner of a mailbox as a user of an external issuer. It is
 /// stored in place of a password hash.
@@ -111,6 +109,13 @@ pub enum Effect {
     Visibility(Option<UserId>),
 }
 
+impl Effect {
+    /// Creates the effect that sends an envelope to the mailbox of `to`.
+    pub(super) const fn envelope(to: UserId, what: EnvelopeKind) -> Self {
+        Self::Enclose(Envelope { to, what })
+    }
+}
+
 /// The next entry of a group, and the members to tell about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fanout {
@@ -124,63 +129,31 @@ pub struct Fanout {
     pub refers: bool,
 }
 
-/// A device of the user.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Device {
-    /// Name of the device.
-    pub id: DeviceId,
-    /// Newest entry that the device has acknowledged, together with all entries before it.
-    pub acked: Number,
-    /// Time of the device's last activity.
-    pub seen: Timestamp,
-}
-
-/// Message counters between the owner and another user.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Peer {
-    /// Newest message from the other user.
-    pub received: Seq,
-    /// Newest message from the other user that reached a device of the owner.
-    pub delivered: Seq,
-    /// Newest message from the other user that the owner has read.
-    pub read: Seq,
-    /// Newest message to the other user.
-    pub sent: Seq,
-    /// Newest message of the owner that was delivered to the other user.
-    pub sent_delivered: Seq,
-    /// Newest message of the owner that the other user has read.
-    pub sent_read: Seq,
-}
-
-impl Peer {
-    /// Returns whether the owner has read the other user's messages up to `seq`.
-    pub(super) fn has_read(&self, seq: Seq) -> bool {
-        seq.min(self.received) <= self.read
-    }
-}
-
 /// A user's mailbox: the log, the devices that read it, and the indexes for deduplication and
 /// history.
+///
+/// Each part keeps its own invariants. The methods of `Mailbox` combine the parts and report the
+/// effects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mailbox {
     pub(super) owner: UserId,
     pub(super) epoch: Epoch,
-    pub(super) password: Option<Box<str>>,
-    pub(super) devices: Vec<Device>,
-    pub(super) peers: BTreeMap<UserId, Peer>,
+    pub(super) password: Password,
+    pub(super) devices: Devices,
+    pub(super) peers: Peers,
     /// Newest entry that at least one device has acknowledged, together with all entries before it.
     pub(super) delivered: Number,
     /// Size of the entries after `delivered`.
-    pub(super) waiting: BacklogSize,
+    pub(super) backlog: BacklogSize,
     /// Times at which entries had been acknowledged by every device.
-    pub(super) settled: VecDeque<TimeMark>,
+    pub(super) settled: TimeIndex,
     /// Times at which entries arrived.
-    pub(super) arrived: VecDeque<TimeMark>,
+    pub(super) arrived: TimeIndex,
     pub(super) log: Log,
     pub(super) ledger: Ledger,
     pub(super) cids: Cids,
     /// Groups that the owner is a member of.
-    pub(super) groups: BTreeMap<GroupId, Membership>,
+    pub(super) memberships: Memberships,
     /// The group itself, if the owner is a group.
     pub(super) group: Option<Box<Group>>,
     /// Conversation of each entry.
@@ -190,7 +163,7 @@ pub struct Mailbox {
     /// Whether the account was erased.
     pub(super) erased: bool,
     /// The owner's profile, block list and privacy settings.
-    pub(super) people: Sparse<UserSettings>,
+    pub(super) user_settings: Sparse<UserSettings>,
     /// The owner's logins and revoked tokens.
     pub(super) access: Sparse<Access>,
     pub(super) subscriptions: Subscriptions,
@@ -205,24 +178,24 @@ impl Mailbox {
         Self {
             owner,
             epoch,
-            password: None,
-            devices: Vec::new(),
-            peers: BTreeMap::new(),
+            password: Password::default(),
+            devices: Devices::default(),
+            peers: Peers::default(),
             delivered: Number(0),
-            waiting: BacklogSize::default(),
-            settled: VecDeque::new(),
-            arrived: VecDeque::new(),
+            backlog: BacklogSize::default(),
+            settled: TimeIndex::default(),
+            arrived: TimeIndex::default(),
             log: Log::default(),
             ledger: Ledger::default(),
             cids: Cids::default(),
-            groups: BTreeMap::new(),
+            memberships: Memberships::default(),
             group: None,
             conversations: Sparse::default(),
             erasures: ErasedIds::default(),
             erased: false,
-            people: Sparse::default(),
+            user_settings: Sparse::default(),
             access: Sparse::default(),
-            subscriptions: Vec::new(),
+            subscriptions: Subscriptions::default(),
             keys: Sparse::default(),
         }
     }
@@ -234,24 +207,6 @@ impl Mailbox {
         if let Some(keys) = self.keys.used() {
             keys.forget_single();
         }
-    }
-
-    /// Sets the password hash of a new account.
-    pub fn set_password(&mut self, hash: Box<str>) {
-        self.password = Some(hash);
-    }
-
-    /// Replaces the password hash `old` with `new`. From level 2 on, an empty `old` stands for a
-    /// user without a password. Repeating a successful change succeeds. Returns `Conflict` if the
-    /// current password is a different one.
-    pub fn change_password(&mut self, old: &str, new: Box<str>, level: u8) -> Result<(), Refusal> {
-        let is_first = level >= 2 && old.is_empty() && self.password.is_none();
-        let is_done = self.password.as_ref() == Some(&new);
-        if !is_first && !is_done && self.password.as_deref() != Some(old) {
-            return Err(Refusal::Conflict);
-        }
-        self.password = Some(new);
-        Ok(())
     }
 
     /// Stores a message. A repeated `(sender, cid)` gets the first answer again and is not stored
@@ -280,9 +235,7 @@ impl Mailbox {
         if self.blocks(&send.from) {
             return Err(Refusal::Blocked);
         }
-        let peer = self.peers.entry(send.from.clone()).or_default();
-        peer.received = peer.received.next();
-        let seq = peer.received;
+        let seq = self.peers.count_received(&send.from);
         let at = now.time_after(self.log.newest_at());
         let n = self.log.head().next();
         self.ledger.push(Row {
@@ -311,7 +264,7 @@ impl Mailbox {
             device: send.device,
             content: send.content,
         };
-        effects.push(Effect::Enclose(Envelope { to: send.from, what: copy }));
+        effects.push(Effect::envelope(send.from, copy));
         Ok(Accepted { mid, seq, at, dup: false })
     }
 
@@ -323,34 +276,29 @@ impl Mailbox {
         }
         match enclosed {
             EnvelopeKind::Sent { mid, conv, seq, at, cid, device, content } => {
-                if let Conversation::User(user) = &conv {
-                    let peer = self.peers.entry(user.clone()).or_default();
-                    let before = peer.sent;
-                    peer.sent = before.max(seq);
-                    if before == Seq(0) {
-                        self.first_wrote_to(user, effects);
-                    }
+                if let Conversation::User(user) = &conv
+                    && self.peers.count_sent(user, seq)
+                {
+                    self.first_wrote_to(user, effects);
                 }
                 let cid_use = CidUse::new(&cid, &conv, &content);
-                self.record(
-                    EntryKind::Sent { mid, conv, seq, at, cid, device, content },
-                    now,
-                    effects,
-                );
-                self.cids.push(cid_use, self.log.newest_at(), now.policy.expiry);
+                let copy = EntryKind::Sent { mid, conv, seq, at, cid, device, content };
+                self.record_own(copy, cid_use, now, effects);
             }
             EnvelopeKind::Receipt { by, delivered, read } if self.group.is_some() => {
-                self.got(&by, delivered, read, effects);
+                self.apply_member_receipt(&by, Watermarks { delivered, read }, effects);
             }
             EnvelopeKind::Receipt { by, delivered, read } => {
-                self.receipt(by, delivered, read, now, effects);
+                let conv = Conversation::User(by);
+                self.apply_receipt(conv, Watermarks { delivered, read }, now, effects);
             }
             EnvelopeKind::Ticks { group, delivered, read } => {
-                self.ticks(group, Watermarks { delivered, read }, now, effects);
+                let conv = Conversation::Group(group);
+                self.apply_receipt(conv, Watermarks { delivered, read }, now, effects);
             }
             EnvelopeKind::Spread { what, cid, .. } => self.hear(&what, cid.as_ref(), now, effects),
             EnvelopeKind::Left { by } => {
-                let _already_left = self.call(&by, &Call::Leave, 0, now, effects);
+                let _already_left = self.apply_group_call(&by, &Call::Leave, 0, now, effects);
             }
             EnvelopeKind::Expired { by, mid, seq } => {
                 let conv = Conversation::User(by);
@@ -360,27 +308,19 @@ impl Mailbox {
         }
     }
 
-    fn receipt(
+    /// Appends the owner's copy of a sent message to the log, and remembers its `cid`.
+    pub(super) fn record_own(
         &mut self,
-        by: UserId,
-        delivered: Seq,
-        read: Seq,
+        copy: EntryKind,
+        cid_use: CidUse,
         now: Now,
         effects: &mut Vec<Effect>,
     ) {
-        let peer = self.peers.entry(by.clone()).or_default();
-        if delivered <= peer.sent_delivered && read <= peer.sent_read {
-            return;
-        }
-        peer.sent_delivered = peer.sent_delivered.max(delivered);
-        peer.sent_read = peer.sent_read.max(read);
-        // Invariant: watermarks never decrease, and a message is delivered before it is read.
-        debug_assert!(peer.sent_read <= peer.sent_delivered);
-        let (delivered, read) = (peer.sent_delivered, peer.sent_read);
-        let conv = Conversation::User(by.clone());
-        self.record(EntryKind::Receipt { conv, by: Some(by), delivered, read }, now, effects);
+        self.record(copy, now, effects);
+        self.cids.push(cid_use, self.log.newest_at(), now.policy.expiry);
     }
 
+    /// Appends an entry to the log of a user, and updates the indexes.
     pub(super) fn record(&mut self, what: EntryKind, now: Now, effects: &mut Vec<Effect>) {
         let at = now.time_after(self.log.newest_at());
         let newest_at = self.log.newest_at();
@@ -388,9 +328,9 @@ impl Mailbox {
         // The author's copy of a note to oneself can arrive after the note was erased.
         self.hide_erased(std::slice::from_mut(&mut entry));
         let last = entry.last();
-        mark(&mut self.arrived, at, last, now.policy.expiry);
-        self.waiting.push(last, entry.weight());
-        self.conversations.push((entry.n, last), (newest_at, at), (&entry.what, now.level));
+        self.arrived.mark(at, last, now.policy.expiry);
+        self.backlog.push(last, entry.weight());
+        self.conversations.push(&entry, newest_at, now.level);
         effects.push(Effect::Logged(entry.clone()));
         self.log.push(entry);
     }
@@ -399,9 +339,9 @@ impl Mailbox {
     /// retention time is over.
     pub(super) fn settle(&mut self, now: Now) {
         let slowest = self.slowest();
-        if self.settled.back().is_none_or(|m| slowest > m.n) && slowest > self.log.low() {
+        if self.settled.newest().is_none_or(|m| slowest > m.n) && slowest > self.log.low() {
             let span = self.kept_for(now.policy);
-            mark(&mut self.settled, now.wall, slowest, span);
+            self.settled.mark(now.wall, slowest, span);
         }
         self.drop_history(now);
     }
@@ -413,24 +353,15 @@ impl Mailbox {
         self.log.check();
         self.ledger.check();
         self.cids.check();
-        self.waiting.check(self.undelivered());
+        self.backlog.check(self.undelivered());
         match &self.group {
             Some(group) => group.check(Seq(head.0)),
             None => self.conversations.check(low, head),
         }
-        assert!(self.devices.len() <= DEVICES_MAX, "at most {DEVICES_MAX} devices");
-        for device in &self.devices {
-            assert!(device.acked <= self.delivered.max(low), "delivered covers every device");
-        }
-        for (device, _) in &self.subscriptions {
+        self.devices.check(self.delivered.max(low));
+        for device in self.subscriptions.devices() {
             assert!(self.device(device).is_some(), "a subscription belongs to a device");
         }
-        for peer in self.peers.values() {
-            assert!(
-                peer.read <= peer.delivered && peer.delivered <= peer.received,
-                "read <= delivered <= received"
-            );
-            assert!(peer.sent_read <= peer.sent_delivered, "read <= delivered for sent messages");
-        }
+        self.peers.check();
     }
 }

@@ -179,7 +179,7 @@ impl SendQueue {
         self.handled += u64::from(input != Input::FlushDue);
         match input {
             Input::Send { session, position, send, mid, admission } => {
-                self.send(session, position, (mid, send), admission, out);
+                self.send(session, position, Change::Append { mid, send }, admission, out);
             }
             Input::Acknowledge { device, n, delivers } => {
                 self.acknowledge(device, n);
@@ -209,7 +209,7 @@ impl SendQueue {
         &mut self,
         session: SessionId,
         position: StreamPosition,
-        (mid, send): (MessageId, Box<Send>),
+        change: Change,
         admission: Result<(), Refusal>,
         out: &mut Vec<Output>,
     ) {
@@ -232,7 +232,6 @@ impl SendQueue {
         }
         self.tickets += 1;
         self.in_flight.insert(self.tickets, (session, position));
-        let change = Change::Append { mid, send };
         out.push(Output::Propose { ticket: self.tickets, change });
     }
 

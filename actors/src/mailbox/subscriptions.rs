@@ -2,19 +2,60 @@
 //!
 //! A subscription is the JSON text of a browser. Only the sender of notifications reads it.
 
+use serde::{Deserialize, Serialize};
+
 use super::rules::Mailbox;
 use crate::ids::DeviceId;
 use crate::message::Refusal;
 
 /// Push subscription of each device that has one.
-pub(super) type Subscriptions = Vec<(DeviceId, Box<str>)>;
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Subscriptions(Vec<(DeviceId, Box<str>)>);
+
+impl Subscriptions {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the devices that have a subscription.
+    pub(super) fn devices(&self) -> impl Iterator<Item = &DeviceId> {
+        self.0.iter().map(|(device, _)| device)
+    }
+
+    fn get(&self, device: &DeviceId) -> Option<&str> {
+        self.0.iter().find(|(of, _)| of == device).map(|(_, subscription)| &**subscription)
+    }
+
+    fn replace(&mut self, device: DeviceId, subscription: Option<Box<str>>) {
+        // A browser that gets another device name keeps its subscription.
+        self.0.retain(|(of, known)| *of != device && Some(known) != subscription.as_ref());
+        self.0.reserve_exact(1);
+        self.0.extend(subscription.map(|subscription| (device, subscription)));
+    }
+
+    /// Ends a subscription that its push service does not know. A newer one stays.
+    pub(super) fn end(&mut self, subscription: &str) {
+        self.0.retain(|(_, known)| **known != *subscription);
+    }
+
+    /// Ends the subscriptions of all devices that do not match.
+    pub(super) fn retain_devices(&mut self, matches: impl Fn(&DeviceId) -> bool) {
+        self.0.retain(|(device, _)| matches(device));
+    }
+
+    /// Returns the memory size in bytes.
+    pub(super) fn weight(&self) -> usize {
+        let texts = self.0.iter().map(|(_, subscription)| subscription.len());
+        texts.sum::<usize>() + self.0.capacity() * size_of::<(DeviceId, Box<str>)>()
+    }
+}
 
 impl Mailbox {
     /// Returns the push subscription of a device.
     #[must_use]
     pub fn subscription(&self, device: &DeviceId) -> Option<&str> {
-        let found = self.subscriptions.iter().find(|(of, _)| of == device);
-        found.map(|(_, subscription)| &**subscription)
+        self.subscriptions.get(device)
     }
 
     /// Replaces the push subscription of a device. `None` ends it.
@@ -26,30 +67,8 @@ impl Mailbox {
         if self.device(&device).is_none() {
             return Err(Refusal::NotFound);
         }
-        // A browser that gets another device name keeps its subscription.
-        self.subscriptions
-            .retain(|(of, known)| *of != device && Some(known) != subscription.as_ref());
-        self.subscriptions.reserve_exact(1);
-        self.subscriptions.extend(subscription.map(|subscription| (device, subscription)));
+        self.subscriptions.replace(device, subscription);
         Ok(())
-    }
-
-    /// Ends a push subscription that its push service does not know. A newer one stays.
-    pub fn end_subscription(&mut self, subscription: &str) {
-        self.subscriptions.retain(|(_, known)| **known != *subscription);
-    }
-
-    /// Ends the push subscriptions of devices that were removed, or whose login was revoked.
-    pub(super) fn end_old_subscriptions(&mut self) {
-        let mut subscriptions = std::mem::take(&mut self.subscriptions);
-        subscriptions.retain(|(of, _)| self.device(of).is_some() && self.access().has_login(of));
-        self.subscriptions = subscriptions;
-    }
-
-    /// Returns the memory size of the push subscriptions in bytes.
-    pub(super) fn weight_of_subscriptions(&self) -> usize {
-        let texts = self.subscriptions.iter().map(|(_, subscription)| subscription.len());
-        texts.sum::<usize>() + self.subscriptions.capacity() * size_of::<(DeviceId, Box<str>)>()
     }
 }
 
@@ -87,7 +106,7 @@ mod tests {
 
     fn subscribed(mailbox: &Mailbox) -> Vec<&str> {
         mailbox.check();
-        mailbox.subscriptions.iter().map(|(device, _)| device.as_str()).collect()
+        mailbox.subscriptions.devices().map(DeviceId::as_str).collect()
     }
 
     #[test]
@@ -112,9 +131,9 @@ mod tests {
         assert_eq!(subscribed(&mailbox), ["laptop", "tv"], "the phone is called tv");
         mailbox.subscribe(device("laptop"), None).unwrap();
         assert_eq!(subscribed(&mailbox), ["tv"]);
-        mailbox.end_subscription("of tv");
+        mailbox.subscriptions.end("of tv");
         assert_eq!(subscribed(&mailbox), ["tv"], "an older subscription has ended");
-        mailbox.end_subscription("of phone");
+        mailbox.subscriptions.end("of phone");
         assert_eq!(subscribed(&mailbox), [""; 0]);
     }
 
@@ -125,9 +144,9 @@ mod tests {
             let head: Vec<_> =
                 changes.puts.iter().filter(|(key, _)| checkpoint::head_of(key).is_some()).collect();
             let chunks: Vec<_> = head.into_iter().map(|(_, value)| value.clone()).collect();
-            let opening = Loader::new(mailbox.owner.clone(), &chunks).unwrap();
-            let runs = opening.keys().iter().map(|_| Vec::new()).collect::<Vec<_>>();
-            let (restored, _) = opening.finish(&runs).unwrap();
+            let loader = Loader::new(mailbox.owner.clone(), &chunks).unwrap();
+            let runs = loader.keys().iter().map(|_| Vec::new()).collect::<Vec<_>>();
+            let (restored, _) = loader.finish(&runs).unwrap();
             assert_eq!(restored.subscriptions, mailbox.subscriptions);
             assert_eq!(checkpoint::digest(&restored), checkpoint::digest(&mailbox));
         }

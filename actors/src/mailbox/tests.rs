@@ -7,8 +7,9 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::checkpoint::{self, CheckpointIndex, Loader};
+use super::devices::DEVICES_MAX;
 use super::log::ReadResult;
-use super::rules::{DEVICES_MAX, Effect, Mailbox, Now, Policy};
+use super::rules::{Effect, Mailbox, Now, Policy};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq};
 use crate::ids::{ShardId, Timestamp, UserId};
 use crate::level::{NEWEST, OLDEST};
@@ -357,9 +358,9 @@ fn heads_from_before_people_ids_and_bytes_were_kept_are_read() {
         let end = chunks[0].len() - count;
         let gone = chunks[0].split_off(end);
         assert!(what == "conversations" || gone == vec![0; count], "the mailbox has no {what}");
-        let opening = Loader::new(user("bob"), &chunks).unwrap();
-        let values: Vec<_> = opening.keys().iter().map(value).collect();
-        assert_eq!(opening.finish(&values).unwrap().0, bench.mailbox);
+        let loader = Loader::new(user("bob"), &chunks).unwrap();
+        let values: Vec<_> = loader.keys().iter().map(value).collect();
+        assert_eq!(loader.finish(&values).unwrap().0, bench.mailbox);
     }
 }
 
@@ -373,14 +374,14 @@ fn replicas_that_count_bytes_from_different_moments_agree() {
     let value = |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
     let mut chunks: Vec<_> = checkpoint::head_keys(&user("bob"), 1).iter().map(value).collect();
     let (no_ids, no_groups) = (3, 2);
-    let counted = crate::codec::encode(&bench.mailbox.waiting).len() + no_ids + no_groups;
+    let counted = crate::codec::encode(&bench.mailbox.backlog).len() + no_ids + no_groups;
     let end = chunks[0].len()
         - counted
         - checkpoint::last_bytes(&bench.mailbox, &stored).iter().sum::<usize>();
     chunks[0].truncate(end);
-    let opening = Loader::new(user("bob"), &chunks).unwrap();
-    let values: Vec<_> = opening.keys().iter().map(value).collect();
-    let older = opening.finish(&values).unwrap().0;
+    let loader = Loader::new(user("bob"), &chunks).unwrap();
+    let values: Vec<_> = loader.keys().iter().map(value).collect();
+    let older = loader.finish(&values).unwrap().0;
     assert_ne!(older.undelivered_bytes(), bench.mailbox.undelivered_bytes());
     assert_eq!(checkpoint::digest(&older), checkpoint::digest(&bench.mailbox));
 }
@@ -628,9 +629,9 @@ impl World {
             keys.iter().map(|key| self.disk[key].clone()).collect()
         };
         let chunks = at(checkpoint::head_keys(&owner, self.stored.chunks()));
-        let opening = Loader::new(owner, &chunks).unwrap();
-        let values = at(opening.keys());
-        let (mailbox, stored) = opening.finish(&values).unwrap();
+        let loader = Loader::new(owner, &chunks).unwrap();
+        let values = at(loader.keys());
+        let (mailbox, stored) = loader.finish(&values).unwrap();
         assert_eq!(mailbox, self.bench.mailbox);
         assert_eq!(stored, self.stored);
         let runs = mailbox.log().sealed.len();
@@ -766,9 +767,9 @@ mod actor {
     use crate::ids::{Number, UserId};
     use crate::mailbox::change::Change;
 
-    struct Done(Mutex<Vec<Output>>, tokio::sync::Notify);
+    struct RecordingPort(Mutex<Vec<Output>>, tokio::sync::Notify);
 
-    impl Port for Done {
+    impl Port for RecordingPort {
         fn carry_out(&self, _: &UserId, outputs: Vec<Output>) {
             self.0.lock().unwrap().extend(outputs);
             self.1.notify_one();
@@ -777,7 +778,7 @@ mod actor {
 
     #[tokio::test]
     async fn the_actor_flushes_merged_acknowledgements() {
-        let done = Arc::new(Done(Mutex::default(), tokio::sync::Notify::new()));
+        let done = Arc::new(RecordingPort(Mutex::default(), tokio::sync::Notify::new()));
         let port: Arc<dyn Port> = Arc::clone(&done) as Arc<dyn Port>;
         let arguments = Arguments { owner: user("bob"), tickets: 0, port };
         let (actor, handle) = Mailbox::spawn(None, Mailbox, arguments).await.unwrap();

@@ -1,4 +1,4 @@
-//! Privacy settings: the owner's block list, profile and presence visibility.
+//! User settings: the owner's block list, profile and presence visibility.
 //!
 //! The leader of the owner's shard enforces blocking and visibility, based on replicated state. A
 //! user who hides their presence cannot see the presence of others. The leader of *that* user's
@@ -39,6 +39,57 @@ impl Empty for UserSettings {
 }
 
 impl UserSettings {
+    fn apply(
+        &mut self,
+        call: Call,
+        owner: &UserId,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), Refusal> {
+        match call {
+            Call::Block(user) if user == *owner => return Err(Refusal::Oneself),
+            Call::Block(user) => {
+                if self.blocked.contains(&user) {
+                    return Ok(());
+                }
+                if self.blocked.len() >= BLOCKED_MAX {
+                    return Err(Refusal::TooManyBlocked);
+                }
+                self.blocked.insert(user.clone());
+                effects.push(Effect::Visibility(Some(user)));
+                effects.push(Effect::Changed(AccountPart::Blocked));
+            }
+            Call::Unblock(user) => {
+                if self.blocked.remove(&user) {
+                    effects.push(Effect::Visibility(Some(user)));
+                    effects.push(Effect::Changed(AccountPart::Blocked));
+                }
+            }
+            Call::LastSeen(last_seen) => {
+                if self.last_seen != last_seen {
+                    self.last_seen = last_seen;
+                    effects.push(Effect::Visibility(None));
+                    effects.push(Effect::Changed(AccountPart::Settings));
+                }
+            }
+            Call::Describe(profile) => {
+                let before = self.profile.clone();
+                self.profile.update(profile);
+                if self.profile != before {
+                    effects.push(Effect::Changed(AccountPart::Profile));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the owner's profile as `user` may see it. A blocked user sees only the name.
+    fn profile_for(&self, user: &UserId) -> Profile {
+        if self.blocked.contains(user) {
+            return Profile { name: self.profile.name.clone(), ..Profile::default() };
+        }
+        self.profile.clone()
+    }
+
     /// Returns the owner's profile summary for the chat and member lists of `user`.
     pub(super) fn summary_for(&self, user: &UserId) -> VisibleProfile {
         let Profile { name, avatar, .. } = &self.profile;
@@ -61,54 +112,23 @@ impl UserSettings {
 }
 
 impl Mailbox {
-    pub(super) fn people(&self) -> &UserSettings {
-        &self.people
-    }
-
     /// Changes the owner's settings. Repeating a change has no effect.
-    pub fn wants(&mut self, call: Call, effects: &mut Vec<Effect>) -> Result<(), Refusal> {
-        let mut people = self.people().clone();
-        match call {
-            Call::Block(user) if user == self.owner => return Err(Refusal::Oneself),
-            Call::Block(user) => {
-                if people.blocked.contains(&user) {
-                    return Ok(());
-                }
-                if people.blocked.len() >= BLOCKED_MAX {
-                    return Err(Refusal::TooManyBlocked);
-                }
-                people.blocked.insert(user.clone());
-                effects.push(Effect::Visibility(Some(user)));
-                effects.push(Effect::Changed(AccountPart::Blocked));
-            }
-            Call::Unblock(user) => {
-                if people.blocked.remove(&user) {
-                    effects.push(Effect::Visibility(Some(user)));
-                    effects.push(Effect::Changed(AccountPart::Blocked));
-                }
-            }
-            Call::LastSeen(last_seen) => {
-                if people.last_seen != last_seen {
-                    people.last_seen = last_seen;
-                    effects.push(Effect::Visibility(None));
-                    effects.push(Effect::Changed(AccountPart::Settings));
-                }
-            }
-            Call::Describe(profile) => {
-                people.profile.update(profile);
-                if people.profile != self.people().profile {
-                    effects.push(Effect::Changed(AccountPart::Profile));
-                }
-            }
-        }
-        self.people = people.into();
+    pub fn change_settings(
+        &mut self,
+        call: Call,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), Refusal> {
+        // The change works on a copy, so that unchanged or default settings take no memory.
+        let mut settings = UserSettings::clone(&self.user_settings);
+        settings.apply(call, &self.owner, effects)?;
+        self.user_settings = settings.into();
         Ok(())
     }
 
     /// Returns whether the owner has blocked a user.
     #[must_use]
     pub fn blocks(&self, user: &UserId) -> bool {
-        self.people().blocked.contains(user)
+        self.user_settings.blocked.contains(user)
     }
 
     /// Returns whether the owner's devices may receive a signal. In groups, blocking has no effect.
@@ -123,26 +143,26 @@ impl Mailbox {
     /// Returns the blocked users, in alphabetical order.
     #[must_use]
     pub fn blocked(&self) -> Vec<UserId> {
-        self.people().blocked.iter().cloned().collect()
+        self.user_settings.blocked.iter().cloned().collect()
     }
 
     /// Returns the owner's privacy settings.
     #[must_use]
     pub fn settings(&self) -> Settings {
-        Settings { last_seen: self.people().last_seen }
+        Settings { last_seen: self.user_settings.last_seen }
     }
 
     /// Returns whether the owner hides their presence from all users. Such an owner cannot see the
     /// presence of others either.
     #[must_use]
     pub fn hides(&self) -> bool {
-        self.people().last_seen == LastSeen::Nobody
+        self.user_settings.last_seen == LastSeen::Nobody
     }
 
     /// Returns whether a user may see the owner's presence and last-seen time.
     #[must_use]
     pub fn shows_itself_to(&self, user: &UserId) -> bool {
-        let shown = match self.people().last_seen {
+        let shown = match self.user_settings.last_seen {
             LastSeen::Everyone => true,
             LastSeen::Contacts => self.peer(user).sent > Seq(0),
             LastSeen::Nobody => false,
@@ -153,7 +173,7 @@ impl Mailbox {
     /// Handles the owner's first message to a user: the user becomes a contact, and may thereby see
     /// the owner's presence.
     pub(super) fn first_wrote_to(&self, user: &UserId, effects: &mut Vec<Effect>) {
-        if self.people().last_seen == LastSeen::Contacts {
+        if self.user_settings.last_seen == LastSeen::Contacts {
             effects.push(Effect::Visibility(Some(user.clone())));
         }
     }
@@ -161,17 +181,13 @@ impl Mailbox {
     /// Returns the owner's profile as `user` may see it. A blocked user sees only the name.
     #[must_use]
     pub fn profile_for(&self, user: &UserId) -> Profile {
-        let Profile { name, about, avatar } = self.people().profile.clone();
-        match self.blocks(user) {
-            true => Profile { name, ..Profile::default() },
-            false => Profile { name, about, avatar },
-        }
+        self.user_settings.profile_for(user)
     }
 
     /// Returns the owner's profile summary for the lists of `user`. Empty for an erased account.
     #[must_use]
     pub fn summary_for(&self, user: &UserId) -> VisibleProfile {
-        self.people().summary_for(user)
+        self.user_settings.summary_for(user)
     }
 }
 

@@ -31,15 +31,6 @@ impl EntryKind {
         }
     }
 
-    const fn content(&self) -> Option<&Arc<Content>> {
-        match self {
-            Self::Message { content, .. }
-            | Self::Sent { content, .. }
-            | Self::GroupMessage { content, .. } => Some(content),
-            _ => None,
-        }
-    }
-
     /// Returns the time at which the message disappears, if it does. `logged` is the time of its log
     /// entry.
     #[must_use]

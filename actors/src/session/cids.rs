@@ -112,8 +112,8 @@ impl Cids {
     }
 
     /// Adds a send to the waiting ones.
-    pub(super) fn wait(&mut self, asking: HeldSend) {
-        self.waiting.push_back(asking);
+    pub(super) fn wait(&mut self, held: HeldSend) {
+        self.waiting.push_back(held);
     }
 
     /// Returns the next question for the mailbox. Only one is open at a time. It is repeated after
@@ -130,7 +130,7 @@ impl Cids {
         self.questions += 1;
         let (request, of) = (OWN | self.questions, self.waiting.len());
         self.asked = Some(OpenQuestion { request, of, at: now });
-        let uses = self.waiting.iter().map(|asking| asking.cid).collect();
+        let uses = self.waiting.iter().map(|held| held.cid).collect();
         Some((request, Question::Cids { uses, all: matches!(self.known, KnownCids::Nothing) }))
     }
 
@@ -175,7 +175,7 @@ impl Cids {
 
     /// Returns how long the oldest send has waited.
     pub(super) fn oldest(&self, now: Duration) -> Option<Duration> {
-        self.waiting.front().map(|asking| now.saturating_sub(asking.since))
+        self.waiting.front().map(|held| now.saturating_sub(held.since))
     }
 
     /// Removes and returns the waiting sends that match `such`. The mailbox is asked again about
@@ -191,6 +191,6 @@ impl Cids {
 
     /// Returns the waiting sends, oldest first.
     pub(super) fn waiting(&self) -> impl Iterator<Item = &Send> {
-        self.waiting.iter().map(|asking| &*asking.send)
+        self.waiting.iter().map(|held| &*held.send)
     }
 }

@@ -41,7 +41,7 @@ pub struct Session {
     asked: Duration,
     /// Time of the last report of client activity to the leader.
     alive: Option<Duration>,
-    waiting: Option<Box<PendingRequests>>,
+    pending: Option<Box<PendingRequests>>,
     streams: Option<Box<Streams>>,
     watching: Option<Box<PresenceWatches>>,
     /// Whether the user has other sessions.
@@ -117,7 +117,7 @@ impl Session {
             head: Number(0),
             asked: Duration::ZERO,
             alive: None,
-            waiting: None,
+            pending: None,
             streams: None,
             watching: None,
             others: false,
@@ -194,7 +194,7 @@ impl Session {
     /// Returns whether the session needs `tick` calls. Idle sessions do not.
     #[must_use]
     pub fn needs_tick(&self) -> bool {
-        let asks = || self.waiting.is_some() || self.watching.as_ref().is_some_and(|w| w.asks());
+        let asks = || self.pending.is_some() || self.watching.as_ref().is_some_and(|w| w.asks());
         matches!(self.stage, Stage::WaitingForLeader { .. })
             || (self.stage == Stage::Attached
                 && (asks() || self.streams.as_ref().is_some_and(|s| !s.is_empty())))
@@ -304,7 +304,7 @@ impl Session {
                 self.attach(now, out);
             }
         }
-        self.ask_elsewhere_at(shard, now);
+        self.repeat_group_questions_at(shard, now);
         self.watch_again(shard, now, out);
         self.with_streams(now, |streams, context| streams.leader_changed(context, shard, out));
     }
@@ -332,7 +332,7 @@ impl Session {
                 self.attach(now, out);
             }
         }
-        self.tick_waiting(now, out);
+        self.tick_pending(now, out);
         self.tick_watching(now, out);
         let attached = self.stage == Stage::Attached;
         self.with_streams(now, |streams, context| {

@@ -128,17 +128,17 @@ impl Streams {
         self.cids.remember(cid, context.limits.cids_max);
         self.bytes += send.content.weight();
         self.count += 1;
-        let asking = HeldSend { request, send: Box::new(send), since: context.now, cid };
+        let held = HeldSend { request, send: Box::new(send), since: context.now, cid };
         // A message never overtakes earlier ones that wait.
         if self.cids.is_empty() && !self.cids.is_doubtful(cid, context.knows_all_cids) {
-            self.forward(context, asking, out);
+            self.forward(context, held, out);
         } else {
-            self.cids.wait(asking);
+            self.cids.wait(held);
         }
     }
 
-    fn forward(&mut self, context: Context<'_>, asking: HeldSend, out: &mut Vec<Output>) {
-        let HeldSend { request, send, since, cid } = asking;
+    fn forward(&mut self, context: Context<'_>, held: HeldSend, out: &mut Vec<Output>) {
+        let HeldSend { request, send, since, cid } = held;
         let to = send.to.owner();
         let shard = shard_of(&to, context.shards);
         self.cids.learn(cid.short());
@@ -190,12 +190,12 @@ impl Streams {
         told: Vec<(HeldSend, bool)>,
         out: &mut Vec<Output>,
     ) {
-        for (asking, taken) in told {
+        for (held, taken) in told {
             if taken {
-                self.cids.forget(asking.cid);
-                self.refuse(asking.request, &asking.send, Refusal::Conflict, out);
+                self.cids.forget(held.cid);
+                self.refuse(held.request, &held.send, Refusal::Conflict, out);
             } else {
-                self.forward(context, asking, out);
+                self.forward(context, held, out);
             }
         }
         self.go_on(context, out);
@@ -203,8 +203,8 @@ impl Streams {
 
     /// Forwards sends that only waited behind others.
     fn go_on(&mut self, context: Context<'_>, out: &mut Vec<Output>) {
-        while let Some(asking) = self.cids.next(context.knows_all_cids) {
-            self.forward(context, asking, out);
+        while let Some(held) = self.cids.next(context.knows_all_cids) {
+            self.forward(context, held, out);
         }
     }
 
@@ -337,8 +337,8 @@ impl Streams {
         }
         if self.cids.oldest(context.now).is_some_and(|waited| waited >= context.limits.leader_wait)
         {
-            for asking in self.cids.take(|_| true) {
-                self.refuse(asking.request, &asking.send, Refusal::Unavailable, out);
+            for held in self.cids.take(|_| true) {
+                self.refuse(held.request, &held.send, Refusal::Unavailable, out);
             }
         }
         self.go_on(context, out);
@@ -371,8 +371,8 @@ impl Streams {
         for pending in stream.waiting.split_off(from) {
             self.refuse(pending.request, &pending.send, refusal, out);
         }
-        for asking in self.cids.take(|asking| asking.send.to.owner() == *to) {
-            self.refuse(asking.request, &asking.send, refusal, out);
+        for held in self.cids.take(|held| held.send.to.owner() == *to) {
+            self.refuse(held.request, &held.send, refusal, out);
         }
         self.drop_if_empty(context, to, out);
         self.go_on(context, out);

@@ -89,10 +89,11 @@ impl Watchers {
 
     /// Returns whether a user counts as online.
     #[must_use]
-    pub fn is_online(&self, user: &UserId, sight: Observation) -> bool {
+    pub fn is_online(&self, user: &UserId, observation: Observation) -> bool {
         let reported = self.users.get(user).map(|watched| watched.online);
         // All watchers get the same status, so the last reported one comes before a guess.
-        sight.attached || reported.unwrap_or(sight.lately && sight.now < self.settled)
+        observation.attached
+            || reported.unwrap_or(observation.lately && observation.now < self.settled)
     }
 
     /// Adds or renews a session's subscription to a user. Returns whether the user is online.
@@ -101,14 +102,14 @@ impl Watchers {
         user: &UserId,
         session: SessionId,
         by: UserId,
-        sight: Observation,
+        observation: Observation,
         out: &mut Vec<Change>,
     ) -> Result<bool, TooManyWatchers> {
-        self.look(user, sight.attached, sight.now, out);
-        let online = self.is_online(user, sight);
+        self.look(user, observation.attached, observation.now, out);
+        let online = self.is_online(user, observation);
         let new = || WatchedUser { online, goes: None, leases: Vec::new() };
         let watched = self.users.entry(user.clone()).or_insert_with(new);
-        let until = sight.now + LEASE;
+        let until = observation.now + LEASE;
         let known = watched.leases.iter().position(|lease| lease.session == session);
         match known {
             Some(place) => watched.leases[place].until = until,
@@ -119,7 +120,7 @@ impl Watchers {
             }
         }
         // If `online` is only a guess, `look` schedules the offline event that corrects it.
-        self.look(user, sight.attached, sight.now, out);
+        self.look(user, observation.attached, observation.now, out);
         Ok(online)
     }
 
@@ -231,7 +232,7 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    fn sight(attached: bool, now: Duration) -> Observation {
+    fn observation(attached: bool, now: Duration) -> Observation {
         Observation { attached, lately: false, now }
     }
 
@@ -255,8 +256,8 @@ mod tests {
 
         fn watch(&mut self, count: u64, attached: bool, ms: u64) -> bool {
             let (session, by) = (session(count), user("ann"));
-            let sight = sight(attached, at(ms));
-            let online = self.watchers.watch(&user("bob"), session, by, sight, &mut self.out);
+            let observation = observation(attached, at(ms));
+            let online = self.watchers.watch(&user("bob"), session, by, observation, &mut self.out);
             self.watchers.check();
             online.unwrap()
         }
@@ -306,10 +307,10 @@ mod tests {
     fn a_new_leader_waits_for_recent_users_to_attach() {
         for (lately, comes) in [(true, true), (true, false), (false, true), (false, false)] {
             let mut watchers = Watchers::new(at(1_000));
-            let sight = Observation { attached: false, lately, now: at(1_200) };
-            assert_eq!(watchers.is_online(&user("bob"), sight), lately);
+            let observation = Observation { attached: false, lately, now: at(1_200) };
+            assert_eq!(watchers.is_online(&user("bob"), observation), lately);
             let (session, by, mut out) = (session(1), user("ann"), Vec::new());
-            let online = watchers.watch(&user("bob"), session, by, sight, &mut out).unwrap();
+            let online = watchers.watch(&user("bob"), session, by, observation, &mut out).unwrap();
             assert_eq!((online, out), (lately, Vec::new()));
             let mut bench = Bench { watchers, out: Vec::new() };
             if comes {
@@ -353,14 +354,20 @@ mod tests {
                     &user("bob"),
                     session(count),
                     user("ann"),
-                    sight(false, at(5_000)),
+                    observation(false, at(5_000)),
                     &mut bench.out,
                 )
                 .unwrap();
         }
         let mut again = |count| {
             let (session, by) = (session(count), user("ann"));
-            bench.watchers.watch(&user("bob"), session, by, sight(false, at(5_001)), &mut bench.out)
+            bench.watchers.watch(
+                &user("bob"),
+                session,
+                by,
+                observation(false, at(5_001)),
+                &mut bench.out,
+            )
         };
         assert_eq!(again(0), Err(TooManyWatchers));
         assert_eq!(again(7), Ok(false), "an existing subscription can be renewed");
@@ -400,7 +407,7 @@ mod tests {
                     }
                     Step::Watch(count) => {
                         let (session, by) = (session(count), user("ann"));
-                        let online = watchers.watch(&bob, session, by, sight(attached, now), &mut out);
+                        let online = watchers.watch(&bob, session, by, observation(attached, now), &mut out);
                         known.insert(count, online.unwrap());
                     }
                     Step::Unwatch(count) => {

@@ -27,7 +27,7 @@ pub(super) fn answer(
                 Call::Describe(_) => Question::Profile { by: user.clone() },
                 _ => Question::Open,
             };
-            mailbox.wants(call, &mut Vec::new())?;
+            mailbox.change_settings(call, &mut Vec::new())?;
             shown
         }
         question => question,

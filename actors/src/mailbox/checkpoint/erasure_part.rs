@@ -1,4 +1,4 @@
-//! Erased messages in a checkpoint.
+//! Erasure part of a checkpoint's head: erased messages, runs to purge, and former members.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +10,20 @@ use crate::ids::{Number, Timestamp};
 use crate::mailbox::rules::Mailbox;
 
 /// Ninth part of a head, since level 2: the runs of erased messages with the absolute number of the
-/// first one, the runs of log entries to clean (`PurgeSchedule`), and the former members of a group.
+/// first one, the runs of log entries to purge (`PurgeSchedule`), and the former members of a group.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct ErasurePart {
     pub(super) first: u64,
     pub(super) rows: RunList,
-    pub(super) to_clean: BTreeMap<Number, Timestamp>,
+    pub(super) to_purge: BTreeMap<Number, Timestamp>,
     pub(super) former: FormerMembers,
 }
 
 impl ErasurePart {
     /// Returns this part for a mailbox.
     pub(super) fn of(mailbox: &Mailbox, rows: RunList) -> Self {
-        let to_clean = mailbox.log.purge.runs.clone();
+        let to_purge = mailbox.log.purge.runs().clone();
         let former = mailbox.group.as_ref().map(|group| group.former().clone()).unwrap_or_default();
-        Self { first: mailbox.erasures.first(), rows, to_clean, former }
+        Self { first: mailbox.erasures.first(), rows, to_purge, former }
     }
 }

@@ -1,4 +1,4 @@
-//! Checkpoint reader: restores a mailbox from its stored runs, including formats of older versions.
+//! Checkpoint loader: restores a mailbox from its stored runs, including formats of older versions.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -34,7 +34,7 @@ pub(super) struct FullHead {
     /// `None` in the formats that have no conversation index.
     index: Option<Index>,
     referred: ReferencePart,
-    people: UserSettings,
+    settings: UserSettings,
     newer: Level2Parts,
     optional: OptionalParts,
 }
@@ -74,41 +74,41 @@ impl OptionalParts {
 /// Decodes a head with its trailing parts. A head without a level can be in one of several formats.
 ///
 /// The older of these formats lack one or more of the last parts. In order of age, the newest first, these are:
-/// people, referred messages, conversation index, groups, the owner's own message ids, and the size
+/// settings, referred messages, conversation index, groups, the owner's own message ids, and the size
 /// of undelivered entries. Missing parts are empty. Undelivered entries from before the last change
 /// then count as 0 bytes, but their number is still limited.
 pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
     let Written { level, bytes } = level::read(bytes)?;
     if level >= 2 {
         let (parts, rest) = codec::decode_start(bytes)?;
-        let (head, tail, groups, index, referred, people, newer) = parts;
+        let (head, tail, groups, index, referred, settings, newer) = parts;
         let optional = OptionalParts::read(rest)?;
         let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
     }
     let (newer, optional) = (Level2Parts::default(), OptionalParts::default());
-    if let Ok((head, tail, groups, index, referred, people)) = codec::decode(bytes) {
+    if let Ok((head, tail, groups, index, referred, settings)) = codec::decode(bytes) {
         let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
     }
-    let people = UserSettings::default();
+    let settings = UserSettings::default();
     if let Ok((head, tail, groups, index, referred)) = codec::decode(bytes) {
         let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
     }
     let referred = ReferencePart::default();
     if let Ok((head, tail, groups, index)) = codec::decode(bytes) {
         let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, people, newer, optional });
+        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
     }
-    let waiting = |(head, waiting)| (head, Tail { waiting, ..Tail::default() });
+    let with_backlog = |(head, backlog)| (head, Tail { backlog, ..Tail::default() });
     let (head, tail, groups) = codec::decode(bytes).or_else(|_| {
         let older = codec::decode(bytes)
-            .or_else(|_| codec::decode(bytes).map(waiting))
+            .or_else(|_| codec::decode(bytes).map(with_backlog))
             .or_else(|_| codec::decode(bytes).map(|head| (head, Tail::default())));
         older.map(|(head, tail)| (head, tail, Groups::default()))
     })?;
-    Ok(FullHead { head, tail, groups, index: None, referred, people, newer, optional })
+    Ok(FullHead { head, tail, groups, index: None, referred, settings, newer, optional })
 }
 
 /// Returns whether all counters of a head are below a safe limit, so that counting on cannot
@@ -124,7 +124,7 @@ fn is_sound(FullHead { head, tail, groups, index, referred, newer, .. }: &FullHe
     let firsts = rows.flat_map(RunList::firsts);
     let log = head.sealed.iter().flat_map(|run| [run.first.0, run.last.0]);
     numbers.chain(lasts).chain(firsts).chain(log).all(|number| number < END)
-        && groups.groups.values().all(|known| known.is_sound(END))
+        && groups.memberships.is_sound(END)
         && groups.group.as_ref().is_none_or(|group| group.is_sound(END))
         && index.as_ref().is_none_or(|index| index.conversations.is_sound(END))
 }
@@ -158,7 +158,7 @@ pub fn profile(chunks: &[Vec<u8>], user: &UserId) -> Result<VisibleProfile, BadB
         [one] => read_head(one)?,
         many => read_head(&many.concat())?,
     };
-    Ok(whole.people.summary_for(user))
+    Ok(whole.settings.summary_for(user))
 }
 
 /// A partly read mailbox: its head is decoded, and names the remaining keys to read.
@@ -197,7 +197,7 @@ impl Loader {
 
     /// Restores the mailbox from the values of `keys()`.
     pub fn finish(self, values: &[Vec<u8>]) -> Result<(Mailbox, CheckpointIndex), BadBytes> {
-        let FullHead { head: h, tail, mut groups, index, referred, people, newer, optional } =
+        let FullHead { head: h, tail, mut groups, index, referred, settings, newer, optional } =
             self.whole;
         let Level2Parts { access, group_access, erased: removed } = newer;
         let split =
@@ -237,10 +237,7 @@ impl Loader {
         };
         let stored =
             CheckpointIndex { chunks: self.chunks, open_log: h.open_log, rows_of: rows_of.into() };
-        let mut log = Log::restore(h.low, h.head, h.newest_at, h.sealed, warm);
-        if !removed.to_clean.is_empty() {
-            log.purge.runs = removed.to_clean;
-        }
+        let log = Log::restore(h.low, h.head, h.newest_at, h.sealed, warm, removed.to_purge);
         let mailbox = Mailbox {
             owner: self.owner,
             epoch: h.epoch,
@@ -248,18 +245,18 @@ impl Loader {
             devices: h.devices,
             peers: h.peers,
             delivered: h.delivered,
-            waiting: tail.waiting,
+            backlog: tail.backlog,
             settled: h.settled,
             arrived: h.arrived,
             log,
             ledger: Ledger::restore(h.first_row, rows),
             cids: Cids::restore(tail.first_cid, cids),
-            groups: groups.groups,
+            memberships: groups.memberships,
             group: groups.group,
             conversations: conversations.into(),
             erasures: ErasedIds::restore(removed.first, removals),
             erased,
-            people: people.into(),
+            user_settings: settings.into(),
             access: access.into(),
             subscriptions: optional.subscriptions,
             keys: optional.keys.into(),

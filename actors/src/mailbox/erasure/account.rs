@@ -5,11 +5,12 @@
 //! dropped within two minutes. The log keeps its numbering, so that envelopes still on their way
 //! cannot be mistaken for new ones.
 
-use std::collections::{BTreeMap, VecDeque};
-
-use crate::mailbox::groups::left;
-use crate::mailbox::rules::{Effect, ISSUER_MARK, Mailbox};
+use crate::mailbox::groups::leave_envelope;
+use crate::mailbox::peers::Peers;
+use crate::mailbox::rules::{Effect, Mailbox};
 use crate::mailbox::sparse::Sparse;
+use crate::mailbox::subscriptions::Subscriptions;
+use crate::mailbox::time_index::TimeIndex;
 
 impl Mailbox {
     /// Erases the account. Senders of messages that were never fetched are told that these expired.
@@ -19,19 +20,18 @@ impl Mailbox {
             return;
         }
         self.erased = true;
-        let gone = self.devices.drain(..).map(|device| Effect::DeviceGone(device.id));
-        effects.extend(gone);
+        effects.extend(self.devices.remove_if(|_| true).into_iter().map(Effect::DeviceGone));
         self.expire_to(self.log.head(), effects);
-        self.password.take_if(|stored| level < 2 || !stored.starts_with(ISSUER_MARK));
-        self.peers = BTreeMap::new();
+        self.password.erase(level);
+        self.peers = Peers::default();
         // Leave all groups, including those whose admins have added the user again: a group must
         // not wait for receipts of an erased member.
-        let groups = std::mem::take(&mut self.groups).into_keys();
-        effects.extend(groups.map(|group| left(&group, &self.owner)));
-        (self.people, self.access) = (Sparse::default(), Sparse::default());
-        self.subscriptions = Vec::new();
+        let groups = self.memberships.leave_all();
+        effects.extend(groups.map(|group| leave_envelope(&group, &self.owner)));
+        (self.user_settings, self.access) = (Sparse::default(), Sparse::default());
+        self.subscriptions = Subscriptions::default();
         self.keys = Sparse::default();
-        (self.settled, self.arrived) = (VecDeque::new(), VecDeque::new());
+        (self.settled, self.arrived) = (TimeIndex::default(), TimeIndex::default());
         self.ledger.forget(usize::MAX, self.log.head());
         self.cids.forget_all();
         if let Some(conversations) = self.conversations.used() {

@@ -1,8 +1,7 @@
-//! Erased messages: the ids of the messages whose content a mailbox does not show.
+//! Erased ids: the list of the messages whose content a mailbox does not show.
 //!
 //! Copies of a message can be in other places than the log in memory: in runs on disk that are not
-//! cleaned yet (`erasure::purge`), in caches, and in the log of a large group. This list hides all of
-//! them.
+//! purged yet (`purge`), in caches, and in the log of a large group. This list hides all of them.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! Erasing a message for everyone.
+//! Erasure of a message for everyone: checks the permission, and reaches each copy.
 //!
 //! The request goes to the mailbox that has accepted the message: the recipient's or the group's.
 //! Its ledger knows author and time. An envelope follows to each other mailbox with a copy, behind
@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
 use crate::mailbox::rules::{Effect, Fanout, Mailbox, Now};
 use crate::message::{Entry, EntryKind, ErasureTarget, Refusal};
-use crate::packet::{Envelope, EnvelopeKind};
+use crate::packet::EnvelopeKind;
 
 /// Maximum difference between the time in a message id and the arrival of a copy. See `history`.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(3_600);
@@ -24,14 +24,12 @@ impl Mailbox {
         &mut self,
         by: &UserId,
         mid: MessageId,
-        (since, place): (Timestamp, Option<Seq>),
+        since: Timestamp,
+        place: Option<Seq>,
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        let is_admin = match &self.group {
-            Some(group) => group.is_admin(by),
-            None => false,
-        };
+        let is_admin = self.group.as_ref().is_some_and(|group| group.is_admin(by));
         let is_erased = self.erasures.contains(mid);
         let row = self.ledger.of(mid);
         let is_author = match row {
@@ -55,7 +53,7 @@ impl Mailbox {
         if from != self.owner {
             let conv = Conversation::User(self.owner.clone());
             let what = EnvelopeKind::Erased(ErasureTarget { conv, mid, seq });
-            effects.push(Effect::Enclose(Envelope { to: from.clone(), what }));
+            effects.push(Effect::envelope(from.clone(), what));
         }
         self.erase_copy(ErasureTarget { conv: Conversation::User(from), mid, seq }, now, effects);
         Ok(())
@@ -83,12 +81,12 @@ impl Mailbox {
         let (roster, former) = (group.roster_at(seq), group.former_at(seq));
         for user in former {
             let what = EnvelopeKind::Erased(ErasureTarget { conv: conv.clone(), mid, seq });
-            effects.push(Effect::Enclose(Envelope { to: user.clone(), what }));
+            effects.push(Effect::envelope(user.clone(), what));
         }
         self.erase_content(mid, Some(Number(seq.0)));
         let what = EntryKind::Erased { conv, mid, seq };
-        let spreading = Fanout { roster, what, cid: None, refers: false };
-        effects.push(Effect::Spread(Box::new(spreading)));
+        let fanout = Fanout { roster, what, cid: None, refers: false };
+        effects.push(Effect::Spread(Box::new(fanout)));
     }
 
     /// Erases this mailbox's copy of a message, and tells the owner's devices. A repetition has no
@@ -110,14 +108,11 @@ impl Mailbox {
     fn erase_content(&mut self, mid: MessageId, n: Option<Number>) {
         self.erasures.push(mid, self.log.head());
         self.log.erase(mid);
-        let accepted = u64::try_from(mid.0 >> 80).unwrap_or(u64::MAX);
-        let from = || {
-            let earliest = accepted.saturating_sub(crate::ids::millis(ARRIVES_WITHIN));
-            self.conversations.before(Timestamp(earliest))
+        let (from, to) = match n {
+            Some(n) => (n, n),
+            None => self.conversations.around(mid, ARRIVES_WITHIN),
         };
-        let to = || self.conversations.after(Timestamp(accepted).after(ARRIVES_WITHIN));
-        let (from, to) = (n.unwrap_or_else(from), n.unwrap_or_else(to));
-        self.log.clean_between(from, to);
+        self.log.schedule_purge(from, to);
     }
 
     /// Removes the content of erased messages from entries for a reader.

@@ -1,5 +1,4 @@
-//! Cleaning: removes the content of erased messages from the log, and finds messages whose time is
-//! over.
+//! Purge: removes the content of erased messages from the log, and finds messages whose time is over.
 //!
 //! Entries in memory change at once. A run on disk is read, changed, and written with the next
 //! checkpoint. Replicas may do that at different times, because they do not keep the same entries
@@ -14,12 +13,12 @@ use crate::mailbox::rules::Mailbox;
 use crate::mailbox::sparse::Empty;
 use crate::message::{Entry, EntryKind, ErasureTarget};
 
-/// Work that is left in a log.
+/// Parts of a log whose content must be removed, and the times at which that is due.
 #[derive(Debug, Clone, Default)]
 pub(in crate::mailbox) struct PurgeSchedule {
     /// Runs on disk to read, by their first entry. The time is that at which the first message in
     /// the run disappears. `ERASED` stands for a run that may contain erased messages.
-    pub(in crate::mailbox) runs: BTreeMap<Number, Timestamp>,
+    runs: BTreeMap<Number, Timestamp>,
     /// Time at which the first of the other messages disappears.
     open: Option<Timestamp>,
     /// Changed runs for the next checkpoint.
@@ -29,9 +28,17 @@ pub(in crate::mailbox) struct PurgeSchedule {
 const ERASED: Timestamp = Timestamp(0);
 
 impl PurgeSchedule {
-    /// Creates the record of a log with these entries in memory.
-    pub(in crate::mailbox) fn restore<'a>(open: impl IntoIterator<Item = &'a Entry>) -> Self {
-        Self { open: first_end(open), ..Self::default() }
+    /// Restores the schedule from its stored runs and the log's entries in memory.
+    pub(in crate::mailbox) fn restore<'a>(
+        runs: BTreeMap<Number, Timestamp>,
+        open: impl IntoIterator<Item = &'a Entry>,
+    ) -> Self {
+        Self { runs, open: first_end(open), changed: Vec::new() }
+    }
+
+    /// Returns the runs to read, for a checkpoint.
+    pub(in crate::mailbox) const fn runs(&self) -> &BTreeMap<Number, Timestamp> {
+        &self.runs
     }
 
     /// Records a new message that will disappear at `end`.
@@ -39,9 +46,24 @@ impl PurgeSchedule {
         self.open = self.open.into_iter().chain([end]).min();
     }
 
+    /// Removes a run that is deleted, or has nothing left to purge.
+    pub(in crate::mailbox) fn forget_run(&mut self, run: SealedRun) {
+        self.runs.remove(&run.first);
+    }
+
     /// Returns the changed runs, for a checkpoint.
     pub(in crate::mailbox) fn take_changed(&mut self) -> Vec<(SealedRun, Vec<u8>)> {
         std::mem::take(&mut self.changed)
+    }
+
+    /// Returns the time at which the first message disappears.
+    fn next_end(&self) -> Option<Timestamp> {
+        self.runs.values().copied().filter(|end| *end != ERASED).chain(self.open).min()
+    }
+
+    /// Returns the first entry of each run that is due at `now`.
+    fn due(&self, now: Timestamp) -> impl Iterator<Item = Number> {
+        self.runs.iter().filter(move |(_, due)| **due <= now).map(|(first, _)| *first)
     }
 }
 
@@ -63,18 +85,18 @@ impl Log {
     pub(in crate::mailbox) fn erase(&mut self, mid: MessageId) {
         let copies = self.warm.iter_mut().filter(|entry| entry.what.mid() == Some(mid));
         copies.for_each(|entry| entry.what.erase());
-        self.cleaned();
+        self.note_removal();
     }
 
-    /// Updates the record after entries or their contents were removed from memory.
-    pub(in crate::mailbox) fn cleaned(&mut self) {
+    /// Updates the schedule after entries or their contents were removed from memory.
+    pub(in crate::mailbox) fn note_removal(&mut self) {
         if self.purge.open.is_some() {
             self.note_open();
         }
     }
 
-    /// Schedules the cleaning of the runs that contain entries from `from` to `to`.
-    pub(in crate::mailbox) fn clean_between(&mut self, from: Number, to: Number) {
+    /// Schedules the purge of the runs that contain entries from `from` to `to`.
+    pub(in crate::mailbox) fn schedule_purge(&mut self, from: Number, to: Number) {
         let runs = self.sealed.iter().filter(|run| run.first <= to && run.last >= from);
         self.purge.runs.extend(runs.map(|run| (run.first, ERASED)));
     }
@@ -102,9 +124,7 @@ impl Mailbox {
     /// Returns the time at which the first message disappears.
     #[must_use]
     pub fn next_end(&self) -> Option<Timestamp> {
-        let cleaning = &self.log.purge;
-        let runs = cleaning.runs.values().copied().filter(|end| *end != ERASED);
-        runs.chain(cleaning.open).min()
+        self.log.purge.next_end()
     }
 
     /// Returns the messages in memory whose time is over.
@@ -139,9 +159,8 @@ impl Mailbox {
     /// `now`. Without `now`, only the former.
     #[must_use]
     pub fn run_to_clean(&self, now: Option<Timestamp>) -> Option<SealedRun> {
-        let now = now.unwrap_or(ERASED);
-        let mut due = self.log.purge.runs.iter().filter(|(_, due)| **due <= now);
-        due.find_map(|(first, _)| self.log.sealed.iter().find(|run| run.first == *first)).copied()
+        let mut due = self.log.purge.due(now.unwrap_or(ERASED));
+        due.find_map(|first| self.log.sealed.iter().find(|run| run.first == first)).copied()
     }
 
     /// Removes the content of erased messages from a run that was read from disk. The next
@@ -161,7 +180,7 @@ impl Mailbox {
         self.hide_erased(&mut clean);
         match first_end(&clean) {
             Some(end) => drop(self.log.purge.runs.insert(run.first, end)),
-            None => drop(self.log.purge.runs.remove(&run.first)),
+            None => self.log.purge.forget_run(run),
         }
         if clean != entries {
             let mut bytes = Vec::new();

@@ -10,6 +10,7 @@ use crate::level::NEWEST;
 use crate::mailbox::rules::Policy;
 use crate::message::group::MEMBERS_MAX;
 use crate::message::{Content, Extra};
+use crate::packet::Envelope;
 
 mod access;
 mod references;
@@ -101,7 +102,7 @@ impl Bench {
 
     fn call(&mut self, by: &str, call: &Call) -> Result<(), Refusal> {
         let mut effects = Vec::new();
-        let done = self.group.call(&user(by), call, 4, AT, &mut effects);
+        let done = self.group.apply_group_call(&user(by), call, 4, AT, &mut effects);
         self.settle(effects);
         done
     }
@@ -273,7 +274,7 @@ fn the_number_of_members_is_limited() {
     let mut group = Mailbox::new(UserId::of_group(&id()), Epoch(2));
     let many = |count: usize| (0..count).map(|at| user(&format!("u{at}"))).collect::<Vec<_>>();
     let create = |members| Call::Create { title: "Club".into(), members };
-    let mut call = |call: Call| group.call(&user("ann"), &call, 4, AT, &mut Vec::new());
+    let mut call = |call: Call| group.apply_group_call(&user("ann"), &call, 4, AT, &mut Vec::new());
     assert_eq!(call(create(many(MEMBERS_MAX))), Err(Refusal::GroupFull));
     assert_eq!(call(create(many(MEMBERS_MAX - 1))), Ok(()));
     assert_eq!(call(Call::Add(users(&["one-more"]))), Err(Refusal::GroupFull));
@@ -318,9 +319,9 @@ fn a_restored_group_equals_the_saved_one() {
             save(mailbox, &mut CheckpointIndex::default(), NEWEST).puts.into_iter().collect();
         let (key, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
         assert_eq!(head_of(key).as_ref(), Some(&mailbox.owner));
-        let opening = Loader::new(mailbox.owner.clone(), std::slice::from_ref(head)).unwrap();
-        let values: Vec<_> = opening.keys().iter().map(|key| puts[key].clone()).collect();
-        let (read, _) = opening.finish(&values).unwrap();
+        let loader = Loader::new(mailbox.owner.clone(), std::slice::from_ref(head)).unwrap();
+        let values: Vec<_> = loader.keys().iter().map(|key| puts[key].clone()).collect();
+        let (read, _) = loader.finish(&values).unwrap();
         read.check();
         assert_eq!(read, *mailbox);
         *mailbox = read;

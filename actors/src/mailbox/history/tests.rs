@@ -7,6 +7,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::group::Watermarks;
+use crate::ids::Seq;
 use crate::ids::{Cid, DeviceId, Epoch, GroupId, Kind, MessageId, UserId};
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::{Effect, Now, Policy};
@@ -225,9 +226,9 @@ proptest! {
                     keys.iter().map(|key| disk[key].clone()).collect()
                 };
                 let chunks = read(checkpoint::head_keys(&user("bob"), stored.chunks()));
-                let opening = Loader::new(user("bob"), &chunks).unwrap();
-                let values = read(opening.keys());
-                let (mailbox, kept) = opening.finish(&values).unwrap();
+                let loader = Loader::new(user("bob"), &chunks).unwrap();
+                let values = read(loader.keys());
+                let (mailbox, kept) = loader.finish(&values).unwrap();
                 prop_assert_eq!(&mailbox, &bench.mailbox);
                 (bench.mailbox, stored) = (mailbox, kept);
             }
@@ -258,7 +259,7 @@ proptest! {
                     continue;
                 }
             };
-            let Some(known) = bench.mailbox.groups.get(group) else { continue };
+            let Some(known) = bench.mailbox.memberships.get(group) else { continue };
             let Watermarks { read, .. } = known.marks().had;
             let unread = bench.kept().filter(|entry| {
                 matches!(&entry.what, EntryKind::GroupMessage { seq, .. } if *seq > read)

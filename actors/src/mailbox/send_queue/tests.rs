@@ -318,7 +318,7 @@ struct World {
 }
 
 impl World {
-    fn arrive(&mut self, (position, cid): (StreamPosition, u64), admission: Result<(), Refusal>) {
+    fn arrive(&mut self, position: StreamPosition, cid: u64, admission: Result<(), Refusal>) {
         let out = self.bench.give(send_of(
             session(1),
             position.generation,
@@ -394,13 +394,13 @@ impl World {
                 self.wire.push_back(frame);
             }
             Step::Arrive(at) => {
-                if let Some(frame) = self.wire.remove(at) {
-                    self.arrive(frame, Ok(()));
+                if let Some((position, cid)) = self.wire.remove(at) {
+                    self.arrive(position, cid, Ok(()));
                 }
             }
             Step::Repeat(at) => {
-                if let Some(frame) = self.wire.get(at).copied() {
-                    self.arrive(frame, Ok(()));
+                if let Some((position, cid)) = self.wire.get(at).copied() {
+                    self.arrive(position, cid, Ok(()));
                 }
             }
             Step::Drop(at) => drop(self.wire.remove(at)),
@@ -411,8 +411,8 @@ impl World {
             Step::Commit => self.commit(),
             Step::Lose => self.lose(),
             Step::Refuse(at) => {
-                if let Some(frame) = self.wire.remove(at) {
-                    self.arrive(frame, Err(Refusal::Overloaded));
+                if let Some((position, cid)) = self.wire.remove(at) {
+                    self.arrive(position, cid, Err(Refusal::Overloaded));
                 }
             }
         }

@@ -120,7 +120,7 @@ fn an_erased_user_leaves_all_groups() {
         let mut bob = Mailbox::new(user("bob"), Epoch(2));
         let (title, mut effects) = ("Club".into(), Vec::new());
         let call = Call::Create { title, members: vec![user("bob")] };
-        group.call(&user("ann"), &call, 1, now, &mut effects).unwrap();
+        group.apply_group_call(&user("ann"), &call, 1, now, &mut effects).unwrap();
         let what = effects.into_iter().find_map(|effect| match effect {
             Effect::Spread(spreading) => Some(spreading.what),
             _ => None,

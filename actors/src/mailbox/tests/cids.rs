@@ -53,14 +53,14 @@ fn own_ids_outlive_the_log_and_checkpoints() {
         disk.extend(changes.puts);
         let at = |keys: Vec<Vec<u8>>| keys.iter().map(|key| disk[key].clone()).collect::<Vec<_>>();
         let chunks = at(checkpoint::head_keys(&user("bob"), stored.chunks()));
-        let opening = Loader::new(user("bob"), &chunks).unwrap();
-        let runs = at(opening.keys());
+        let loader = Loader::new(user("bob"), &chunks).unwrap();
+        let runs = at(loader.keys());
         assert_eq!(
             chunks.len() + runs.len(),
             disk.len(),
             "the checkpoint has only the head and the runs of ids"
         );
-        let (mailbox, read) = opening.finish(&runs).unwrap();
+        let (mailbox, read) = loader.finish(&runs).unwrap();
         assert_eq!((&mailbox, &read), (&bench.mailbox, &stored));
         (bench.mailbox, stored) = (mailbox, read);
         runs.len()

@@ -78,9 +78,9 @@ impl Bench {
             |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
         let chunks: Vec<_> =
             checkpoint::head_keys(&user("bob"), stored.chunks()).iter().map(value).collect();
-        let opening = Loader::new(user("bob"), &chunks).unwrap();
-        let values: Vec<_> = opening.keys().iter().map(value).collect();
-        (opening.finish(&values).unwrap().0, chunks)
+        let loader = Loader::new(user("bob"), &chunks).unwrap();
+        let values: Vec<_> = loader.keys().iter().map(value).collect();
+        (loader.finish(&values).unwrap().0, chunks)
     }
 
     fn again(&self) -> Mailbox {
@@ -204,7 +204,7 @@ fn the_first_message_makes_its_recipient_a_contact() {
     };
     let now = State::new(ShardId(0), 1).now();
     let mut effects = Vec::new();
-    mailbox.wants(Call::LastSeen(LastSeen::Contacts), &mut effects).unwrap();
+    mailbox.change_settings(Call::LastSeen(LastSeen::Contacts), &mut effects).unwrap();
     for (seq, news) in [(1, true), (2, false)] {
         effects.clear();
         mailbox.receive(sent(seq), now, &mut effects);

@@ -147,7 +147,7 @@ impl Session {
         now: Duration,
         out: &mut Vec<Output>,
     ) {
-        self.ask_elsewhere_at(shard, retry);
+        self.repeat_group_questions_at(shard, retry);
         self.ask_of_presence_at(shard, retry);
         self.with_streams(now, |streams, _| streams.leader_failed(shard, retry, out));
     }

@@ -14,7 +14,7 @@ use crate::session::{Output, RequestRef};
 pub(super) struct PendingRequests {
     questions: BTreeMap<RequestRef, (Question, Duration)>,
     /// Questions to groups' mailboxes.
-    elsewhere: BTreeMap<RequestRef, GroupQuestion>,
+    group_questions: BTreeMap<RequestRef, GroupQuestion>,
     /// Requests for earlier entries. Only the first one has been sent; the others wait for their
     /// turn.
     pulls: VecDeque<Pull>,
@@ -45,7 +45,7 @@ struct Pull {
 impl PendingRequests {
     fn is_empty(&self) -> bool {
         self.questions.is_empty()
-            && self.elsewhere.is_empty()
+            && self.group_questions.is_empty()
             && self.pulls.is_empty()
             && self.reads.is_empty()
     }
@@ -61,7 +61,7 @@ impl Session {
         out: &mut Vec<Output>,
     ) -> Result<(), Refusal> {
         let max = self.limits.asks_max;
-        let reads = &mut self.waiting().reads;
+        let reads = &mut self.pending().reads;
         if reads.len() >= max && !reads.contains_key(&conv) {
             return Err(Refusal::Overloaded);
         }
@@ -83,7 +83,7 @@ impl Session {
         out: &mut Vec<Output>,
     ) {
         let max = self.limits.asks_max;
-        let pulls = &mut self.waiting().pulls;
+        let pulls = &mut self.pending().pulls;
         if pulls.len() >= max {
             out.push(Output::Pulled { request, result: Err(Refusal::Overloaded) });
             return;
@@ -101,7 +101,7 @@ impl Session {
         out: &mut Vec<Output>,
     ) {
         let max = self.limits.asks_max;
-        let questions = &mut self.waiting().questions;
+        let questions = &mut self.pending().questions;
         if questions.len() >= max {
             out.push(Output::Answered { request, answer: Err(Refusal::Overloaded) });
             return;
@@ -123,18 +123,18 @@ impl Session {
         out: &mut Vec<Output>,
     ) {
         let (max, again) = (self.limits.asks_max, now + self.limits.answer);
-        let waiting = &mut self.waiting().elsewhere;
-        if waiting.len() >= max {
+        let pending = &mut self.pending().group_questions;
+        if pending.len() >= max {
             out.push(Output::Answered { request, answer: Err(Refusal::Overloaded) });
             return;
         }
         let owner = UserId::of_group(group);
-        out.push(self.elsewhere(request, &owner, &question));
+        out.push(self.group_request(request, &owner, &question));
         let asked = GroupQuestion { owner, question, since: now, again };
-        self.waiting().elsewhere.insert(request, asked);
+        self.pending().group_questions.insert(request, asked);
     }
 
-    fn elsewhere(&self, request: RequestRef, owner: &UserId, question: &Question) -> Output {
+    fn group_request(&self, request: RequestRef, owner: &UserId, question: &Question) -> Output {
         let ask = ShardRequest::Question { request: request.0, question: question.clone() };
         let (shard, user) = (shard_of(owner, self.shards), owner.clone());
         Output::LeaderRequest(LeaderRequest { shard, user, session: self.id, ask })
@@ -142,31 +142,32 @@ impl Session {
 
     /// Schedules the repetition of questions to this shard's groups at `at`, after its leader was
     /// lost or replaced.
-    pub(super) fn ask_elsewhere_at(&mut self, shard: ShardId, at: Duration) {
+    pub(super) fn repeat_group_questions_at(&mut self, shard: ShardId, at: Duration) {
         let shards = self.shards;
-        let waiting = self.waiting.iter_mut().flat_map(|waiting| waiting.elsewhere.values_mut());
-        for asked in waiting.filter(|asked| shard_of(&asked.owner, shards) == shard) {
+        let pending =
+            self.pending.iter_mut().flat_map(|pending| pending.group_questions.values_mut());
+        for asked in pending.filter(|asked| shard_of(&asked.owner, shards) == shard) {
             asked.again = asked.again.min(at);
         }
     }
 
-    fn tick_elsewhere(&mut self, now: Duration, out: &mut Vec<Output>) {
-        let Some(mut waiting) = self.waiting.take() else {
+    fn tick_group_questions(&mut self, now: Duration, out: &mut Vec<Output>) {
+        let Some(mut pending) = self.pending.take() else {
             return;
         };
         let (leader_wait, answer) = (self.limits.leader_wait, self.limits.answer);
-        waiting.elsewhere.retain(|request, asked| {
+        pending.group_questions.retain(|request, asked| {
             let late = now.saturating_sub(asked.since) >= leader_wait;
             if late {
                 let answer = Err(Refusal::Unavailable);
                 out.push(Output::Answered { request: *request, answer });
             } else if now >= asked.again {
                 asked.again = now + answer;
-                out.push(self.elsewhere(*request, &asked.owner, &asked.question));
+                out.push(self.group_request(*request, &asked.owner, &asked.question));
             }
             !late
         });
-        self.waiting = Some(waiting);
+        self.pending = Some(pending);
     }
 
     /// Repeats the requests that the previous leader may not have received.
@@ -177,22 +178,22 @@ impl Session {
         if let Some(streams) = &mut self.streams {
             streams.cids().ask_again();
         }
-        let Some(mut waiting) = self.waiting.take() else {
+        let Some(mut pending) = self.pending.take() else {
             return;
         };
-        for (conv, (seq, _)) in &waiting.reads {
+        for (conv, (seq, _)) in &pending.reads {
             self.ask(ShardRequest::Read { conv: conv.clone(), seq: *seq }, out);
         }
-        for (request, (question, _)) in &waiting.questions {
+        for (request, (question, _)) in &pending.questions {
             self.ask(
                 ShardRequest::Question { request: request.0, question: question.clone() },
                 out,
             );
         }
-        if let Some(pull) = waiting.pulls.front_mut() {
+        if let Some(pull) = pending.pulls.front_mut() {
             pull.asked = None;
         }
-        self.waiting = Some(waiting);
+        self.pending = Some(pending);
         self.ask_pull(now, out);
     }
 
@@ -206,10 +207,10 @@ impl Session {
         if self.stage != Stage::Attached || generation != self.generation {
             return;
         }
-        let Some(waiting) = &mut self.waiting else {
+        let Some(pending) = &mut self.pending else {
             return;
         };
-        let Some(pull) = waiting.pulls.front() else {
+        let Some(pull) = pending.pulls.front() else {
             return;
         };
         // Entries outside the requested range are a duplicate reply to an earlier pull.
@@ -221,7 +222,7 @@ impl Session {
         let request = pull.request;
         // Entries that were not pushed yet arrive separately, within the window.
         entries.retain(|entry| entry.n <= self.sent && wanted.contains(&entry.n.0));
-        waiting.pulls.pop_front();
+        pending.pulls.pop_front();
         out.push(Output::Pulled { request, result: Ok(entries) });
         self.ask_pull(now, out);
         self.tidy();
@@ -233,11 +234,11 @@ impl Session {
         answer: Result<Answer, Refusal>,
         out: &mut Vec<Output>,
     ) {
-        let Some(waiting) = &mut self.waiting else {
+        let Some(pending) = &mut self.pending else {
             return;
         };
-        let own = waiting.questions.remove(&request).is_some();
-        if own || waiting.elsewhere.remove(&request).is_some() {
+        let own = pending.questions.remove(&request).is_some();
+        if own || pending.group_questions.remove(&request).is_some() {
             out.push(Output::Answered { request, answer });
             self.tidy();
         }
@@ -248,7 +249,7 @@ impl Session {
             return;
         }
         let generation = self.generation;
-        let Some(pull) = self.waiting.as_mut().and_then(|w| w.pulls.front_mut()) else {
+        let Some(pull) = self.pending.as_mut().and_then(|w| w.pulls.front_mut()) else {
             return;
         };
         if pull.asked.is_none() {
@@ -258,32 +259,32 @@ impl Session {
         }
     }
 
-    pub(super) fn tick_waiting(&mut self, now: Duration, out: &mut Vec<Output>) {
-        let Some(waiting) = &mut self.waiting else {
+    pub(super) fn tick_pending(&mut self, now: Duration, out: &mut Vec<Output>) {
+        let Some(pending) = &mut self.pending else {
             return;
         };
         let (leader_wait, answer) = (self.limits.leader_wait, self.limits.answer);
         let late = |since: Duration| now.saturating_sub(since) >= leader_wait;
-        waiting.reads.retain(|_, (_, since)| !late(*since));
-        waiting.questions.retain(|request, (_, since)| {
+        pending.reads.retain(|_, (_, since)| !late(*since));
+        pending.questions.retain(|request, (_, since)| {
             if late(*since) {
                 let answer = Err(Refusal::Unavailable);
                 out.push(Output::Answered { request: *request, answer });
             }
             !late(*since)
         });
-        while waiting.pulls.front().is_some_and(|pull| late(pull.since)) {
-            let Some(pull) = waiting.pulls.pop_front() else {
+        while pending.pulls.front().is_some_and(|pull| late(pull.since)) {
+            let Some(pull) = pending.pulls.pop_front() else {
                 break;
             };
             let result = Err(Refusal::Unavailable);
             out.push(Output::Pulled { request: pull.request, result });
         }
-        if let Some(pull) = waiting.pulls.front_mut() {
+        if let Some(pull) = pending.pulls.front_mut() {
             pull.asked = pull.asked.filter(|asked| now.saturating_sub(*asked) < answer);
         }
         self.ask_pull(now, out);
-        self.tick_elsewhere(now, out);
+        self.tick_group_questions(now, out);
         self.tidy();
     }
 
@@ -315,14 +316,14 @@ impl Session {
         }
     }
 
-    fn waiting(&mut self) -> &mut PendingRequests {
-        self.waiting.get_or_insert_default()
+    fn pending(&mut self) -> &mut PendingRequests {
+        self.pending.get_or_insert_default()
     }
 
     /// Releases the memory of an idle session.
     fn tidy(&mut self) {
-        if self.waiting.as_ref().is_some_and(|waiting| waiting.is_empty()) {
-            self.waiting = None;
+        if self.pending.as_ref().is_some_and(|pending| pending.is_empty()) {
+            self.pending = None;
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::mailbox::log::{ReadResult, SealedRun};
 use crate::mailbox::rules::{LARGE_GROUP, Policy};
 use crate::message::group::Call;
 use crate::message::{Content, Extra, Send};
+use crate::packet::Envelope;
 
 const BEGIN: Timestamp = Timestamp(1_767_225_600_000);
 const SECRET: &str = "the-secret-text";
@@ -42,7 +43,7 @@ impl World {
         let mut world = Self { mailboxes, clock: BEGIN, sent: 0, held, holds };
         let call = Call::Create { title: "Club".into(), members: vec![user("bob"), user("cat")] };
         let made = world.change("g:club", |group, now, effects| {
-            group.call(&user("ann"), &call, 4, now, effects)
+            group.apply_group_call(&user("ann"), &call, 4, now, effects)
         });
         assert_eq!(made, Ok(()));
         world
@@ -113,7 +114,7 @@ impl World {
     fn erase(&mut self, by: &str, of: &str, mid: MessageId) -> Result<(), Refusal> {
         let since = Timestamp(self.clock.0 - 3_600_000);
         self.change(of, |mailbox, now, effects| {
-            mailbox.erase_message(&user(by), mid, (since, None), now, effects)
+            mailbox.erase_message(&user(by), mid, since, None, now, effects)
         })
     }
 
@@ -187,7 +188,7 @@ fn an_admin_can_erase_each_message_of_the_group_at_any_time() {
     world.of_mut("g:club").ledger.forget(usize::MAX, Number(u64::MAX));
     for (by, result) in [("bob", Err(Refusal::MayNotErase)), ("ann", Ok(()))] {
         let erased = world.change("g:club", |mailbox, now, effects| {
-            mailbox.erase_message(&user(by), old, (Timestamp(u64::MAX), Some(seq)), now, effects)
+            mailbox.erase_message(&user(by), old, Timestamp(u64::MAX), Some(seq), now, effects)
         });
         assert_eq!(erased, result, "{by}");
     }
@@ -203,7 +204,7 @@ fn an_author_can_erase_a_message_that_the_ledger_has_forgotten() {
     for (of, mid, seq) in [("g:club", posted, seq), ("cat", sent, Seq(1))] {
         world.of_mut(of).ledger.forget(usize::MAX, Number(u64::MAX));
         let erased = world.change(of, |mailbox, now, effects| {
-            mailbox.erase_message(&user("bob"), mid, (Timestamp(0), Some(seq)), now, effects)
+            mailbox.erase_message(&user("bob"), mid, Timestamp(0), Some(seq), now, effects)
         });
         assert_eq!(erased, Ok(()), "{of}");
         for name in ["bob", "cat"] {
@@ -271,9 +272,9 @@ impl Disk {
             keys.iter().map(|key| self.values[key].clone()).collect()
         };
         let keys = checkpoint::head_keys(&mailbox.owner, self.stored.chunks());
-        let opening = Loader::new(mailbox.owner.clone(), &read(keys)).unwrap();
-        let runs = read(opening.keys());
-        let (restored, stored) = opening.finish(&runs).unwrap();
+        let loader = Loader::new(mailbox.owner.clone(), &read(keys)).unwrap();
+        let runs = read(loader.keys());
+        let (restored, stored) = loader.finish(&runs).unwrap();
         assert_eq!(restored, *mailbox);
         (*mailbox, self.stored) = (restored, stored);
     }
@@ -342,7 +343,7 @@ fn a_former_member_loses_the_copy_and_a_new_one_hears_nothing() {
     let mut world = World::new();
     let call = |world: &mut World, call: &Call| {
         let done = world.change("g:club", |group, now, effects| {
-            group.call(&user("ann"), call, 4, now, effects)
+            group.apply_group_call(&user("ann"), call, 4, now, effects)
         });
         assert_eq!(done, Ok(()));
     };

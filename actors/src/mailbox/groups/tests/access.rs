@@ -31,9 +31,9 @@ impl Bench {
         let changes = save(&mut self.group, &mut CheckpointIndex::default(), NEWEST);
         let puts: BTreeMap<_, _> = changes.puts.into_iter().collect();
         let (_, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
-        let opening = Loader::new(self.group.owner.clone(), std::slice::from_ref(head)).unwrap();
-        let values: Vec<_> = opening.keys().iter().map(|key| puts[key].clone()).collect();
-        let (read, _) = opening.finish(&values).unwrap();
+        let loader = Loader::new(self.group.owner.clone(), std::slice::from_ref(head)).unwrap();
+        let values: Vec<_> = loader.keys().iter().map(|key| puts[key].clone()).collect();
+        let (read, _) = loader.finish(&values).unwrap();
         assert_eq!(read, self.group);
         self.group = read;
     }
@@ -120,7 +120,8 @@ fn removed_users_need_a_new_link_but_those_who_left_do_not() {
 fn nobody_joins_a_full_or_an_empty_group() {
     let mut group = Mailbox::new(UserId::of_group(&id()), Epoch(2));
     let many = (1..MEMBERS_MAX).map(|at| user(&format!("u{at}"))).collect();
-    let mut call = |by: &str, call: Call| group.call(&user(by), &call, 4, AT, &mut Vec::new());
+    let mut call =
+        |by: &str, call: Call| group.apply_group_call(&user(by), &call, 4, AT, &mut Vec::new());
     call("ann", Call::Create { title: "Club".into(), members: many }).unwrap();
     call("ann", Call::Link(Some(LINK))).unwrap();
     assert_eq!(call("bob", Call::Join(LINK)), Err(Refusal::GroupFull));

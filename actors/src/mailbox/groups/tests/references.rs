@@ -107,10 +107,9 @@ impl Member {
         let owner = self.mailbox.owner.clone();
         let chunks = self.disk.iter().filter(|(key, _)| checkpoint::head_of(key).is_some());
         let chunks: Vec<Vec<u8>> = chunks.map(|(_, value)| value.clone()).collect();
-        let opening = Loader::new(owner, &chunks).unwrap();
-        let values: Vec<Vec<u8>> =
-            opening.keys().iter().map(|key| self.disk[key].clone()).collect();
-        let (restored, stored) = opening.finish(&values).unwrap();
+        let loader = Loader::new(owner, &chunks).unwrap();
+        let values: Vec<Vec<u8>> = loader.keys().iter().map(|key| self.disk[key].clone()).collect();
+        let (restored, stored) = loader.finish(&values).unwrap();
         restored.check();
         assert_eq!(
             checkpoint::digest(&restored),
@@ -182,42 +181,6 @@ proptest! {
             }
         }
     }
-
-    /// The compressed list of undelivered messages gives the same results as a full list.
-    #[test]
-    fn the_compressed_list_counts_like_a_full_one(
-        steps in prop::collection::vec((1..5_u64, 0..3_u64, 1..9_u32, any::<u8>()), 1..60),
-    ) {
-        let (mut known, mut model) = (Membership::default(), VecDeque::new());
-        let (mut n, mut seq) = (1, 1);
-        for (others, own, count, take) in steps {
-            known.wait(Number(n), Seq(seq), count);
-            model.extend((0..u64::from(count)).map(|more| (n + more, seq + more)));
-            n += u64::from(count);
-            seq += u64::from(count);
-            if take % 4 == 0 {
-                let to = n.saturating_sub(u64::from(take / 4));
-                let mut had = None;
-                while let Some((_, seq)) = model.pop_front_if(|(at, _)| *at <= to) {
-                    had = Some(seq);
-                }
-                let reported = known.take_to(Number(to)).map(|seq| seq.0);
-                // Between two messages of others, only the owner's own messages may be reported as
-                // well.
-                let own = model.front().map(|(_, next)| next - 1);
-                prop_assert!(
-                    reported == had || reported.is_some() && reported <= own && reported >= had,
-                    "{reported:?}, not {had:?}"
-                );
-            }
-            // Further entries arrive. Some are the owner's own messages, which have sequence
-            // numbers in the group, too.
-            n += others / 4 + own / 2;
-            seq += own / 2;
-        }
-        prop_assert!(known.waiting.len() <= 2 * model.len() + 2);
-        prop_assert!(known.waits() >= model.len() as u64);
-    }
 }
 
 #[test]
@@ -226,8 +189,8 @@ fn references_take_little_memory() {
     for _ in 0..1_000 {
         member.hear(100);
     }
-    let known = &member.mailbox.groups[&club()];
-    assert_eq!((known.waiting.len(), known.waits()), (2, 100_000));
+    let known = member.mailbox.memberships.get(&club()).unwrap();
+    assert_eq!((known.pairs(), known.waits()), (2, 100_000));
     member.expired();
     assert!(
         member.mailbox.holds(2) && !member.mailbox.holds(3),
@@ -256,7 +219,7 @@ fn only_large_groups_keep_their_log_for_references() {
         let mut group = Mailbox::new(owner, Epoch(1));
         let now = |days: u32| Now { large, ..at(1 + u64::from(days) * 86_400_000) };
         let call = Call::Create { title: "Club".into(), members: vec![bob] };
-        group.call(&ann, &call, 4, now(0), &mut Vec::new()).unwrap();
+        group.apply_group_call(&ann, &call, 4, now(0), &mut Vec::new()).unwrap();
         let mut effects = Vec::new();
         group.append(post(ann), MessageId(1), now(0), &mut effects).unwrap();
         let refers = effects.iter().any(|e| matches!(e, Effect::Spread(s) if s.refers));
@@ -280,7 +243,7 @@ fn silent_messages_reach_the_members_of_a_large_group_as_copies() {
         let mut group = Mailbox::new(UserId::of_group(&club()), Epoch(1));
         let (ann, bob) = (UserId::parse("ann").unwrap(), UserId::parse("bob").unwrap());
         let call = Call::Create { title: "Club".into(), members: vec![bob] };
-        group.call(&ann, &call, 4, now, &mut Vec::new()).unwrap();
+        group.apply_group_call(&ann, &call, 4, now, &mut Vec::new()).unwrap();
         let mut reaction = post(ann);
         let kind = Kind::parse(".reaction").unwrap();
         reaction.content = Content { kind, ..(*reaction.content).clone() }.into();
@@ -299,7 +262,7 @@ fn without_history_small_groups_keep_no_messages() {
     let (ann, bob) = (UserId::parse("ann").unwrap(), UserId::parse("bob").unwrap());
     let call = Call::Create { title: "Club".into(), members: vec![bob] };
     let mut effects = Vec::new();
-    group.call(&ann, &call, 4, now, &mut effects).unwrap();
+    group.apply_group_call(&ann, &call, 4, now, &mut effects).unwrap();
     group.append(post(ann), MessageId(1), now, &mut effects).unwrap();
     assert_eq!(effects.len(), 2);
     assert!(effects.iter().all(|effect| !matches!(effect, Effect::Spread(s) if s.refers)));
@@ -324,7 +287,7 @@ impl Pair {
         let (ann, bob) = (UserId::parse("ann").unwrap(), UserId::parse("bob").unwrap());
         let mut group = Mailbox::new(UserId::of_group(&club()), Epoch(1));
         let call = Call::Create { title: "Club".into(), members: vec![bob] };
-        group.call(&ann, &call, 4, at(HOUR), &mut Vec::new()).unwrap();
+        group.apply_group_call(&ann, &call, 4, at(HOUR), &mut Vec::new()).unwrap();
         let member = Member::new().mailbox;
         Self { group, member, under_way: VecDeque::new(), awake: BTreeSet::new(), hours: 2 }
     }

@@ -1,0 +1,70 @@
+//! Fuzz target for mailbox checkpoints: decodes untrusted bytes, and provides valid ones as seeds.
+
+use super::{CheckpointIndex, Loader, Pair, entries, head_of, save};
+use crate::ids::{Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Timestamp, UserId};
+use crate::mailbox::cids;
+use crate::mailbox::ledger::Row;
+use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
+use crate::message::group::Call;
+use crate::message::{Content, Extra, Send, people};
+use crate::{codec, level};
+
+/// Decodes a key or a value of a checkpoint. Returns whether the bytes were valid.
+pub(crate) fn fuzz(bytes: &[u8]) -> bool {
+    let Ok(owner) = UserId::parse("bob") else { return false };
+    let run = entries(bytes).is_ok()
+        || codec::decode_all::<Row>(bytes).is_ok()
+        || codec::decode_all::<cids::Row>(bytes).is_ok()
+        || codec::decode_all::<u32>(bytes).is_ok();
+    let Ok(loader) = Loader::new(owner, &[bytes.to_vec()]) else {
+        return run || head_of(bytes).is_some();
+    };
+    let values = vec![Vec::new(); loader.keys().len()];
+    if let Ok((mut mailbox, mut stored)) = loader.finish(&values) {
+        let _weight = mailbox.weight_of_memory() + mailbox.log().weight();
+        let _changes = save(&mut mailbox, &mut stored, level::NEWEST);
+    }
+    true
+}
+
+/// Returns valid keys and values.
+pub(crate) fn seeds() -> Vec<Pair> {
+    let (Ok(bob), Ok(device)) = (UserId::parse("bob"), DeviceId::parse("phone")) else {
+        return Vec::new();
+    };
+    let epoch = Epoch::new(Timestamp(1), 7);
+    let mut mailbox = Mailbox::new(bob.clone(), epoch);
+    let now = |n| Now {
+        level: level::NEWEST,
+        wall: Timestamp(n),
+        cautious: Timestamp(n),
+        policy: Policy::default(),
+        large: LARGE_GROUP,
+    };
+    for n in 1..=9 {
+        let now = now(n);
+        let (Ok(cid), Ok(kind)) = (Cid::parse(&format!("c-{n}")), Kind::parse("text")) else {
+            continue;
+        };
+        let content = Content { kind, body: "hello".into(), reply_to: None, extra: Extra::None };
+        let send = Send {
+            from: bob.clone(),
+            device: device.clone(),
+            to: Conversation::User(bob.clone()),
+            cid,
+            content: content.into(),
+        };
+        let _accepted = mailbox.append(send, MessageId(n.into()), now, &mut Vec::new());
+    }
+    if let Ok(ann) = UserId::parse("ann") {
+        let _blocked = mailbox.change_settings(people::Call::Block(ann), &mut Vec::new());
+    }
+    let mut puts = save(&mut mailbox, &mut CheckpointIndex::default(), level::NEWEST).puts;
+    if let Ok(club) = GroupId::parse("club") {
+        let mut group = Mailbox::new(UserId::of_group(&club), epoch);
+        let call = Call::Create { title: "Club".into(), members: vec![bob.clone()] };
+        let _made = group.apply_group_call(&bob, &call, 4, now(1), &mut Vec::new());
+        puts.extend(save(&mut group, &mut CheckpointIndex::default(), level::OLDEST).puts);
+    }
+    puts
+}

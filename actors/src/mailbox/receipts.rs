@@ -1,0 +1,136 @@
+//! Receipts: tell senders that their messages were delivered or read.
+//!
+//! An acknowledgement or a read report of the owner sends an envelope to the sender, or to the
+//! group. The receipts for the owner's own messages become entries of the owner's log.
+
+use std::collections::BTreeMap;
+
+use super::groups::Membership;
+use super::peers::Peer;
+use super::rules::{Effect, Mailbox, Now};
+use crate::group::Watermarks;
+use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
+use crate::message::EntryKind;
+use crate::packet::EnvelopeKind;
+
+/// Progress of the messages in one conversation.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Marks {
+    /// Newest message that has arrived in this mailbox.
+    pub(super) received: Seq,
+    /// Messages of other users that were delivered to the owner and read.
+    pub(super) had: Watermarks,
+    /// Messages of the owner that were delivered to and read by all other participants.
+    pub(super) sent: Watermarks,
+}
+
+impl Marks {
+    /// Returns whether the owner has read the messages up to `seq`.
+    pub(super) fn has_read(self, seq: Seq) -> bool {
+        seq.min(self.received) <= self.had.read
+    }
+}
+
+impl Mailbox {
+    /// Records that a device is active and has all entries up to `n`. The acknowledged number never
+    /// decreases.
+    pub fn acknowledge(
+        &mut self,
+        device: &DeviceId,
+        n: Number,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
+        let n = n.min(self.log.head());
+        if self.devices.acknowledge(device, n, now) {
+            self.deliver(n, effects);
+            self.settle(now);
+        }
+    }
+
+    /// Records that the user has read a conversation on a device. The other devices get an event.
+    pub fn read_on(
+        &mut self,
+        device: DeviceId,
+        conv: Conversation,
+        seq: Seq,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
+        let read = self.read(&conv, seq, effects);
+        let others = self.devices.iter().any(|other| other.id != device);
+        if let Some(seq) = read.filter(|_| others) {
+            self.record(EntryKind::Read { conv, seq, device }, now, effects);
+        }
+    }
+
+    /// Records that the user has read a conversation up to and including `seq`. Reading implies
+    /// delivery. Returns the newest message read, or `None` if nothing has changed.
+    pub fn read(
+        &mut self,
+        conv: &Conversation,
+        seq: Seq,
+        effects: &mut Vec<Effect>,
+    ) -> Option<Seq> {
+        let had = match conv {
+            Conversation::User(from) => self.peers.read(from, seq)?,
+            Conversation::Group(group) => self.memberships.get_mut(group)?.read(seq)?,
+        };
+        effects.push(receipt(conv.owner(), &self.owner, had));
+        Some(had.read)
+    }
+
+    /// Applies a receipt for the owner's messages, and tells the owner's devices if it is news.
+    pub(super) fn apply_receipt(
+        &mut self,
+        conv: Conversation,
+        new: Watermarks,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
+        let (by, sent) = match &conv {
+            Conversation::User(user) => (Some(user.clone()), self.peers.apply_receipt(user, new)),
+            Conversation::Group(group) => {
+                (None, self.memberships.get_mut(group).and_then(|known| known.apply_receipt(new)))
+            }
+        };
+        if let Some(Watermarks { delivered, read }) = sent {
+            self.record(EntryKind::Receipt { conv, by, delivered, read }, now, effects);
+        }
+    }
+
+    /// Returns the progress of a conversation. An unknown conversation is at 0.
+    pub(super) fn marks(&self, conv: &Conversation) -> Marks {
+        let marks = match conv {
+            Conversation::User(user) => self.peers.get(user).map(Peer::marks),
+            Conversation::Group(group) => self.memberships.get(group).map(Membership::marks),
+        };
+        marks.unwrap_or_default()
+    }
+
+    /// Sends delivery receipts to the senders of all entries up to `n`.
+    fn deliver(&mut self, n: Number, effects: &mut Vec<Effect>) {
+        if n <= self.delivered {
+            return;
+        }
+        let mut newest: BTreeMap<&UserId, Seq> = BTreeMap::new();
+        for row in self.ledger.between(self.delivered, n) {
+            newest.insert(&row.from, row.seq);
+        }
+        for (from, seq) in newest {
+            if let Some(had) = self.peers.deliver(from, seq) {
+                effects.push(receipt(from.clone(), &self.owner, had));
+            }
+        }
+        self.memberships.deliver(n, |group, had| {
+            effects.push(receipt(UserId::of_group(group), &self.owner, had));
+        });
+        self.delivered = n;
+        self.backlog.drop_to(n);
+    }
+}
+
+fn receipt(to: UserId, by: &UserId, had: Watermarks) -> Effect {
+    let Watermarks { delivered, read } = had;
+    Effect::envelope(to, EnvelopeKind::Receipt { by: by.clone(), delivered, read })
+}

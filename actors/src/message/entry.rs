@@ -1,0 +1,257 @@
+//! Log entry: a numbered event in the log of a mailbox, and its kinds.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Content, group};
+use crate::ids::{
+    Cid, Conversation, DeviceId, GroupId, Kind, MessageId, Number, Seq, Timestamp, UserId,
+};
+
+/// Maximum number of group messages to which one entry or envelope may refer. More messages never
+/// wait for one shard, and this many still fit into memory.
+pub const REFERENCES_MAX: u32 = 1 << 20;
+
+/// Numbered entry of a user's log. Clients receive it as a durable event of the protocol.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// Number of the entry. Numbers have no gaps within an epoch.
+    pub n: Number,
+    /// Time at which the shard accepted the entry. Decreases after a clock that was ahead is set
+    /// right, so only `n` tells the order.
+    pub at: Timestamp,
+    /// Content of the entry.
+    pub what: EntryKind,
+}
+
+/// Content of a log entry. The event's name in the protocol is in parentheses.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EntryKind {
+    /// Another user has sent a message to this user (`message`).
+    Message {
+        /// Server id of the message.
+        mid: MessageId,
+        /// Sender.
+        from: UserId,
+        /// Device that sent it.
+        device: DeviceId,
+        /// Sequence number among the messages from this sender to this user.
+        seq: Seq,
+        /// Content of the message.
+        content: Arc<Content>,
+    },
+    /// This user has sent a message (`sent`).
+    Sent {
+        /// Server id of the message.
+        mid: MessageId,
+        /// Conversation in which it was sent.
+        conv: Conversation,
+        /// Sequence number among the messages from this user to the recipient, or in the group.
+        seq: Seq,
+        /// Time at which the recipient's shard accepted it.
+        at: Timestamp,
+        /// Id that the sender gave to it.
+        cid: Cid,
+        /// Device that sent it.
+        device: DeviceId,
+        /// Content of the message.
+        content: Arc<Content>,
+    },
+    /// Messages of this user were delivered or read (`receipt`).
+    Receipt {
+        /// The conversation.
+        conv: Conversation,
+        /// User who received or read them. `None` in a group, where the watermarks cover all other
+        /// members.
+        by: Option<UserId>,
+        /// Newest delivered message.
+        delivered: Seq,
+        /// Newest read message. Never above `delivered`.
+        read: Seq,
+    },
+    /// A message of this user expired, because the recipient did not fetch it in time (`expired`).
+    Expired {
+        /// The conversation.
+        conv: Conversation,
+        /// Server id of the message.
+        mid: MessageId,
+        /// Sequence number of the message.
+        seq: Seq,
+    },
+    /// Another member has sent a message to a group (`message`).
+    GroupMessage {
+        /// The group.
+        group: GroupId,
+        /// Server id of the message.
+        mid: MessageId,
+        /// Sender.
+        from: UserId,
+        /// Device that sent it.
+        device: DeviceId,
+        /// Sequence number in the group.
+        seq: Seq,
+        /// Time at which the group's shard accepted it.
+        at: Timestamp,
+        /// Content of the message.
+        content: Arc<Content>,
+    },
+    /// A group has changed (`group`).
+    Group {
+        /// The group.
+        group: GroupId,
+        /// Sequence number in the group.
+        seq: Seq,
+        /// Time at which the group's shard accepted the change.
+        at: Timestamp,
+        /// User who made the change.
+        by: UserId,
+        /// The change.
+        news: Arc<group::News>,
+    },
+    /// Reference to consecutive messages of other members in a large group (`message`). The
+    /// messages are stored only in the group's own log, and are fetched from there before delivery.
+    /// Such an entry covers `count` numbers of this log, starting with its own.
+    Referred {
+        /// The group.
+        group: GroupId,
+        /// Sequence number of the first message in the group.
+        seq: Seq,
+        /// Number of messages.
+        count: u32,
+    },
+    /// One of the user's devices has read a conversation (`read`). Since level 2.
+    Read {
+        /// The conversation.
+        conv: Conversation,
+        /// Newest message read.
+        seq: Seq,
+        /// The device. It does not get the event.
+        device: DeviceId,
+    },
+    /// A message was erased for everyone (`erased`). Since level 2.
+    Erased {
+        /// The conversation.
+        conv: Conversation,
+        /// Server id of the message.
+        mid: MessageId,
+        /// Sequence number of the message.
+        seq: Seq,
+    },
+}
+
+impl Entry {
+    /// Returns the approximate memory size in bytes.
+    #[must_use]
+    pub fn weight(&self) -> usize {
+        self.what.weight()
+    }
+
+    /// Returns the last log number that this entry covers.
+    #[must_use]
+    pub const fn last(&self) -> Number {
+        match &self.what {
+            EntryKind::Referred { count, .. } => {
+                Number(self.n.0.saturating_add((*count as u64).saturating_sub(1)))
+            }
+            _ => self.n,
+        }
+    }
+
+    /// Returns the part of this entry after log number `n`, or `None` if nothing is left.
+    #[must_use]
+    pub fn after(mut self, n: Number) -> Option<Self> {
+        if self.last() <= n {
+            return None;
+        }
+        let gone = (n.0 + 1).saturating_sub(self.n.0);
+        if let EntryKind::Referred { seq, count, .. } = &mut self.what {
+            self.n.0 += gone;
+            seq.0 = seq.0.saturating_add(gone);
+            *count -= u32::try_from(gone).unwrap_or(*count);
+        }
+        Some(self)
+    }
+
+    /// Splits this entry into one entry for each log number.
+    pub fn each(self) -> impl Iterator<Item = Self> {
+        let mut rest = Some(self);
+        std::iter::from_fn(move || {
+            let mut one = rest.take()?;
+            if one.last() > one.n {
+                rest = one.clone().after(one.n);
+                if let EntryKind::Referred { count, .. } = &mut one.what {
+                    *count = 1;
+                }
+            }
+            Some(one)
+        })
+    }
+}
+
+impl EntryKind {
+    /// Returns whether both share one group message or group change in memory.
+    #[must_use]
+    pub fn is_shared_with(&self, other: &Self) -> bool {
+        match (self, other) {
+            (
+                Self::GroupMessage { content: ours, .. },
+                Self::GroupMessage { content: theirs, .. },
+            ) => Arc::ptr_eq(ours, theirs),
+            (Self::Group { news: ours, .. }, Self::Group { news: theirs, .. }) => {
+                Arc::ptr_eq(ours, theirs)
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the content of a message. A reference and all other entries have none.
+    pub(super) const fn content(&self) -> Option<&Arc<Content>> {
+        match self {
+            Self::Message { content, .. }
+            | Self::Sent { content, .. }
+            | Self::GroupMessage { content, .. } => Some(content),
+            _ => None,
+        }
+    }
+
+    /// Returns the kind of a message. A reference does not tell its kind.
+    #[must_use]
+    pub fn kind(&self) -> Option<&Kind> {
+        self.content().map(|content| &content.kind)
+    }
+
+    /// Returns whether this is an urgent message. A reference does not tell it.
+    #[must_use]
+    pub fn is_urgent(&self) -> bool {
+        match self {
+            Self::Message { content, .. } | Self::GroupMessage { content, .. } => {
+                content.is_urgent()
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether this is a message of a silent kind. A reference does not tell its kind.
+    #[must_use]
+    pub fn is_silent(&self) -> bool {
+        self.kind().is_some_and(Kind::is_silent)
+    }
+
+    /// Returns the approximate memory size in bytes.
+    #[must_use]
+    pub fn weight(&self) -> usize {
+        const FIXED: usize = 160;
+        match self {
+            Self::Message { content, .. }
+            | Self::Sent { content, .. }
+            | Self::GroupMessage { content, .. } => FIXED + content.weight(),
+            Self::Group { news, .. } => FIXED + news.weight(),
+            Self::Receipt { .. }
+            | Self::Expired { .. }
+            | Self::Referred { .. }
+            | Self::Read { .. }
+            | Self::Erased { .. } => FIXED,
+        }
+    }
+}
