@@ -14,6 +14,22 @@
 //!
 //! The shard worker may also stop this actor on `Idle`. That loses only its streams, which is safe
 //! for the same reason (see `send_queue`).
+//!
+//! # The replicated mailbox
+//!
+//! [`rules::Mailbox`] holds the lasting content. `dispatch` applies each [`change::Change`] to it.
+//! Its parts are in these modules:
+//!
+//! | subject | modules |
+//! |---|---|
+//! | entries and their indexes | `log`, `conversation_index`, `time_index`, `backlog_size` |
+//! | repeated messages | `ledger`, `cids` |
+//! | delivery and reading | `devices`, `peers`, `receipts` |
+//! | groups | `groups` |
+//! | account | `password`, `logins`, `user_settings`, `subscriptions`, `key_directory` |
+//! | deletion | `expiry`, [`erasure`] |
+//!
+//! `queries` and `history` only read it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -80,7 +80,7 @@ impl Mailbox {
         Some(had.read)
     }
 
-    /// Applies a receipt for the owner's messages, and tells the owner's devices if it is news.
+    /// Applies a receipt for the owner's messages, and tells the owner's devices if it changes anything.
     pub(super) fn apply_receipt(
         &mut self,
         conv: Conversation,
@@ -130,7 +130,8 @@ impl Mailbox {
     }
 }
 
-fn receipt(to: UserId, by: &UserId, had: Watermarks) -> Effect {
+/// Creates the envelope that tells a sender, or a group, how far `by` has received and read.
+pub(super) fn receipt(to: UserId, by: &UserId, had: Watermarks) -> Effect {
     let Watermarks { delivered, read } = had;
     Effect::envelope(to, EnvelopeKind::Receipt { by: by.clone(), delivered, read })
 }

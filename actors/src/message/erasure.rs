@@ -1,11 +1,13 @@
-//! Erased messages: removes the content of log entries.
+//! Erasure of a log entry: removes its content, and tells when a message disappears.
+//!
+//! `mailbox::erasure` describes the whole feature.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Content, Entry, EntryKind};
+use super::{Entry, EntryKind};
 use crate::ids::{Conversation, MessageId, Seq, Timestamp};
 
 /// A message to erase in one mailbox.
@@ -86,7 +88,7 @@ impl Entry {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Extra;
+    use super::super::{Content, Extra};
     use super::*;
     use crate::ids::{DeviceId, Kind, Number, UserId};
 

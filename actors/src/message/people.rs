@@ -1,4 +1,4 @@
-//! User settings: block list, presence visibility and profile.
+//! People: the profile of a user, the block list, and the visibility of presence.
 
 use std::sync::Arc;
 

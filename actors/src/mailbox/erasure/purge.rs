@@ -158,7 +158,7 @@ impl Mailbox {
     /// Returns a run on disk that may contain erased messages, or messages whose time is over at
     /// `now`. Without `now`, only the former.
     #[must_use]
-    pub fn run_to_clean(&self, now: Option<Timestamp>) -> Option<SealedRun> {
+    pub fn run_to_purge(&self, now: Option<Timestamp>) -> Option<SealedRun> {
         let mut due = self.log.purge.due(now.unwrap_or(ERASED));
         due.find_map(|first| self.log.sealed.iter().find(|run| run.first == first)).copied()
     }
@@ -166,7 +166,7 @@ impl Mailbox {
     /// Removes the content of erased messages from a run that was read from disk. The next
     /// checkpoint writes the run. Returns the messages whose time is over, or `None` if the run was
     /// deleted meanwhile.
-    pub fn clean_run(
+    pub fn purge_run(
         &mut self,
         run: SealedRun,
         entries: &[Entry],
@@ -176,17 +176,17 @@ impl Mailbox {
         if !self.log.sealed.contains(&run) || ends != (Some(run.first), Some(run.last)) {
             return None;
         }
-        let mut clean = entries.to_vec();
-        self.hide_erased(&mut clean);
-        match first_end(&clean) {
+        let mut purged = entries.to_vec();
+        self.hide_erased(&mut purged);
+        match first_end(&purged) {
             Some(end) => drop(self.log.purge.runs.insert(run.first, end)),
             None => self.log.purge.forget_run(run),
         }
-        if clean != entries {
+        if purged != entries {
             let mut bytes = Vec::new();
-            clean.iter().for_each(|entry| codec::append(&mut bytes, entry));
+            purged.iter().for_each(|entry| codec::append(&mut bytes, entry));
             self.log.purge.changed.push((run, bytes));
         }
-        Some(self.ended_in(&clean, now))
+        Some(self.ended_in(&purged, now))
     }
 }

@@ -265,6 +265,19 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn impossible_numbers_are_refused() {
+        let end = 1_000;
+        let membership = |waiting: &[(u64, u64)]| {
+            let waiting = waiting.iter().map(|(n, seq)| (Number(*n), Seq(*seq))).collect();
+            Membership { waiting, ..Membership::default() }
+        };
+        assert!(membership(&[(1, 5), (4, 8), (5, 20)]).is_sound(end));
+        for broken in [[(4, 8), (1, 9)], [(1, 8), (4, 5)], [(1, 5), (end, 9)], [(1, 5), (4, end)]] {
+            assert!(!membership(&broken).is_sound(end), "{broken:?}");
+        }
+    }
+
     proptest! {
         /// The compressed list of undelivered messages gives the same results as a full list.
         #[test]

@@ -1,6 +1,6 @@
 //! Group tests: one order for all members, permissions, and receipts against a simple model.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! Reading tests: the other devices learn which conversations were read.
+//! Read report tests: the other devices learn which conversations were read.
 
 use super::*;
 

@@ -15,7 +15,7 @@ impl State {
             .iter()
             .filter_map(|(user, slot)| match slot {
                 Slot::Warm(warm) if !self.dirty.contains(user) && !keep(user) => {
-                    let is_clean = warm.mailbox.run_to_clean(None).is_none();
+                    let is_clean = warm.mailbox.run_to_purge(None).is_none();
                     (is_clean && warm.stored != CheckpointIndex::default())
                         .then_some((warm.touched, user))
                 }

@@ -49,11 +49,11 @@ impl State {
     }
 
     /// Returns runs on disk to read, at most one of each mailbox in memory. See
-    /// `Mailbox::run_to_clean`.
+    /// `Mailbox::run_to_purge`.
     #[must_use]
     pub fn runs_to_clean(&self, now: Option<Timestamp>) -> Vec<(UserId, SealedRun)> {
         let run = |(user, slot): (&UserId, &Slot)| match slot {
-            Slot::Warm(warm) => Some((user.clone(), warm.mailbox.run_to_clean(now)?)),
+            Slot::Warm(warm) => Some((user.clone(), warm.mailbox.run_to_purge(now)?)),
             Slot::Cold(_) => None,
         };
         self.slots.iter().filter_map(run).collect()
@@ -69,10 +69,10 @@ impl State {
         now: Timestamp,
     ) -> (Vec<ErasureTarget>, Option<SealedRun>) {
         let Some(Slot::Warm(warm)) = self.slots.get_mut(user) else { return (Vec::new(), None) };
-        let Some(ended) = warm.mailbox.clean_run(run, entries, now) else {
+        let Some(ended) = warm.mailbox.purge_run(run, entries, now) else {
             return (Vec::new(), None);
         };
-        let next = warm.mailbox.run_to_clean(None);
+        let next = warm.mailbox.run_to_purge(None);
         self.dirty.insert(user.clone());
         self.find_end(user);
         (ended, next)

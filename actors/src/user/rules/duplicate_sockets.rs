@@ -1,4 +1,4 @@
-//! Duplicate connections: decides which of two sockets of one device stays open.
+//! Duplicate sockets: decides which of two sockets of one device stays open.
 
 use super::Attachment;
 use crate::packet::Start;

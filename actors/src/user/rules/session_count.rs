@@ -1,4 +1,4 @@
-//! Other sessions: tells each session of a user whether the user has more than one.
+//! Session count: tells each session of a user whether the user has more than one.
 
 use super::{Output, User};
 use crate::packet::ShardEvent;

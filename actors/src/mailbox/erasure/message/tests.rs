@@ -130,9 +130,9 @@ impl World {
         let entries = self.entries(name);
         let copies = entries.iter().filter(|entry| entry.what.mid() == Some(mid));
         let (erased, whole): (Vec<_>, Vec<_>) = copies.partition(|entry| {
-            let mut clean = (*entry).clone();
-            clean.what.erase();
-            clean == **entry
+            let mut purged = (*entry).clone();
+            purged.what.erase();
+            purged == **entry
         });
         let told =
             |entry: &&Entry| matches!(entry.what, EntryKind::Erased { mid: of, .. } if of == mid);
@@ -303,7 +303,7 @@ fn the_content_of_an_erased_message_leaves_the_disk() {
             let mut disk = Disk::default();
             disk.checkpoint(world.of_mut(name));
             disk.restart(world.of_mut(name));
-            assert!(disk.contains_the_secret() && world.of(name).run_to_clean(None).is_none());
+            assert!(disk.contains_the_secret() && world.of(name).run_to_purge(None).is_none());
             assert_eq!(world.of(name).next_end().is_some(), ttl_s.is_some());
             (name, disk)
         });
@@ -312,28 +312,28 @@ fn the_content_of_an_erased_message_leaves_the_disk() {
         }
         for (name, disk) in &mut disks {
             if ttl_s.is_some() {
-                let run = world.of(name).run_to_clean(Some(now)).unwrap();
+                let run = world.of(name).run_to_purge(Some(now)).unwrap();
                 let entries = disk.entries(world.of(name), run);
-                let ended = world.of_mut(name).clean_run(run, &entries, now).unwrap();
+                let ended = world.of_mut(name).purge_run(run, &entries, now).unwrap();
                 assert_eq!(ended.len(), 1);
                 world.change(name, |it, now, effects| it.end_messages(ended, now, effects));
             }
             // A restart in the meantime loses nothing.
             disk.checkpoint(world.of_mut(name));
             disk.restart(world.of_mut(name));
-            let run = world.of(name).run_to_clean(None).unwrap();
+            let run = world.of(name).run_to_purge(None).unwrap();
             let mut entries = disk.entries(world.of(name), run);
             world.of(name).hide_erased(&mut entries);
             assert!(!format!("{entries:?}").contains(SECRET), "readers never see the content");
-            while let Some(run) = world.of(name).run_to_clean(None) {
+            while let Some(run) = world.of(name).run_to_purge(None) {
                 let entries = disk.entries(world.of(name), run);
-                world.of_mut(name).clean_run(run, &entries, now).unwrap();
+                world.of_mut(name).purge_run(run, &entries, now).unwrap();
             }
             disk.checkpoint(world.of_mut(name));
             assert!(!disk.contains_the_secret(), "{name}");
             disk.restart(world.of_mut(name));
             let mailbox = world.of(name);
-            assert_eq!((mailbox.next_end(), mailbox.run_to_clean(None)), (None, None));
+            assert_eq!((mailbox.next_end(), mailbox.run_to_purge(None)), (None, None));
         }
     }
 }

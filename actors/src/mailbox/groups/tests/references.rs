@@ -1,6 +1,6 @@
 //! Reference tests: mailboxes that only refer to the messages of large groups.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -9,6 +9,7 @@ use crate::ids::{DeviceId, Epoch, Kind, Timestamp};
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::groups::*;
 use crate::mailbox::log::{ReadResult, page};
+use crate::mailbox::receipts::receipt;
 use crate::mailbox::rules::Policy;
 use crate::message::{Content, Extra};
 
@@ -208,7 +209,8 @@ fn references_take_little_memory() {
         &mut effects,
     );
     let had = Watermarks { delivered: Seq(50_000), read: Seq(1) };
-    assert!(effects.contains(&receipt(&club(), &member.mailbox.owner, had)), "{effects:?}");
+    let receipt = receipt(UserId::of_group(&club()), &member.mailbox.owner, had);
+    assert!(effects.contains(&receipt), "{effects:?}");
 }
 
 #[test]
@@ -427,16 +429,7 @@ fn a_device_that_fetches_nothing_holds_history_back_for_a_month_and_no_longer() 
 }
 
 #[test]
-fn impossible_numbers_are_refused_or_limited() {
-    let end = 1_000;
-    let membership = |waiting: &[(u64, u64)]| {
-        let waiting = waiting.iter().map(|(n, seq)| (Number(*n), Seq(*seq))).collect();
-        Membership { waiting, ..Membership::default() }
-    };
-    assert!(membership(&[(1, 5), (4, 8), (5, 20)]).is_sound(end));
-    for broken in [[(4, 8), (1, 9)], [(1, 8), (4, 5)], [(1, 5), (end, 9)], [(1, 5), (4, end)]] {
-        assert!(!membership(&broken).is_sound(end), "{broken:?}");
-    }
+fn a_reference_to_too_many_messages_is_limited() {
     // A reference with more messages than allowed, close to the largest sequence number.
     let mut member = Member::new();
     let last = Seq(u64::MAX - 1);
@@ -444,7 +437,7 @@ fn impossible_numbers_are_refused_or_limited() {
     member.mailbox.hear(&what, None, at(2), &mut Vec::new());
     member.mailbox.check();
     assert_eq!(member.mailbox.log.head(), Number(1 + u64::from(REFERENCES_MAX)));
-    assert!(member.mailbox.posts_undelivered() > 0);
+    assert!(member.mailbox.memberships.undelivered() > 0);
     let entry = Entry { n: Number(1), at: Timestamp(1), what };
     assert_eq!(entry.each().take(5).count(), 5);
 }
