@@ -65,7 +65,8 @@ impl Mailbox {
                 self.record(EntryKind::Referred { group, seq, count }, now, effects);
             }
             EntryKind::Group { group, seq, by, news, .. } => {
-                if self.memberships.follow(&self.owner, group, *seq, by, news) {
+                let concerns_owner = self.memberships.follow(&self.owner, group, *seq, by, news);
+                if concerns_owner {
                     self.record(what.clone(), now, effects);
                 }
             }
