@@ -1,4 +1,4 @@
-//! Former members: their mailboxes keep copies of the group's messages, which an erasure must reach.
+//! Former members: users whose copies of the group's messages an erasure must still reach.
 
 use std::collections::BTreeMap;
 

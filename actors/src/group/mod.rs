@@ -19,7 +19,8 @@
 //! **Large groups: one body, many references.** The mailboxes of 100 members are spread over about
 //! 50 of 64 shards. If each mailbox stored the message, it would be replicated and written about 50
 //! times on three nodes each. So in a group of `LARGE_GROUP` members or more, a mailbox stores only
-//! a reference (`EntryKind::Referred`). Consecutive references share one log entry and one envelope.
+//! a reference (`EntryKind::Referred`). Consecutive references share one log entry and one
+//! envelope.
 //!
 //! The message itself is sent once to each node that leads a shard of members
 //! (`router::group_messages`), for the connected members. Members who connect later get it from any
@@ -175,8 +176,8 @@ impl Group {
         self.members.keys()
     }
 
-    /// Checks whether the group accepts a message from this sender. `post` is the hash of the sender
-    /// and the `cid`.
+    /// Checks whether the group accepts a message from this sender. `post` is the hash of the
+    /// sender and the `cid`.
     ///
     /// A refused message stays refused. Its sender may not have received the refusal, and may have
     /// sent more messages after getting access.

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::Number;
 
-/// Bytes per step of `BacklogSize`. A full mailbox of 64 MiB needs 4,096 steps, and a few messages need
-/// one.
+/// Bytes per step of `BacklogSize`. A full mailbox of 64 MiB needs 4,096 steps, and a few messages
+/// need one.
 const STEP_BYTES: u64 = 16 * 1024;
 
 /// Size of a log's undelivered entries, in steps of about `STEP_BYTES`.

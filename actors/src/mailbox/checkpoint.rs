@@ -12,8 +12,8 @@
 //! rows never change their form.
 //!
 //! The newest run of each kind is open and is written again by each checkpoint. All other runs are
-//! sealed: they are only deleted as a whole. A sealed run of log entries changes when messages in it
-//! are erased (`erasure::purge`).
+//! sealed: they are only deleted as a whole. A sealed run of log entries changes when messages in
+//! it are erased (`erasure::purge`).
 
 mod erasure_part;
 mod fuzz_target;
@@ -275,7 +275,8 @@ fn save_head(mailbox: &Mailbox, stored: &mut CheckpointIndex, level: u8, changes
     stored.chunks = count;
 }
 
-/// Appends the key directory, and then its long-lived packages if it has any. Only level 3 has some.
+/// Appends the key directory, and then its long-lived packages if it has any. Only level 3 has
+/// some.
 fn append_keys(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let keys = mailbox.keys();
     codec::append(bytes, keys);

@@ -332,8 +332,8 @@ impl ConversationIndex {
         later.last().map_or(Number(u64::MAX), |(_, n)| *n)
     }
 
-    /// Returns two entries between which a message must be, if it arrived at most `margin` before or
-    /// after the time in its id.
+    /// Returns two entries between which a message must be, if it arrived at most `margin` before
+    /// or after the time in its id.
     pub(super) fn around(&self, mid: MessageId, margin: Duration) -> (Number, Number) {
         let accepted = u64::try_from(mid.0 >> 80).unwrap_or(u64::MAX);
         let earliest = Timestamp(accepted.saturating_sub(millis(margin)));

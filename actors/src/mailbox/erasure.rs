@@ -7,12 +7,12 @@
 //! `ErasedIds`, and no reader gets the content from then on. The *purge* follows on each replica by
 //! itself, and removes the content from the disk. Messages can be erased from level 2 on.
 //!
-//! Paths without a folder are in `erasure/`. Paths that begin with `src/` are in the server crate,
-//! and all others in `actors/src/`.
+//! Files without a folder are in `mailbox/erasure/`. Other paths are relative to `actors/src/`,
+//! except for `src/` and `docs/` at the top of the repository.
 //!
 //! # A message is erased for everyone
 //!
-//! 1. The request arrives on a socket (`src/gateway/erasing.rs`) or by HTTP
+//! 1. The request arrives on a socket (`src/gateway/erase_message.rs`) or by HTTP
 //!    (`src/rest/one_message.rs`).
 //! 2. `router/erase_message.rs` sends it to the mailbox that has accepted the message: the
 //!    recipient's or the group's.

@@ -60,7 +60,8 @@ impl<T: PartialEq> PartialEq for IndexedQueue<T> {
 impl<T: Eq> Eq for IndexedQueue<T> {}
 
 impl<T: Keyed + 'static> Sparse<IndexedQueue<T>> {
-    /// Removes old rows (`IndexedQueue::forget`). A queue that never had rows takes no memory for it.
+    /// Removes old rows (`IndexedQueue::forget`). A queue that never had rows takes no memory for
+    /// it.
     pub(super) fn forget(&mut self, most: usize, may_go: impl Fn(&T) -> bool) {
         if let Some(rows) = self.used() {
             rows.forget(most, may_go);

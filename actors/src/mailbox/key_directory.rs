@@ -1,8 +1,8 @@
 //! Key directory: the device chain of a user and the key packages of the devices.
 //!
-//! It has a mailbox of its own (`UserId::of_keys`), so that the mailbox for messages stays small and
-//! the keys leave memory while nobody needs them. Nothing in it expires: a device stays in the chain,
-//! with its packages, however long it is away.
+//! It has a mailbox of its own (`UserId::of_keys`), so that the mailbox for messages stays small
+//! and the keys leave memory while nobody needs them. Nothing in it expires: a device stays in the
+//! chain, with its packages, however long it is away.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -5,8 +5,8 @@
 //! memory and on disk.
 //!
 //! Replicas agree on the *logical* log: its numbers (`low`, `head`) and the entries between them.
-//! The *location* of an entry may differ from replica to replica: `SealedRun` lists the runs in this
-//! replica's checkpoints.
+//! The *location* of an entry may differ from replica to replica: `SealedRun` lists the runs in
+//! this replica's checkpoints.
 
 use std::collections::{BTreeMap, VecDeque};
 

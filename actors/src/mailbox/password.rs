@@ -20,9 +20,9 @@ impl Password {
         self.0.as_deref()
     }
 
-    /// Replaces the hash `old` with `new`. From level 2 on, an empty `old` stands for a user without
-    /// a password. Repeating a successful change succeeds. Returns `Conflict` if the current
-    /// password is a different one.
+    /// Replaces the hash `old` with `new`. From level 2 on, an empty `old` stands for a user
+    /// without a password. Repeating a successful change succeeds. Returns `Conflict` if the
+    /// current password is a different one.
     pub(super) fn change(&mut self, old: &str, new: Box<str>, level: u8) -> Result<(), Refusal> {
         let is_first = level >= 2 && old.is_empty() && self.0.is_none();
         let is_done = self.0.as_ref() == Some(&new);

@@ -82,7 +82,8 @@ impl Peers {
         Some(peer.marks().had)
     }
 
-    /// Applies a user's receipt for the owner's messages. Returns the watermarks if they have moved.
+    /// Applies a user's receipt for the owner's messages. Returns the watermarks if they have
+    /// moved.
     pub(super) fn apply_receipt(&mut self, by: &UserId, new: Watermarks) -> Option<Watermarks> {
         let peer = self.0.entry(by.clone()).or_default();
         if new.delivered <= peer.sent_delivered && new.read <= peer.sent_read {

@@ -80,7 +80,8 @@ impl Mailbox {
         Some(had.read)
     }
 
-    /// Applies a receipt for the owner's messages, and tells the owner's devices if it changes anything.
+    /// Applies a receipt for the owner's messages, and tells the owner's devices if it changes
+    /// anything.
     pub(super) fn apply_receipt(
         &mut self,
         conv: Conversation,

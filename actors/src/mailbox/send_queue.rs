@@ -2,10 +2,10 @@
 //!
 //! The queue exists only in the memory of the node that leads the mailbox's shard.
 //!
-//! **First in, first out.** A session numbers its messages to a mailbox (`StreamPosition`), and the queue
-//! admits them only in that order. If a frame is lost, later messages are refused until the session
-//! repeats all of them in a new generation of the stream. A temporary refusal also breaks the
-//! stream. Otherwise the next message would overtake the refused message.
+//! **First in, first out.** A session numbers its messages to a mailbox (`StreamPosition`), and the
+//! queue admits them only in that order. If a frame is lost, later messages are refused until the
+//! session repeats all of them in a new generation of the stream. A temporary refusal also breaks
+//! the stream. Otherwise the next message would overtake the refused message.
 //!
 //! **Forgetting is safe.** The queue may lose any stream at any time, because the stream was
 //! unused, the actor crashed or the leadership moved. The session's next message is then answered

@@ -1,8 +1,8 @@
 //! Access: decides which tokens of a user are valid.
 //!
-//! Each revocation has a number, and a token carries the number of the last one before its login. The
-//! order of a login and a revocation is therefore known without comparing clocks. Tokens from other
-//! programs carry no such number. For them, the time of the login decides.
+//! Each revocation has a number, and a token carries the number of the last one before its login.
+//! The order of a login and a revocation is therefore known without comparing clocks. Tokens from
+//! other programs carry no such number. For them, the time of the login decides.
 
 use std::collections::VecDeque;
 
@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use super::Refusal;
 use crate::ids::{DeviceId, Timestamp};
 
-/// Maximum number of removed devices that a mailbox remembers. A further one ends all logins that are
-/// older than the older half, except those of devices.
+/// Maximum number of removed devices that a mailbox remembers. A further one ends all logins that
+/// are older than the older half, except those of devices.
 const REMOVED_MAX: usize = 128;
-/// Maximum number of ended logins that a mailbox remembers, with the same rule. A program that logs in
-/// and out each hour reaches it after six weeks, when most tokens of that time have ended.
+/// Maximum number of ended logins that a mailbox remembers, with the same rule. A program that logs
+/// in and out each hour reaches it after six weeks, when most tokens of that time have ended.
 const ENDED_MAX: usize = 1_024;
 /// Maximum number of logins that a mailbox remembers for each device.
 const LOGINS_MAX: usize = 4;
@@ -201,7 +201,8 @@ impl Access {
         let login = grant.login;
         let label = grant.label.clone().or_else(|| self.label(device).map(Into::into));
         let mut used = std::mem::take(&mut self.used);
-        // The removal of the device must also end its earlier logins, whose tokens it may still have.
+        // The removal of the device must also end its earlier logins, whose tokens it may still
+        // have.
         used.retain(|used| {
             used.device != *device || used.login != login && self.is_valid(used.login)
         });
@@ -230,9 +231,9 @@ impl Access {
         }
     }
 
-    /// Revokes the tokens that only a removed device may use, and ends the use of all others on this
-    /// device. A login that only this device has used ends, unless it is `by`, the login of the
-    /// request.
+    /// Revokes the tokens that only a removed device may use, and ends the use of all others on
+    /// this device. A login that only this device has used ends, unless it is `by`, the login of
+    /// the request.
     pub fn remove(&mut self, device: DeviceId, by: Option<LoginId>, now: Timestamp) {
         let logins: Vec<LoginId> =
             self.used.extract_if(.., |used| used.device == device).map(|used| used.login).collect();
@@ -248,9 +249,9 @@ impl Access {
         self.forget_oldest(now);
     }
 
-    /// Skips the numbers of the revocations that a restore has lost. Tokens carry these numbers, and
-    /// would otherwise seem to be newer than the next revocations. The time of the restore makes the
-    /// number higher than after any earlier restore of the same backup.
+    /// Skips the numbers of the revocations that a restore has lost. Tokens carry these numbers,
+    /// and would otherwise seem to be newer than the next revocations. The time of the restore
+    /// makes the number higher than after any earlier restore of the same backup.
     pub(crate) fn skip_lost(&mut self, restored: Timestamp) {
         let seconds = u32::try_from(restored.since(RESTORES_SINCE).as_secs()).unwrap_or_default();
         self.revocations = self.revocations.saturating_add(SKIPPED_BY_RESTORE).max(seconds);

@@ -33,8 +33,8 @@ impl EntryKind {
         }
     }
 
-    /// Returns the time at which the message disappears, if it does. `logged` is the time of its log
-    /// entry.
+    /// Returns the time at which the message disappears, if it does. `logged` is the time of its
+    /// log entry.
     #[must_use]
     pub fn ends_after(&self, logged: Timestamp) -> Option<Timestamp> {
         let ttl_s = self.content()?.extra.ttl_s()?;
@@ -45,8 +45,8 @@ impl EntryKind {
         Some(at.after(Duration::from_secs(ttl_s.into())))
     }
 
-    /// Returns whether only shards of level 2 can store this correctly: an erasure, or a message that
-    /// disappears or was erased.
+    /// Returns whether only shards of level 2 can store this correctly: an erasure, or a message
+    /// that disappears or was erased.
     #[must_use]
     pub fn needs_level_2(&self) -> bool {
         matches!(self, Self::Erased { .. })

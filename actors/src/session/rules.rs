@@ -127,8 +127,8 @@ impl Session {
 
     /// Attaches to the user's mailbox. Answered by `Attached`, `Refused` or `Unavailable`.
     ///
-    /// `since` is the time at which the socket was opened, by the gateway's clock. Of two sockets of
-    /// one device, the newer one stays open.
+    /// `since` is the time at which the socket was opened, by the gateway's clock. Of two sockets
+    /// of one device, the newer one stays open.
     pub fn authenticate(
         &mut self,
         identity: Identity,

@@ -77,8 +77,8 @@ struct PendingSend {
     is_copied: bool,
 }
 
-/// Maximum number of accepted messages whose copies the session expects. Older copies have certainly
-/// arrived at the mailbox.
+/// Maximum number of accepted messages whose copies the session expects. Older copies have
+/// certainly arrived at the mailbox.
 const ACCEPTED_MAX: usize = 256;
 
 const NOWHERE: StreamPosition = StreamPosition { generation: 0, count: 0 };

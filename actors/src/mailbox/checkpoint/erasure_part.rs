@@ -10,7 +10,8 @@ use crate::ids::{Number, Timestamp};
 use crate::mailbox::rules::Mailbox;
 
 /// Ninth part of a head, since level 2: the runs of erased messages with the absolute number of the
-/// first one, the runs of log entries to purge (`PurgeSchedule`), and the former members of a group.
+/// first one, the runs of log entries to purge (`PurgeSchedule`), and the former members of a
+/// group.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct ErasurePart {
     pub(super) first: u64,

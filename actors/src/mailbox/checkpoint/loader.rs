@@ -73,10 +73,10 @@ impl OptionalParts {
 
 /// Decodes a head with its trailing parts. A head without a level can be in one of several formats.
 ///
-/// The older of these formats lack one or more of the last parts. In order of age, the newest first, these are:
-/// settings, referred messages, conversation index, groups, the owner's own message ids, and the size
-/// of undelivered entries. Missing parts are empty. Undelivered entries from before the last change
-/// then count as 0 bytes, but their number is still limited.
+/// The older of these formats lack one or more of the last parts. In order of age, the newest
+/// first, these are: settings, referred messages, conversation index, groups, the owner's own
+/// message ids, and the size of undelivered entries. Missing parts are empty. Undelivered entries
+/// from before the last change then count as 0 bytes, but their number is still limited.
 pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
     let Written { level, bytes } = level::read(bytes)?;
     if level >= 2 {

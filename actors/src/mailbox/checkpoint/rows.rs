@@ -1,7 +1,7 @@
 //! Rows of a checkpoint: lists whose items are numbered, in runs of about `RUN_BYTES`.
 //!
-//! A full run is sealed and never changes. The rest forms the open run, which each checkpoint writes
-//! again.
+//! A full run is sealed and never changes. The rest forms the open run, which each checkpoint
+//! writes again.
 
 use std::collections::VecDeque;
 

@@ -18,8 +18,8 @@ impl Mailbox {
     /// Erases a message that this mailbox has accepted. Authors can erase the messages accepted at
     /// `since` or later, and admins all messages of their group. A repetition has no effect.
     ///
-    /// `place` is the `seq` of a message that the ledger does not know any more. `since` is then 0 if
-    /// the user is its author and may erase it.
+    /// `place` is the `seq` of a message that the ledger does not know any more. `since` is then 0
+    /// if the user is its author and may erase it.
     pub fn erase_message(
         &mut self,
         by: &UserId,

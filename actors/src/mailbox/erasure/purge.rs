@@ -1,4 +1,4 @@
-//! Purge: removes the content of erased messages from the log, and finds messages whose time is over.
+//! Purge: removes erased content from the log, and finds messages whose time is over.
 //!
 //! Entries in memory change at once. A run on disk is read, changed, and written with the next
 //! checkpoint. Replicas may do that at different times, because they do not keep the same entries

@@ -153,8 +153,8 @@ impl Membership {
         self.wait(n, seq, count);
     }
 
-    /// Marks the messages up to `seq` as read and delivered. Returns the watermarks for a receipt if
-    /// they have moved.
+    /// Marks the messages up to `seq` as read and delivered. Returns the watermarks for a receipt
+    /// if they have moved.
     pub(in crate::mailbox) fn read(&mut self, seq: Seq) -> Option<Watermarks> {
         if self.marks().has_read(seq) {
             return None;
@@ -298,8 +298,8 @@ mod tests {
                         had = Some(seq);
                     }
                     let reported = known.take_to(Number(to)).map(|seq| seq.0);
-                    // Between two messages of others, only the owner's own messages may be reported as
-                    // well.
+                    // Between two messages of others, only the owner's own messages may be reported
+                    // as well.
                     let own = model.front().map(|(_, next)| next - 1);
                     prop_assert!(
                         reported == had || reported.is_some() && reported <= own && reported >= had,

@@ -1,4 +1,5 @@
-//! User settings tests: blocking, presence visibility and profiles, also after a restart and an erasure.
+//! User settings tests: blocking, presence visibility and profiles, also after a restart and an
+//! erasure.
 
 use proptest::prelude::*;
 

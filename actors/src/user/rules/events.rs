@@ -9,8 +9,8 @@ use crate::packet::{ShardEvent, Start};
 pub struct Limits {
     /// Maximum number of entries sent ahead of the session's acknowledgements.
     pub window: u16,
-    /// Approximate maximum size of the entries in one `ShardEvent`, in bytes. They must fit into one
-    /// frame between nodes.
+    /// Approximate maximum size of the entries in one `ShardEvent`, in bytes. They must fit into
+    /// one frame between nodes.
     pub page_bytes: u32,
 }
 
