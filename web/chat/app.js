@@ -2,7 +2,7 @@
 
 import { openChat } from "../client/chat.js";
 import { t } from "./i18n/translation.js";
-import { forgetFaces } from "./ui/avatar.js";
+import { forgetSmallAvatars } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
 import { el } from "./ui/element.js";
 import { SignIn } from "./account/sign-in.js";
@@ -113,7 +113,7 @@ chat.link.subscribe(({ state }) => {
     if (conv && (app.isConnected || conv.startsWith("g:"))) history.replaceState(null, "", location.pathname);
     delete document.documentElement.dataset.ready;
     app.remove();
-    forgetFaces();
+    forgetSmallAvatars();
     ({ list, place, lines, app } = layout());
     view = undefined;
     document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
@@ -220,10 +220,10 @@ document.addEventListener("open-sheet", (event) => {
     .then(([{ openSheet }]) => openSheet(chat, detail))
     .catch(toastError);
 });
-document.addEventListener("load-face", (event) => {
+document.addEventListener("load-avatar", (event) => {
   const { avatar, large, show } = /** @type {CustomEvent} */ (event).detail;
   import("./ui/avatar-cache.js")
-    .then(({ loadFace }) => loadFace(chat, avatar, large))
+    .then(({ loadAvatar }) => loadAvatar(chat, avatar, large))
     .then(show, () => {
       // Without the picture, the initials stay.
     });
@@ -270,7 +270,7 @@ document.addEventListener("keydown", (event) => {
 async function loadModules() {
   const stories = import("./stories/strip.js").catch(notLoaded);
   void encryption();
-  const [{ notify }, { followInvites }, { registerServiceWorker }, { receiveCalls }, { shareChoices }] =
+  const [{ startNotifications }, { followInvites }, { registerServiceWorker }, { receiveCalls }, { shareChoices }] =
     await Promise.all([
       import("./notifications/notifications.js"),
       import("./people/invite-links.js"),
@@ -278,7 +278,7 @@ async function loadModules() {
       import("./calls/loader.js"),
       import("./messages/disappearing.js"),
     ]);
-  notify(chat);
+  startNotifications(chat);
   receiveCalls(chat);
   followInvites(chat);
   shareChoices(chat);

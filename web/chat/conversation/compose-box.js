@@ -1,13 +1,15 @@
 // The input of a conversation: text, replies, corrections, mentions, emoji, files and voice messages.
 
+import { t, tNodes } from "../i18n/translation.js";
 import { filesOf } from "../media/file-input.js";
 import { tintOf } from "../ui/avatar.js";
 import { disappearing } from "../messages/disappearing.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { MentionList, mentionsIn } from "../messages/mention-list.js";
 import { previewNodes } from "../messages/message-nodes.js";
-import { bodyWith, duration, mediaOf, writtenText } from "../messages/message-text.js";
+import { duration } from "../messages/duration.js";
+import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
 import { toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -25,7 +27,7 @@ export class ComposeBox extends LiveElement {
   /** Set before the element is connected. @type {Context} */
   context = /** @type {any} */ (undefined);
 
-  #input = el("textarea", { rows: 1, "aria-label": "Message", enterKeyHint: "enter", dir: "auto" });
+  #input = el("textarea", { rows: 1, "aria-label": t("Message"), enterKeyHint: "enter", dir: "auto" });
   #send = el("button", { type: "submit", class: "send" });
   #banner = el("div", { class: "banner", hidden: true });
   /** @type {{ message: Message, edit: boolean } | undefined} */
@@ -67,7 +69,7 @@ export class ComposeBox extends LiveElement {
     form.replaceChildren(
       tool(
         "add",
-        "Add",
+        t("Add"),
         (at) => void import("./compose-menu.js").then(({ openComposeMenu }) => openComposeMenu(this, talk, at)),
       ),
       el(
@@ -76,7 +78,7 @@ export class ComposeBox extends LiveElement {
         this.#input,
         tool(
           "smile",
-          "Emoji",
+          t("Emoji"),
           (at) =>
             void import("../ui/emoji-picker.js").then(({ emojiPicker }) =>
               emojiPicker(at, (emoji) => this.#insert(emoji)),
@@ -101,7 +103,7 @@ export class ComposeBox extends LiveElement {
     const closed = el("p", { class: "closed", hidden: true });
     this.replaceChildren(...[this.#mentions?.element, this.#banner, form, closed].filter((node) => node !== undefined));
 
-    const refuse = (/** @type {string} */ reason, /** @type {Node[]} */ ...more) => {
+    const refuse = (/** @type {string} */ reason, /** @type {(Node | string)[]} */ ...more) => {
       closed.replaceChildren(reason, ...more);
       closed.hidden = !reason;
       form.hidden = Boolean(reason);
@@ -110,9 +112,9 @@ export class ComposeBox extends LiveElement {
       this.watch(group, ({ myRole, post }) => {
         refuse(
           myRole === "gone"
-            ? "You are not a member of this group any more."
+            ? t("You are not a member of this group any more.")
             : post === "admins" && myRole !== "admin"
-              ? "Only admins can write in this group."
+              ? t("Only admins can write in this group.")
               : "",
         );
         // The members can arrive after the user has begun a name.
@@ -123,11 +125,12 @@ export class ComposeBox extends LiveElement {
       this.watch(this.chat.blocked, (blocked) =>
         blocked.has(user)
           ? refuse(
-              "You have blocked this contact. ",
+              t("You have blocked this contact."),
+              " ",
               el("button", {
                 type: "button",
                 class: "link",
-                text: "Unblock",
+                text: t("Unblock"),
                 onclick: () => void this.chat.block(user, false).catch(toastError),
               }),
             )
@@ -246,10 +249,10 @@ export class ComposeBox extends LiveElement {
 
   #showButton() {
     const [name, label] = this.#about?.edit
-      ? ["check", "Save"]
+      ? ["check", t("Save")]
       : this.#recorder || !this.#isVoice
-        ? ["send", "Send"]
-        : ["mic", "Record a voice message"];
+        ? ["send", t("Send")]
+        : ["mic", t("Record a voice message")];
     if (this.#send.ariaLabel === label) return;
     this.#send.replaceChildren(icon(name));
     this.#send.ariaLabel = this.#send.title = label;
@@ -273,14 +276,18 @@ export class ComposeBox extends LiveElement {
   #begin(message, edit) {
     const { me, nameOf } = this.context;
     this.#about = { message, edit };
-    const name = edit ? "Edit message" : `Reply to ${message.from === me ? "yourself" : nameOf(message.from)}`;
+    const title = edit
+      ? [t("Edit message")]
+      : message.from === me
+        ? [t("Reply to yourself")]
+        : tNodes("Reply to {name}", { name: bdi(nameOf(message.from)) });
     this.#banner.className = `banner tint-${tintOf(message.from)}`;
     this.#banner.replaceChildren(
       icon(edit ? "edit" : "reply"),
       el(
         "span",
         { class: "quote" },
-        el("b", { text: name }),
+        el("b", {}, ...title),
         el("span", { dir: "auto" }, ...previewNodes(message, nameOf, me)),
       ),
       el(
@@ -288,7 +295,7 @@ export class ComposeBox extends LiveElement {
         {
           type: "button",
           class: "icon-button",
-          "aria-label": "Cancel",
+          "aria-label": t("Cancel"),
           onclick: () => {
             this.#end();
             this.focus();
@@ -380,7 +387,7 @@ export class ComposeBox extends LiveElement {
 
   #label() {
     const seconds = disappearing(this.context.talk);
-    const text = seconds ? `Message, disappears after ${duration(seconds)}` : "Message";
+    const text = seconds ? t("Message, disappears after {time}", { time: duration(seconds) }) : t("Message");
     if (this.#input.placeholder !== text) this.#input.placeholder = text;
   }
 

@@ -1,5 +1,6 @@
 // Further things to send: photos, files, a poll, and messages that disappear.
 
+import { t } from "../i18n/translation.js";
 import { chooseFiles } from "../media/file-input.js";
 import { el, emit } from "../ui/element.js";
 import { openMenu } from "../ui/menu.js";
@@ -19,18 +20,18 @@ export function openComposeMenu(input, talk, at) {
   const choose = (/** @type {"media" | "camera" | "file"} */ source) =>
     chooseFiles(source, (files) => void input.attach(files, source === "file"));
   openMenu(at, [
-    { label: "Photos and videos", icon: "photo", run: () => choose("media") },
+    { label: t("Photos and videos"), icon: "photo", run: () => choose("media") },
     // On computers, the browser would only show its file chooser again.
-    matchMedia("(pointer: coarse)").matches && { label: "Camera", icon: "camera", run: () => choose("camera") },
-    { label: "File", icon: "file", run: () => choose("file") },
+    matchMedia("(pointer: coarse)").matches && { label: t("Camera"), icon: "camera", run: () => choose("camera") },
+    { label: t("File"), icon: "file", run: () => choose("file") },
     "-",
-    { label: "Poll", icon: "poll", run: () => void sendPoll(input, talk) },
+    { label: t("Poll"), icon: "poll", run: () => void sendPoll(input, talk) },
     {
-      label: "Payment request",
+      label: t("Payment request"),
       icon: "money",
       run: () => emit(input, "open-sheet", { name: "payment", conv: talk.conv }),
     },
-    { label: "Disappearing messages", icon: "timer", run: () => void askDisappearing(talk) },
+    { label: t("Disappearing messages"), icon: "timer", run: () => void askDisappearing(talk) },
   ]);
 }
 
@@ -52,7 +53,7 @@ async function sendPoll(input, talk) {
  */
 async function askPoll() {
   const question = el("input", { maxLength: 300, autocomplete: "off", autofocus: true });
-  const list = el("div", { class: "field poll-options" }, el("span", { text: "Options" }));
+  const list = el("div", { class: "field poll-options" }, el("span", { text: t("Options") }));
   const many = el("input", { type: "checkbox", class: "switch" });
   const inputs = () => [...list.querySelectorAll("input")];
   const grow = () => {
@@ -63,8 +64,8 @@ async function askPoll() {
         el("input", {
           maxLength: 200,
           autocomplete: "off",
-          "aria-label": `Option ${number}`,
-          placeholder: number < 3 ? `Option ${number}` : "Add an option",
+          "aria-label": t("Option {number, number}", { number }),
+          placeholder: number < 3 ? t("Option {number, number}", { number }) : t("Add an option"),
           oninput: grow,
         }),
       );
@@ -75,22 +76,22 @@ async function askPoll() {
     el("input", {
       maxLength: 200,
       autocomplete: "off",
-      "aria-label": "Option 2",
-      placeholder: "Option 2",
+      "aria-label": t("Option {number, number}", { number: 2 }),
+      placeholder: t("Option {number, number}", { number: 2 }),
       oninput: grow,
     }),
   );
   const form = el(
     "form",
     { onsubmit: (/** @type {Event} */ event) => event.preventDefault() },
-    el("label", { class: "field" }, el("span", { text: "Question" }), question),
+    el("label", { class: "field" }, el("span", { text: t("Question") }), question),
     list,
-    el("label", { class: "switch-line" }, "Several answers", many),
+    el("label", { class: "switch-line" }, t("Several answers"), many),
   );
   const answer = await ask({
-    title: "New poll",
+    title: t("New poll"),
     content: form,
-    choices: [{ value: "send", label: "Send" }],
+    choices: [{ value: "send", label: t("Send") }],
     ready: () => question.value.trim() !== "" && inputs().filter(({ value }) => value.trim()).length > 1,
   });
   if (!answer) return undefined;

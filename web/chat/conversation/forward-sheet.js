@@ -1,7 +1,8 @@
 // Sheet that sends the text or the file of a message to another conversation.
 
+import { t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
-import { el, emit } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { inOrder, placeOf } from "../messages/message-blocks.js";
 import { mediaOf } from "../messages/message-text.js";
@@ -19,12 +20,12 @@ export class ForwardSheet extends HTMLElement {
   detail = /** @type {any} */ (undefined);
   #search = el("input", {
     type: "search",
-    placeholder: "Search",
-    "aria-label": "Search",
+    placeholder: t("Search"),
+    "aria-label": t("Search"),
     autocomplete: "off",
     autofocus: matchMedia("(hover: hover)").matches,
   });
-  #list = el("ul", { class: "list", "aria-label": "Forward to" });
+  #list = el("ul", { class: "list", "aria-label": t("Forward to") });
 
   connectedCallback() {
     this.#search.addEventListener("input", () => this.#show());
@@ -32,7 +33,7 @@ export class ForwardSheet extends HTMLElement {
       moveInList(event, this.#search, [...this.#list.querySelectorAll("button")]),
     );
     this.replaceChildren(
-      sheetBar("Forward to"),
+      sheetBar(t("Forward to")),
       el("label", { class: "search-field search-top" }, icon("search"), this.#search),
       el("div", { class: "sheet-body" }, this.#list),
     );
@@ -45,7 +46,7 @@ export class ForwardSheet extends HTMLElement {
     const places = new Map(
       this.chat.conversations.value.map(({ conv, title, avatar: image }) => [
         conv,
-        { conv, title: conv === me ? "Notes to yourself" : title, avatar: image },
+        { conv, title: conv === me ? t("Notes to yourself") : title, avatar: image },
       ]),
     );
     for (const { user, title, avatar: image } of knownPeople(this.chat).values()) {
@@ -75,7 +76,7 @@ export class ForwardSheet extends HTMLElement {
               "span",
               { class: "item-text" },
               el("b", { text: title, dir: "auto" }),
-              el("small", { text: group ? "Group" : `@${conv.slice(2)}` }),
+              el("small", {}, group ? t("Group") : bdi(`@${conv.slice(2)}`)),
             ),
           ),
         );
@@ -94,7 +95,10 @@ export class ForwardSheet extends HTMLElement {
       else void talk.send({ body: message.body, client });
     }
     closeSheet(this);
-    toast(`Forwarded to ${title}`, { label: "Open", run: () => emit(document.body, "open-talk", { conv }) });
+    toast(tNodes("Forwarded to {name}", { name: bdi(title) }), {
+      label: t("Open"),
+      run: () => emit(document.body, "open-talk", { conv }),
+    });
   }
 }
 customElements.define("forward-sheet", ForwardSheet);

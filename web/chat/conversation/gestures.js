@@ -1,7 +1,8 @@
 // Pointer input on messages: long press, right click, double click, a swipe to reply, and buttons beside the mouse.
 
+import { t } from "../i18n/translation.js";
 import { clockTime } from "../ui/dates.js";
-import { el } from "../ui/element.js";
+import { el, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { MessageRow } from "../messages/message-row.js";
 import { isUnreadable } from "../messages/message-text.js";
@@ -87,9 +88,9 @@ function hoverTools(list, actions) {
     "div",
     { class: "tools" },
     time,
-    button("smile", "React", "react"),
-    button("reply", "Reply", "reply"),
-    button("more", "More", "menu"),
+    button("smile", t("React"), "react"),
+    button("reply", t("Reply"), "reply"),
+    button("more", t("More"), "menu"),
   );
   list.addEventListener("pointerover", (event) => {
     if (event.pointerType !== "mouse") return;
@@ -146,7 +147,7 @@ export function onLongPress(area, run) {
 }
 
 /**
- * Moves a message with the finger. A movement that is long enough replies to it.
+ * Moves a message with the finger, in the direction of the text. A movement that is long enough replies to it.
  *
  * @param {HTMLElement} list
  * @param {(row: MessageRow) => void} reply
@@ -166,15 +167,15 @@ function onSwipe(list, reply) {
   });
   list.addEventListener("pointermove", (event) => {
     if (!held) return;
-    const [right, down] = [event.clientX - held.x, event.clientY - held.y];
+    const [forward, down] = [(event.clientX - held.x) * (isRightToLeft(list) ? -1 : 1), event.clientY - held.y];
     // Rows allow only vertical scrolling (`touch-action: pan-y`), so the browser leaves sideways movements to the page.
-    if (!held.moves && right > 12 && right > 2 * Math.abs(down)) {
+    if (!held.moves && forward > 12 && forward > 2 * Math.abs(down)) {
       held.moves = true;
       held.row.classList.add("swiped");
     }
     if (!held.moves) return;
-    held.row.style.setProperty("--swipe", `${Math.max(0, Math.min(SWIPE_MOST, right))}px`);
-    held.row.classList.toggle("far", right >= SWIPE);
+    held.row.style.setProperty("--swipe", `${Math.max(0, Math.min(SWIPE_MOST, forward))}px`);
+    held.row.classList.toggle("far", forward >= SWIPE);
   });
   list.addEventListener("pointerup", () => {
     const row = held?.row.classList.contains("far") ? held.row : undefined;

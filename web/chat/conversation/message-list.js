@@ -1,5 +1,6 @@
 // The messages of a conversation in a scrolling area. Nothing moves while the user reads.
 
+import { t } from "../i18n/translation.js";
 import { clockTime, dayName, sameDay } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { gestures } from "./gestures.js";
@@ -32,7 +33,7 @@ export class MessageList extends LiveElement {
   /** Index in the list of each `mid`, for quotes. Made when it is needed. @type {Map<string, number> | undefined} */
   #byMid;
 
-  #log = el("div", { role: "log", "aria-label": "Messages", "aria-busy": true });
+  #log = el("div", { role: "log", "aria-label": t("Messages"), "aria-busy": true });
   #list = el("div", { role: "list", class: "rows" });
   #head = el("div", { class: "beginning", hidden: true });
   #scroll = el("div", { class: "scroll", tabIndex: 0 });
@@ -136,7 +137,7 @@ export class MessageList extends LiveElement {
       index = search();
     }
     if (index < 0) {
-      toast("This message is not available.");
+      toast(t("This message is not available."));
       return;
     }
     if (from) this.#returns.push(from);
@@ -212,7 +213,9 @@ export class MessageList extends LiveElement {
         () => {
           if (!this.#line && indexOf(this.#window.list, first.key) >= 0) this.#open(first);
         },
-        () => {},
+        () => {
+          // Without a connection, the view stays at the newest messages.
+        },
       );
       return;
     }
@@ -343,10 +346,10 @@ export class MessageList extends LiveElement {
     this.#count.textContent = unseen ? String(unseen) : "";
     this.#count.hidden = !unseen;
     this.#down.ariaLabel = this.#returns.length
-      ? "Back to the reply"
+      ? t("Back to the reply")
       : unseen
-        ? `Go to the newest message, ${unseen} unread`
-        : "Go to the newest message";
+        ? t("Go to the newest message, {count, number, ::group-off} unread", { count: unseen })
+        : t("Go to the newest message");
     if (this.#following) this.#returns = [];
   }
 

@@ -1,5 +1,6 @@
 // Actions on one message: reactions, reply, copy, forward, edit, star, delete for everyone.
 
+import { t } from "../i18n/translation.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit } from "../ui/element.js";
 import { emojiPicker } from "../ui/emoji-picker.js";
@@ -29,9 +30,9 @@ export function openMessageMenu(row, context, at) {
   const text = writtenText(message);
   if (!message.mid) {
     openMenu(at, [
-      text !== "" && { label: "Copy", icon: "copy", run: () => void copy(text) },
-      message.state === "refused" && { label: "Try again", icon: "refresh", run: () => talk.again(message) },
-      { label: "Delete", icon: "trash", danger: true, run: () => void discard(row, context) },
+      text !== "" && { label: t("Copy"), icon: "copy", run: () => void copy(text) },
+      message.state === "refused" && { label: t("Try again"), icon: "refresh", run: () => talk.again(message) },
+      { label: t("Delete"), icon: "trash", danger: true, run: () => void discard(row, context) },
     ]);
     return;
   }
@@ -43,32 +44,32 @@ export function openMessageMenu(row, context, at) {
   const progress = message.state === "received" ? "" : ` · ${TICKS[message.state][1]}`;
   const menu = openMenu(at, [
     quickReactions(row, context, at),
-    { label: "Reply", icon: "reply", run: () => emit(row, "reply-to", message) },
+    { label: t("Reply"), icon: "reply", run: () => emit(row, "reply-to", message) },
     media && {
-      label: "Save",
+      label: t("Save"),
       icon: "save",
       run: () => void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)),
     },
-    text !== "" && { label: media ? "Copy caption" : "Copy", icon: "copy", run: () => void copy(text) },
+    text !== "" && { label: media ? t("Copy caption") : t("Copy"), icon: "copy", run: () => void copy(text) },
     isKnown && {
-      label: "Forward",
+      label: t("Forward"),
       icon: "share",
       run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
     },
     own &&
       isKnown &&
       !media?.wave && {
-        label: !media ? "Edit" : text ? "Edit caption" : "Add a caption",
+        label: !media ? t("Edit") : text ? t("Edit caption") : t("Add a caption"),
         icon: "edit",
         run: () => emit(row, "edit-message", message),
       },
     {
-      label: message.starred ? "Remove star" : "Star",
+      label: message.starred ? t("Remove star") : t("Star", {}, "verb"),
       icon: "star",
       run: () => void talk.star(message, !message.starred).catch(toastError),
     },
     erasable && "-",
-    erasable && { label: "Delete for everyone", icon: "trash", danger: true, run: () => void erase(row, context) },
+    erasable && { label: t("Delete for everyone"), icon: "trash", danger: true, run: () => void erase(row, context) },
     el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),
   ]);
   menu.addEventListener("close", () => row.classList.remove("held"));
@@ -98,7 +99,7 @@ function quickReactions(row, { talk, me }, at) {
   const choices = mine && !QUICK.includes(mine) ? [mine, ...QUICK.slice(0, 5)] : QUICK;
   return el(
     "div",
-    { class: "quick", role: "group", "aria-label": "React" },
+    { class: "quick", role: "group", "aria-label": t("React") },
     ...choices.map((emoji) =>
       el("button", {
         type: "button",
@@ -112,7 +113,7 @@ function quickReactions(row, { talk, me }, at) {
       type: "button",
       role: "menuitem",
       class: "more-emoji",
-      "aria-label": "Other emoji",
+      "aria-label": t("Other emoji"),
       text: "+",
       onclick: () => emojiPicker(at, react),
     }),
@@ -124,11 +125,14 @@ function quickReactions(row, { talk, me }, at) {
  * @param {Context} context
  */
 async function erase({ message, album }, { talk }) {
-  const one = { value: "one", label: album.length > 1 ? "Delete this one" : "Delete", danger: true };
+  const one = { value: "one", label: album.length > 1 ? t("Delete this one") : t("Delete"), danger: true };
   const answer = await ask({
-    title: album.length > 1 ? "Delete for everyone?" : "Delete this message for everyone?",
-    text: "It is deleted on all devices. The others see that a message was deleted.",
-    choices: album.length > 1 ? [{ value: "all", label: `Delete all ${album.length}`, danger: true }, one] : [one],
+    title: album.length > 1 ? t("Delete for everyone?") : t("Delete this message for everyone?"),
+    text: t("It is deleted on all devices. The others see that a message was deleted."),
+    choices:
+      album.length > 1
+        ? [{ value: "all", label: t("Delete all {count, number}", { count: album.length }), danger: true }, one]
+        : [one],
   });
   if (answer)
     await Promise.all((answer === "all" ? album : [message]).map((each) => talk.erase(each))).catch(toastError);
@@ -139,7 +143,7 @@ async function erase({ message, album }, { talk }) {
  * @param {Context} context
  */
 async function discard({ message }, { talk }) {
-  if (!(await talk.discard(message))) toast("The message has already been sent.");
+  if (!(await talk.discard(message))) toast(t("The message has already been sent."));
 }
 
 /** @param {import("../../client/rookery.js").Talk} talk */

@@ -1,11 +1,12 @@
 // One conversation: its bar, the messages and the input.
 
+import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { onDrop } from "../media/file-input.js";
 import { avatar } from "../ui/avatar.js";
 import { CallButtons } from "../calls/buttons.js";
 import { ComposeBox } from "./compose-box.js";
 import { presence } from "../ui/dates.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
 import { icon } from "../ui/icon.js";
 import { MessageList } from "./message-list.js";
@@ -25,7 +26,7 @@ export class TalkView extends LiveElement {
 
   #list = new MessageList();
   #compose = new ComposeBox();
-  #face = el("span", { class: "face" });
+  #avatar = el("span", { class: "face" });
   #title = el("b", { dir: "auto" });
   #status = el("small");
   /** Names that the rows show. The rows render again only if one of them changes. */
@@ -56,34 +57,34 @@ export class TalkView extends LiveElement {
     const bar = el(
       "header",
       { class: "bar" },
-      tool("back", "Back to the list", () => emit(this, "close-talk")),
+      tool("back", t("Back to the list"), () => emit(this, "close-talk")),
       el(
         "button",
         { type: "button", class: "identity", onclick: open },
-        this.#face,
+        this.#avatar,
         el("span", { class: "item-text" }, this.#title, this.#status),
       ),
       Object.assign(new TimerButton(), { talk }),
       ...(user === me || !navigator.mediaDevices ? [] : [Object.assign(new CallButtons(), { conv })]),
-      tool("search", "Search in this conversation", () => emit(this, "open-sheet", { name: "search", conv })),
-      tool("more", "Actions", (at) => void this.#menu(at, open)),
+      tool("search", t("Search in this conversation"), () => emit(this, "open-sheet", { name: "search", conv })),
+      tool("more", t("Actions"), (at) => void this.#menu(at, open)),
     );
 
     const members = new Map();
     const nameOf = (/** @type {string} */ each) =>
       each.startsWith("~") ? each.slice(1) : members.get(each) || chat.person(each).value?.name || each;
     /** Shown pictures of authors. Their profiles can arrive later. @type {Map<string, string | undefined>} */
-    const faces = new Map();
-    const faceOf = (/** @type {string} */ each) => {
-      const face = each.startsWith("~") ? undefined : chat.person(each).value.avatar;
-      faces.set(each, face);
-      return face;
+    const avatars = new Map();
+    const avatarOf = (/** @type {string} */ each) => {
+      const picture = each.startsWith("~") ? undefined : chat.person(each).value.avatar;
+      avatars.set(each, picture);
+      return picture;
     };
     const update = () => {
       const names = [...members].join();
-      const isNew = [...faces].some(([each, shown]) => faceOf(each) !== shown);
+      const isNew = [...avatars].some(([each, shown]) => avatarOf(each) !== shown);
       if (names !== this.#names || isNew || !this.#compose.context) {
-        const context = { chat, talk, me, group: group !== undefined, nameOf, faceOf };
+        const context = { chat, talk, me, group: group !== undefined, nameOf, avatarOf };
         this.#names = names;
         this.#list.context = context;
         this.#compose.context = context;
@@ -106,7 +107,7 @@ export class TalkView extends LiveElement {
       this.watch(chat.person(/** @type {string} */ (user)), (person) => {
         members.set(person.user, person.name);
         update();
-        this.#identity(user === me ? "Notes to yourself" : person.name || person.user, person.user, person.avatar);
+        this.#identity(user === me ? t("Notes to yourself") : person.name || person.user, person.user, person.avatar);
         this.#showStatus();
       });
     }
@@ -159,14 +160,16 @@ export class TalkView extends LiveElement {
     const group = this.conv.startsWith("g:");
     const own = this.conv === `u:${this.chat.me.value?.user}`;
     this.#title.textContent = title;
-    this.#face.replaceChildren(avatar({ title, id, avatar: picture, size: 40, group }));
+    this.#avatar.replaceChildren(avatar({ title, id, avatar: picture, size: 40, group }));
     this.#list.beginning = [
       avatar({ title, id, avatar: picture, size: 88, group }),
       el("b", { text: title, dir: "auto" }),
       el("span", {
         text: own
-          ? "Only you see the messages that you write here."
-          : `This is the beginning of ${group ? "the group" : "your conversation"}.`,
+          ? t("Only you see the messages that you write here.")
+          : group
+            ? t("This is the beginning of the group.")
+            : t("This is the beginning of your conversation."),
       }),
       Object.assign(new EncryptionNote(), { conv: this.conv }),
       // Shown while there is no message.
@@ -174,7 +177,7 @@ export class TalkView extends LiveElement {
         el("button", {
           type: "button",
           class: "button hello",
-          text: "👋 Say hello",
+          text: t("👋 Say hello"),
           onclick: () => void this.chat.talk(this.conv).send("👋"),
         }),
     ].filter((node) => node !== false);
@@ -185,17 +188,12 @@ export class TalkView extends LiveElement {
     const talk = chat.talk(conv);
     const typing = talk.typing.value;
     const me = chat.me.value?.user;
-    let text = "";
-    if (conv.startsWith("g:")) {
-      const members = /** @type {GroupTalk} */ (talk).group.value.members;
-      const nameOf = (/** @type {string} */ user) =>
-        (members.find((member) => member.user === user)?.name || user).split(" ")[0] ?? user;
-      text = typing.length
-        ? `${new Intl.ListFormat("en").format(typing.map(nameOf))} ${typing.length > 1 ? "are" : "is"} typing`
-        : members.map(({ user }) => (user === me ? "you" : nameOf(user))).join(", ");
-    } else text = typing.length ? "typing" : conv === `u:${me}` ? "" : presence(chat.person(conv.slice(2)).value);
+    const nodes = conv.startsWith("g:")
+      ? groupStatus(/** @type {GroupTalk} */ (talk).group.value.members, typing, me)
+      : [typing.length ? t("typing") : conv === `u:${me}` ? "" : presence(chat.person(conv.slice(2)).value)];
     this.#status.classList.toggle("typing", typing.length > 0);
-    if (this.#status.textContent !== text) this.#status.textContent = text;
+    const next = el("small", {}, ...nodes.filter(Boolean));
+    if (this.#status.textContent !== next.textContent) this.#status.replaceChildren(...next.childNodes);
   }
 
   /**
@@ -206,10 +204,27 @@ export class TalkView extends LiveElement {
     const { chat, conv } = this;
     const { askDisappearing, openTalkMenu } = await import("../messages/talk-menu.js");
     openTalkMenu(chat, conv, at, [
-      { label: "Search", icon: "search", run: () => emit(this, "open-sheet", { name: "search", conv }) },
-      { label: conv.startsWith("g:") ? "Group info" : "Contact info", icon: "info", run: open },
-      { label: "Disappearing messages", icon: "timer", run: () => void askDisappearing(chat.talk(conv)) },
+      { label: t("Search"), icon: "search", run: () => emit(this, "open-sheet", { name: "search", conv }) },
+      { label: conv.startsWith("g:") ? t("Group info") : t("Contact info"), icon: "info", run: open },
+      { label: t("Disappearing messages"), icon: "timer", run: () => void askDisappearing(chat.talk(conv)) },
     ]);
   }
 }
 customElements.define("talk-view", TalkView);
+
+/**
+ * Returns the line below the title of a group: the members who are typing, or else all members.
+ *
+ * @param {GroupTalk["group"]["value"]["members"]} members @param {readonly string[]} typing @param {string | undefined} me
+ */
+function groupStatus(members, typing, me) {
+  const nameOf = (/** @type {string} */ user) =>
+    bdi((members.find((member) => member.user === user)?.name || user).split(" ")[0] ?? user);
+  if (!typing.length)
+    return listNodes(
+      members.map(({ user }) => (user === me ? t("you") : nameOf(user))),
+      "unit",
+    );
+  const names = listNodes(typing.map(nameOf), "conjunction");
+  return tNodes("{count, plural, one {{names} is typing} other {{names} are typing}}", { count: typing.length, names });
+}

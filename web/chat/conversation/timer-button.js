@@ -1,9 +1,10 @@
 // Timer in the bar of a conversation, while its messages disappear. It opens the setting.
 
+import { t } from "../i18n/translation.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { duration } from "../messages/message-text.js";
+import { duration, shortDuration } from "../messages/duration.js";
 
 export class TimerButton extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Talk} */
@@ -20,14 +21,14 @@ export class TimerButton extends LiveElement {
     if (seconds === this.#seconds) return;
     this.#seconds = seconds;
     if (!seconds) return this.replaceChildren();
-    const label = `Messages disappear after ${duration(seconds)}`;
+    const label = t("Messages disappear after {time}", { time: duration(seconds) });
     const open = () => import("../messages/talk-menu.js").then(({ askDisappearing }) => askDisappearing(this.talk));
     this.replaceChildren(
       el(
         "button",
         { type: "button", class: "icon-button", title: label, "aria-label": label, onclick: open },
         icon("timer"),
-        el("small", { text: duration(seconds).replace(/ (min|.).*/, " $1") }),
+        el("small", { text: shortDuration(seconds) }),
       ),
     );
   }

@@ -11,6 +11,8 @@
 import { IntlMessageFormat } from "intl-messageformat";
 import { chooseLanguage, ENGLISH, languageSetting, loadCatalogue, markPageLanguage } from "./language.js";
 
+/** Part of a text. @typedef {Node | string} Part */
+
 /** Tag of the language in use. */
 export let language = ENGLISH;
 
@@ -47,13 +49,26 @@ export const t = (phrase, values, context) => String(formatOf(phrase, context).f
 /**
  * Returns the parts of a text in the user's language, for placeholders that are elements.
  *
- * @param {string} phrase @param {Record<string, Node | string | number | boolean | undefined>} values
- * @returns {(Node | string)[]}
+ * @param {string} phrase @param {Record<string, Part | Part[] | number | boolean | undefined>} values
+ * @returns {Part[]}
  */
-export const tNodes = (phrase, values) => [/** @type {Node | string} */ (formatOf(phrase).format(values))].flat();
+export const tNodes = (phrase, values) => [/** @type {Part} */ (formatOf(phrase).format(values))].flat(2);
 
 /** Returns names as a list without a conjunction. @param {string[]} items */
-export const formatList = (items) => new Intl.ListFormat(language, { type: "unit", style: "short" }).format(items);
+export const formatList = (items) => listNodes(items, "unit").join("");
+
+/**
+ * Returns the parts of a list, for items that can be elements.
+ *
+ * @param {Part[]} items @param {"conjunction" | "unit"} type A conjunction has *and* before its last item.
+ * @returns {Part[]}
+ */
+export function listNodes(items, type) {
+  const format = new Intl.ListFormat(language, { type, style: type === "unit" ? "short" : "long" });
+  return format
+    .formatToParts(items.map((_, index) => String(index)))
+    .map((part) => (part.type === "element" ? items[Number(part.value)] : part.value));
+}
 
 /** @param {string} phrase @param {string} [context] */
 function formatOf(phrase, context) {

@@ -1,5 +1,7 @@
 // The state of the connection as a quiet line above the conversations. It is hidden while all is well.
 
+import { refusalText } from "../i18n/refusal-text.js";
+import { t } from "../i18n/translation.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 
 /** Most interruptions are shorter, and nobody needs to know of them. */
@@ -24,7 +26,7 @@ export class LinkLine extends LiveElement {
   #show(link) {
     const { chat } = this;
     if (!link || link.state === "signed-out" || link.state === "closed") {
-      if (this.childElementCount) this.replaceChildren(el("span", { text: "Connected" }));
+      if (this.childElementCount) this.replaceChildren(el("span", { text: t("Connected") }));
       this.#timer = setTimeout(() => this.#hide(), 800);
       return;
     }
@@ -33,14 +35,17 @@ export class LinkLine extends LiveElement {
     const isLater = link.retryAt && link.retryAt - Date.now() > 3_000;
     this.replaceChildren(
       ...(link.state === "elsewhere"
-        ? [el("span", { text: "Rookery is open in another window." }), button("Use it here", () => chat.takeOver())]
+        ? [
+            el("span", { text: t("Rookery is open in another window.") }),
+            button(t("Use it here"), () => chat.takeOver()),
+          ]
         : link.refusal?.code === "forbidden"
           ? this.#refused(link.refusal, button)
           : navigator.onLine && !isLater
-            ? [el("span", { class: "dots", text: "Connecting" })]
+            ? [el("span", { class: "dots", text: t("Connecting") })]
             : [
-                el("span", { text: "No connection. Your messages are sent later." }),
-                button("Try now", () => chat.reconnect()),
+                el("span", { text: t("No connection. Your messages are sent later.") }),
+                button(t("Try now"), () => chat.reconnect()),
               ]),
     );
     this.classList.add("shown");
@@ -52,11 +57,11 @@ export class LinkLine extends LiveElement {
    * @param {import("../../client/rookery.js").Refusal} refusal
    * @param {(text: string, run: () => void) => HTMLElement} button
    */
-  #refused({ message }, button) {
-    if (!/devices/.test(message)) return [el("span", { text: message })];
+  #refused({ code, message }, button) {
+    if (!/devices/.test(message)) return [el("span", { text: refusalText(code) ?? message })];
     return [
-      el("span", { text: "You are signed in on 8 other devices." }),
-      button("Log one out", () => emit(this, "open-sheet", { name: "settings", page: "devices" })),
+      el("span", { text: t("You are signed in on 8 other devices.") }),
+      button(t("Log one out"), () => emit(this, "open-sheet", { name: "settings", page: "devices" })),
     ];
   }
 

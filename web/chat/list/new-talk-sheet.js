@@ -1,5 +1,6 @@
 // Sheet that begins a conversation: with a known person, by user name, in a group, or with oneself.
 
+import { t } from "../i18n/translation.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { shareOwnLink } from "../people/invite-links.js";
@@ -17,24 +18,24 @@ export class NewTalkSheet extends HTMLElement {
       lead: el(
         "ul",
         { class: "list" },
-        entry("group", "New group", () => {
+        entry("group", t("New group"), () => {
           closeSheet(this);
           emit(document.body, "open-sheet", { name: "new-group" });
         }),
-        entry("story", "New story", () => {
+        entry("story", t("New story"), () => {
           closeSheet(this);
           emit(document.body, "new-story");
         }),
-        entry("link", "Invite by link", () => void shareOwnLink(chat)),
-        entry("star", "Notes to yourself", () => this.#open(chat.me.value?.user ?? "")),
-        entry("import", "Import a chat", () => {
+        entry("link", t("Invite by link"), () => void shareOwnLink(chat)),
+        entry("star", t("Notes to yourself"), () => this.#open(chat.me.value?.user ?? "")),
+        entry("import", t("Import a chat"), () => {
           closeSheet(this);
           emit(document.body, "open-sheet", { name: "import" });
         }),
       ),
     });
     picker.addEventListener("choose", (event) => this.#open(/** @type {CustomEvent} */ (event).detail.user));
-    this.replaceChildren(sheetBar("New conversation"), el("div", { class: "sheet-body" }, picker));
+    this.replaceChildren(sheetBar(t("New conversation")), el("div", { class: "sheet-body" }, picker));
   }
 
   /** @param {string} user */

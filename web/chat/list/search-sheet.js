@@ -1,10 +1,12 @@
 // Sheet that searches conversations, people and messages. Without a connection, it finds those stored on this device.
 
+import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
-import { el, emit } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
+import { authorPrefix } from "../messages/message-nodes.js";
 import { preview } from "../messages/message-text.js";
 import { OlderMessages } from "./older-messages.js";
 import { knownPeople } from "../people/people-picker.js";
@@ -28,8 +30,8 @@ export class SearchSheet extends HTMLElement {
   detail = {};
   #input = el("input", {
     type: "search",
-    placeholder: "Search",
-    "aria-label": "Search",
+    placeholder: t("Search"),
+    "aria-label": t("Search"),
     autocomplete: "off",
     autofocus: true,
   });
@@ -45,9 +47,9 @@ export class SearchSheet extends HTMLElement {
   connectedCallback() {
     const { conv, words = "" } = this.detail;
     this.#older = new OlderMessages(this.chat, conv);
-    const title = conv ? `Search in ${this.#title(conv)}` : "Search";
+    const title = conv ? t("Search in {name}", { name: this.#title(conv) }) : t("Search");
     this.#input.value = words;
-    this.#input.placeholder = conv ? "Search messages" : "Search people and messages";
+    this.#input.placeholder = conv ? t("Search messages") : t("Search people and messages");
     this.#input.addEventListener("input", () => this.#search());
     this.addEventListener("keydown", (event) => {
       /** @type {NodeListOf<HTMLElement>} */
@@ -94,7 +96,7 @@ export class SearchSheet extends HTMLElement {
     const rows = conversations
       .slice(0, words.length ? 20 : 8)
       .map(({ conv, title, avatar: image }) =>
-        this.#row(conv, title, image, conv.startsWith("g:") ? "Group" : `@${conv.slice(2)}`),
+        this.#row(conv, title, image, conv.startsWith("g:") ? t("Group") : `@${conv.slice(2)}`),
       );
     const known = new Set(conversations.map(({ conv }) => conv));
     const people = words.length
@@ -103,9 +105,9 @@ export class SearchSheet extends HTMLElement {
           .slice(0, 10)
       : [];
     return [
-      ...section(words.length ? "Conversations" : "Recent", rows),
+      ...section(words.length ? t("Conversations") : t("Recent"), rows),
       ...section(
-        "People",
+        t("People"),
         people.map(({ user, title, avatar: image }) => this.#row(`u:${user}`, title, image, `@${user}`)),
       ),
     ];
@@ -122,7 +124,7 @@ export class SearchSheet extends HTMLElement {
       "button",
       { type: "button", class: "item", onclick: () => this.#open({ conv }) },
       avatar({ title, id: conv.slice(2), avatar: image, size: 44, group: conv.startsWith("g:") }),
-      el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }), el("small", { text })),
+      el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }), el("small", {}, bdi(text))),
     );
   }
 
@@ -144,7 +146,7 @@ export class SearchSheet extends HTMLElement {
     }
     if (isOver()) return;
     this.#showHits(hits, text);
-    this.#status.textContent = "Searching older messages …";
+    this.#status.textContent = t("Searching older messages …");
     await new Promise((resolve) => setTimeout(resolve, LONG_PAUSE_MS));
     if (isOver()) return;
     let missing = "";
@@ -157,16 +159,16 @@ export class SearchSheet extends HTMLElement {
         this.#showHits(hits, text);
       }
     } catch {
-      missing = "Without a connection, only messages on this device are found.";
+      missing = t("Without a connection, only messages on this device are found.");
     }
     if (isOver()) return;
     this.#status.textContent =
       missing ||
       (hits.size >= PAGE
-        ? `The newest ${PAGE} messages are shown.`
+        ? t("{count, plural, other {The newest # messages are shown.}}", { count: PAGE })
         : hits.size || this.#places.firstChild
           ? ""
-          : `Nothing found for “${text}”.`);
+          : t("Nothing found for “{text}”.", { text }));
   }
 
   /** @param {string} user */
@@ -183,7 +185,7 @@ export class SearchSheet extends HTMLElement {
     const sorted = [...hits.values()].sort((a, b) => b.at - a.at);
     this.#messages.replaceChildren(
       ...section(
-        "Messages",
+        t("Messages"),
         sorted.map((hit) => this.#found(hit, words)),
       ),
     );
@@ -194,7 +196,7 @@ export class SearchSheet extends HTMLElement {
    * @param {readonly string[]} words
    */
   #found({ conv, from, at, mid, text }, words) {
-    const author = from === this.chat.me.value?.user ? "You" : this.#nameOf(from);
+    const author = from === this.chat.me.value?.user ? t("You") : this.#nameOf(from);
     const title = this.detail.conv ? author : this.#title(conv);
     return el(
       "button",
@@ -209,7 +211,12 @@ export class SearchSheet extends HTMLElement {
         "span",
         { class: "item-text" },
         el("span", { class: "top" }, el("b", { text: title, dir: "auto" }), el("time", { text: shortTime(at) })),
-        el("small", { dir: "auto" }, this.detail.conv || author === title ? "" : `${author}: `, ...marked(text, words)),
+        el(
+          "small",
+          { dir: "auto" },
+          ...(this.detail.conv || author === title ? [] : authorPrefix(author)),
+          ...marked(text, words),
+        ),
       ),
     );
   }

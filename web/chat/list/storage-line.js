@@ -1,5 +1,6 @@
 // A line above the conversations while the browser cannot store messages, or may delete them. Also asks the browser to keep them.
 
+import { t } from "../i18n/translation.js";
 import { isPublicAccount } from "../demo/demo.js";
 import { el, LiveElement } from "../ui/element.js";
 
@@ -11,8 +12,8 @@ const ADVISED = "install-advised";
 
 /** @type {Partial<Record<Chat["storage"]["value"], string>>} */
 const FAILURES = {
-  full: "The storage is full. Free some space on this device: your messages wait until then.",
-  failing: "The browser cannot store messages. They wait until it can. Restarting the browser may help.",
+  full: t("The storage is full. Free some space on this device: your messages wait until then."),
+  failing: t("The browser cannot store messages. They wait until it can. Restarting the browser may help."),
 };
 
 export class StorageLine extends LiveElement {
@@ -49,7 +50,7 @@ export class StorageLine extends LiveElement {
     this.append(
       el("button", {
         type: "button",
-        text: "Got it",
+        text: t("Got it"),
         onclick: () => {
           this.#advice = "";
           this.#show();
@@ -67,10 +68,12 @@ function adviceFor(isKept) {
   const { userAgent, maxTouchPoints } = navigator;
   // All browsers on iOS delete the data of unused pages. An iPad calls itself a Mac.
   if (/iPhone|iPad/.test(userAgent) || (/Macintosh/.test(userAgent) && maxTouchPoints > 1)) {
-    return "This browser may delete your chats after a week without a visit. Install Rookery: tap Share, then Add to Home Screen.";
+    return t(
+      "This browser may delete your chats after a week without a visit. Install Rookery: tap Share, then Add to Home Screen.",
+    );
   }
   if (isKept) return "";
   return /Firefox/.test(userAgent)
-    ? "This browser may delete your chats. To keep them, allow persistent storage for this page."
-    : "This browser may delete your chats. To keep them, install Rookery from the browser’s menu.";
+    ? t("This browser may delete your chats. To keep them, allow persistent storage for this page.")
+    : t("This browser may delete your chats. To keep them, install Rookery from the browser’s menu.");
 }

@@ -1,10 +1,11 @@
 // The list of conversations, with a search field and the archive.
 
+import { t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { previewNodes } from "../messages/message-nodes.js";
+import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
 import { authorOf } from "../messages/message-text.js";
 import { labelled, TICKS } from "../messages/message-row.js";
 import { unseen } from "../stories/inbox.js";
@@ -24,10 +25,15 @@ export class TalkList extends LiveElement {
   #archive = false;
   #filter = "";
 
-  #search = el("input", { type: "search", placeholder: "Search", "aria-label": "Search", autocomplete: "off" });
-  #title = el("h1", { text: "Chats" });
-  #face = el("button", { type: "button", class: "icon-button face", "aria-label": "Settings", title: "Settings" });
-  #back = el("button", { type: "button", class: "icon-button", "aria-label": "Back to all chats" }, icon("back"));
+  #search = el("input", { type: "search", placeholder: t("Search"), "aria-label": t("Search"), autocomplete: "off" });
+  #title = el("h1", { text: t("Chats") });
+  #ownAvatar = el("button", {
+    type: "button",
+    class: "icon-button face",
+    "aria-label": t("Settings"),
+    title: t("Settings"),
+  });
+  #back = el("button", { type: "button", class: "icon-button", "aria-label": t("Back to all chats") }, icon("back"));
   #list = el("ul", { class: "talks" });
   #more = el("div", { class: "more" });
   /** Its module loads after the list. */
@@ -38,23 +44,23 @@ export class TalkList extends LiveElement {
     // The stored list of the first paint has no chat.
     if (!chat) return;
     const sheet = (/** @type {string} */ name) => () => emit(this, "open-sheet", { name });
-    this.#face.addEventListener("click", sheet("settings"));
+    this.#ownAvatar.addEventListener("click", sheet("settings"));
     this.#back.addEventListener("click", () => this.#showArchive(false));
     const add = el(
       "button",
       {
         type: "button",
         class: "icon-button",
-        "aria-label": "New conversation",
-        title: "New conversation",
+        "aria-label": t("New conversation"),
+        title: t("New conversation"),
         onclick: sheet("new-talk"),
       },
       icon("pen"),
     );
     this.replaceChildren(
-      el("header", { class: "bar" }, this.#face, this.#back, this.#title, add),
+      el("header", { class: "bar" }, this.#ownAvatar, this.#back, this.#title, add),
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search)),
-      el("nav", { "aria-label": "Conversations" }, this.#stories, this.#list, this.#more),
+      el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more),
     );
     this.#list.addEventListener("click", (event) => {
       const target = /** @type {Element} */ (event.target);
@@ -79,7 +85,9 @@ export class TalkList extends LiveElement {
     // The first touch comes later than this part.
     import("../conversation/gestures.js").then(
       ({ onLongPress }) => onLongPress(this.#list, (target, at) => this.#menu(target, at)),
-      () => {},
+      () => {
+        // app.js reports the missing module. The menu still opens with `contextmenu`.
+      },
     );
     this.#list.addEventListener("keydown", (event) => this.#key(event));
     this.watch(chat.conversations, () => this.#show());
@@ -88,7 +96,7 @@ export class TalkList extends LiveElement {
     this.watch(chat.me, (me) => {
       if (!me) return;
       this.watch(chat.person(me.user), ({ user, name, avatar: picture }) =>
-        this.#face.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 36 })),
+        this.#ownAvatar.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 36 })),
       );
     });
     // `14:05` becomes `Yesterday` at midnight.
@@ -160,10 +168,10 @@ export class TalkList extends LiveElement {
       if (row === place) place = place.nextElementSibling;
       else this.#list.insertBefore(row, place);
     }
-    this.#title.textContent = this.#archive ? "Archive" : "Chats";
+    this.#title.textContent = this.#archive ? t("Archive") : t("Chats");
     this.#back.hidden = !this.#archive;
     this.#stories.classList.toggle("away", this.#archive || this.#filter !== "");
-    this.#face.hidden = this.#archive;
+    this.#ownAvatar.hidden = this.#archive;
     const archived = all.filter((each) => each.archived);
     const more = [];
     if (this.#filter) more.push(this.#searchEntry());
@@ -179,7 +187,7 @@ export class TalkList extends LiveElement {
       "button",
       { type: "button", class: "item accent", onclick: search },
       icon("search"),
-      el("span", { class: "item-text", text: `Search messages for “${words}”` }),
+      el("span", { class: "item-text", text: t("Search messages for “{words}”", { words }) }),
     );
   }
 
@@ -190,7 +198,7 @@ export class TalkList extends LiveElement {
       "button",
       { type: "button", class: "item archive", onclick: () => this.#showArchive(true) },
       icon("archive"),
-      el("span", { class: "item-text", text: "Archive" }),
+      el("span", { class: "item-text", text: t("Archive") }),
       el("span", { class: "note", text: unread || archived.length }),
     );
   }
@@ -201,13 +209,13 @@ export class TalkList extends LiveElement {
       "div",
       { class: "empty" },
       icon("message"),
-      el("b", { text: "No conversations yet" }),
-      el("span", { text: "Write to somebody whose user name you know, or send a friend your link." }),
-      el("button", { type: "button", class: "button primary", text: "New chat", onclick: begin }),
+      el("b", { text: t("No conversations yet") }),
+      el("span", { text: t("Write to somebody whose user name you know, or send a friend your link.") }),
+      el("button", { type: "button", class: "button primary", text: t("New chat"), onclick: begin }),
       el("button", {
         type: "button",
         class: "button plain",
-        text: "Invite by link",
+        text: t("Invite by link"),
         onclick: () => void import("../people/invite-links.js").then(({ shareOwnLink }) => shareOwnLink(this.chat)),
       }),
     );
@@ -353,14 +361,15 @@ class TalkRow extends LiveElement {
     const nameOf = (/** @type {string} */ user) =>
       user.startsWith("~") ? user.slice(1) : (this.#chat.person(user).value?.name || user).split(" ")[0] || user;
     const muted = mutedUntil > Date.now();
-    const face = avatar({ title, id: conv.slice(2), avatar: picture, group });
-    face.classList.toggle("online", this.#online);
+    const image = avatar({ title, id: conv.slice(2), avatar: picture, group });
+    image.classList.toggle("online", this.#online);
 
     const text = el("span", { class: "last" });
     if (typing.length) {
-      text.append(el("span", { class: "typing", text: group ? `${nameOf(typing[0] ?? "")} is typing` : "typing" }));
+      const nodes = group ? tNodes("{name} is typing", { name: bdi(nameOf(typing[0] ?? "")) }) : [t("typing")];
+      text.append(el("span", { class: "typing" }, ...nodes));
     } else if (draft && !this.#current)
-      text.append(el("span", { class: "draft", text: "Draft: " }), draft.slice(0, 200));
+      text.append(el("span", { class: "draft" }, t("Draft:"), " "), bdi(draft.slice(0, 200)));
     else if (last) {
       const author = authorOf(last);
       if (author === me && last.state !== "received" && !last.erased) {
@@ -368,20 +377,20 @@ class TalkRow extends LiveElement {
         const tick = labelled(name, label);
         tick.classList.add(last.state);
         text.append(tick);
-      } else if (group && !last.change) text.append(`${author === me ? "You" : nameOf(author)}: `);
+      } else if (group && !last.change) text.append(...authorPrefix(author === me ? t("You") : nameOf(author)));
       text.append(el("bdi", {}, ...previewNodes(last, nameOf, me)));
-    } else text.append("No messages yet");
+    } else text.append(t("No messages yet"));
     this.showTime();
     const marks = el("span", { class: "marks" });
-    if (muted) marks.append(labelled("bell-off", "Muted"));
-    if (pinned) marks.append(labelled("pin", "Pinned"));
+    if (muted) marks.append(labelled("bell-off", t("Muted")));
+    if (pinned) marks.append(labelled("pin", t("Pinned")));
     if (unread) {
       marks.append(
         el(
           "span",
           { class: muted ? "badge quiet" : "badge" },
           unread > 999 ? "999+" : unread,
-          el("span", { class: "unseen", text: " unread" }),
+          el("span", { class: "unseen" }, " ", t("{count, plural, other {unread}}", { count: unread })),
         ),
       );
     }
@@ -391,14 +400,14 @@ class TalkRow extends LiveElement {
       el(
         "a",
         { href: `#${conv}`, class: "item", draggable: false, "aria-current": this.#current ? "page" : undefined },
-        face,
+        image,
         el(
           "span",
           { class: "item-text" },
           el(
             "span",
             { class: "top" },
-            el("b", { text: conv === `u:${me}` ? "Notes to yourself" : title, dir: "auto" }),
+            el("b", { text: conv === `u:${me}` ? t("Notes to yourself") : title, dir: "auto" }),
             this.#time,
           ),
           el("span", { class: "bottom" }, text, marks),

@@ -1,7 +1,8 @@
 // Completion of `@` and the beginning of a name, above the input of a group.
 
+import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
-import { el } from "../ui/element.js";
+import { bdi, el } from "../ui/element.js";
 
 /** @typedef {{ user: string, name?: string }} Member */
 
@@ -24,7 +25,7 @@ export class MentionList {
       class: "mentions",
       role: "listbox",
       id: "mentions",
-      "aria-label": "Members",
+      "aria-label": t("Members"),
       hidden: true,
     });
     input.setAttribute("aria-autocomplete", "list");
@@ -109,7 +110,7 @@ export class MentionList {
             onclick: () => this.#take(index),
           },
           avatar({ title: name, id: user, size: 32 }),
-          el("span", { class: "item-text" }, el("b", { text: name }), el("small", { text: `@${user}` })),
+          el("span", { class: "item-text" }, el("b", {}, bdi(name)), el("small", {}, bdi(`@${user}`))),
         ),
       ),
     );

@@ -1,7 +1,8 @@
 // Elements for the texts of messages: links, mentions and marks, and previews with icons.
 
 import { isUnencrypted } from "../../client/kinds.js";
-import { el, emit } from "../ui/element.js";
+import { t, tNodes } from "../i18n/translation.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import {
   atMarks,
@@ -14,7 +15,6 @@ import {
   mediaOf,
   partsOf,
   preview,
-  UNREADABLE,
 } from "./message-text.js";
 
 /** @import { Message } from "../../client/rookery.js" */
@@ -37,7 +37,7 @@ export function textNodes(body, mentions, nameOf) {
     if (!user) return text;
     const open = (/** @type {Event} */ event) =>
       emit(/** @type {Element} */ (event.currentTarget), "open-sheet", { name: "person", user });
-    return el("button", { type: "button", class: "mention", text: `@${nameOf(user)}`, onclick: open });
+    return el("button", { type: "button", class: "mention", onclick: open }, bdi(`@${nameOf(user)}`));
   };
   /** @type {(from: number, to: number) => (Node | string)[]} */
   const plain = (from, to) =>
@@ -60,7 +60,7 @@ export function textNodes(body, mentions, nameOf) {
 export function previewNodes(message, nameOf, me) {
   const mark =
     isUnencrypted(message) && !message.erased
-      ? [icon("lock-open"), el("span", { class: "unseen", text: "Not encrypted: " })]
+      ? [icon("lock-open"), el("span", { class: "unseen" }, t("Not encrypted:"), " ")]
       : [];
   return [...mark, ...contentNodes(message, nameOf, me)];
 }
@@ -69,11 +69,14 @@ export function previewNodes(message, nameOf, me) {
 function contentNodes(message, nameOf, me) {
   const call = callOf(message);
   if (call) return [icon(call.isVideo ? "video" : "phone"), call.text];
-  if (isUnreadable(message)) return [icon("lock"), UNREADABLE];
+  if (isUnreadable(message)) return [icon("lock"), t("Not readable on this device")];
   const media = mediaOf(message);
   if (!media) return [preview(message, nameOf, me)];
   const form = formOf(media);
   const svg = icon(FORMS[form][0]);
   if (form !== "voice" || !media.ms) return [svg, preview(message, nameOf, me)];
-  return [svg, el("span", { class: "unseen", text: "Voice message, " }), lengthOf(media.ms)];
+  return [svg, el("span", { class: "unseen" }, t("Voice message"), ", "), lengthOf(media.ms)];
 }
+
+/** Returns the author's name as it stands before a message. @param {string} name */
+export const authorPrefix = (name) => [...tNodes("{name}:", { name: bdi(name) }), " "];

@@ -1,22 +1,15 @@
 // One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
 
 import { isUnencrypted } from "../../client/kinds.js";
+import { formatList, t } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
 import { clockTime, dayName, exactTime } from "../ui/dates.js";
-import { el, emit } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { previewNodes, textNodes } from "./message-nodes.js";
-import {
-  authorOf,
-  callOf,
-  changeText,
-  formOf,
-  isFewEmoji,
-  isUnreadable,
-  mediaOf,
-  preview,
-  UNREADABLE,
-} from "./message-text.js";
+import { changeNodes } from "./change-text.js";
+import { authorPrefix, previewNodes, textNodes } from "./message-nodes.js";
+import { authorOf, callOf, formOf, isFewEmoji, isUnreadable, mediaOf, preview } from "./message-text.js";
+import { pollNode } from "./poll.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -27,7 +20,7 @@ import { reasonOf, toastError } from "../ui/toast.js";
  * Values that all rows of a conversation share. A new object makes all rows render again.
  *
  * @typedef {{ chat: import("../../client/rookery.js").Chat, talk: Talk, me: string, group: boolean,
- *   nameOf: (user: string) => string, faceOf?: (user: string) => string | undefined }} Context
+ *   nameOf: (user: string) => string, avatarOf?: (user: string) => string | undefined }} Context
  */
 
 /**
@@ -48,11 +41,11 @@ import { reasonOf, toastError } from "../ui/toast.js";
 
 /** Icon and text for the progress of a message. */
 export const TICKS = /** @type {const} */ ({
-  waiting: ["clock", "Waiting for the connection"],
-  refused: ["info", "Not sent"],
-  sent: ["tick", "Sent"],
-  delivered: ["ticks", "Delivered"],
-  read: ["ticks", "Read"],
+  waiting: ["clock", t("Waiting for the connection")],
+  refused: ["info", t("Not sent")],
+  sent: ["tick", t("Sent")],
+  delivered: ["ticks", t("Delivered")],
+  read: ["ticks", t("Read")],
 });
 
 /** The progress of a message, from its beginning to its end. */
@@ -80,11 +73,12 @@ export class MessageRow extends HTMLElement {
   /** Puts the focus on the whole message, with one sentence for screen readers. */
   enter() {
     const { message, context } = /** @type {Shown} */ (this.#shown);
-    const name = message.from === context.me ? "You" : context.nameOf(message.from);
-    const state = message.state === "received" ? "" : `, ${TICKS[message.state][1]}`;
-    const mark = isUnencrypted(message) ? ", not encrypted" : "";
+    const name = message.from === context.me ? t("You") : context.nameOf(message.from);
     const text = preview(message, context.nameOf, context.me);
-    this.ariaLabel = `${message.change ? "" : `${name}: `}${text}, ${exactTime(message.at)}${state}${mark}`;
+    const facts = [message.change ? text : t("{name}: {text}", { name, text }), exactTime(message.at)];
+    if (message.state !== "received") facts.push(TICKS[message.state][1]);
+    if (isUnencrypted(message)) facts.push(t("not encrypted"));
+    this.ariaLabel = formatList(facts);
     this.focus({ preventScroll: true });
   }
 
@@ -148,27 +142,23 @@ export class MessageRow extends HTMLElement {
         el(
           "div",
           { class: "unread-line" },
-          el("span", { text: `${unread} unread ${unread === 1 ? "message" : "messages"}` }),
+          el("span", {
+            text: t("{count, plural, one {# unread message} other {{count, number, ::group-off} unread messages}}", {
+              count: unread,
+            }),
+          }),
         ),
       );
     }
     if (isLine) {
-      const text = message.change
-        ? changeText(message.change, context.nameOf, context.me)
-        : all.length > 1
-          ? `${all.length} messages are not readable on this device. They appear only if another device still has them.`
-          : `${UNREADABLE}. It appears only if another device still has it.`;
-      this.append(
-        el(
-          "div",
-          { class: "change-line" },
-          el("span", { title: exactTime(message.at) }, message.change ? null : icon("lock"), text),
-        ),
-      );
+      const nodes = message.change
+        ? changeNodes(message.change, (user) => bdi(context.nameOf(user)), context.me)
+        : [icon("lock"), unreadableText(all.length)];
+      this.append(el("div", { class: "change-line" }, el("span", { title: exactTime(message.at) }, ...nodes)));
       return;
     }
 
-    const name = own ? "You" : context.nameOf(message.from);
+    const name = own ? t("You") : context.nameOf(message.from);
     const named = context.group && !own && first;
     const bubble = el("div", { class: "bubble" });
     if (named) {
@@ -179,23 +169,23 @@ export class MessageRow extends HTMLElement {
           {
             type: isUser ? "button" : undefined,
             class: `sender tint-${tintOf(message.from)}`,
-            text: name,
             "data-for": "sender",
             onclick: () => isUser && emit(this, "open-sheet", { name: "person", user: message.from }),
           },
-          !isUser && labelled("archive", "imported"),
+          bdi(name),
+          !isUser && labelled("archive", t("imported")),
         ),
       );
-    } else bubble.append(el("span", { class: "unseen", text: `${name}: ` }));
+    } else bubble.append(el("span", { class: "unseen" }, ...authorPrefix(name)));
     if (isForwarded(message) && !message.erased) {
-      bubble.append(el("div", { class: "forwarded" }, icon("share"), "Forwarded"));
+      bubble.append(el("div", { class: "forwarded" }, icon("share"), t("Forwarded")));
     }
     if (message.replyTo && !message.erased) bubble.append(this.#quote(message.replyTo, quoted, context));
     bubble.append(media ? this.#file(all, context, timed) : this.#content(message, context, timed));
     const line = el("div", { class: "line" });
     if (context.group && !own) {
-      const face = { title: name, id: message.from, size: 32, avatar: context.faceOf?.(message.from) };
-      line.append(last ? avatar(face) : el("span", { class: "no-avatar" }));
+      const author = { title: name, id: message.from, size: 32, avatar: context.avatarOf?.(message.from) };
+      line.append(last ? avatar(author) : el("span", { class: "no-avatar" }));
     }
     line.append(bubble);
     this.append(line);
@@ -235,7 +225,7 @@ export class MessageRow extends HTMLElement {
   #content(message, { me, talk, nameOf }, timed) {
     const meta = metaNode(message, timed);
     if (message.erased) {
-      const text = message.from === me ? "You deleted this message" : "This message was deleted";
+      const text = message.from === me ? t("You deleted this message") : t("This message was deleted");
       return el("div", { class: "text erased" }, icon("block"), text, meta);
     }
     if (message.poll) {
@@ -250,7 +240,7 @@ export class MessageRow extends HTMLElement {
       return el("div", { class: "text" }, card, meta);
     }
     if (message.kind !== "text") {
-      return el("div", { class: "text erased" }, icon("info"), "This kind of message cannot be shown here", meta);
+      return el("div", { class: "text erased" }, icon("info"), t("This kind of message cannot be shown here"), meta);
     }
     return el("div", { class: "text", dir: "auto" }, ...textNodes(message.body, message.mentions, nameOf), meta);
   }
@@ -266,7 +256,7 @@ export class MessageRow extends HTMLElement {
         onclick: () => emit(this, "start-call", { conv: this.message.conv, video: isVideo }),
       },
       icon(isVideo ? "video" : "phone"),
-      el("span", {}, el("b", { text }), el("small", { text: isMissed ? "Call back" : "Call again" })),
+      el("span", {}, el("b", { text }), el("small", { text: isMissed ? t("Call back") : t("Call again") })),
     );
   }
 
@@ -279,15 +269,15 @@ export class MessageRow extends HTMLElement {
     if (/** @type {{ story?: boolean } | undefined} */ (this.message.client)?.story === true) {
       const quote = document.createElement("story-quote");
       quote.dataset.mid = mid;
-      quote.dataset.name = this.message.from === me ? "Story" : "Your story";
+      quote.dataset.name = this.message.from === me ? t("Story") : t("Your story");
       return quote;
     }
     const name = el("b");
     const text = el("span", { dir: "auto" });
     const fill = (/** @type {Message | undefined} */ found) => {
       const author = found && authorOf(found);
-      name.textContent = !author ? "Reply" : author === me ? "You" : nameOf(author);
-      text.replaceChildren(...(found ? previewNodes(found, nameOf, me) : ["The original message is not available"]));
+      name.replaceChildren(!author ? t("Reply", {}, "noun") : author === me ? t("You") : bdi(nameOf(author)));
+      text.replaceChildren(...(found ? previewNodes(found, nameOf, me) : [t("The original message is not available")]));
       if (author) button.classList.add(`tint-${tintOf(author)}`);
     };
     const button = el(
@@ -302,6 +292,7 @@ export class MessageRow extends HTMLElement {
       text,
     );
     if (original) fill(original);
+    // The quote itself says that the message is not available.
     else talk.find(mid).then(fill, () => fill(undefined));
     return button;
   }
@@ -316,9 +307,8 @@ export class MessageRow extends HTMLElement {
       { class: "reactions" },
       ...message.reactions.map(({ emoji, users, unencrypted }) => {
         const own = users.includes(me);
-        const names =
-          users.map((user) => (user === me ? "You" : nameOf(user))).join(", ") +
-          (unencrypted ? " (not encrypted)" : "");
+        const list = formatList(users.map((user) => (user === me ? t("You") : nameOf(user))));
+        const names = unencrypted ? t("{names} (not encrypted)", { names: list }) : list;
         return el(
           "button",
           {
@@ -349,10 +339,11 @@ export class MessageRow extends HTMLElement {
     return el(
       "div",
       { class: "refusal" },
-      el("span", { text: refusal ? reasonOf(refusal) : "Not sent." }),
-      button("Try again", () => talk.again(message)),
-      refusal?.isDowngrade && button("Send unencrypted", () => void sendUnencrypted(talk, message).catch(toastError)),
-      button("Delete", () => void talk.discard(message)),
+      el("span", { text: refusal ? reasonOf(refusal) : t("Not sent.") }),
+      button(t("Try again"), () => talk.again(message)),
+      refusal?.isDowngrade &&
+        button(t("Send unencrypted"), () => void sendUnencrypted(talk, message).catch(toastError)),
+      button(t("Delete"), () => void talk.discard(message)),
     );
   }
 }
@@ -362,11 +353,21 @@ customElements.define("message-row", MessageRow);
 async function sendUnencrypted(talk, message) {
   const { ask } = await import("../ui/sheet.js");
   const isAgreed = await ask({
-    title: "Send without encryption?",
-    text: "This conversation is encrypted, but this message cannot be. The server could read it. Your choice is for this message only.",
-    choices: [{ value: "send", label: "Send unencrypted", danger: true }],
+    title: t("Send without encryption?"),
+    text: t(
+      "This conversation is encrypted, but this message cannot be. The server could read it. Your choice is for this message only.",
+    ),
+    choices: [{ value: "send", label: t("Send unencrypted"), danger: true }],
   });
   if (isAgreed) talk.again(message, { unencrypted: true });
+}
+
+/** Text in place of messages that this device cannot decrypt. @param {number} count */
+function unreadableText(count) {
+  return t(
+    "{count, plural, =1 {Not readable on this device. It appears only if another device still has it.} other {{count, number, ::group-off} messages are not readable on this device. They appear only if another device still has them.}}",
+    { count },
+  );
 }
 
 /** Lists of messages are made for each rendering. @param {unknown} a @param {unknown} b */
@@ -391,10 +392,10 @@ function isForwarded({ client }) {
  */
 function metaNode(message, timed, unencrypted = isUnencrypted(message)) {
   const meta = el("span", { class: timed || unencrypted ? "meta" : "meta aside unseen" });
-  if (unencrypted) meta.append(labelled("lock-open", "Not encrypted"));
-  if (message.starred) meta.append(labelled("star", "Starred"));
-  if (message.expiresAt && !message.erased) meta.append(labelled("timer", "Disappears"));
-  if (message.edited && !message.erased) meta.append("edited ");
+  if (unencrypted) meta.append(labelled("lock-open", t("Not encrypted")));
+  if (message.starred) meta.append(labelled("star", t("Starred")));
+  if (message.expiresAt && !message.erased) meta.append(labelled("timer", t("Disappears")));
+  if (message.edited && !message.erased) meta.append(t("edited"), " ");
   meta.append(el("time", { text: clockTime(message.at), title: exactTime(message.at) }));
   if (message.state !== "received" && !message.erased) {
     const [name, label] = TICKS[message.state];
@@ -417,52 +418,4 @@ export function labelled(name, label) {
   svg.setAttribute("role", "img");
   svg.setAttribute("aria-label", label);
   return svg;
-}
-
-/**
- * Options of a poll with their votes.
- *
- * @param {NonNullable<Message["poll"]>} poll
- * @param {string} me
- * @param {(user: string) => string} nameOf
- * @param {(options: number[]) => void} vote
- */
-function pollNode({ question, options, many, unencrypted }, me, nameOf, vote) {
-  const voters = new Set(options.flatMap(({ users }) => users));
-  const mine = options.flatMap(({ users }, index) => (users.includes(me) ? [index] : []));
-  const choose = (/** @type {number} */ index) => {
-    const others = many ? mine.filter((each) => each !== index) : [];
-    vote(mine.includes(index) ? others : [...others, index].sort((a, b) => a - b));
-  };
-  return el(
-    "div",
-    { class: "poll", role: "group", "aria-label": question },
-    el("b", { text: question, dir: "auto" }),
-    el("small", { text: many ? "Choose one or more" : "Choose one" }),
-    ...options.map(({ text, users }, index) => {
-      const bar = el("i");
-      bar.style.width = `${voters.size ? (users.length / voters.size) * 100 : 0}%`;
-      const chosen = mine.includes(index);
-      return el(
-        "button",
-        {
-          type: "button",
-          class: "option",
-          "aria-pressed": chosen,
-          title: users.map((user) => (user === me ? "You" : nameOf(user))).join(", "),
-          "data-for": `option ${index}`,
-          onclick: () => choose(index),
-        },
-        el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
-        el("span", { text, dir: "auto" }),
-        el("span", { class: "count", text: users.length || "" }),
-        bar,
-      );
-    }),
-    el(
-      "small",
-      { text: voters.size ? `${voters.size} ${voters.size === 1 ? "vote" : "votes"}` : "No votes yet" },
-      unencrypted && ", not all encrypted",
-    ),
-  );
 }

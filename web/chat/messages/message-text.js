@@ -1,11 +1,16 @@
-// Texts of messages: links, mentions, marks such as *bold*, large emoji, files, previews, and the changes of a group as sentences.
-// Creates no elements, so that the service worker can use it.
+// Texts of messages: links, mentions, marks such as *bold*, large emoji, files and previews.
+// Creates no elements, and translates only inside functions, so that the service worker can use it.
 
 import { fileOf } from "../../client/media/file.js";
+import { t } from "../i18n/translation.js";
+import { changeText } from "./change-text.js";
 
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {(user: string) => string} NameOf Display name of a user. */
+
+export { changeText };
+export { duration } from "./duration.js";
 
 const LINK_OR_MENTION = /https?:\/\/[^\s<>"]+|(?<![\w@.])@[a-z0-9._-]{1,64}/giu;
 // `RGI_Emoji` covers flags, families and skin colours. The flag `v` exists since 2023.
@@ -168,11 +173,11 @@ export function isFewEmoji(body) {
 
 /** Forms of files, with the icon in the page, the emoji in notifications, and the name. */
 export const FORMS = /** @type {const} */ ({
-  photo: ["camera", "📷", "Photo"],
-  video: ["video", "🎥", "Video"],
-  voice: ["mic", "🎤", "Voice message"],
-  audio: ["music", "🎵", "Audio"],
-  file: ["file", "📄", "File"],
+  photo: ["camera", "📷", () => t("Photo")],
+  video: ["video", "🎥", () => t("Video")],
+  voice: ["mic", "🎤", () => t("Voice message")],
+  audio: ["music", "🎵", () => t("Audio")],
+  file: ["file", "📄", () => t("File")],
 });
 
 /** Media types that all browsers show. */
@@ -233,23 +238,6 @@ export function lengthOf(ms) {
 }
 
 /**
- * Length of a time in words, for disappearing messages.
- *
- * @param {number} seconds
- */
-export function duration(seconds) {
-  for (const [length, unit] of /** @type {const} */ ([
-    [86_400, "day"],
-    [3_600, "hour"],
-    [60, "minute"],
-  ])) {
-    const count = Math.round(seconds / length);
-    if (seconds >= length) return `${count} ${unit}${count === 1 ? "" : "s"}`;
-  }
-  return `${seconds} seconds`;
-}
-
-/**
  * Returns a call of which a message tells. Other programs may have written it.
  *
  * @param {Message} message
@@ -265,18 +253,19 @@ export function callOf({ kind, body, erased, state }) {
     // It stays a voice call.
   }
   const { outcome, ms } = call;
-  const isVideo = call.video === true;
-  const name = isVideo ? "Video call" : "Voice call";
-  if (typeof ms === "number" && ms > 0) return { text: `${name}, ${lengthOf(ms)}`, isVideo, isMissed: false };
+  const video = call.video === true;
+  const result = (/** @type {string} */ text, isMissed = false) => ({ text, isVideo: video, isMissed });
+  if (typeof ms === "number" && ms > 0)
+    return result(
+      t("{video, select, true {Video call, {length}} other {Voice call, {length}}}", { video, length: lengthOf(ms) }),
+    );
   // The call of a group. Its members can have joined it.
-  if (outcome === "started") return { text: name, isVideo, isMissed: false };
-  if (outcome === "declined") return { text: `${name}, declined`, isVideo, isMissed: false };
-  if (state === "received") return { text: `Missed ${name.toLowerCase()}`, isVideo, isMissed: true };
-  return {
-    text: `${name}, ${outcome === "busy" ? "busy" : outcome === "lost" ? "not connected" : "no answer"}`,
-    isVideo,
-    isMissed: false,
-  };
+  if (outcome === "started") return result(video ? t("Video call") : t("Voice call"));
+  if (outcome === "declined") return result(video ? t("Video call, declined") : t("Voice call, declined"));
+  if (state === "received") return result(video ? t("Missed video call") : t("Missed voice call"), true);
+  if (outcome === "busy") return result(video ? t("Video call, busy") : t("Voice call, busy"));
+  if (outcome === "lost") return result(video ? t("Video call, not connected") : t("Voice call, not connected"));
+  return result(video ? t("Video call, no answer") : t("Voice call, no answer"));
 }
 
 /**
@@ -321,21 +310,22 @@ export function authorOf({ conv, from, client }) {
  */
 export function preview(message, nameOf, me) {
   if (message.change) return changeText(message.change, nameOf, me);
-  if (message.erased) return "Message deleted";
-  if (message.poll) return `Poll: ${message.poll.question}`;
+  if (message.erased) return t("Message deleted");
+  if (message.poll) return t("Poll: {question}", { question: message.poll.question });
   const media = mediaOf(message);
   if (media) {
     const form = formOf(media);
     const name = form === "file" || form === "audio" ? media.name : undefined;
-    const length = form === "voice" && media.ms ? `, ${lengthOf(media.ms)}` : "";
+    const label =
+      form === "voice" && media.ms ? t("Voice message, {length}", { length: lengthOf(media.ms) }) : FORMS[form][2]();
     const text = media.text === undefined ? undefined : withoutMarks(media.text, message.mentions).replace(/\s+/g, " ");
-    return (text ?? name ?? FORMS[form][2] + length).slice(0, 200);
+    return (text ?? name ?? label).slice(0, 200);
   }
   const call = callOf(message);
   if (call) return call.text;
-  if (isUnreadable(message)) return UNREADABLE;
+  if (isUnreadable(message)) return t("Not readable on this device");
   if (message.kind === "payment-request") return requestText(message.body);
-  if (message.kind !== "text") return `Message of the type ${message.kind}`;
+  if (message.kind !== "text") return t("Message of the type {kind}", { kind: message.kind });
   let text = withoutMarks(message.body, message.mentions);
   for (const user of message.mentions) text = text.replaceAll(`@${user}`, `@${nameOf(user)}`);
   return text.replace(/\s+/g, " ").slice(0, 200);
@@ -345,52 +335,10 @@ export function preview(message, nameOf, me) {
 function requestText(body) {
   try {
     const { amount, currency } = JSON.parse(body);
-    return `Payment request: ${new Intl.NumberFormat(undefined, { style: "currency", currency }).format(Number(amount))}`;
+    const format = new Intl.NumberFormat(undefined, { style: "currency", currency });
+    return t("Payment request: {amount}", { amount: format.format(Number(amount)) });
   } catch {
-    return "Payment request";
-  }
-}
-
-/**
- * Tells the change of a group or of the timer in a sentence.
- *
- * @param {NonNullable<Message["change"]>} change
- * @param {NameOf} nameOf
- * @param {string} me
- */
-export function changeText(change, nameOf, me) {
-  const by = change.by === me ? "You" : nameOf(change.by);
-  const list = new Intl.ListFormat("en", { type: "conjunction" });
-  const names = (/** @type {readonly string[]} */ users) =>
-    list.format(users.map((user) => (user === me ? "you" : nameOf(user))));
-  switch (change.change) {
-    case "created":
-      return `${by} created the group`;
-    case "added":
-      return change.users.length === 1 && change.users[0] === change.by
-        ? `${by} joined by the group link`
-        : `${by} added ${names(change.users)}`;
-    case "removed":
-      return `${by} removed ${names(change.users)}`;
-    case "timer":
-      if (change.repeated)
-        return `${by} shared this chat’s setting: ${change.ttl_s ? `messages disappear after ${duration(change.ttl_s)}` : "disappearing messages are off"}`;
-      return change.ttl_s
-        ? `${by} set messages to disappear after ${duration(change.ttl_s)}`
-        : `${by} turned off disappearing messages`;
-    case "left":
-      return `${by} left the group`;
-    case "role": {
-      const who = change.user === me ? "you" : nameOf(change.user);
-      return change.role === "admin" ? `${by} made ${who} an admin` : `${by} ended the admin role of ${who}`;
-    }
-    case "updated":
-      if (change.title !== undefined) return `${by} named the group “${change.title}”`;
-      if (change.status !== undefined) return `${by} changed the description`;
-      if (change.icon !== undefined) return `${by} changed the picture`;
-      if (change.post === "admins") return `${by} allowed only admins to write`;
-      return change.post === "all" ? `${by} allowed everyone to write` : `${by} changed the group`;
-    default:
-      return `${by} changed the group`;
+    // The body or its currency is invalid, so no amount is shown.
+    return t("Payment request");
   }
 }

@@ -1,9 +1,10 @@
 // Settings of one conversation: mute, pin, archive, and the time after which its messages disappear.
 
+import { t } from "../i18n/translation.js";
 import { disappearing } from "./disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { openMenu } from "../ui/menu.js";
-import { duration } from "./message-text.js";
+import { duration } from "./duration.js";
 import { ask } from "../ui/sheet.js";
 import { toast, toastError } from "../ui/toast.js";
 
@@ -36,29 +37,31 @@ export function openTalkMenu(chat, conv, at, before = []) {
   openMenu(at, [
     ...before,
     before.length > 0 && "-",
-    unread > 0 && { label: "Mark as read", icon: "ticks", run: () => talk.read() },
+    unread > 0 && { label: t("Mark as read"), icon: "ticks", run: () => talk.read() },
     {
-      label: pinned ? "Unpin" : "Pin",
+      label: pinned ? t("Unpin") : t("Pin"),
       icon: "pin",
-      run: () => set({ pinned: !pinned }, pinned ? "Unpinned" : "Pinned"),
+      run: () => set({ pinned: !pinned }, pinned ? t("Unpinned") : t("Pinned")),
     },
-    { label: muted ? "Unmute" : "Mute …", icon: muted ? "bell" : "bell-off", run: () => changeMuting(chat, conv, at) },
     {
-      label: archived ? "Move out of the archive" : "Archive",
+      label: muted ? t("Unmute") : t("Mute …"),
+      icon: muted ? "bell" : "bell-off",
+      run: () => changeMuting(chat, conv, at),
+    },
+    {
+      label: archived ? t("Move out of the archive") : t("Archive", {}, "verb"),
       icon: "archive",
       run: () =>
-        void talk
-          .set({ archived: !archived })
-          .then(
-            () =>
-              toast(archived ? "Moved out of the archive" : "Archived", {
-                label: "Undo",
-                run: () => void talk.set({ archived }).catch(toastError),
-              }),
-            toastError,
-          ),
+        void talk.set({ archived: !archived }).then(
+          () =>
+            toast(archived ? t("Moved out of the archive") : t("Archived"), {
+              label: t("Undo"),
+              run: () => void talk.set({ archived }).catch(toastError),
+            }),
+          toastError,
+        ),
     },
-    { label: "Export chat", icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
+    { label: t("Export chat"), icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
   ]);
 }
 
@@ -75,11 +78,11 @@ export function changeMuting(chat, conv, at) {
       .talk(conv)
       .set({ mutedUntil })
       .then(() => toast(done), toastError);
-  if (isMuted(chat, conv)) return set(0, "Unmuted");
+  if (isMuted(chat, conv)) return set(0, t("Unmuted"));
   openMenu(at, [
-    { label: "For 8 hours", run: () => set(Date.now() + 8 * HOUR, "Muted for 8 hours") },
-    { label: "For a week", run: () => set(Date.now() + 168 * HOUR, "Muted for a week") },
-    { label: "Always", run: () => set(ALWAYS, "Muted") },
+    { label: t("For 8 hours"), run: () => set(Date.now() + 8 * HOUR, t("Muted for 8 hours")) },
+    { label: t("For a week"), run: () => set(Date.now() + 168 * HOUR, t("Muted for a week")) },
+    { label: t("Always"), run: () => set(ALWAYS, t("Muted")) },
   ]);
 }
 
@@ -101,21 +104,21 @@ export async function askDisappearing(talk) {
   const choices = DISAPPEAR.includes(now) ? DISAPPEAR : [...DISAPPEAR, now].sort((a, b) => a - b);
   const list = el(
     "div",
-    { class: "choices", role: "radiogroup", "aria-label": "Time" },
+    { class: "choices", role: "radiogroup", "aria-label": t("Time") },
     ...choices.map((seconds) =>
       el(
         "label",
         { class: "item" },
-        el("span", { class: "item-text", text: seconds ? `After ${duration(seconds)}` : "Never" }),
+        el("span", { class: "item-text", text: seconds ? t("After {time}", { time: duration(seconds) }) : t("Never") }),
         el("input", { type: "radio", name: "seconds", value: String(seconds), checked: seconds === now }),
       ),
     ),
   );
   const answer = await ask({
-    title: "Disappearing messages",
-    text: "Messages that are sent from now on disappear for everyone after this time. Earlier messages stay.",
+    title: t("Disappearing messages"),
+    text: t("Messages that are sent from now on disappear for everyone after this time. Earlier messages stay."),
     content: list,
-    choices: [{ value: "set", label: "Set" }],
+    choices: [{ value: "set", label: t("Set") }],
   });
   if (!answer) return;
   const seconds = Number(list.querySelector("input:checked")?.getAttribute("value"));

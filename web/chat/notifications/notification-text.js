@@ -1,6 +1,7 @@
 // Text of a notification about a message. Tabs and the service worker show the same one.
 
 import { isUnencrypted } from "../../client/kinds.js";
+import { t } from "../i18n/translation.js";
 import { isUnreadable, mediaEmoji, preview } from "../messages/message-text.js";
 
 /** @import { Message } from "../../client/rookery.js" */
@@ -9,8 +10,14 @@ import { isUnreadable, mediaEmoji, preview } from "../messages/message-text.js";
 /** Key of the setting that hides the text, in the table `self` of the account. Service workers cannot read `localStorage`. */
 export const TEXT_HIDDEN = "notification-text-hidden";
 
+/** Key of the copy of the language setting, in the same table. */
+export const LANGUAGE_SETTING = "language";
+
 /** Text of a notification that tells nothing of the content. @param {number} unread */
-export const countText = (unread) => (unread > 1 ? `${unread} new messages` : "New message");
+export const countText = (unread) =>
+  t("{count, plural, =1 {New message} other {{count, number, ::group-off} new messages}}", {
+    count: unread > 1 ? unread : 1,
+  });
 
 /**
  * Returns the text, in a group with the name of its author. Undefined if the message has none to show.
@@ -20,7 +27,9 @@ export const countText = (unread) => (unread > 1 ? `${unread} new messages` : "N
 export function notificationText(message, nameOf, me) {
   if (message.erased || isUnreadable(message)) return undefined;
   // A notification can stay longer than its message.
-  const content = message.expiresAt ? "Disappearing message" : mediaEmoji(message) + preview(message, nameOf, me);
-  const text = isUnencrypted(message) ? `(not encrypted) ${content}` : content;
-  return message.conv.startsWith("g:") && !message.change ? `${nameOf(message.from)}: ${text}` : text;
+  const content = message.expiresAt ? t("Disappearing message") : mediaEmoji(message) + preview(message, nameOf, me);
+  const text = isUnencrypted(message) ? t("(not encrypted) {text}", { text: content }) : content;
+  return message.conv.startsWith("g:") && !message.change
+    ? t("{name}: {text}", { name: nameOf(message.from), text })
+    : text;
 }

@@ -1,8 +1,10 @@
 // Sound and notification for a message that the user does not see, and the number of unread messages in the title.
 
+import { languageSetting } from "../i18n/language.js";
+import { t } from "../i18n/translation.js";
 import { emit } from "../ui/element.js";
 import { callOf } from "../messages/message-text.js";
-import { countText, notificationText, TEXT_HIDDEN } from "./notification-text.js";
+import { countText, LANGUAGE_SETTING, notificationText, TEXT_HIDDEN } from "./notification-text.js";
 import { toast } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -36,7 +38,7 @@ export function setTextShown(chat, on) {
 }
 
 /** @param {Chat} chat */
-export function notify(chat) {
+export function startNotifications(chat) {
   const isFocused = focusOf(chat);
   chat.on("message", async (message, talk) => {
     if (message.kind === "call" && !callOf(message)?.isMissed) {
@@ -46,32 +48,40 @@ export function notify(chat) {
       return;
     }
     if (soundIsOn()) void ring();
-    if (!(await isFocused())) await show(chat, message);
+    if (!(await isFocused())) await showNotification(chat, message);
   });
   chat.unread.subscribe(showUnread);
   let before = "";
   chat.conversations.subscribe((conversations) => {
     const read = conversations.filter(({ unread }) => !unread).map(({ conv }) => `${conv}`);
     const all = [...read].sort().join();
-    if (all !== before) void close(({ tag }) => read.includes(tag));
+    if (all !== before) void closeNotifications(({ tag }) => read.includes(tag));
     before = all;
   });
-  /** @type {Client} */ (chat).on("erased", (mid) => void close(({ data }) => data?.mid === mid));
+  /** @type {Client} */ (chat).on("erased", (mid) => void closeNotifications(({ data }) => data?.mid === mid));
   navigator.serviceWorker?.addEventListener("message", ({ data }) => {
     if (data?.open) emit(document.body, "open-talk", { conv: data.open });
   });
-  document.addEventListener("visibilitychange", offer);
-  const subscribed = () => void subscribe(chat).catch((error) => console.warn("no push subscription:", error));
+  document.addEventListener("visibilitychange", offerNotifications);
+  const subscribed = () => void subscribeToPush(chat).catch((error) => console.warn("no push subscription:", error));
   chat.link.subscribe(({ state }) => {
     if (state === "live") subscribed();
-    if (state === "signed-out") void close(() => true);
+    if (state === "signed-out") void closeNotifications(() => true);
   });
   navigator.permissions?.query({ name: "notifications" }).then(
     (permission) => {
       permission.addEventListener("change", subscribed);
     },
-    () => {},
+    () => {
+      // The browser cannot watch this permission. The next connection subscribes.
+    },
   );
+}
+
+/** Copies the language setting to the database, where the service worker can read it. @param {Client} chat */
+async function copyLanguageSetting({ data, tables }) {
+  const row = languageSetting();
+  if (tables.self.get(LANGUAGE_SETTING) !== row) await data.commit([{ table: "self", key: LANGUAGE_SETTING, row }]);
 }
 
 /**
@@ -79,12 +89,13 @@ export function notify(chat) {
  *
  * @param {Chat} chat
  */
-async function subscribe(chat) {
+async function subscribeToPush(chat) {
   const device = chat.me.value?.device;
   if (!device || !("Notification" in window) || Notification.permission !== "granted") return;
   const { pushManager } = (await navigator.serviceWorker?.getRegistration()) ?? {};
   const { key } = pushManager ? await chat.ask("device.push", {}) : {};
   if (!pushManager || !key) return;
+  await copyLanguageSetting(/** @type {Client} */ (chat));
   // A subscription belongs to one account: the browser can have another one now.
   const owner = `${device} ${key}`;
   if (localStorage.getItem(SUBSCRIBED) !== owner) await (await pushManager.getSubscription())?.unsubscribe();
@@ -122,14 +133,16 @@ function showUnread(unread) {
   document.title = unread ? `(${unread}) Rookery` : "Rookery";
   document.querySelector('link[rel="icon"]')?.setAttribute("href", unread ? "icon-unread.svg" : "icon.svg");
   const badge = /** @type {{ setAppBadge?: (count: number) => Promise<void> }} */ (navigator).setAppBadge;
-  badge?.call(navigator, unread).catch(() => {});
+  badge?.call(navigator, unread).catch(() => {
+    // Only an installed app has a badge.
+  });
 }
 
 /**
  * @param {Chat} chat
  * @param {Message} message
  */
-async function show(chat, message) {
+async function showNotification(chat, message) {
   if (!("Notification" in window) || Notification.permission !== "granted") return;
   const { conv, from, mid } = message;
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
@@ -162,7 +175,7 @@ async function show(chat, message) {
  *
  * @param {(notification: Notification) => boolean} isOutdated
  */
-async function close(isOutdated) {
+async function closeNotifications(isOutdated) {
   const registration = await navigator.serviceWorker?.getRegistration();
   const shown = (await registration?.getNotifications()) ?? [];
   for (const notification of shown) if (isOutdated(notification)) notification.close();
@@ -187,18 +200,19 @@ export async function ring() {
     }
     await new Promise((resolve) => setTimeout(resolve, 800));
   } finally {
-    // Without a sound device, the browser may have closed it.
-    await audio.close().catch(() => {});
+    await audio.close().catch(() => {
+      // Without a sound device, the browser may have closed it.
+    });
   }
 }
 
 /** Offers notifications once, when the user comes back to this tab. */
-function offer() {
+function offerNotifications() {
   if (document.hidden || !("Notification" in window) || Notification.permission !== "default") return;
   if (localStorage.getItem(ASKED) || document.querySelector("sign-in")) return;
   localStorage.setItem(ASKED, "yes");
-  toast("Show a notification for new messages?", {
-    label: "Turn on",
+  toast(t("Show a notification for new messages?"), {
+    label: t("Turn on"),
     run: () => void Notification.requestPermission(),
   });
 }

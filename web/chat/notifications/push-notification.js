@@ -5,8 +5,10 @@ import { Nodes } from "../../client/http.js";
 import { isSilent, project } from "../../client/kinds.js";
 import { Preview } from "../../e2ee/preview.js";
 import { readSnapshot } from "../../e2ee/snapshot.js";
+import { chooseLanguage } from "../i18n/language.js";
+import { t, useLanguage } from "../i18n/translation.js";
 import { isUnreadable } from "../messages/message-text.js";
-import { countText, notificationText, TEXT_HIDDEN } from "./notification-text.js";
+import { countText, LANGUAGE_SETTING, notificationText, TEXT_HIDDEN } from "./notification-text.js";
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
 /** @import { SessionRow } from "../../client/data.js" */
@@ -27,17 +29,19 @@ const NOTES = 10;
 export async function showPush(registration, { user, conv, unread, kind }) {
   const isCall = kind === "signal";
   const name = conv.slice(2);
-  const [session, position, isHidden, talk, person] =
+  const [session, position, isHidden, language, talk, person] =
     (await optional(
       readRows(user, [
         ["self", "session"],
         ["self", "position"],
         ["self", TEXT_HIDDEN],
+        ["self", LANGUAGE_SETTING],
         ["talks", conv],
         ["people", conv[0] === "g" ? conv : name],
       ]),
       LOAD_WITHIN,
     )) ?? [];
+  await optional(useLanguage(chooseLanguage(language)), LOAD_WITHIN);
   // The caller does not wait long, so a call needs no request.
   const isLoaded = session && !isCall;
   const present = isLoaded ? await optional(conversationOf(session, conv), LOAD_WITHIN) : undefined;
@@ -48,7 +52,7 @@ export async function showPush(registration, { user, conv, unread, kind }) {
     isLoaded && !isQuiet && !isHidden ? await optional(contentOf(session, conv, known), TEXT_WITHIN) : undefined;
   // After a missed call, its message replaces the notification.
   await registration.showNotification(present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name, {
-    body: isCall ? "Incoming call" : (content?.text ?? countText(unread)),
+    body: isCall ? t("Incoming call") : (content?.text ?? countText(unread)),
     requireInteraction: isCall,
     tag: conv,
     data: { conv, mid: content?.mid },

@@ -6,11 +6,12 @@ import { test } from "node:test";
 import { runInNewContext } from "node:vm";
 import { buildServiceWorker } from "../../bundler/bundle.js";
 
-const source = await buildServiceWorker();
+const GERMAN = { "Incoming call": "Eingehender Anruf" };
+const source = await buildServiceWorker({ de: GERMAN });
 const origin = "https://chat.example.org";
 
 /** Browser with its caches. `served` has the present files of the node, with their hashes. */
-function browser() {
+function browser(languages = ["en-GB"]) {
   /** @type {Map<string, Map<string, Response>>} */
   const stored = new Map();
   /** @type {Record<string, string>} */
@@ -37,6 +38,7 @@ function browser() {
   const fetch = async (/** @type {string | { url: string }} */ asked) => {
     const path = typeof asked === "string" ? asked : new URL(asked.url).pathname;
     fetched.push(path);
+    if (path.startsWith("/chat/assets/de-")) return Response.json(GERMAN);
     const hash = served[path === "/chat/" ? "/chat/index.html" : path];
     const text =
       path === "/chat/" ? readFileSync(new URL("../index.html", import.meta.url), "utf8") : `${path} ${hash}`;
@@ -65,6 +67,7 @@ function browser() {
       TextEncoder,
       setTimeout,
       clearTimeout,
+      navigator: { languages },
       location: new URL(origin),
     });
     /** @param {string} name @param {object} [event] @returns {Promise<Response | undefined>} */
@@ -164,4 +167,15 @@ test("a call is announced until the user reacts, and its message replaces the no
   ]);
   assert.deepEqual(call, ["ann", "Incoming call", "u:ann", true]);
   assert.deepEqual(message, ["ann", "New message", "u:ann", false]);
+});
+
+test("a notification has the language of the browser, and a missing phrase stays English", async () => {
+  const { start, notices } = browser(["fr", "de-AT", "en"]);
+  const tell = start({});
+  const news = { user: "bob", conv: "u:ann", unread: 2 };
+  for (const kind of ["signal", "message"]) await tell("push", { data: { json: () => ({ ...news, kind }) } });
+  assert.deepEqual(
+    notices.map(([, { body }]) => body),
+    ["Eingehender Anruf", "2 new messages"],
+  );
 });

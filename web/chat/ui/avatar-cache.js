@@ -1,6 +1,6 @@
-// Profile pictures that people have uploaded: loaded once, and kept small on this device for the lists.
+// Avatar cache: loads each uploaded profile picture once, and keeps a small copy on this device for the lists.
 
-import { faces, KEEP_EVERY, storeFaces } from "./avatar.js";
+import { smallAvatars, KEEP_EVERY, storeSmallAvatars } from "./avatar.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
@@ -20,15 +20,15 @@ const loading = new Map();
  * @param {string} avatar Field of the profile: `media:` and the description of the file.
  * @param {boolean} large
  */
-export async function loadFace(chat, avatar, large) {
+export async function loadAvatar(chat, avatar, large) {
   const blob = await load(chat, avatar);
   if (large) return URL.createObjectURL(blob);
-  const small = faces[avatar]?.small ?? (await shrink(blob));
-  delete faces[avatar];
-  faces[avatar] = { at: Date.now(), small };
-  const [oldest] = Object.keys(faces);
-  if (oldest && Object.keys(faces).length > MOST) delete faces[oldest];
-  storeFaces();
+  const small = smallAvatars[avatar]?.small ?? (await shrink(blob));
+  delete smallAvatars[avatar];
+  smallAvatars[avatar] = { at: Date.now(), small };
+  const [oldest] = Object.keys(smallAvatars);
+  if (oldest && Object.keys(smallAvatars).length > MOST) delete smallAvatars[oldest];
+  storeSmallAvatars();
   return small;
 }
 
@@ -45,10 +45,11 @@ function load(chat, avatar) {
     loading.set(avatar, blob);
     blob
       .then(async () => {
-        const { at = 0 } = faces[avatar] ?? {};
+        const { at = 0 } = smallAvatars[avatar] ?? {};
         // No message refers to the picture, so the cluster would delete it one day.
         if (at < Date.now() - KEEP_EVERY) await (await import("../../client/rookery.js")).keepFile(chat, file);
       })
+      // The caller gets the error. The next use of the picture tries again.
       .catch(() => loading.delete(avatar));
   }
   return blob;

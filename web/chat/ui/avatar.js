@@ -4,7 +4,7 @@ import { el, emit } from "./element.js";
 import { icon } from "./icon.js";
 
 /** Name in the storage of the browser for small profile pictures. */
-const FACES = "faces";
+const STORAGE_KEY = "faces";
 /** Larger pictures are not stored there. */
 const SMALL = 60;
 /** Time after which the cluster is told that a picture is still in use, in milliseconds. */
@@ -15,29 +15,30 @@ export const KEEP_EVERY = 20 * 86_400_000;
  *
  * @type {Record<string, { at: number, small: string }>}
  */
-export const faces = storedFaces();
+export const smallAvatars = readSmallAvatars();
 
-function storedFaces() {
+function readSmallAvatars() {
   try {
-    return JSON.parse(localStorage.getItem(FACES) ?? "{}");
+    return JSON.parse(localStorage.getItem(STORAGE_KEY) ?? "{}");
   } catch {
+    // The storage is forbidden or damaged. The pictures are loaded again.
     return {};
   }
 }
 
 /** Keeps the small pictures for the next start of the page. */
-export function storeFaces() {
+export function storeSmallAvatars() {
   try {
-    localStorage.setItem(FACES, JSON.stringify(faces));
+    localStorage.setItem(STORAGE_KEY, JSON.stringify(smallAvatars));
   } catch {
     // The storage is full or forbidden. The pictures are loaded again.
   }
 }
 
 /** Nothing of a user stays after the end of the session. */
-export function forgetFaces() {
-  for (const name of Object.keys(faces)) delete faces[name];
-  storeFaces();
+export function forgetSmallAvatars() {
+  for (const name of Object.keys(smallAvatars)) delete smallAvatars[name];
+  storeSmallAvatars();
 }
 
 /** Pairs of colours, light and dark enough for white initials. */
@@ -72,11 +73,11 @@ export function avatar({ title, id, avatar: image, size, group }) {
     picture.append(img);
   };
   if (image?.startsWith("media:")) {
-    const known = faces[image];
+    const known = smallAvatars[image];
     if (known) show(known.small);
     const large = (size ?? 0) > SMALL;
     if (!known || large || known.at < Date.now() - KEEP_EVERY)
-      emit(document.body, "load-face", { avatar: image, large, show });
+      emit(document.body, "load-avatar", { avatar: image, large, show });
   } else if (image && /^(https:|data:image\/|blob:)/.test(image)) show(image);
   return picture;
 }

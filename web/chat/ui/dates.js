@@ -1,17 +1,21 @@
 // Times and days in words: `14:05`, `Yesterday`, `last seen today at 9:12`.
 
+import { baseOf, ENGLISH } from "../i18n/language.js";
+import { language, t } from "../i18n/translation.js";
+
 const DAY = 86_400_000;
 
-// The words of the page are English. The hour is written as the user's system writes it, with 12 or 24 hours.
-const language = navigator.languages.find((name) => /^en\b/.test(name)) ?? "en-GB";
+// Dates have the language of the page, in the user's region. The hour follows the user's system, with 12 or 24 hours.
+const locale =
+  navigator.languages.find((tag) => baseOf(tag) === baseOf(language)) ?? (language === ENGLISH ? "en-GB" : language);
 const { hourCycle } = new Intl.DateTimeFormat(undefined, { hour: "numeric" }).resolvedOptions();
 
 const hour = hourCycle === "h23" ? "2-digit" : "numeric";
-const clock = new Intl.DateTimeFormat(language, { hour, minute: "2-digit", hourCycle });
-const weekday = new Intl.DateTimeFormat(language, { weekday: "long" });
-const dayOfYear = new Intl.DateTimeFormat(language, { weekday: "short", day: "numeric", month: "long" });
-const fullDay = new Intl.DateTimeFormat(language, { day: "numeric", month: "long", year: "numeric" });
-const shortDay = new Intl.DateTimeFormat(language, { day: "2-digit", month: "2-digit", year: "2-digit" });
+const clock = new Intl.DateTimeFormat(locale, { hour, minute: "2-digit", hourCycle });
+const weekday = new Intl.DateTimeFormat(locale, { weekday: "long" });
+const dayOfYear = new Intl.DateTimeFormat(locale, { weekday: "short", day: "numeric", month: "long" });
+const fullDay = new Intl.DateTimeFormat(locale, { day: "numeric", month: "long", year: "numeric" });
+const shortDay = new Intl.DateTimeFormat(locale, { day: "2-digit", month: "2-digit", year: "2-digit" });
 
 /** @param {number} at Milliseconds since 1970. */
 export function clockTime(at) {
@@ -46,8 +50,8 @@ export function sameDay(a, b) {
  */
 export function dayName(at) {
   const days = daysAgo(at);
-  if (days <= 0) return "Today";
-  if (days === 1) return "Yesterday";
+  if (days <= 0) return t("Today");
+  if (days === 1) return t("Yesterday");
   if (days < 7) return weekday.format(at);
   return days < 300 ? dayOfYear.format(at) : fullDay.format(at);
 }
@@ -60,14 +64,13 @@ export function dayName(at) {
 export function shortTime(at) {
   const days = daysAgo(at);
   if (days <= 0) return clockTime(at);
-  if (days === 1) return "Yesterday";
+  if (days === 1) return t("Yesterday");
   return days < 7 ? weekday.format(at) : shortDay.format(at);
 }
 
 /** @param {number} at */
 export function exactTime(at) {
-  const day = dayName(at);
-  return `${day} at ${clockTime(at)}`;
+  return t("{day} at {time}", { day: dayName(at), time: clockTime(at) });
 }
 
 /**
@@ -76,11 +79,15 @@ export function exactTime(at) {
  * @param {{ online: boolean, lastSeen?: number }} person
  */
 export function presence({ online, lastSeen }) {
-  if (online) return "online";
+  if (online) return t("online");
   if (!lastSeen) return "";
   const minutes = Math.floor((Date.now() - lastSeen) / 60_000);
-  if (minutes < 1) return "last seen just now";
-  if (minutes < 60) return `last seen ${minutes} ${minutes === 1 ? "minute" : "minutes"} ago`;
-  const day = dayName(lastSeen);
-  return `last seen ${day === "Today" || day === "Yesterday" ? day.toLowerCase() : day} at ${clockTime(lastSeen)}`;
+  if (minutes < 1) return t("last seen just now");
+  if (minutes < 60)
+    return t("{minutes, plural, one {last seen # minute ago} other {last seen # minutes ago}}", { minutes });
+  const days = daysAgo(lastSeen);
+  const time = clockTime(lastSeen);
+  if (days <= 0) return t("last seen today at {time}", { time });
+  if (days === 1) return t("last seen yesterday at {time}", { time });
+  return t("last seen {day} at {time}", { day: dayName(lastSeen), time });
 }

@@ -89,3 +89,6 @@ export class LiveElement extends HTMLElement {
 
 /** Returns a name in an element that keeps its writing direction apart from the text around it. @param {string} name */
 export const bdi = (name) => el("bdi", {}, name);
+
+/** Whether an element is laid out from right to left. @param {Element} element */
+export const isRightToLeft = (element) => element.matches(":dir(rtl)");

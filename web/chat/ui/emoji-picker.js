@@ -1,24 +1,25 @@
 // A field of common emoji, for reactions and for the input. Any other emoji can be typed.
 
+import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 import { closeMenu, openMenu } from "./menu.js";
 
 const GROUPS = [
   [
-    "Faces",
+    t("Faces"),
     "😀 😃 😄 😁 😆 😅 🤣 😂 🙂 🙃 😉 😊 😇 🥰 😍 🤩 😘 😋 😜 🤪 🤗 🤭 🤫 🤔 🫡 🤐 😐 😏 😬 🙄 😌 😔 😴 🤒 🤧 🥵 🥶 😵 🤯 🤠 🥳 😎 🤓 🧐 😕 😮 😳 🥺 😢 😭 😱 😤 😡 🤬 😈 💀 🤡 👻 👽 🤖 🙈 🙉 🙊",
   ],
   [
-    "Hands and hearts",
+    t("Hands and hearts"),
     "👍 👎 👌 🤌 ✌️ 🤞 🤟 🤙 👈 👉 👆 👇 ☝️ ✋ 👋 👏 🙌 🫶 🙏 💪 🤝 👀 💋 ❤️ 🧡 💛 💚 💙 💜 🖤 🤍 💔 💕 💖 💯 💥 ✨ 🔥 🎉 🎊",
   ],
   [
-    "Animals and plants",
+    t("Animals and plants"),
     "🐶 🐱 🐭 🐰 🦊 🐻 🐼 🐨 🦁 🐮 🐷 🐸 🐔 🐧 🐦 🦉 🦄 🐝 🦋 🐢 🐙 🐬 🐳 🌱 🌲 🌴 🍀 🌹 🌻 🌸 🍁 🌍 🌙 ⭐ ☀️ ⛅ 🌧️ ⛄ 🌈 🌊",
   ],
-  ["Food", "🍏 🍌 🍇 🍓 🍒 🍑 🥑 🌶️ 🥐 🍞 🧀 🍳 🥗 🍔 🍟 🍕 🌮 🍜 🍣 🍦 🍩 🍪 🎂 🍰 🍫 🍿 ☕ 🍵 🍺 🍷 🥂 🍹"],
+  [t("Food"), "🍏 🍌 🍇 🍓 🍒 🍑 🥑 🌶️ 🥐 🍞 🧀 🍳 🥗 🍔 🍟 🍕 🌮 🍜 🍣 🍦 🍩 🍪 🎂 🍰 🍫 🍿 ☕ 🍵 🍺 🍷 🥂 🍹"],
   [
-    "Things to do",
+    t("Things to do"),
     "⚽ 🏀 🎾 🏐 🏓 🚴 🏃 🏊 🧗 ⛷️ 🏕️ 🎮 🎲 🎸 🎤 🎧 🎬 🎨 📚 💻 📱 📷 💡 🔧 🎁 🛒 💰 🔑 🏠 🚗 🚲 🚆 ✈️ ⛵ 🏖️ 🏔️ ⏰ 📌 ✅ ❌ ❓ ❗ 💤",
   ],
 ];
@@ -34,8 +35,8 @@ export function emojiPicker(at, choose) {
   const segments = new Intl.Segmenter("en", { granularity: "grapheme" });
   const isEmoji = (/** @type {{ segment: string }} */ { segment }) => /\p{Extended_Pictographic}|\p{RI}/u.test(segment);
   const input = el("input", {
-    placeholder: "Type any emoji",
-    "aria-label": "Any emoji",
+    placeholder: t("Type any emoji"),
+    "aria-label": t("Any emoji"),
     autocomplete: "off",
     oninput: () => {
       const emoji = [...segments.segment(input.value.trim())].find(isEmoji);
@@ -60,5 +61,5 @@ export function emojiPicker(at, choose) {
     ),
   ]);
   const search = el("label", { class: "search-field" }, input);
-  openMenu(at, [el("div", { class: "emoji-field" }, search, ...groups)], "Emoji");
+  openMenu(at, [el("div", { class: "emoji-field" }, search, ...groups)], t("Emoji"));
 }

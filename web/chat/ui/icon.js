@@ -73,6 +73,9 @@ const PATHS = {
   video: "M3.5 6.5h11.5v11H3.5zM15 10.8l5.5-3.3v9L15 13.2",
 };
 
+/** Icons that point along the text. They are mirrored where it runs from right to left. */
+const DIRECTIONAL = ["back", "forward", "leave", "reply", "send", "share"];
+
 /**
  * Creates an icon that screen readers skip. Give the button around it an `aria-label`.
  *
@@ -83,7 +86,7 @@ export function icon(name) {
   const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
   const path = document.createElementNS("http://www.w3.org/2000/svg", "path");
   svg.setAttribute("viewBox", "0 0 24 24");
-  svg.setAttribute("class", "icon");
+  svg.setAttribute("class", DIRECTIONAL.includes(name) ? "icon directional" : "icon");
   svg.setAttribute("aria-hidden", "true");
   path.setAttribute("d", PATHS[name] ?? "");
   path.setAttribute("fill", "none");

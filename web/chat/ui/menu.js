@@ -1,6 +1,6 @@
 // Menus of actions: below a button, or at the place of a right click or a long press.
 
-import { el } from "./element.js";
+import { el, isRightToLeft } from "./element.js";
 import { icon } from "./icon.js";
 
 /**
@@ -79,7 +79,7 @@ export function openMenu(at, entries, dialog) {
   }
   menu.addEventListener("keydown", (event) => {
     if (event.key !== "Escape" && event.key !== "Tab") {
-      move(menu, event);
+      moveFocus(menu, event);
       return;
     }
     event.preventDefault();
@@ -90,7 +90,7 @@ export function openMenu(at, entries, dialog) {
   const from = at instanceof Element ? at : before;
   (from?.closest("dialog") ?? from?.closest("main") ?? document.body).append(menu);
   menu.showPopover();
-  place(menu, at);
+  placeMenu(menu, at);
   document.addEventListener("pointerdown", outside, true);
   /** @type {HTMLElement | null} */ (menu.querySelector("button"))?.focus({ preventScroll: true });
   return menu;
@@ -102,13 +102,14 @@ export function openMenu(at, entries, dialog) {
  * @param {HTMLElement} menu
  * @param {KeyboardEvent} event
  */
-function move(menu, event) {
+function moveFocus(menu, event) {
   const { key, target } = event;
   if (!/^(Arrow|Home|End)/.test(key) || (target instanceof HTMLInputElement && key !== "ArrowDown")) return;
   event.preventDefault();
   const buttons = [...menu.querySelectorAll("button")];
   const now = buttons.indexOf(/** @type {HTMLButtonElement} */ (document.activeElement));
-  const step = key === "ArrowRight" ? 1 : key === "ArrowLeft" ? -1 : 0;
+  const forward = isRightToLeft(menu) ? -1 : 1;
+  const step = key === "ArrowRight" ? forward : key === "ArrowLeft" ? -forward : 0;
   const next =
     key === "Home"
       ? 0
@@ -116,7 +117,7 @@ function move(menu, event) {
         ? -1
         : step
           ? (now + step) % buttons.length
-          : vertical(buttons, now, key === "ArrowDown");
+          : indexInNextRow(buttons, now, key === "ArrowDown");
   buttons.at(next)?.focus();
 }
 
@@ -127,7 +128,7 @@ function move(menu, event) {
  * @param {number} now
  * @param {boolean} down
  */
-function vertical(buttons, now, down) {
+function indexInNextRow(buttons, now, down) {
   const from = buttons[now]?.getBoundingClientRect();
   if (!from) return 0;
   const boxes = buttons.map((button) => button.getBoundingClientRect());
@@ -145,15 +146,21 @@ function vertical(buttons, now, down) {
  * @param {HTMLElement} menu
  * @param {Element | { x: number, y: number }} at
  */
-function place(menu, at) {
+function placeMenu(menu, at) {
   const { offsetWidth: width, offsetHeight: height } = menu;
   const box =
     at instanceof Element ? at.getBoundingClientRect() : { left: at.x, right: at.x + width, top: at.y, bottom: at.y };
-  const rightHalf = at instanceof Element ? box.left + box.right > innerWidth : at.x + width > innerWidth - 8;
-  const x = rightHalf ? (at instanceof Element ? box.right : at.x) - width : box.left;
+  // At a point, the menu opens in the direction of the text if it has room there.
+  const opensLeft =
+    at instanceof Element
+      ? box.left + box.right > innerWidth
+      : isRightToLeft(menu)
+        ? at.x - width >= 8
+        : at.x + width > innerWidth - 8;
+  const x = opensLeft ? (at instanceof Element ? box.right : at.x) - width : box.left;
   const below = box.bottom + 4 + height <= innerHeight - 8;
   const y = below ? box.bottom + 4 : box.top - 4 - height;
   menu.style.left = `${Math.max(8, Math.min(x, innerWidth - width - 8))}px`;
   menu.style.top = `${Math.max(8, Math.min(y, innerHeight - height - 8))}px`;
-  menu.style.transformOrigin = `${rightHalf ? "right" : "left"} ${below ? "top" : "bottom"}`;
+  menu.style.transformOrigin = `${opensLeft ? "right" : "left"} ${below ? "top" : "bottom"}`;
 }

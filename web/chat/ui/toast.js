@@ -1,5 +1,7 @@
 // Short notices about a finished action, such as `Copied`, with at most one button.
 
+import { refusalText } from "../i18n/refusal-text.js";
+import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 
 /** @type {HTMLElement | undefined} */
@@ -8,7 +10,7 @@ let stack;
 /**
  * Shows a notice for some seconds. Screen readers read it out.
  *
- * @param {string} text
+ * @param {string | (Node | string)[]} text
  * @param {{ label: string, run: () => void }} [action]
  */
 export function toast(text, action) {
@@ -16,7 +18,7 @@ export function toast(text, action) {
     stack = el("div", { class: "toasts", role: "status", popover: "manual" });
     document.body.append(stack);
   }
-  const line = el("div", { class: "toast" }, el("span", { text }));
+  const line = el("div", { class: "toast" }, el("span", {}, ...[text].flat()));
   if (action) {
     line.append(
       el("button", {
@@ -43,10 +45,10 @@ export function toast(text, action) {
 }
 
 /** Copies a text, and says so. @param {string} text @param {string} [done] @param {string} [hint] Shown after a failure. */
-export async function copy(text, done = "Copied", hint = "") {
+export async function copy(text, done = t("Copied"), hint = "") {
   await navigator.clipboard.writeText(text).then(
     () => toast(done),
-    () => toast(`The browser does not allow copying here.${hint}`),
+    () => toast(t("The browser does not allow copying here.") + hint),
   );
 }
 
@@ -62,7 +64,7 @@ export function toastError(error) {
 
 /** Says that a module has not arrived. After an upgrade, nodes have only the modules of the new version. */
 export function offerReload() {
-  toast("The page was not loaded completely.", { label: "Reload", run: () => location.reload() });
+  toast(t("The page was not loaded completely."), { label: t("Reload"), run: () => location.reload() });
 }
 
 /** Whether `import()` has failed. Browsers differ in their texts, and give no code. @param {unknown} error */
@@ -78,6 +80,8 @@ export function reasonOf(error) {
   const { code, message = String(error) } = /** @type {{ code?: string, message?: string }} */ (error);
   // The encryption gives a reason of its own.
   const text = message.replace(/^the message was not encrypted: /, "");
-  if (code === "unavailable" && text === message) return "This needs a connection. Try again later.";
+  if (code === "unavailable" && text === message) return t("This needs a connection. Try again later.");
+  const translated = refusalText(code);
+  if (translated) return text === message ? translated : t("The message could not be encrypted.");
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?…]$/.test(text) ? "" : ".");
 }

@@ -1,0 +1,25 @@
+// Refusal text: translates a refusal by its code. The reasons of the cluster and of the library are always English.
+
+import { ENGLISH } from "./language.js";
+import { language, t } from "./translation.js";
+
+/** @type {Record<import("../../client/protocol.js").ErrorCode, string>} */
+const TEXTS = {
+  bad_request: t("The input is not valid."),
+  unknown_op: t("The server does not support this."),
+  unauthenticated: t("Your sign-in was not accepted."),
+  forbidden: t("This is not allowed."),
+  not_found: t("This was not found."),
+  conflict: t("This already exists, or has changed meanwhile."),
+  gone: t("This no longer exists."),
+  too_large: t("This is too large."),
+  mailbox_full: t("The mailbox is full."),
+  blocked: t("This contact is blocked, or has blocked you."),
+  rate_limited: t("Too many requests. Try again later."),
+  unavailable: t("This needs a connection. Try again later."),
+  internal: t("The server has failed. Try again later."),
+};
+
+/** Returns the text for a code. Undefined in English, where the refusal's own reason is more exact. @param {string} [code] */
+export const refusalText = (code = "") =>
+  language !== ENGLISH && Object.hasOwn(TEXTS, code) ? TEXTS[/** @type {keyof typeof TEXTS} */ (code)] : undefined;

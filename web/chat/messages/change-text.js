@@ -1,0 +1,109 @@
+// Change text: tells a change of a group or of the timer in one sentence.
+
+import { listNodes, t, tNodes } from "../i18n/translation.js";
+import { duration } from "./duration.js";
+
+/** @import { Part } from "../i18n/translation.js" */
+/** @typedef {NonNullable<import("../../client/rookery.js").Message["change"]>} Change */
+/** Author of a change, as values of a phrase. @typedef {{ isMe: boolean, name: Part }} Author */
+
+/** Returns the sentence as plain text. @param {Change} change @param {(user: string) => string} nameOf @param {string} me */
+export const changeText = (change, nameOf, me) => changeNodes(change, nameOf, me).join("");
+
+/** Returns the parts of the sentence. Names can be elements. @param {Change} change @param {(user: string) => Part} nameOf @param {string} me */
+export function changeNodes(change, nameOf, me) {
+  const isMe = change.by === me;
+  const author = { isMe, name: isMe ? "" : nameOf(change.by) };
+  const listOf = (/** @type {readonly string[]} */ users) =>
+    listNodes(
+      users.map((user) => (user === me ? t("you", {}, "object") : nameOf(user))),
+      "conjunction",
+    );
+  switch (change.change) {
+    case "created":
+      return tNodes("{isMe, select, true {You created the group} other {{name} created the group}}", author);
+    case "added":
+      return change.users.length === 1 && change.users[0] === change.by
+        ? tNodes("{isMe, select, true {You joined by the group link} other {{name} joined by the group link}}", author)
+        : tNodes("{isMe, select, true {You added {members}} other {{name} added {members}}}", {
+            ...author,
+            members: listOf(change.users),
+          });
+    case "removed":
+      return tNodes("{isMe, select, true {You removed {members}} other {{name} removed {members}}}", {
+        ...author,
+        members: listOf(change.users),
+      });
+    case "left":
+      return tNodes("{isMe, select, true {You left the group} other {{name} left the group}}", author);
+    case "role":
+      return roleNodes(author, listOf([change.user]), change.role === "admin");
+    case "timer":
+      return timerNodes(author, change);
+    case "updated":
+      return updateNodes(author, change);
+    default:
+      return updateNodes(author, {});
+  }
+}
+
+/** @param {Author} author @param {Part[]} member @param {boolean} isAdmin */
+function roleNodes(author, member, isAdmin) {
+  return isAdmin
+    ? tNodes("{isMe, select, true {You made {member} an admin} other {{name} made {member} an admin}}", {
+        ...author,
+        member,
+      })
+    : tNodes(
+        "{isMe, select, true {You ended the admin role of {member}} other {{name} ended the admin role of {member}}}",
+        { ...author, member },
+      );
+}
+
+/** @param {Author} author @param {{ ttl_s?: number, repeated?: boolean }} change */
+function timerNodes(author, { ttl_s: seconds, repeated }) {
+  if (!seconds)
+    return repeated
+      ? tNodes(
+          "{isMe, select, true {You shared this chat’s setting: disappearing messages are off} other {{name} shared this chat’s setting: disappearing messages are off}}",
+          author,
+        )
+      : tNodes(
+          "{isMe, select, true {You turned off disappearing messages} other {{name} turned off disappearing messages}}",
+          author,
+        );
+  const time = duration(seconds);
+  return repeated
+    ? tNodes(
+        "{isMe, select, true {You shared this chat’s setting: messages disappear after {time}} other {{name} shared this chat’s setting: messages disappear after {time}}}",
+        { ...author, time },
+      )
+    : tNodes(
+        "{isMe, select, true {You set messages to disappear after {time}} other {{name} set messages to disappear after {time}}}",
+        { ...author, time },
+      );
+}
+
+/** @param {Author} author @param {{ title?: string, status?: string, icon?: string, post?: string }} change */
+function updateNodes(author, { title, status, icon, post }) {
+  if (title !== undefined)
+    return tNodes("{isMe, select, true {You named the group “{title}”} other {{name} named the group “{title}”}}", {
+      ...author,
+      title,
+    });
+  if (status !== undefined)
+    return tNodes("{isMe, select, true {You changed the description} other {{name} changed the description}}", author);
+  if (icon !== undefined)
+    return tNodes("{isMe, select, true {You changed the picture} other {{name} changed the picture}}", author);
+  if (post === "admins")
+    return tNodes(
+      "{isMe, select, true {You allowed only admins to write} other {{name} allowed only admins to write}}",
+      author,
+    );
+  if (post === "all")
+    return tNodes(
+      "{isMe, select, true {You allowed everyone to write} other {{name} allowed everyone to write}}",
+      author,
+    );
+  return tNodes("{isMe, select, true {You changed the group} other {{name} changed the group}}", author);
+}

@@ -1,0 +1,54 @@
+// Poll: the question, the options and their votes, inside a message.
+
+import { formatList, t } from "../i18n/translation.js";
+import { el } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+
+/** @import { Message } from "../../client/rookery.js" */
+
+/**
+ * Creates the element of a poll.
+ *
+ * @param {NonNullable<Message["poll"]>} poll
+ * @param {string} me
+ * @param {(user: string) => string} nameOf
+ * @param {(options: number[]) => void} vote
+ */
+export function pollNode({ question, options, many, unencrypted }, me, nameOf, vote) {
+  const voters = new Set(options.flatMap(({ users }) => users));
+  const mine = options.flatMap(({ users }, index) => (users.includes(me) ? [index] : []));
+  const votes = t("{count, plural, =0 {No votes yet} one {# vote} other {{count, number, ::group-off} votes}}", {
+    count: voters.size,
+  });
+  const choose = (/** @type {number} */ index) => {
+    const others = many ? mine.filter((each) => each !== index) : [];
+    vote(mine.includes(index) ? others : [...others, index].sort((a, b) => a - b));
+  };
+  return el(
+    "div",
+    { class: "poll", role: "group", "aria-label": question },
+    el("b", { text: question, dir: "auto" }),
+    el("small", { text: many ? t("Choose one or more") : t("Choose one") }),
+    ...options.map(({ text, users }, index) => {
+      const bar = el("i");
+      bar.style.width = `${voters.size ? (users.length / voters.size) * 100 : 0}%`;
+      const chosen = mine.includes(index);
+      return el(
+        "button",
+        {
+          type: "button",
+          class: "option",
+          "aria-pressed": chosen,
+          title: formatList(users.map((user) => (user === me ? t("You") : nameOf(user)))),
+          "data-for": `option ${index}`,
+          onclick: () => choose(index),
+        },
+        el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
+        el("span", { text, dir: "auto" }),
+        el("span", { class: "count", text: users.length || "" }),
+        bar,
+      );
+    }),
+    el("small", { text: unencrypted ? t("{votes}, not all encrypted", { votes }) : votes }),
+  );
+}
