@@ -1,5 +1,6 @@
 // Sheet with the user's own settings. Its first page has the appearance, and leads to the other pages.
 
+import { LANGUAGES } from "../i18n/language.js";
 import { t } from "../i18n/translation.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { avatar } from "../ui/avatar.js";
@@ -10,6 +11,7 @@ import { refill, showPage } from "../ui/sheet-page.js";
 import { setTheme, theme } from "../ui/theme.js";
 import { openAccountPage } from "./account-page.js";
 import { openDevicesPage } from "./devices-page.js";
+import { openLanguagePage } from "./language-page.js";
 import { logOut } from "./logout.js";
 import { openNotificationsPage } from "./notifications-page.js";
 import { openPrivacyPage } from "./privacy-page.js";
@@ -69,6 +71,7 @@ export class SettingsSheet extends LiveElement {
         ),
         pageRow("device", t("Devices"), "", () => openDevicesPage(this)),
         pageRow("key", t("Account"), "", () => openAccountPage(this)),
+        LANGUAGES.length > 1 && pageRow("message", t("Language"), "", () => openLanguagePage(this)),
       ),
       el("section", { class: "card" }, el("h3", { text: t("Appearance") }), this.#appearance()),
       el(

@@ -3,7 +3,8 @@
 import { allMessages } from "../../client/archive.js";
 import { fileOf } from "../../client/media/file.js";
 import { asWritten } from "../messages/imported-messages.js";
-import { callOf, changeText, isUnreadable, UNREADABLE } from "../messages/message-text.js";
+import { changeText } from "../messages/change-text.js";
+import { callOf, isUnreadable } from "../messages/message-text.js";
 import { requestLines } from "../payments/rules.js";
 import { SafeNames } from "./files.js";
 import { FORMAT } from "./own-format.js";
@@ -146,7 +147,7 @@ function exported(message, nameOf, file) {
       from,
       at,
       kind: "note",
-      text: t("{problem}: a message from {name}", { problem: UNREADABLE, name: nameOf(from) }),
+      text: t("Not readable on this device: a message from {name}", { name: nameOf(from) }),
     };
   const isForwarded = /** @type {{ forwarded?: boolean } | undefined} */ (client)?.forwarded === true;
   return {

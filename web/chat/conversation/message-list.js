@@ -105,8 +105,8 @@ export class MessageList extends LiveElement {
     });
     this.watch(talk.messages, (list) => this.#changed(list));
     this.watch(talk.firstUnread, (first) => this.#open(first));
-    this.hear(document, "visibilitychange", () => this.#look());
-    this.hear(window, "focus", () => this.#look());
+    this.listen(document, "visibilitychange", () => this.#look());
+    this.listen(window, "focus", () => this.#look());
     // The input grows, the keyboard of a phone appears, the window gets another width.
     const resize = new ResizeObserver(() => {
       this.#height = this.#scroll.clientHeight;

@@ -25,11 +25,11 @@ export class StorageLine extends LiveElement {
     const { chat } = this;
     this.role = "status";
     this.watch(chat.storage, () => this.#show());
-    this.hear(window, "beforeunload", (event) => {
+    this.listen(window, "beforeunload", (event) => {
       const { data } = /** @type {Client} */ (chat);
       if (chat.storage.value !== "ok" && (data.hasUnsaved || data.isUploading)) event.preventDefault();
     });
-    this.hear(window, "appinstalled", () => void this.#persist());
+    this.listen(window, "appinstalled", () => void this.#persist());
     if (!isPublicAccount(chat.me.value?.user ?? "")) void this.#persist();
   }
 

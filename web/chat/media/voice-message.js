@@ -28,8 +28,8 @@ export class VoiceMessage extends LiveElement {
   #icon = "";
 
   connectedCallback() {
-    this.hear(player, "change", () => this.#update());
-    this.hear(player, "tick", () => player.isAt(this.#message) && this.#move());
+    this.listen(player, "change", () => this.#update());
+    this.listen(player, "tick", () => player.isAt(this.#message) && this.#move());
     this.#update();
   }
 

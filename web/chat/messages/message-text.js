@@ -9,9 +9,6 @@ import { changeText } from "./change-text.js";
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {(user: string) => string} NameOf Display name of a user. */
 
-export { changeText };
-export { duration } from "./duration.js";
-
 const LINK_OR_MENTION = /https?:\/\/[^\s<>"]+|(?<![\w@.])@[a-z0-9._-]{1,64}/giu;
 // `RGI_Emoji` covers flags, families and skin colours. The flag `v` exists since 2023.
 const FEW_EMOJI = new RegExp("^(?:\\p{RGI_Emoji}\\s*){1,3}$", "v");
@@ -171,7 +168,7 @@ export function isFewEmoji(body) {
   return body.length < 60 && FEW_EMOJI.test(body.trim());
 }
 
-/** Forms of files, with the icon in the page, the emoji in notifications, and the name. */
+/** Forms of files, with the icon in the page, the emoji in notifications, and a function for the name. */
 export const FORMS = /** @type {const} */ ({
   photo: ["camera", "📷", () => t("Photo")],
   video: ["video", "🎥", () => t("Video")],
@@ -276,9 +273,6 @@ export function callOf({ kind, body, erased, state }) {
 export function isUnreadable({ kind, erased }) {
   return kind === "mls" && !erased;
 }
-
-/** Text in place of such a message. */
-export const UNREADABLE = "Not readable on this device";
 
 /**
  * Emoji for a message with a file or about a call, for notifications. They show no icons.

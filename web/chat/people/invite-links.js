@@ -35,7 +35,11 @@ export async function shareLink(link) {
 
 /** @param {string} address */
 export async function copyLink(address) {
-  await copy(address, t("Link copied"), ` ${t("The link is {address}", { address })}`);
+  await copy(
+    address,
+    t("Link copied"),
+    t("The browser does not allow copying here. The link is {address}", { address }),
+  );
 }
 
 /**

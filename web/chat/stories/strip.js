@@ -25,7 +25,7 @@ export class StoryStrip extends LiveElement {
     this.watch(stories, () => this.#show(chat));
     // Names, muted people, and stories that wait for a connection.
     this.watch(chat.conversations, () => this.#show(chat));
-    this.hear(document, "open-story", ({ detail }) => this.#open(detail.user, detail.mid));
+    this.listen(document, "open-story", ({ detail }) => this.#open(detail.user, detail.mid));
     if (isPublicAccount(chat.me.value?.user ?? "")) {
       loadStories(chat).catch((error) => console.warn("cannot load the stories of the demonstration:", error));
     }

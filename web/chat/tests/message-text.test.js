@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changeText, isFewEmoji, partsOf, preview, withoutMarks } from "../messages/message-text.js";
+import { changeText } from "../messages/change-text.js";
+import { isFewEmoji, partsOf, preview, withoutMarks } from "../messages/message-text.js";
 
 /** @param {string} body @param {string[]} mentions */
 const special = (body, ...mentions) =>

@@ -52,7 +52,7 @@ export class LiveElement extends HTMLElement {
    * Calls `show` with the current value and after each change.
    *
    * @template T
-   * @param {{ subscribe(hear: (value: T) => void): () => void }} live
+   * @param {{ subscribe(listener: (value: T) => void): () => void }} live
    * @param {(value: T) => void} show
    */
   watch(live, show) {
@@ -64,11 +64,11 @@ export class LiveElement extends HTMLElement {
    *
    * @param {EventTarget} target
    * @param {string} event
-   * @param {(event: any) => void} hear
+   * @param {(event: any) => void} listener
    */
-  hear(target, event, hear) {
-    target.addEventListener(event, hear);
-    this.#ends.push(() => target.removeEventListener(event, hear));
+  listen(target, event, listener) {
+    target.addEventListener(event, listener);
+    this.#ends.push(() => target.removeEventListener(event, listener));
   }
 
   /**

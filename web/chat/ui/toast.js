@@ -44,11 +44,11 @@ export function toast(text, action) {
   );
 }
 
-/** Copies a text, and says so. @param {string} text @param {string} [done] @param {string} [hint] Shown after a failure. */
-export async function copy(text, done = t("Copied"), hint = "") {
+/** Copies a text, and says so. @param {string} text @param {string} [done] @param {string} [failure] Notice if the browser refuses. */
+export async function copy(text, done = t("Copied"), failure = t("The browser does not allow copying here.")) {
   await navigator.clipboard.writeText(text).then(
     () => toast(done),
-    () => toast(t("The browser does not allow copying here.") + hint),
+    () => toast(failure),
   );
 }
 

@@ -1,0 +1,35 @@
+// Page of the settings that chooses the language of this browser.
+
+import { LANGUAGES, languageSetting, setLanguageSetting } from "../i18n/language.js";
+import { t } from "../i18n/translation.js";
+import { el } from "../ui/element.js";
+import { toast } from "../ui/toast.js";
+
+/** @param {import("./settings-sheet.js").SettingsSheet} sheet */
+export function openLanguagePage(sheet) {
+  const list = el(
+    "div",
+    { class: "choices inset", role: "radiogroup", "aria-label": t("Language") },
+    choiceRow(undefined, t("Automatic")),
+    // Each language has its own name, so that a user finds it on a page in a foreign language.
+    ...LANGUAGES.map((tag) => choiceRow(tag, new Intl.DisplayNames(tag, { type: "language" }).of(tag) ?? tag)),
+  );
+  sheet.showPage(t("Language"), list);
+}
+
+/** @param {string | undefined} language @param {string} name */
+function choiceRow(language, name) {
+  const choose = () => {
+    setLanguageSetting(language);
+    toast(t("The language changes when the page is loaded again."), {
+      label: t("Reload"),
+      run: () => location.reload(),
+    });
+  };
+  return el(
+    "label",
+    { class: "item" },
+    el("span", { class: "item-text", lang: language, text: name }),
+    el("input", { type: "radio", name: "language", checked: language === languageSetting(), onchange: choose }),
+  );
+}
