@@ -92,6 +92,16 @@ impl Envelope {
         matches!(self.what, EnvelopeKind::Spread { .. })
     }
 
+    /// Returns whether only shards of level 2 can apply the envelope correctly.
+    pub(crate) fn needs_level_2(&self) -> bool {
+        match &self.what {
+            EnvelopeKind::Erased(_) => true,
+            EnvelopeKind::Sent { content, .. } => content.needs_level_2(),
+            EnvelopeKind::Spread { what, .. } => what.needs_level_2(),
+            _ => false,
+        }
+    }
+
     /// Returns the number of envelopes that this one represents, at least 1.
     #[must_use]
     pub fn count(&self) -> u64 {

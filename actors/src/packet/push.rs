@@ -14,12 +14,12 @@ const SESSIONS_MAX: usize = 256;
 pub struct Push {
     /// The entries, with the numbers of the first session's log.
     entries: Vec<Entry>,
-    to: Vec<To>,
+    to: Vec<Recipient>,
 }
 
 /// A receiving session, with the values that differ from session to session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct To {
+struct Recipient {
     session: SessionId,
     generation: u32,
     /// Number of the first entry in this session's log.
@@ -36,7 +36,8 @@ impl Push {
             return Some(new);
         };
         let Some(first) = entries.first() else { return Some(new) };
-        let to = To { session: *session, generation: *generation, first: first.n, head: *head };
+        let to =
+            Recipient { session: *session, generation: *generation, first: first.n, head: *head };
         match last {
             Packet::Push(push) if push.to.len() < SESSIONS_MAX && same(&push.entries, entries) => {
                 push.to.push(to);
@@ -46,7 +47,8 @@ impl Push {
                 tell: ShardEvent::Entries { generation, entries: one, head },
             }) if same(one, entries) => {
                 let first = one.first().map_or(first.n, |entry| entry.n);
-                let before = To { session: *session, generation: *generation, first, head: *head };
+                let before =
+                    Recipient { session: *session, generation: *generation, first, head: *head };
                 let entries = std::mem::take(one);
                 *last = Packet::Push(Push { entries, to: vec![before, to] });
             }
@@ -58,7 +60,7 @@ impl Push {
     /// Returns the push for each session.
     pub fn each(self) -> impl Iterator<Item = ToSession> {
         let Self { entries, to } = self;
-        to.into_iter().map(move |To { session, generation, first, head }| {
+        to.into_iter().map(move |Recipient { session, generation, first, head }| {
             let numbered = (first.0..).map(Number).zip(&entries);
             let entries = numbered.map(|(n, entry)| Entry { n, ..entry.clone() }).collect();
             ToSession { session, tell: ShardEvent::Entries { generation, entries, head } }

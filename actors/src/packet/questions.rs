@@ -1,4 +1,4 @@
-//! Single requests: requests to a shard leader that have exactly one answer.
+//! Questions: requests to a shard leader that have exactly one answer.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,5 @@
-//! Erased messages on their way through a node: hides messages whose time is over, and refuses
-//! requests that another node does not know yet.
+//! Erasure of a message: sends the request to the shard leaders, and hides disappearing messages
+//! whose time is over.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use tokio::time::sleep;
 
 use super::{Inbound, Router};
 use crate::clock;
-use crate::ids::{Conversation, MessageId, NodeId, SessionId, UserId};
+use crate::ids::{Conversation, MessageId, SessionId, UserId};
 use crate::message::history::HistoryFilter;
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, LeaderRequest, Question, ShardEvent, ShardRequest, ToSession};
+use crate::packet::{Answer, Question, ShardEvent};
 
 /// Maximum wait for the erasure of the user's own copy.
 const COPY_ERASED_WITHIN: Duration = Duration::from_secs(3);
@@ -108,33 +108,5 @@ impl Router {
             _ => {}
         }
         tell
-    }
-
-    /// Refuses a request that the leader's program does not know. Returns whether it did.
-    pub(super) fn refuse_too_new(&self, leader: NodeId, asked: &LeaderRequest) -> bool {
-        let (level, tell) = match &asked.ask {
-            ShardRequest::Send { position, send } if send.content.needs_level_2() => {
-                let (to, position) = (asked.user.clone(), *position);
-                (2, ShardEvent::Sent { to, position, result: Err(Refusal::Upgrading) })
-            }
-            ShardRequest::Question { request, question } => {
-                let level = match question {
-                    Question::EraseMessage { .. }
-                    | Question::Subscribe { .. }
-                    | Question::EndSubscription(_)
-                    | Question::Signal(_)
-                    | Question::ChangeMap(_) => 2,
-                    Question::Keys(call) => call.level(),
-                    _ => return false,
-                };
-                (level, ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) })
-            }
-            _ => return false,
-        };
-        let is_too_new = !self.levels().may_know(leader, level);
-        if is_too_new {
-            self.tell(self.me(), ToSession { session: asked.session, tell });
-        }
-        is_too_new
     }
 }

@@ -21,7 +21,7 @@ const BYTES_MAX: usize = 16 * 1024 * 1024;
 type CacheGeneration = BTreeMap<GroupId, BTreeMap<Seq, EntryKind>>;
 
 /// A range of consecutive group messages to fetch: group, first, last.
-pub type Wanted = (GroupId, Seq, Seq);
+pub type MessageRange = (GroupId, Seq, Seq);
 
 /// The cache handle. Clones share one cache.
 #[derive(Debug, Clone, Default)]
@@ -115,22 +115,22 @@ pub const fn is_reference(entry: &Entry) -> bool {
 /// Returns the ranges of messages to fetch for these references. Short gaps between two references
 /// are included: they are mostly the reader's own messages.
 #[must_use]
-pub fn wanted(entries: &[Entry]) -> Vec<Wanted> {
+pub fn missing_ranges(entries: &[Entry]) -> Vec<MessageRange> {
     const BETWEEN: u64 = 8;
-    let mut wanted: Vec<Wanted> = Vec::new();
+    let mut ranges: Vec<MessageRange> = Vec::new();
     let mut newest: BTreeMap<&GroupId, usize> = BTreeMap::new();
     for entry in entries {
         let EntryKind::Referred { group, seq, .. } = &entry.what else { continue };
-        let known = newest.get(group).and_then(|at| wanted.get_mut(*at));
+        let known = newest.get(group).and_then(|at| ranges.get_mut(*at));
         match known {
             Some((_, _, last)) if *last < *seq && seq.0 - last.0 <= BETWEEN => *last = *seq,
             _ => {
-                newest.insert(group, wanted.len());
-                wanted.push((group.clone(), *seq, *seq));
+                newest.insert(group, ranges.len());
+                ranges.push((group.clone(), *seq, *seq));
             }
         }
     }
-    wanted
+    ranges
 }
 
 impl CachedMessages {
@@ -181,7 +181,7 @@ mod tests {
         posts.put(&[post(1, 2), post(2, 2), post(6, 2)]);
         let mut entries: Vec<Entry> = places(11, 1, 6).each().collect();
         posts.fill(&mut entries);
-        assert_eq!(wanted(&entries), [(club(), Seq(3), Seq(5))]);
+        assert_eq!(missing_ranges(&entries), [(club(), Seq(3), Seq(5))]);
         let whole = [(11, 1), (12, 2), (16, 6)];
         for (n, seq) in whole {
             let entry = &entries[usize::try_from(n - 11).unwrap()];
@@ -207,7 +207,7 @@ mod tests {
         let entries = [places(1, 3, 1), other(2, 9), places(3, 5, 1), post(4, 1), places(5, 40, 1)];
         let team = GroupId::parse("team").unwrap();
         let all = [(club(), Seq(3), Seq(5)), (team, Seq(9), Seq(9)), (club(), Seq(40), Seq(40))];
-        assert_eq!(wanted(&entries), all);
+        assert_eq!(missing_ranges(&entries), all);
     }
 
     #[test]

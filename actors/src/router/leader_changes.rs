@@ -1,4 +1,4 @@
-//! Leader notifications: tells sessions when a watched shard has another leader, and drops outdated
+//! Leader changes: tells sessions when a watched shard has another leader, and drops outdated
 //! presence reports of the previous one.
 
 use std::sync::atomic::Ordering;
@@ -23,9 +23,9 @@ impl Router {
         // The locks of the sessions and of the watchers must not be held together, because `moved`
         // takes them in the opposite order.
         let asked = match write(&self.0.sessions).get_mut(&session.count) {
-            Some(present) if !present.watches.contains(&shard) => {
-                present.watches.push(shard);
-                present.watches.len() > 1
+            Some(local) if !local.watches.contains(&shard) => {
+                local.watches.push(shard);
+                local.watches.len() > 1
             }
             Some(_) => false,
             None => return,
@@ -48,8 +48,8 @@ impl Router {
 
     /// Ends the notifications of `watch`.
     pub fn unwatch(&self, session: SessionId, shard: ShardId) {
-        if let Some(present) = write(&self.0.sessions).get_mut(&session.count) {
-            present.watches.retain(|watched| *watched != shard);
+        if let Some(local) = write(&self.0.sessions).get_mut(&session.count) {
+            local.watches.retain(|watched| *watched != shard);
         }
         if let Some(watchers) = self.0.watchers.get(usize::from(shard.0)) {
             write(watchers).remove(&session.count);

@@ -7,10 +7,12 @@ use tokio::time::{sleep, timeout_at};
 
 use super::{Inbound, Router};
 use crate::clock;
-use crate::ids::{SessionId, ShardId, UserId};
-use crate::inbox::inbox;
+use crate::ids::{NodeId, SessionId, ShardId, UserId};
+use crate::inbox::{Sender, inbox};
 use crate::message::{Accepted, CidUse, Refusal, Send};
-use crate::packet::{Answer, LeaderRequest, Question, ShardEvent, ShardRequest, StreamPosition};
+use crate::packet::{
+    Answer, LeaderRequest, Question, ShardEvent, ShardRequest, StreamPosition, ToSession,
+};
 
 /// Time before an unanswered request is repeated. Every request is safe to repeat.
 const REPEAT_AFTER: Duration = Duration::from_millis(400);
@@ -35,7 +37,7 @@ impl Router {
         question: Question,
         within: Duration,
     ) -> Result<Answer, Refusal> {
-        self.ask_leader_of((self.shard_of(user), user), question, within).await
+        self.ask_leader_of(self.shard_of(user), user, question, within).await
     }
 
     /// Sends a question about a whole shard to its leader, like `ask`.
@@ -47,12 +49,13 @@ impl Router {
     ) -> Result<Answer, Refusal> {
         // The answer does not depend on the mailbox.
         let nobody = UserId::parse("-").map_err(|_| Refusal::NotFound)?;
-        self.ask_leader_of((shard, &nobody), question, within).await
+        self.ask_leader_of(shard, &nobody, question, within).await
     }
 
     async fn ask_leader_of(
         &self,
-        to: (ShardId, &UserId),
+        shard: ShardId,
+        user: &UserId,
         question: Question,
         within: Duration,
     ) -> Result<Answer, Refusal> {
@@ -61,7 +64,7 @@ impl Router {
             ShardEvent::Answer { answer, .. } => Some(answer),
             _ => None,
         };
-        self.repeat(to, ask, within, answered).await
+        self.repeat(shard, user, ask, within, answered).await
     }
 
     /// Sends one message outside any stream. Repeats it until the answer arrives, and fails with
@@ -86,7 +89,7 @@ impl Router {
             _ => None,
         };
         let left = deadline.saturating_duration_since(clock::monotonic());
-        let accepted = self.repeat((self.shard_of(&to), &to), ask, left, answered).await?;
+        let accepted = self.repeat(self.shard_of(&to), &to, ask, left, answered).await?;
         self.copied(&from, cid).await;
         Ok(accepted)
     }
@@ -146,20 +149,49 @@ impl Router {
         Ok(None)
     }
 
+    /// Refuses a request that the leader's program does not know. Returns whether it did.
+    pub(super) fn refuse_too_new(&self, leader: NodeId, asked: &LeaderRequest) -> bool {
+        let (level, tell) = match &asked.ask {
+            ShardRequest::Send { position, send } if send.content.needs_level_2() => {
+                let (to, position) = (asked.user.clone(), *position);
+                (2, ShardEvent::Sent { to, position, result: Err(Refusal::Upgrading) })
+            }
+            ShardRequest::Question { request, question } => {
+                let level = match question {
+                    Question::EraseMessage { .. }
+                    | Question::Subscribe { .. }
+                    | Question::EndSubscription(_)
+                    | Question::Signal(_)
+                    | Question::ChangeMap(_) => 2,
+                    Question::Keys(call) => call.level(),
+                    _ => return false,
+                };
+                (level, ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) })
+            }
+            _ => return false,
+        };
+        let is_too_new = !self.levels().may_know(leader, level);
+        if is_too_new {
+            self.tell(self.me(), ToSession { session: asked.session, tell });
+        }
+        is_too_new
+    }
+
     async fn repeat<T>(
         &self,
-        (shard, user): (ShardId, &UserId),
+        shard: ShardId,
+        user: &UserId,
         ask: ShardRequest,
         within: Duration,
         answered: impl Fn(ShardEvent) -> Option<Result<T, Refusal>>,
     ) -> Result<T, Refusal> {
         let (inbox, mut arrivals) = inbox();
-        let session = Registered(self, self.open_session(inbox));
+        let session = SessionGuard::open(self, inbox);
         let deadline = clock::monotonic() + within;
         let mut next = clock::monotonic();
         loop {
             let request =
-                LeaderRequest { shard, user: user.clone(), session: session.1, ask: ask.clone() };
+                LeaderRequest { shard, user: user.clone(), session: session.id, ask: ask.clone() };
             let wait = if self.ask_leader(request).is_ok() { REPEAT_AFTER } else { NO_LEADER_WAIT };
             next = (next + wait).min(deadline);
             while let Ok(inbound) = timeout_at(next.into(), arrivals.recv()).await {
@@ -191,11 +223,21 @@ impl Router {
 }
 
 /// Session of the router that closes when it is dropped, even if the caller was cancelled.
-pub(super) struct Registered<'a>(pub(super) &'a Router, pub(super) SessionId);
+pub(super) struct SessionGuard<'a> {
+    router: &'a Router,
+    pub(super) id: SessionId,
+}
 
-impl Drop for Registered<'_> {
+impl<'a> SessionGuard<'a> {
+    /// Opens a session whose events are sent to `inbox`.
+    pub(super) fn open(router: &'a Router, inbox: Sender<Box<Inbound>>) -> Self {
+        Self { router, id: router.open_session(inbox) }
+    }
+}
+
+impl Drop for SessionGuard<'_> {
     fn drop(&mut self) {
-        self.0.close_session(self.1);
+        self.router.close_session(self.id);
     }
 }
 
@@ -204,7 +246,7 @@ mod tests {
     use std::iter::empty;
 
     use super::*;
-    use crate::ids::{BootId, NodeId};
+    use crate::ids::BootId;
 
     #[tokio::test]
     async fn a_request_ends_with_its_session() {

@@ -40,7 +40,7 @@ use self::admission::Admission;
 use self::cluster_clock::ClusterClock;
 use self::group_messages::GroupMessageCache;
 use self::membership::Membership;
-use self::peers::Standing;
+use self::peers::PeerAccess;
 use crate::clock::Clock;
 use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};
 use crate::ids::{BootId, NodeId, SessionId, ShardId, UserId, shard_of};
@@ -72,9 +72,9 @@ pub trait Worker: Send + Sync {
 
 /// Router of a node. Clones share the same state.
 #[derive(Clone)]
-pub struct Router(Arc<Shared>);
+pub struct Router(Arc<RouterState>);
 
-struct Shared {
+struct RouterState {
     me: NodeId,
     boot: BootId,
     shards: u16,
@@ -86,15 +86,15 @@ struct Shared {
     workers: OnceLock<Vec<Box<dyn Worker>>>,
     links: OnceLock<Box<dyn Outbound>>,
     incarnations: OnceLock<ActorRef<incarnation::Msg>>,
-    /// Standing of each node of the map, including this one.
-    standings: RwLock<BTreeMap<NodeId, Standing>>,
+    /// Accepted traffic of each node of the map, including this one.
+    access: RwLock<BTreeMap<NodeId, PeerAccess>>,
     membership: Membership,
     admission: Mutex<Admission>,
     /// Held while a node is admitted or dismissed, so that all parts see these events in one order.
     admitting: Mutex<()>,
     /// Index up to which this node has confirmed entries of each shard on its disk.
     confirmed: Vec<AtomicU64>,
-    sessions: RwLock<HashMap<u64, Present>>,
+    sessions: RwLock<HashMap<u64, LocalSession>>,
     next_session: AtomicU64,
     connected: AtomicU32,
     draining: AtomicBool,
@@ -117,7 +117,7 @@ struct Shared {
 }
 
 /// Client session of this node.
-struct Present {
+struct LocalSession {
     inbox: inbox::Sender<Box<Inbound>>,
     /// Watched shards. A list, because they are few.
     watches: Vec<ShardId>,
@@ -138,7 +138,7 @@ impl Router {
         let nodes = peers.iter().copied().chain([me]);
         let contacts = vec![Contact::default(); peers.len() + 1];
         let unknown = Peer { beat: None, up: false };
-        Self(Arc::new(Shared {
+        Self(Arc::new(RouterState {
             me,
             boot,
             shards,
@@ -147,7 +147,7 @@ impl Router {
             workers: OnceLock::new(),
             links: OnceLock::new(),
             incarnations: OnceLock::new(),
-            standings: RwLock::new(nodes.map(|node| (node, Standing::default())).collect()),
+            access: RwLock::new(nodes.map(|node| (node, PeerAccess::default())).collect()),
             membership: Membership::new(ClusterMap::first(contacts, shards, u16::MAX)),
             admission: Mutex::default(),
             admitting: Mutex::default(),
@@ -226,8 +226,8 @@ impl Router {
     /// Registers a session. Its events are sent to `inbox`.
     pub fn open_session(&self, inbox: inbox::Sender<Box<Inbound>>) -> SessionId {
         let count = self.0.next_session.fetch_add(1, Ordering::Relaxed);
-        let present = Present { inbox, watches: Vec::new() };
-        write(&self.0.sessions).insert(count, present);
+        let session = LocalSession { inbox, watches: Vec::new() };
+        write(&self.0.sessions).insert(count, session);
         SessionId { node: self.0.me, boot: self.0.boot, count }
     }
 
@@ -297,19 +297,19 @@ impl Router {
         }
     }
 
-    fn put(&self, session: u64, inbound: Inbound) {
-        if let Some(present) = read(&self.0.sessions).get(&session) {
-            present.inbox.send(Box::new(inbound));
+    fn put(&self, number: u64, inbound: Inbound) {
+        if let Some(session) = read(&self.0.sessions).get(&number) {
+            session.inbox.send(Box::new(inbound));
         }
     }
 
     /// Asks the clients of all sessions to reconnect. `farewell` returns the wait and the address
     /// for each one.
     pub fn drain_sessions(&self, mut farewell: impl FnMut() -> (u64, Option<Arc<str>>)) {
-        for present in read(&self.0.sessions).values() {
+        for session in read(&self.0.sessions).values() {
             let (wait_ms, elsewhere) = farewell();
             let drain = Inbound::Drain { wait_ms, elsewhere };
-            present.inbox.send(Box::new(drain));
+            session.inbox.send(Box::new(drain));
         }
     }
 

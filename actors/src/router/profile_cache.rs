@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout_at;
 
-use super::leader_requests::Registered;
+use super::leader_requests::SessionGuard;
 use super::{Inbound, Router, read, write};
 use crate::clock;
 use crate::cluster::Class;
@@ -51,9 +51,9 @@ pub(super) struct ProfileCache(RwLock<Table>);
 
 #[derive(Default)]
 struct Table {
-    for_all: HashMap<UserId, Kept>,
+    for_all: HashMap<UserId, CachedProfile>,
     /// Summaries for one reader, by user and reader.
-    for_one: HashMap<(UserId, UserId), Kept>,
+    for_one: HashMap<(UserId, UserId), CachedProfile>,
     changes: ProfileChanges,
 }
 
@@ -85,7 +85,7 @@ impl ProfileChanges {
     }
 }
 
-struct Kept {
+struct CachedProfile {
     profile: ProfileSummary,
     until: Instant,
 }
@@ -116,13 +116,14 @@ impl ProfileCache {
         by: &UserId,
         heard: &BTreeMap<UserId, VisibleProfile>,
         silent: BTreeSet<UserId>,
-        (asked, now): (Instant, Instant),
+        asked: Instant,
+        now: Instant,
     ) {
         let mut kept = write(&self.0);
         kept.make_room(heard.len() + silent.len(), now);
         for (user, VisibleProfile { profile, to }) in heard {
             let (user, fresh) =
-                (user.clone(), Kept { profile: profile.clone(), until: now + FRESH });
+                (user.clone(), CachedProfile { profile: profile.clone(), until: now + FRESH });
             let changed = match to {
                 Audience::All => kept.changes.since(asked, &user, None),
                 Audience::Asker => kept.changes.since(asked, &user, Some(by)),
@@ -136,7 +137,8 @@ impl ProfileCache {
         for user in silent {
             // Another list may have loaded the summary in the meantime.
             if kept.find(&user, by, now).is_none() {
-                let none = Kept { profile: ProfileSummary::default(), until: now + SILENT };
+                let none =
+                    CachedProfile { profile: ProfileSummary::default(), until: now + SILENT };
                 kept.for_one.insert((user, by.clone()), none);
             }
         }
@@ -163,7 +165,7 @@ impl ProfileCache {
 
 impl Table {
     fn find(&self, user: &UserId, by: &UserId, now: Instant) -> Option<ProfileSummary> {
-        let fresh = |kept: &&Kept| kept.until > now;
+        let fresh = |kept: &&CachedProfile| kept.until > now;
         let found = self.for_all.get(user).filter(fresh).or_else(|| {
             let any = !self.for_one.is_empty();
             any.then(|| self.for_one.get(&(user.clone(), by.clone())))?.filter(fresh)
@@ -193,17 +195,17 @@ impl Router {
         &self,
         users: Vec<UserId>,
         by: &UserId,
-        what: ProfilePurpose,
+        purpose: ProfilePurpose,
     ) -> BTreeMap<UserId, ProfileSummary> {
         let asked = clock::monotonic();
         let (mut profiles, mut missing) = self.0.profile_cache.find(users, by, asked);
         if !missing.is_empty() {
             let answers = self.ask_for_profiles(&mut missing, by).await;
-            self.0.profile_cache.keep(by, &answers, missing, (asked, clock::monotonic()));
+            self.0.profile_cache.keep(by, &answers, missing, asked, clock::monotonic());
             profiles.extend(answers.into_iter().map(|(user, shown)| (user, shown.profile)));
             self.0.profile_cache.remove_changed(&mut profiles, by, asked);
         }
-        if what == ProfilePurpose::Members {
+        if purpose == ProfilePurpose::Members {
             profiles.values_mut().for_each(|profile| profile.avatar = None);
         }
         profiles
@@ -216,11 +218,11 @@ impl Router {
         by: &UserId,
     ) -> BTreeMap<UserId, VisibleProfile> {
         let (inbox, mut arrivals) = inbox();
-        let session = Registered(self, self.open_session(inbox));
+        let session = SessionGuard::open(self, inbox);
         let deadline = clock::monotonic() + PATIENCE;
         let mut answers = BTreeMap::new();
         while clock::monotonic() < deadline {
-            self.want_profiles(session.1, by, missing);
+            self.want_profiles(session.id, by, missing);
             let again = (clock::monotonic() + AGAIN_AFTER).min(deadline);
             while let Ok(inbound) = timeout_at(again.into(), arrivals.recv()).await {
                 // The channel is closed, so no answer can arrive.
@@ -317,7 +319,7 @@ mod tests {
     #[test]
     fn summaries_expire_and_their_number_is_limited() {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
-        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (now, now));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), now, now);
         assert_eq!(known(&profiles, "ann", &["bob", "cat"], now), ["bob"]);
         assert!(
             known(&profiles, "ann", &["bob"], now + FRESH).is_empty(),
@@ -325,14 +327,15 @@ mod tests {
         );
         for at in 0..KEPT_MAX {
             let silent = [user(&format!("u{at}"))].into();
-            profiles.keep(&user("ann"), &BTreeMap::new(), silent, (now, now));
+            profiles.keep(&user("ann"), &BTreeMap::new(), silent, now, now);
         }
         assert!(read(&profiles.0).len() <= KEPT_MAX);
         profiles.keep(
             &user("ann"),
             &heard("cat", Audience::Asker),
             BTreeSet::new(),
-            (now, now + SILENT),
+            now,
+            now + SILENT,
         );
         assert_eq!(known(&profiles, "ann", &["cat"], now + SILENT), ["cat"]);
     }
@@ -340,8 +343,8 @@ mod tests {
     #[test]
     fn a_personal_summary_is_not_shared() {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
-        profiles.keep(&user("ann"), &heard("bob", Audience::Asker), BTreeSet::new(), (now, now));
-        profiles.keep(&user("ann"), &heard("cat", Audience::All), BTreeSet::new(), (now, now));
+        profiles.keep(&user("ann"), &heard("bob", Audience::Asker), BTreeSet::new(), now, now);
+        profiles.keep(&user("ann"), &heard("cat", Audience::All), BTreeSet::new(), now, now);
         assert_eq!(known(&profiles, "ann", &["bob", "cat"], now), ["bob", "cat"]);
         assert_eq!(known(&profiles, "dan", &["bob", "cat"], now), ["cat"]);
     }
@@ -350,7 +353,7 @@ mod tests {
     fn a_block_invalidates_the_cached_summary() {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
         for to in [Audience::All, Audience::Asker] {
-            profiles.keep(&user("ann"), &heard("bob", to), BTreeSet::new(), (now, now));
+            profiles.keep(&user("ann"), &heard("bob", to), BTreeSet::new(), now, now);
             profiles.forget(&ProfileChanged { of: user("bob"), by: user("ann") }, now);
             assert!(known(&profiles, "ann", &["bob"], now).is_empty(), "{to:?}");
         }
@@ -364,7 +367,7 @@ mod tests {
         profiles.forget(&ProfileChanged { of: user("bob"), by: user("ann") }, changed);
         for to in [Audience::All, Audience::Asker] {
             for by in ["ann", "dan"] {
-                profiles.keep(&user(by), &heard("bob", to), BTreeSet::new(), (asked, late));
+                profiles.keep(&user(by), &heard("bob", to), BTreeSet::new(), asked, late);
                 let mut shown = [(user("bob"), named("bob"))].into();
                 profiles.remove_changed(&mut shown, &user(by), asked);
                 assert_eq!(shown.is_empty(), by == "ann", "shown to {by}");
@@ -376,7 +379,7 @@ mod tests {
             ["bob"],
             "the summary for dan has not changed"
         );
-        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (late, late));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), late, late);
         assert_eq!(known(&profiles, "ann", &["bob"], late), ["bob"], "requested after the change");
     }
 
@@ -389,10 +392,10 @@ mod tests {
             profiles.forget(&changed(&format!("u{at}")), asked);
         }
         assert!(read(&profiles.0).changes.count <= CHANGES_MAX);
-        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (asked, asked));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), asked, asked);
         assert!(known(&profiles, "ann", &["bob"], asked).is_empty());
         let later = asked + Duration::from_millis(1);
-        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), (later, later));
+        profiles.keep(&user("ann"), &heard("bob", Audience::All), BTreeSet::new(), later, later);
         assert_eq!(known(&profiles, "ann", &["bob"], later), ["bob"]);
     }
 
@@ -400,13 +403,13 @@ mod tests {
     fn users_without_an_answer_are_not_requested_again_at_once() {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
         let ask = |at| profiles.find(vec![user("bob")], &user("ann"), at);
-        profiles.keep(&user("ann"), &BTreeMap::new(), [user("bob")].into(), (now, now));
+        profiles.keep(&user("ann"), &BTreeMap::new(), [user("bob")].into(), now, now);
         assert_eq!(ask(now), ([(user("bob"), ProfileSummary::default())].into(), BTreeSet::new()));
         assert_eq!(ask(now + SILENT).1, [user("bob")].into());
         let (_, missing) = profiles.find(vec![user("bob")], &user("dan"), now);
         assert_eq!(missing, [user("bob")].into(), "other readers send their own requests");
-        profiles.keep(&user("cat"), &heard("bob", Audience::All), BTreeSet::new(), (now, now));
-        profiles.keep(&user("ann"), &BTreeMap::new(), [user("bob")].into(), (now, now));
+        profiles.keep(&user("cat"), &heard("bob", Audience::All), BTreeSet::new(), now, now);
+        profiles.keep(&user("ann"), &BTreeMap::new(), [user("bob")].into(), now, now);
         assert_eq!(known(&profiles, "ann", &["bob"], now + SILENT), ["bob"]);
     }
 }

@@ -1,4 +1,4 @@
-//! List of all users: merges the lists of the shards into alphabetical pages.
+//! User list: merges the lists of the shards into alphabetical pages.
 
 use std::time::Duration;
 

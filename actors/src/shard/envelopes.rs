@@ -95,7 +95,7 @@ impl State {
                     self.head.outbox.put(to, envelope);
                     happened.push(ShardEffect::Enqueued(to));
                 }
-                Effect::Spread(spreading) => self.spread_message(user, *spreading, happened),
+                Effect::Spread(fanout) => self.spread_message(user, *fanout, happened),
                 effect => happened.push(ShardEffect::Mailbox(user.clone(), effect)),
             }
         }

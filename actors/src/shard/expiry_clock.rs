@@ -105,7 +105,7 @@ mod tests {
     }
 
     /// Runs a shard with a batch each ten minutes. The wall clock is ahead by `ahead` days.
-    fn run(clock: &mut ExpiryClock, days: u64, (since, ahead): (u64, i64)) {
+    fn run(clock: &mut ExpiryClock, days: u64, since: u64, ahead: i64) {
         const STEP_MS: u64 = 600_000;
         let ahead = ahead * i64::try_from(DAY_MS).unwrap();
         for step in 1..=days * DAY_MS / STEP_MS {
@@ -122,10 +122,10 @@ mod tests {
     #[test]
     fn a_month_ahead_expires_nothing_early() {
         let mut clock = begun();
-        run(&mut clock, 1, (0, 30));
+        run(&mut clock, 1, 0, 30);
         assert!((0.99..=1.51).contains(&days(&clock)), "{}", days(&clock));
         assert_eq!(clock.wall, Timestamp(BEGIN.0 + 31 * DAY_MS));
-        run(&mut clock, 1, (1, 0));
+        run(&mut clock, 1, 1, 0);
         assert_eq!(clock.wall, Timestamp(BEGIN.0 + 2 * DAY_MS), "times are right again");
         assert!(clock.cautious() <= clock.wall);
     }
@@ -135,22 +135,22 @@ mod tests {
         let mut clock = begun();
         clock.advance(Timestamp(BEGIN.0 + 40 * DAY_MS), Duration::ZERO, LONGEST);
         assert_eq!(clock.cautious(), BEGIN);
-        run(&mut clock, 10, (40, 0));
+        run(&mut clock, 10, 40, 0);
         assert!((14.9..=15.0).contains(&days(&clock)), "{}", days(&clock));
-        run(&mut clock, 80, (50, 0));
+        run(&mut clock, 80, 50, 0);
         assert!((129.9..=130.0).contains(&days(&clock)), "the clock catches up: {}", days(&clock));
     }
 
     #[test]
     fn data_from_a_clock_that_was_late_is_kept_and_the_rest_expires_again() {
         let mut clock = begun();
-        run(&mut clock, 10, (0, 0));
+        run(&mut clock, 10, 0, 0);
         // A machine without a battery starts in 1970.
         clock.advance(Timestamp(5_000), Duration::from_secs(5), LONGEST);
         assert_eq!(clock.cautious(), Timestamp(5_000));
-        run(&mut clock, 119, (10, 0));
+        run(&mut clock, 119, 10, 0);
         assert!(clock.cautious() < Timestamp(130 * DAY_MS), "{:?}", clock.cautious());
-        run(&mut clock, 122, (129, 0));
+        run(&mut clock, 122, 129, 0);
         assert!((250.0..=251.0).contains(&days(&clock)), "{}", days(&clock));
     }
 
@@ -199,10 +199,10 @@ mod tests {
             let mut clock = begun();
             let mut since = 0;
             for jump in jumps {
-                run(&mut clock, 3, (since, jump));
+                run(&mut clock, 3, since, jump);
                 since += 3;
             }
-            run(&mut clock, 400, (since, 0));
+            run(&mut clock, 400, since, 0);
             let late = (since + 400) as f64 - days(&clock);
             prop_assert!((-0.01..=15.0).contains(&late), "{late} days late");
         }

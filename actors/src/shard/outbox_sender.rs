@@ -12,11 +12,15 @@ use crate::packet::Envelope;
 
 /// Maximum number of envelopes in flight to one shard (sent, but not yet acknowledged as applied).
 const IN_FLIGHT_MAX: u64 = 1024;
-/// Maximum number of envelopes per packet.
+/// Maximum number of envelopes per packet, and their approximate maximum size in bytes.
 const COUNT: usize = 128;
 const BYTES: usize = 64 * 1024;
 /// Time without an acknowledgement after which all envelopes in flight are sent again.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
+/// Interval at which acknowledgements are committed, which removes their envelopes from the outbox.
+const TAKEN_EVERY: Duration = Duration::from_millis(500);
+/// Outbox size, in bytes, from which acknowledgements are committed at once.
+const OUTBOX_FULL: usize = 1024 * 1024;
 
 /// Consecutive envelopes to one shard, sent in one packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,19 +33,24 @@ pub struct EnvelopeBatch {
     pub envelopes: Vec<Envelope>,
 }
 
+/// Progress of sending to one shard.
 #[derive(Debug, Clone, Copy)]
-struct Way {
+struct SendWindow {
+    /// Number of the next envelope to send.
     next: u64,
+    /// Time of the last acknowledgement, or of the first send after it.
     progress: Duration,
 }
 
 /// Progress of sending to other shards and of receiving from them.
 #[derive(Debug, Default)]
 pub struct OutboxSender {
-    ways: BTreeMap<ShardId, Way>,
+    windows: BTreeMap<ShardId, SendWindow>,
     /// Per receiving shard: the newest envelope that it has applied. Not yet proposed to this
     /// shard's own replicas.
     taken: BTreeMap<ShardId, u64>,
+    /// Time from which `taken` is proposed.
+    taken_due: Duration,
     /// Per sending shard: the newest received envelope that this leader has proposed.
     proposed: BTreeMap<ShardId, u64>,
 }
@@ -50,15 +59,15 @@ impl OutboxSender {
     /// Returns the batches that can be sent to one shard now, within the in-flight limit.
     pub fn send(&mut self, outbox: &Outbox, to: ShardId, now: Duration) -> Vec<EnvelopeBatch> {
         let (first, end) = outbox.range(to);
-        let way = self.ways.entry(to).or_insert(Way { next: first, progress: now });
-        if way.next <= first {
-            (way.next, way.progress) = (first, now);
+        let window = self.windows.entry(to).or_insert(SendWindow { next: first, progress: now });
+        if window.next <= first {
+            (window.next, window.progress) = (first, now);
         }
         let mut batches = Vec::new();
-        while way.next < end && way.next - first < IN_FLIGHT_MAX {
-            let envelopes = outbox.read(to, way.next, COUNT, BYTES);
-            let first = way.next;
-            way.next += envelopes.len() as u64;
+        while window.next < end && window.next - first < IN_FLIGHT_MAX {
+            let envelopes = outbox.read(to, window.next, COUNT, BYTES);
+            let first = window.next;
+            window.next += envelopes.len() as u64;
             batches.push(EnvelopeBatch { to, first, envelopes: Envelope::joined(envelopes) });
         }
         batches
@@ -69,11 +78,12 @@ impl OutboxSender {
         let mut batches = Vec::new();
         for to in outbox.waiting() {
             let (first, _) = outbox.range(to);
-            let way = self.ways.entry(to).or_insert(Way { next: first, progress: now });
-            if way.next > first && now < way.progress + RESEND_AFTER {
+            let window =
+                self.windows.entry(to).or_insert(SendWindow { next: first, progress: now });
+            if window.next > first && now < window.progress + RESEND_AFTER {
                 continue;
             }
-            way.next = first;
+            window.next = first;
             batches.extend(self.send(outbox, to, now));
         }
         batches
@@ -82,7 +92,7 @@ impl OutboxSender {
     /// Restarts sending to a shard whose leader has changed. The next `resend` repeats the whole
     /// queue.
     pub fn reroute(&mut self, to: ShardId) {
-        self.ways.remove(&to);
+        self.windows.remove(&to);
     }
 
     /// Records that another shard has applied all envelopes up to and including `upto`.
@@ -93,9 +103,9 @@ impl OutboxSender {
         }
         let known = self.taken.entry(by).or_default();
         *known = upto.max(*known);
-        if let Some(way) = self.ways.get_mut(&by) {
-            way.progress = now;
-            way.next = way.next.max(upto + 1);
+        if let Some(window) = self.windows.get_mut(&by) {
+            window.progress = now;
+            window.next = window.next.max(upto + 1);
         }
     }
 
@@ -113,16 +123,19 @@ impl OutboxSender {
         outbox.waiting().map(left).max().unwrap_or(0)
     }
 
-    /// Returns the acknowledgements received since the last call, which the caller proposes to this
+    /// Removes and returns the received acknowledgements, if it is time to propose them to this
     /// shard's replicas.
-    pub fn take_taken(&mut self) -> BTreeMap<ShardId, u64> {
-        std::mem::take(&mut self.taken)
-    }
-
-    /// Whether there are acknowledgements that have not been proposed to this shard's replicas.
-    #[must_use]
-    pub fn has_taken(&self) -> bool {
-        !self.taken.is_empty()
+    pub fn take_acknowledgements(
+        &mut self,
+        outbox: &Outbox,
+        now: Duration,
+    ) -> BTreeMap<ShardId, u64> {
+        let is_due = outbox.weight() >= OUTBOX_FULL || now >= self.taken_due;
+        if is_due && !self.taken.is_empty() {
+            self.taken_due = now + TAKEN_EVERY;
+            return std::mem::take(&mut self.taken);
+        }
+        BTreeMap::new()
     }
 
     /// Decides whether to propose received envelopes: they must follow the last proposed envelope

@@ -80,7 +80,7 @@ pub struct Replica {
     /// Whether clients wait for the effects of a pending command, so that it may be deferred only
     /// briefly.
     is_urgent: bool,
-    proposed: Proposals,
+    proposals: Proposals,
     committed: VecDeque<Entry>,
     /// Steps that are not durable yet: the ticket of a write, and the last step that becomes
     /// durable with it.
@@ -145,7 +145,7 @@ impl Replica {
             pending: Vec::new(),
             released: false,
             is_urgent: false,
-            proposed: Proposals::default(),
+            proposals: Proposals::default(),
             committed: VecDeque::new(),
             writing: VecDeque::new(),
             held: VecDeque::new(),
@@ -318,7 +318,7 @@ impl Replica {
                 return;
             }
             let position = LogPosition { index: entry.index, term: entry.term };
-            let own = self.proposed.take_batch(position);
+            let own = self.proposals.take_batch(position);
             let is_own = own.is_some();
             let batch = match own.map_or_else(|| decode_batch(entry), |own| Ok(Some(own))) {
                 Ok(Some(batch)) => batch,
@@ -334,7 +334,7 @@ impl Replica {
             };
             let missing = self.state.missing(&batch);
             if !missing.is_empty() {
-                self.proposed.put_back(position, batch);
+                self.proposals.put_back(position, batch);
                 out.missing = missing;
                 return;
             }
@@ -344,7 +344,7 @@ impl Replica {
             }
             let outcomes =
                 self.state.apply(position.index, position.term, batch, &mut out.happened);
-            self.proposed.answer(position, outcomes, (&mut out.outcomes, &mut out.lost));
+            self.proposals.answer(position, outcomes, &mut out.outcomes, &mut out.lost);
             self.raft.advance_apply_to(position.index);
         }
     }
@@ -363,7 +363,7 @@ impl Replica {
             return;
         }
         if self.role.leads && !leads {
-            out.lost.extend(self.proposed.give_up());
+            out.lost.extend(self.proposals.give_up());
             out.lost.extend(self.pending.drain(..).map(|(_, origin)| origin));
         }
         self.role = role;

@@ -33,13 +33,13 @@ const OUTBOX_FULL_BYTES: usize = 32 * 1024 * 1024;
 
 /// A mailbox, in memory (warm) or only on disk (cold).
 enum Slot {
-    Warm(Box<Warm>),
-    Cold(Cold),
+    Warm(Box<WarmMailbox>),
+    Cold(ColdMailbox),
 }
 
 /// Metadata of a mailbox that is only on disk.
 #[derive(Clone, Copy)]
-struct Cold {
+struct ColdMailbox {
     /// Number of chunks that the mailbox head occupies on disk.
     chunks: u16,
     /// When `Change::Expire` next has work for this mailbox: `Some(None)` for never, and `None` if
@@ -47,7 +47,7 @@ struct Cold {
     due: Option<Option<Timestamp>>,
 }
 
-struct Warm {
+struct WarmMailbox {
     mailbox: Mailbox,
     stored: CheckpointIndex,
     touched: u64,
@@ -104,7 +104,7 @@ impl State {
         let head = Head::decode(head)?;
         let slots = mailboxes
             .into_iter()
-            .map(|(user, chunks)| (user, Slot::Cold(Cold { chunks, due: None })));
+            .map(|(user, chunks)| (user, Slot::Cold(ColdMailbox { chunks, due: None })));
         let (applied, applied_term) = at;
         Ok(Self { head, slots: slots.collect(), applied, applied_term, ..Self::new(shard, shards) })
     }
@@ -151,7 +151,7 @@ impl State {
         if let Some(slot @ Slot::Cold(_)) = self.slots.get_mut(&user) {
             let touched = self.applied;
             self.ends.extend(mailbox.next_end().map(|end| (user, end)));
-            *slot = Slot::Warm(Box::new(Warm { mailbox, stored, touched }));
+            *slot = Slot::Warm(Box::new(WarmMailbox { mailbox, stored, touched }));
         }
     }
 
@@ -290,7 +290,8 @@ impl State {
 
     pub(super) fn create(&mut self, user: &UserId, epoch: Epoch) {
         let mailbox = Mailbox::new(user.clone(), epoch);
-        let warm = Warm { mailbox, stored: CheckpointIndex::default(), touched: self.applied };
+        let warm =
+            WarmMailbox { mailbox, stored: CheckpointIndex::default(), touched: self.applied };
         self.slots.insert(user.clone(), Slot::Warm(Box::new(warm)));
     }
 
@@ -391,8 +392,8 @@ impl State {
         for (user, slot) in self.slots.range::<UserId, _>((start, Bound::Unbounded)) {
             let at = match slot {
                 Slot::Warm(warm) => warm.mailbox.due(policy),
-                Slot::Cold(Cold { due: Some(due), .. }) => *due,
-                Slot::Cold(Cold { due: None, .. }) => {
+                Slot::Cold(ColdMailbox { due: Some(due), .. }) => *due,
+                Slot::Cold(ColdMailbox { due: None, .. }) => {
                     unknown += 1;
                     Some(clock)
                 }

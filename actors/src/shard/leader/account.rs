@@ -1,62 +1,54 @@
-//! Profile, privacy settings, blocked users and keys: answers questions about them.
+//! Account questions: answers about profile, privacy settings, blocked users, logins and keys.
 
-use super::{Asked, ShardLeader};
+use super::pending_replies::PendingReply;
+use super::questions::MailboxQuestion;
 use crate::ids::UserId;
 use crate::mailbox::change::Change;
 use crate::message::people::Call;
 use crate::message::{Refusal, keys};
 use crate::packet::{Answer, Question, Requester};
-use crate::shard::replica::Replica;
+use crate::shard::state::State;
 
-impl ShardLeader {
-    /// Chooses the reply to a change: the new settings or profile, or the taken keys, where the
-    /// client expects them. Otherwise a plain confirmation.
-    pub(super) fn asked_by(
-        user: &UserId,
-        Requester { session, request }: Requester,
-        change: &Change,
-    ) -> Asked {
-        let shown = match change {
-            Change::People(Call::LastSeen(_)) => Question::Settings,
-            Change::People(Call::Describe(_)) => Question::Profile { by: user.clone() },
-            Change::Keys { call: keys::Call::Take { request, .. }, .. } => {
-                Question::KeysTaken(*request)
-            }
-            _ => return Asked::Question(session, request),
-        };
-        Asked::Shown(session, request, Box::new((user.clone(), shown)))
-    }
+/// Chooses the reply to a change: the new settings or profile, or the taken keys, where the client
+/// expects them. Otherwise a plain confirmation.
+pub(super) fn reply_to(user: &UserId, requester: Requester, change: &Change) -> PendingReply {
+    let question = match change {
+        Change::People(Call::LastSeen(_)) => Question::Settings,
+        Change::People(Call::Describe(_)) => Question::Profile { by: user.clone() },
+        Change::Keys { call: keys::Call::Take { request, .. }, .. } => {
+            Question::KeysTaken(*request)
+        }
+        _ => return PendingReply::Confirmation(requester),
+    };
+    PendingReply::Account(Box::new(MailboxQuestion { user: user.clone(), requester, question }))
+}
 
-    /// Answers a question about a user's account from the replicated state.
-    pub(super) fn of_people(
-        replica: &Replica,
-        (user, question): &(UserId, Question),
-    ) -> Result<Answer, Refusal> {
-        let mailbox = replica.state().mailbox(user).ok_or(Refusal::NotFound)?;
-        let (directory, knows_long) = (mailbox.keys(), replica.state().level() >= keys::LONG_LEVEL);
-        Ok(match question {
-            Question::Blocked => Answer::Blocked(mailbox.blocked()),
-            Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
-            Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),
-            Question::Settings => Answer::Settings(mailbox.settings()),
-            Question::Profile { by } => Answer::Profile(Box::new(mailbox.profile_for(by))),
-            Question::DeviceChain => Answer::DeviceChain(directory.chain().to_vec()),
-            Question::KeysLeft(device) if knows_long => {
-                Answer::KeysLeftWithLong(directory.left(device), directory.long(device).is_some())
+/// Answers a question about a user's account from the replicated state.
+pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Result<Answer, Refusal> {
+    let mailbox = state.mailbox(user).ok_or(Refusal::NotFound)?;
+    let (directory, knows_long) = (mailbox.keys(), state.level() >= keys::LONG_LEVEL);
+    Ok(match question {
+        Question::Blocked => Answer::Blocked(mailbox.blocked()),
+        Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
+        Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),
+        Question::Settings => Answer::Settings(mailbox.settings()),
+        Question::Profile { by } => Answer::Profile(Box::new(mailbox.profile_for(by))),
+        Question::DeviceChain => Answer::DeviceChain(directory.chain().to_vec()),
+        Question::KeysLeft(device) if knows_long => {
+            Answer::KeysLeftWithLong(directory.left(device), directory.long(device).is_some())
+        }
+        Question::KeysLeft(device) => Answer::KeysLeft(directory.left(device)),
+        Question::KeysTaken(request) => {
+            let taken = directory.taken(*request).ok_or(Refusal::Unavailable)?.clone();
+            if !knows_long {
+                return Ok(Answer::Keys(taken));
             }
-            Question::KeysLeft(device) => Answer::KeysLeft(directory.left(device)),
-            Question::KeysTaken(request) => {
-                let taken = directory.taken(*request).ok_or(Refusal::Unavailable)?.clone();
-                if !knows_long {
-                    return Ok(Answer::Keys(taken));
-                }
-                let with_long = taken.into_iter().map(|(device, package)| {
-                    let long = directory.long(&device).cloned();
-                    (device, package, long)
-                });
-                Answer::KeysWithLong(with_long.collect())
-            }
-            _ => Answer::Done,
-        })
-    }
+            let with_long = taken.into_iter().map(|(device, package)| {
+                let long = directory.long(&device).cloned();
+                (device, package, long)
+            });
+            Answer::KeysWithLong(with_long.collect())
+        }
+        _ => Answer::Done,
+    })
 }

@@ -8,7 +8,6 @@ use super::{Output, ShardLeader};
 use crate::ids::{Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::message::ErasureTarget;
-use crate::packet::{Envelope, EnvelopeKind};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::Command;
 
@@ -17,13 +16,33 @@ const END_EVERY: Duration = Duration::from_millis(250);
 /// Maximum number of messages in one command.
 const AT_ONCE: usize = 256;
 
-/// Returns whether only shards of level 2 can apply an envelope correctly.
-pub(super) fn needs_level_2(envelope: &Envelope) -> bool {
-    match &envelope.what {
-        EnvelopeKind::Erased(_) => true,
-        EnvelopeKind::Sent { content, .. } => content.needs_level_2(),
-        EnvelopeKind::Spread { what, .. } => what.needs_level_2(),
-        _ => false,
+/// Timer of the search for messages whose time is over.
+#[derive(Default)]
+pub(super) struct DisappearanceTimer {
+    due: Duration,
+}
+
+impl DisappearanceTimer {
+    /// Proposes the erasure of the messages whose time is over, if a search is due.
+    fn tick(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        wall: Timestamp,
+        out: &mut Vec<Output>,
+    ) {
+        // Checkpoints of level 1 do not store erasures.
+        if !replica.role().serves || now < self.due || replica.state().level() < 2 {
+            return;
+        }
+        self.due = now + END_EVERY;
+        for (user, ended) in replica.state_mut().ended(wall) {
+            if let Some(chunks) = replica.state().cold(&user) {
+                out.push(Output::Load(user, chunks));
+            } else {
+                ShardLeader::propose_ends(replica, &user, ended);
+            }
+        }
     }
 }
 
@@ -36,18 +55,7 @@ impl ShardLeader {
         wall: Timestamp,
         out: &mut Vec<Output>,
     ) {
-        // Checkpoints of level 1 do not store erasures.
-        if !replica.role().serves || now < self.end_due || replica.state().level() < 2 {
-            return;
-        }
-        self.end_due = now + END_EVERY;
-        for (user, ended) in replica.state_mut().ended(wall) {
-            if let Some(chunks) = replica.state().cold(&user) {
-                out.push(Output::Load(user, chunks));
-            } else {
-                Self::propose_ends(replica, &user, ended);
-            }
-        }
+        self.disappearance.tick(replica, now, wall, out);
     }
 
     /// Proposes the erasure of these messages. A lost proposal is repeated.

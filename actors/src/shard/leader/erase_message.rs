@@ -1,19 +1,21 @@
-//! Erasing a message for everyone: finds the message, and proposes the change.
+//! Erasure of a message for everyone: finds the message, and proposes the change.
 //!
 //! The ledger of the mailbox knows recent messages. Older ones are searched in the log: admins may
 //! erase them, too, and a user who may not erase a message must learn why.
 
-use super::history::refuse;
-use super::{Asked, Output, ShardLeader};
+use super::pending_replies::PendingReply;
+use super::questions::MailboxQuestion;
+use super::search::Search;
+use super::{Output, ShardLeader};
 use crate::ids::{Conversation, MessageId, Timestamp, UserId, millis};
 use crate::mailbox::change::Change;
 use crate::message::{Entry, EntryKind, Refusal};
-use crate::packet::Requester;
+use crate::packet::{Question, Requester};
 use crate::shard::replica::Replica;
 
 /// Request to erase a message that the ledger does not know any more.
 #[derive(Debug)]
-pub(super) struct ToErase {
+pub(super) struct ErasureRequest {
     by: UserId,
     pub(super) mid: MessageId,
     /// Authors can erase messages accepted at this time or later.
@@ -26,24 +28,25 @@ impl ShardLeader {
     pub(super) fn erase_message(
         &mut self,
         replica: &mut Replica,
-        owner: UserId,
-        asker: Requester,
-        (by, mid): (UserId, MessageId),
+        asked: MailboxQuestion,
         wall: Timestamp,
         out: &mut Vec<Output>,
     ) {
+        let MailboxQuestion { user: owner, requester, question } = asked;
+        let Question::EraseMessage { by, mid } = question else { return };
         if replica.state().level() < 2 {
-            return refuse(asker, Refusal::Upgrading, out);
+            return out.push(Output::refusal(requester, Refusal::Upgrading));
         }
         let since = Timestamp(wall.0.saturating_sub(millis(self.quota.erase_within)));
         let mailbox = replica.state().mailbox(&owner);
         if let Some(mailbox) = mailbox.filter(|it| !it.is_erased() && !it.has_accepted(mid)) {
             let is_admin = mailbox.group().is_some_and(|group| group.is_admin(&by));
-            let erases = ToErase { by, mid, since, is_admin };
-            return self.search_to_erase(replica, (owner, mailbox), asker, erases, out);
+            let erasure = ErasureRequest { by, mid, since, is_admin };
+            let search = Search::for_erasure(owner, requester, mailbox, erasure);
+            return self.start_round(replica, search, out);
         }
         let change = Change::EraseMessage { by, mid, since, place: None };
-        self.propose_erasure(replica, owner, asker, change, out);
+        self.propose_erasure(replica, owner, requester, change, out);
     }
 
     /// Proposes the erasure of a message.
@@ -51,21 +54,25 @@ impl ShardLeader {
         &mut self,
         replica: &mut Replica,
         owner: UserId,
-        Requester { session, request }: Requester,
+        requester: Requester,
         change: Change,
         out: &mut Vec<Output>,
     ) {
-        self.propose(replica, owner, change, Asked::Question(session, request), out);
+        self.replies.propose_change(
+            replica,
+            owner,
+            change,
+            PendingReply::Confirmation(requester),
+            out,
+        );
     }
+}
 
-    /// Continues after the search for a message that the ledger does not know.
-    pub(super) fn found_to_erase(
-        owner: UserId,
-        asker: Requester,
-        ToErase { by, mid, since, is_admin }: &ToErase,
-        found: Option<&Entry>,
-        out: &mut Vec<Output>,
-    ) {
+impl ErasureRequest {
+    /// Returns the change that erases the message, or the refusal. `found` is the result of the
+    /// search in the log of `owner`.
+    pub(super) fn judge(&self, owner: &UserId, found: Option<&Entry>) -> Result<Change, Refusal> {
+        let Self { by, mid, since, is_admin } = self;
         let is_erased = found.is_some_and(|entry| entry.what.is_erased());
         let (seq, from, at) = match found.map(|entry| (&entry.what, entry.at)) {
             Some((EntryKind::GroupMessage { group, from, seq, at, .. }, _))
@@ -75,18 +82,17 @@ impl ShardLeader {
             }
             Some((EntryKind::Message { from, seq, .. }, at)) if from == by => (*seq, from, at),
             Some((EntryKind::Sent { conv: Conversation::User(to), .. }, _)) if to == by => {
-                return refuse(asker, Refusal::MayNotErase, out);
+                return Err(Refusal::MayNotErase);
             }
-            _ => return refuse(asker, Refusal::NotFound, out),
+            _ => return Err(Refusal::NotFound),
         };
         let is_author = from == by && (at >= *since || is_erased);
         if !is_admin && !is_author {
-            return refuse(asker, Refusal::MayNotErase, out);
+            return Err(Refusal::MayNotErase);
         }
         // The mailbox itself checks whether the user is an admin.
         let since = if *is_admin { Timestamp(u64::MAX) } else { Timestamp(0) };
-        let change = Change::EraseMessage { by: by.clone(), mid: *mid, since, place: Some(seq) };
-        out.push(Output::Erase(owner, asker, Box::new(change)));
+        Ok(Change::EraseMessage { by: by.clone(), mid: *mid, since, place: Some(seq) })
     }
 }
 
@@ -95,9 +101,8 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::ids::{BootId, Cid, DeviceId, GroupId, Kind, NodeId, Number, Seq, SessionId};
+    use crate::ids::{Cid, DeviceId, GroupId, Kind, Number, Seq};
     use crate::message::{Content, Extra};
-    use crate::packet::ShardEvent;
 
     const SINCE: Timestamp = Timestamp(5);
 
@@ -116,23 +121,10 @@ mod tests {
             EntryKind::GroupMessage { group, .. } => UserId::of_group(group),
             _ => user("bob"),
         };
-        let erases = ToErase { by: user(by), mid: MessageId(1), since: SINCE, is_admin };
-        let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
-        let (entry, mut out) = (Entry { n: Number(1), at, what }, Vec::new());
-        ShardLeader::found_to_erase(
-            owner,
-            Requester { session, request: 1 },
-            &erases,
-            Some(&entry),
-            &mut out,
-        );
-        match out.pop() {
-            Some(Output::Erase(_, _, change)) => match *change {
-                Change::EraseMessage { since, place: Some(Seq(7)), .. } => Ok(since),
-                other => panic!("{other:?}"),
-            },
-            Some(Output::Tell(_, ShardEvent::Answer { answer: Err(refusal), .. })) => Err(refusal),
-            _ => panic!("expected one output"),
+        let erasure = ErasureRequest { by: user(by), mid: MessageId(1), since: SINCE, is_admin };
+        match erasure.judge(&owner, Some(&Entry { n: Number(1), at, what }))? {
+            Change::EraseMessage { since, place: Some(Seq(7)), .. } => Ok(since),
+            other => panic!("{other:?}"),
         }
     }
 

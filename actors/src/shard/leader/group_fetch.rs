@@ -15,17 +15,18 @@ mod server;
 
 use std::time::Duration;
 
-use pending_readers::{Waiters, Waiting, Whom};
-use server::Serving;
+pub(super) use pending_readers::PendingReaders;
+use pending_readers::{PendingReader, ReaderId};
+pub(super) use server::FetchServer;
 
-use super::history::{Search, WAITING_MAX, refuse};
-use super::log_pages::paged;
+use super::log_pages::{attachment_lost, page_output};
+use super::search::Search;
 use super::{Output, PageRequest, ShardLeader};
-use crate::ids::{Conversation, GroupId, MessageId, Number, Seq, SessionId, UserId};
+use crate::ids::{Conversation, GroupId, MessageId, NodeId, Number, Seq, SessionId, UserId};
 use crate::mailbox::log::page;
 use crate::message::{Entry, EntryKind, Refusal};
-use crate::packet::{DetachReason, FetchReply, Requester, ShardEvent};
-use crate::router::group_messages::{is_reference, wanted};
+use crate::packet::{Fetch, FetchReply};
+use crate::router::group_messages::{is_reference, missing_ranges};
 use crate::shard::replica::Replica;
 
 /// Maximum wait of a chat list for the last messages of large groups. Then the list is returned
@@ -45,21 +46,18 @@ pub enum Source {
 }
 
 /// Reader that needs group messages.
-pub(super) enum Lacking {
+pub(super) enum Reader {
     /// Page for a session, with the number of the log's newest entry.
     Page(UserId, PageRequest, Number),
     /// Question about chats or their messages.
     Search(Box<Search>),
 }
 
-impl Lacking {
-    const fn whom(&self) -> Whom {
+impl Reader {
+    const fn id(&self) -> ReaderId {
         match self {
-            Self::Page(_, read, _) => Whom::Session(read.session, read.pull),
-            Self::Search(search) => {
-                let Requester { session, request } = search.asker();
-                Whom::Asker(session, request)
-            }
+            Self::Page(_, read, _) => ReaderId::Page(read.session, read.pull),
+            Self::Search(search) => ReaderId::Question(search.requester()),
         }
     }
 
@@ -72,100 +70,55 @@ impl Lacking {
     }
 
     /// Returns the maximum wait. Pages have none: they wait as long as their session is attached.
-    fn within(&self) -> Option<Duration> {
+    fn wait_max(&self) -> Option<Duration> {
         match self {
             Self::Page(..) => None,
             Self::Search(search) if search.is_list() => Some(LIST_WITHIN),
             Self::Search(_) => Some(SEARCH_WITHIN),
         }
     }
-}
 
-/// Group messages being fetched: for local members, and for leaders of other shards.
-#[derive(Default)]
-pub(super) struct Fetches {
-    waiters: Waiters,
-    serving: Serving,
-}
+    /// Truncates a page to its size limits, even before its messages are fetched: a reference never
+    /// weighs more than its message.
+    fn truncate(&self, entries: &mut Vec<Entry>) {
+        if let Self::Page(_, read, _) = self {
+            let (count, bytes) = (usize::from(read.count), read.bytes as usize);
+            *entries = page(entries.iter(), read.after, count, bytes);
+        }
+    }
 
-impl Fetches {
-    /// Drops the pending pages of a session's attachment that has ended.
-    pub(super) fn detached(&mut self, session: SessionId, generation: u32) {
-        for pull in [false, true] {
-            let whom = Whom::Session(session, pull);
-            if let Some(Waiting { lacking: Lacking::Page(_, read, _), .. }) = self.waiters.get(whom)
-                && read.generation <= generation
-            {
-                drop(self.waiters.take(whom));
-            }
+    /// Returns the refusal because too many readers wait. The session attaches again later; a
+    /// question may be repeated.
+    fn overloaded(&self) -> Output {
+        match self {
+            Self::Page(_, read, _) => attachment_lost(*read),
+            Self::Search(search) => Output::refusal(search.requester(), Refusal::Overloaded),
         }
     }
 }
 
+/// The side of a group's shard.
 impl ShardLeader {
-    /// Replaces references in a page or answer by the group messages, at once or after fetching
-    /// them.
-    pub(super) fn complete(
-        &mut self,
-        replica: &Replica,
-        lacking: Lacking,
-        mut entries: Vec<Entry>,
-        out: &mut Vec<Output>,
-    ) {
-        self.group_messages.fill(&mut entries);
-        cut(&lacking, &mut entries);
-        if !entries.iter().any(is_reference) {
-            return self.completed(replica, lacking, entries, out);
-        }
-        let whom = lacking.whom();
-        let waiters = &self.fetches.waiters;
-        let asks = matches!(whom, Whom::Asker(..));
-        if asks && waiters.waits(whom) {
-            // The question is a repetition of one that still waits, and is answered once.
-            return;
-        }
-        if asks && waiters.askers() >= WAITING_MAX || !waiters.has_room(entries.len()) {
-            return refused(lacking, out);
-        }
-        self.wait(
-            replica,
-            whom,
-            Waiting { lacking, entries, wanted: Vec::new(), since: None },
-            out,
-        );
+    /// Handles a request for group messages from the leader of a member's shard. Any replica of the
+    /// group's shard can answer.
+    pub fn fetch(&mut self, replica: &Replica, node: NodeId, fetch: Fetch, out: &mut Vec<Output>) {
+        self.fetch_server.serve(replica, node, fetch, out);
     }
 
-    /// Registers a reader for its missing messages and requests them.
-    fn wait(&mut self, replica: &Replica, whom: Whom, mut waiting: Waiting, out: &mut Vec<Output>) {
-        waiting.wanted = wanted(&waiting.entries);
-        let groups: Vec<GroupId> = waiting.wanted.iter().map(|(group, ..)| group.clone()).collect();
-        self.fetches.waiters.put(whom, waiting);
-        for group in groups {
-            self.ask_for(replica, &group, out);
-        }
+    /// Answers the requests that waited for a group's mailbox, after it was loaded into memory.
+    pub fn fetch_warmed(&mut self, replica: &Replica, group: &UserId, out: &mut Vec<Output>) {
+        self.fetch_server.mailbox_loaded(replica, group, out);
     }
 
-    fn ask_for(&mut self, replica: &Replica, group: &GroupId, out: &mut Vec<Output>) {
-        let mut ask = |fetch, source| out.push(Output::Fetch(fetch, source));
-        self.fetches.waiters.ask(replica.shard(), group, &mut ask);
+    /// Drops the requests for a group that cannot be read from disk. The requesters try another
+    /// replica.
+    pub fn fetch_lost(&mut self, group: &UserId) {
+        self.fetch_server.mailbox_lost(group);
     }
+}
 
-    fn completed(
-        &mut self,
-        replica: &Replica,
-        lacking: Lacking,
-        mut entries: Vec<Entry>,
-        out: &mut Vec<Output>,
-    ) {
-        if let Some(mailbox) = replica.state().mailbox(lacking.user()) {
-            mailbox.hide_erased(&mut entries);
-        }
-        match lacking {
-            Lacking::Page(user, read, head) => out.push(paged(&user, read, entries, head)),
-            Lacking::Search(search) => self.found(replica, *search, entries, out),
-        }
-    }
-
+/// The side of a member's shard.
+impl ShardLeader {
     /// Handles a reply from a replica of a group's shard.
     pub fn fetched(&mut self, replica: &Replica, fetched: FetchReply, out: &mut Vec<Output>) {
         self.group_messages.put(&fetched.messages);
@@ -173,46 +126,100 @@ impl ShardLeader {
         if !replica.role().serves {
             return;
         }
-        for whom in self.fetches.waiters.concerned(&group, span(&messages), gone) {
-            let Some(mut waiting) = self.fetches.waiters.take(whom) else { continue };
+        for id in self.readers.concerned(&group, span(&messages), gone) {
+            let Some(mut pending) = self.readers.take(id) else { continue };
             // Received messages are filled in before `gone` is applied: the replica may have read
             // them just before it deleted them.
-            self.group_messages.fill(&mut waiting.entries);
-            give_up(&mut waiting.entries, &group, gone);
-            cut(&waiting.lacking, &mut waiting.entries);
-            if waiting.entries.iter().any(is_reference) {
-                waiting.wanted = wanted(&waiting.entries);
-                self.fetches.waiters.put(whom, waiting);
+            self.group_messages.fill(&mut pending.entries);
+            give_up(&mut pending.entries, &group, gone);
+            pending.reader.truncate(&mut pending.entries);
+            if pending.entries.iter().any(is_reference) {
+                pending.ranges = missing_ranges(&pending.entries);
+                self.readers.put(id, pending);
             } else {
-                self.completed(replica, waiting.lacking, waiting.entries, out);
+                self.deliver(replica, pending.reader, pending.entries, out);
             }
         }
-        self.ask_for(replica, &group, out);
-        let mut ask = |fetch, source| out.push(Output::Fetch(fetch, source));
-        self.fetches.waiters.ask_leader_instead(replica.shard(), (&group, ticket), &mut ask);
+        self.readers.fetch_missing(replica.shard(), &group, out);
+        self.readers.fetch_from_leader(replica.shard(), &group, ticket, out);
     }
 
     /// Drops the pending pages of an attachment that has ended, for whatever reason.
     pub fn ended(&mut self, session: SessionId, generation: u32) {
-        self.fetches.detached(session, generation);
+        self.readers.detach(session, generation);
+    }
+
+    /// Replaces references in a page or answer by the group messages, at once or after fetching
+    /// them.
+    pub(super) fn resolve(
+        &mut self,
+        replica: &Replica,
+        reader: Reader,
+        mut entries: Vec<Entry>,
+        out: &mut Vec<Output>,
+    ) {
+        self.group_messages.fill(&mut entries);
+        reader.truncate(&mut entries);
+        if !entries.iter().any(is_reference) {
+            return self.deliver(replica, reader, entries, out);
+        }
+        let id = reader.id();
+        if matches!(id, ReaderId::Question(_)) && self.readers.contains(id) {
+            // The question is a repetition of one that still waits, and is answered once.
+            return;
+        }
+        if !self.readers.has_room(id, entries.len()) {
+            return out.push(reader.overloaded());
+        }
+        let ranges = missing_ranges(&entries);
+        let groups: Vec<GroupId> = ranges.iter().map(|(group, ..)| group.clone()).collect();
+        self.readers.put(id, PendingReader { reader, entries, ranges, since: None });
+        for group in groups {
+            self.readers.fetch_missing(replica.shard(), &group, out);
+        }
     }
 
     /// Repeats unanswered requests. Overdue lists and pages are answered with the messages
     /// available, other overdue questions are refused.
-    pub(super) fn fetch_again(&mut self, replica: &Replica, now: Duration, out: &mut Vec<Output>) {
-        let mut ask = |fetch, source| out.push(Output::Fetch(fetch, source));
-        self.fetches.waiters.again(replica.shard(), now, &mut ask);
-        for whom in self.fetches.waiters.overdue(now, Lacking::within) {
-            let Some(Waiting { lacking, mut entries, .. }) = self.fetches.waiters.take(whom) else {
+    pub(super) fn retry_fetches(
+        &mut self,
+        replica: &Replica,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
+        self.readers.retry(replica.shard(), now, out);
+        for id in self.readers.overdue(now) {
+            let Some(PendingReader { reader, mut entries, .. }) = self.readers.take(id) else {
                 continue;
             };
-            match lacking {
-                Lacking::Search(search) if !search.is_list() => {
-                    refuse(search.asker(), Refusal::Unavailable, out);
+            match reader {
+                Reader::Search(search) if !search.is_list() => {
+                    out.push(Output::refusal(search.requester(), Refusal::Unavailable));
                 }
-                lacking => {
+                reader => {
                     entries.retain(|entry| !is_reference(entry));
-                    self.completed(replica, lacking, entries, out);
+                    self.deliver(replica, reader, entries, out);
+                }
+            }
+        }
+    }
+
+    /// Passes entries without references to their reader.
+    fn deliver(
+        &mut self,
+        replica: &Replica,
+        reader: Reader,
+        mut entries: Vec<Entry>,
+        out: &mut Vec<Output>,
+    ) {
+        if let Some(mailbox) = replica.state().mailbox(reader.user()) {
+            mailbox.hide_erased(&mut entries);
+        }
+        match reader {
+            Reader::Page(user, read, head) => out.push(page_output(&user, read, entries, head)),
+            Reader::Search(search) => {
+                if let Some(search) = search.end_round(entries, out) {
+                    self.start_round(replica, search, out);
                 }
             }
         }
@@ -229,15 +236,6 @@ fn span(messages: &[Entry]) -> Option<(Seq, Seq)> {
     Some((first, seqs.max()?))
 }
 
-/// Truncates a page to its size limits, even before its messages are fetched: a reference never
-/// weighs more than its message.
-fn cut(lacking: &Lacking, entries: &mut Vec<Entry>) {
-    if let Lacking::Page(_, read, _) = lacking {
-        let (count, bytes) = (usize::from(read.count), read.bytes as usize);
-        *entries = page(entries.iter(), read.after, count, bytes);
-    }
-}
-
 /// Replaces references to the group's messages up to `gone`, which are deleted, by `EntryKind::Expired`.
 fn give_up(entries: &mut [Entry], group: &GroupId, gone: Seq) {
     for entry in entries {
@@ -251,20 +249,6 @@ fn give_up(entries: &mut [Entry], group: &GroupId, gone: Seq) {
             let (conv, seq) = (Conversation::Group(of.clone()), *seq);
             entry.what = EntryKind::Expired { conv, mid: MessageId(0), seq };
         }
-    }
-}
-
-/// Refuses a reader because too many wait. The session attaches again later; a question may be
-/// repeated.
-fn refused(lacking: Lacking, out: &mut Vec<Output>) {
-    match lacking {
-        Lacking::Page(_, PageRequest { session, generation, .. }, _) => {
-            out.push(Output::Tell(
-                session,
-                ShardEvent::Closed { generation, why: DetachReason::Lost },
-            ));
-        }
-        Lacking::Search(search) => refuse(search.asker(), Refusal::Overloaded, out),
     }
 }
 

@@ -35,7 +35,7 @@ type PendingRequest = (LeaderRequest, MessageId);
 /// Waiting messages by group.
 #[derive(Default)]
 pub(super) struct GroupSendQueue {
-    queues: BTreeMap<UserId, Queue>,
+    queues: BTreeMap<UserId, GroupQueue>,
     count: usize,
     /// Group served last.
     last: Option<UserId>,
@@ -45,27 +45,27 @@ pub(super) struct GroupSendQueue {
 
 /// Waiting messages of one group.
 #[derive(Default)]
-struct Queue {
-    lines: BTreeMap<SessionId, Line>,
+struct GroupQueue {
+    sessions: BTreeMap<SessionId, SessionQueue>,
     /// Session served last.
     last: Option<SessionId>,
 }
 
 /// Waiting messages of one session, all from one generation of its stream.
 #[derive(Default)]
-struct Line {
+struct SessionQueue {
     generation: u32,
     messages: VecDeque<PendingRequest>,
 }
 
-impl Queue {
+impl GroupQueue {
     /// Removes the oldest message of the next session in turn.
     fn pop(&mut self) -> Option<PendingRequest> {
-        let session = turn(&self.lines, self.last.as_ref())?;
-        let line = self.lines.get_mut(&session)?;
-        let message = line.messages.pop_front();
-        if line.messages.is_empty() {
-            self.lines.remove(&session);
+        let session = turn(&self.sessions, self.last.as_ref())?;
+        let of_session = self.sessions.get_mut(&session)?;
+        let message = of_session.messages.pop_front();
+        if of_session.messages.is_empty() {
+            self.sessions.remove(&session);
         }
         self.last = Some(session);
         message
@@ -89,24 +89,24 @@ impl GroupSendQueue {
         let ShardRequest::Send { position, .. } = &message.0.ask else { return None };
         let (generation, session) = (position.generation, message.0.session);
         let queue = self.queues.entry(message.0.user.clone()).or_default();
-        let line = queue.lines.entry(session).or_default();
-        if generation > line.generation {
-            self.count -= line.messages.len();
-            *line = Line { generation, messages: VecDeque::new() };
+        let of_session = queue.sessions.entry(session).or_default();
+        if generation > of_session.generation {
+            self.count -= of_session.messages.len();
+            *of_session = SessionQueue { generation, messages: VecDeque::new() };
         }
         // A late message of an earlier generation is dropped: its session does not wait for a
         // reply.
-        let is_over = generation < line.generation;
+        let is_over = generation < of_session.generation;
         let is_full = self.count >= WAITING_MAX;
         if !is_over && !is_full {
             self.count += 1;
-            line.messages.push_back(message);
+            of_session.messages.push_back(message);
             return None;
         }
-        if line.messages.is_empty() {
-            queue.lines.remove(&session);
+        if of_session.messages.is_empty() {
+            queue.sessions.remove(&session);
         }
-        if queue.lines.is_empty() {
+        if queue.sessions.is_empty() {
             self.queues.remove(&message.0.user);
         }
         is_full.then_some(message)
@@ -117,7 +117,7 @@ impl GroupSendQueue {
         let group = turn(&self.queues, self.last.as_ref())?;
         let queue = self.queues.get_mut(&group)?;
         let message = queue.pop();
-        if queue.lines.is_empty() {
+        if queue.sessions.is_empty() {
             self.queues.remove(&group);
         }
         self.count -= usize::from(message.is_some());
@@ -148,7 +148,7 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         if self.group_send_queue.is_empty() && self.has_room(replica, now) {
-            self.release(replica, (ask, mid), out);
+            self.release(replica, ask, mid, out);
         } else if let Some((ask, _)) = self.group_send_queue.push((ask, mid))
             && let ShardRequest::Send { position, .. } = ask.ask
         {
@@ -158,15 +158,15 @@ impl ShardLeader {
     }
 
     /// Releases waiting messages while the limits permit.
-    pub(super) fn admit_waiting(
+    pub(super) fn release_group_messages(
         &mut self,
         replica: &mut Replica,
         now: Duration,
         out: &mut Vec<Output>,
     ) {
         while !self.group_send_queue.is_empty() && self.has_room(replica, now) {
-            let Some(message) = self.group_send_queue.pop() else { return };
-            self.release(replica, message, out);
+            let Some((ask, mid)) = self.group_send_queue.pop() else { return };
+            self.release(replica, ask, mid, out);
         }
     }
 
@@ -178,15 +178,14 @@ impl ShardLeader {
     fn release(
         &mut self,
         replica: &mut Replica,
-        (ask, mid): PendingRequest,
+        ask: LeaderRequest,
+        mid: MessageId,
         out: &mut Vec<Output>,
     ) {
         if let Some(chunks) = replica.state().cold(&ask.user) {
-            return self.wait_for_disk(ask, chunks, out);
+            return self.load_queue.push(ask, chunks, out);
         }
-        if let ShardRequest::Send { position, send } = ask.ask {
-            self.send(replica, ask.user, (ask.session, position), send, mid, out);
-        }
+        self.send(replica, ask, mid, out);
     }
 }
 
@@ -290,7 +289,7 @@ mod tests {
                 .is_some()
         );
         assert_eq!(
-            group_send_queue.queues.values().map(|queue| queue.lines.len()).sum::<usize>(),
+            group_send_queue.queues.values().map(|queue| queue.sessions.len()).sum::<usize>(),
             1
         );
         group_send_queue.pop();

@@ -1,11 +1,12 @@
 //! Log pages: reads a user's log from memory or disk for the `User` actor.
 
-use super::group_fetch::Lacking;
+use super::group_fetch::Reader;
 use super::{Output, PageRequest, RunPurpose, ShardLeader};
 use crate::ids::{Number, UserId};
 use crate::mailbox::log::{ReadResult, page};
+use crate::mailbox::rules::Mailbox;
 use crate::message::Entry;
-use crate::packet::ShardEvent;
+use crate::packet::{DetachReason, ShardEvent};
 use crate::shard::replica::Replica;
 use crate::user::rules as user;
 
@@ -21,15 +22,12 @@ impl ShardLeader {
         let Some(mailbox) = replica.state().mailbox(user) else {
             // The mailbox left memory while the user was connected. The session attaches again,
             // which loads the mailbox.
-            let why = crate::packet::DetachReason::Lost;
-            let tell = ShardEvent::Closed { generation: read.generation, why };
-            out.push(Output::Tell(read.session, tell));
-            return;
+            return out.push(attachment_lost(read));
         };
         let head = mailbox.log().head();
         match mailbox.log().read(read.after, usize::from(read.count), read.bytes as usize) {
             ReadResult::Entries(entries) => {
-                self.complete(replica, Lacking::Page(user.clone(), read, head), entries, out);
+                self.resolve(replica, Reader::Page(user.clone(), read, head), entries, out);
             }
             ReadResult::OnDisk(run) => {
                 out.push(Output::LoadRun(user.clone(), run, RunPurpose::Page(read)))
@@ -43,26 +41,55 @@ impl ShardLeader {
         replica: &Replica,
         user: &UserId,
         entries: &[Entry],
-        wanted: RunPurpose,
+        purpose: RunPurpose,
         out: &mut Vec<Output>,
     ) {
-        let read = match wanted {
+        let read = match purpose {
             RunPurpose::Page(read) => read,
-            RunPurpose::Search(ticket) => return self.searched(replica, ticket, entries, out),
+            RunPurpose::Search(ticket) => {
+                if let Some(search) = self.searches.run_loaded(replica.state(), ticket, entries) {
+                    self.resolve_round(replica, search, out);
+                }
+                return;
+            }
             RunPurpose::GroupMessages(ticket) => {
-                return self.read_group_messages(replica, ticket, entries, out);
+                return self.fetch_server.run_loaded(replica, ticket, entries, out);
             }
             RunPurpose::Cleaning => return,
         };
-        let head = replica.state().mailbox(user).map_or(Number(0), |m| m.log().head());
-        let low = replica.state().mailbox(user).map_or(Number(0), |m| m.log().low());
+        let log = replica.state().mailbox(user).map(Mailbox::log);
+        let (low, head) = log.map(|log| (log.low(), log.head())).unwrap_or_default();
         let (after, count) = (read.after.max(low), usize::from(read.count));
         let entries = page(entries.iter(), after, count, read.bytes as usize);
-        self.complete(replica, Lacking::Page(user.clone(), read, head), entries, out);
+        self.resolve(replica, Reader::Page(user.clone(), read, head), entries, out);
+    }
+
+    /// Handles a run that cannot be read from disk. Requests for it are dropped without a reply, so
+    /// the requesters try another replica.
+    pub fn run_lost(&mut self, purpose: RunPurpose) {
+        match purpose {
+            RunPurpose::GroupMessages(ticket) => self.fetch_server.run_lost(ticket),
+            RunPurpose::Search(ticket) => self.searches.run_lost(ticket),
+            // A replica whose state cannot be read gives up its leadership, and sessions attach
+            // again.
+            RunPurpose::Page(_) | RunPurpose::Cleaning => {}
+        }
     }
 }
 
-pub(super) fn paged(user: &UserId, read: PageRequest, entries: Vec<Entry>, head: Number) -> Output {
+/// Returns the event that makes a session attach again, instead of its page.
+pub(super) const fn attachment_lost(read: PageRequest) -> Output {
+    let closed = ShardEvent::Closed { generation: read.generation, why: DetachReason::Lost };
+    Output::Tell(read.session, closed)
+}
+
+/// Returns a complete page as input for the user's `User` actor.
+pub(super) fn page_output(
+    user: &UserId,
+    read: PageRequest,
+    entries: Vec<Entry>,
+    head: Number,
+) -> Output {
     let PageRequest { session, generation, after, pull, .. } = read;
     let input = user::Input::Page { session, generation, after, entries, head, pull };
     Output::Connected(user.clone(), input)

@@ -5,112 +5,117 @@
 //! Promises  replies come only from applied state, on a replica that serves requests.
 //! Never     changes the replicated state directly: it proposes Raft commands.
 //! Fails by  losing its volatile state: sessions attach again, and envelopes are sent again.
+//!
+//! Each field of `ShardLeader` that has state is a type of its own, with private fields. The methods
+//! of `ShardLeader` pass requests and results between these parts. `ShardLeader::ask` is the entry
+//! for all requests of sessions.
 
 mod account;
+mod cid_questions;
 mod disappearing;
 mod erase_message;
+mod expiry;
 mod group_fetch;
 mod group_send_queue;
 mod history;
+mod load_queue;
 mod log_pages;
 mod outcomes;
 mod outputs;
+mod own_questions;
 mod own_writes;
 mod pending_cids;
+mod pending_cursors;
+mod pending_replies;
 mod presence;
 mod push;
 mod questions;
 mod quota;
+mod read_reports;
 pub mod retention;
+mod search;
 mod timers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use group_fetch::Fetches;
+use cid_questions::CidQuestions;
+use disappearing::DisappearanceTimer;
+use expiry::ExpiryTimer;
 pub use group_fetch::Source;
+use group_fetch::{FetchServer, PendingReaders};
 use group_send_queue::GroupSendQueue;
-use history::Searches;
+use load_queue::LoadQueue;
 pub use outputs::{Output, PageRequest, RunPurpose};
-use own_writes::{OwnQuestions, ReadReports};
+use own_questions::OwnQuestions;
 use pending_cids::PendingCids;
+use pending_cursors::PendingCursors;
+use pending_replies::{PendingReplies, PendingReply};
 pub use presence::{presence_of, was_there_lately};
 pub use push::Notice;
-use questions::{AskedCids, is_refused_to_unknown};
+use push::PushScheduler;
+use questions::{MailboxQuestion, is_refused_to_unknown};
 pub use quota::Quota;
+use read_reports::ReadReports;
+use search::SearchQueue;
 
 use super::outbox_sender::OutboxSender;
 use super::replica::{Origin, Replica};
 use super::state::{Command, ShardEffect};
 use crate::ids::{
-    Conversation, DeviceId, Epoch, MessageId, Number, SessionId, ShardId, Timestamp, UserId,
-    shard_of,
+    Conversation, DeviceId, Epoch, MessageId, Number, ShardId, Timestamp, UserId, shard_of,
 };
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::{Effect, Policy};
 use crate::mailbox::send_queue;
 use crate::message::people::AccountPart;
-use crate::message::{Entry, Refusal, Resumed, Send};
+use crate::message::{Entry, Refusal, Resumed};
 use crate::packet::{
-    Envelope, LeaderRequest, Question, Requester, ShardEvent, ShardRequest, Start, StreamPosition,
+    Envelope, LeaderRequest, Question, Requester, ShardEvent, ShardRequest, Start,
 };
 use crate::router::group_messages::GroupMessageCache;
 use crate::user::rules as user;
 
 /// Minimum time since a device was last recorded as seen before an attachment records it again.
 const SEEN_AGAIN_AFTER: Duration = Duration::from_secs(600);
-/// Maximum number of requests waiting for mailboxes to be read from disk.
-const WAITING_MAX: usize = 10_000;
 /// Maximum bytes in the outbox for all other shards together. Above this limit, sends are refused,
 /// because every checkpoint contains these bytes.
 const OUTBOX_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-enum Asked {
-    Attach(LeaderRequest),
-    /// Message to a user without a mailbox in the leader's state.
-    Send(SessionId, UserId, StreamPosition),
-    Question(SessionId, u32),
-    /// Request to a mailbox that does not exist in the leader's state.
-    Unknown(LeaderRequest),
-    /// Change whose reply is the answer to the given question, read after the change is applied.
-    Shown(SessionId, u32, Box<(UserId, Question)>),
-    /// Question of a user about the own mailbox, answered after everything before it is applied.
-    Own(Requester, Box<(UserId, Question)>),
-}
-
-/// Newest entry that each device has acknowledged, perhaps not yet committed.
-type Acknowledged = BTreeMap<(UserId, DeviceId), Number>;
-
 /// Volatile state of a shard's leader, beside its `Replica`.
 pub struct ShardLeader {
     quota: Quota,
-    policy: Policy,
+    /// Number of shards in the cluster.
     shards: u16,
-    asked: BTreeMap<u64, Asked>,
-    next_ask: u64,
-    waiting: BTreeMap<UserId, Vec<LeaderRequest>>,
-    waiting_count: usize,
-    /// Cursors are merged before they are proposed. A device that reconnects in the meantime
-    /// continues from here.
-    acked: Acknowledged,
+    /// Requests waiting for the outcome of their command.
+    replies: PendingReplies,
+    /// Requests waiting for their mailbox to be read from disk.
+    load_queue: LoadQueue,
+    /// Acknowledgements of devices that may not be committed yet.
+    cursors: PendingCursors,
+    /// Progress of the envelopes to and from other shards.
     outbox_sender: OutboxSender,
+    /// Client ids in use that the mailboxes do not contain yet.
+    pending_cids: PendingCids,
+    /// Questions about client ids whose use is undecided.
+    cid_questions: CidQuestions,
+    /// Reports of read messages that may not be applied yet.
+    read_reports: ReadReports,
+    /// Lists and pages waiting for the earlier writes of their user.
+    own_questions: OwnQuestions,
+    /// Questions about chats and messages waiting for the disk.
+    searches: SearchQueue,
     /// Group messages waiting until earlier ones have been sent to the members' shards.
     group_send_queue: GroupSendQueue,
-    pending_cids: PendingCids,
-    read_reports: ReadReports,
-    own_questions: OwnQuestions,
-    searches: Searches,
-    push: push::Push,
+    /// Recent messages of large groups, shared with all leaders of the node.
     group_messages: GroupMessageCache,
-    fetches: Fetches,
-    open: Vec<AskedCids>,
-    end_due: Duration,
-    expire_due: Duration,
-    taken_due: Duration,
-    /// Last user checked for expired entries.
-    expired_to: Option<UserId>,
-    clock_due: Duration,
-    policy_due: Duration,
+    /// Pages and answers waiting for messages of large groups.
+    readers: PendingReaders,
+    /// Requests of other shards for messages of large groups, waiting for the disk.
+    fetch_server: FetchServer,
+    push: PushScheduler,
+    expiry: ExpiryTimer,
+    disappearance: DisappearanceTimer,
 }
 
 impl ShardLeader {
@@ -119,29 +124,23 @@ impl ShardLeader {
     pub fn new(shards: u16, quota: Quota, policy: Policy) -> Self {
         Self {
             quota,
-            policy,
             shards,
-            asked: BTreeMap::new(),
-            next_ask: 0,
-            waiting: BTreeMap::new(),
-            waiting_count: 0,
-            acked: BTreeMap::new(),
+            replies: PendingReplies::default(),
+            load_queue: LoadQueue::default(),
+            cursors: PendingCursors::default(),
             outbox_sender: OutboxSender::default(),
-            group_send_queue: GroupSendQueue::default(),
             pending_cids: PendingCids::default(),
+            cid_questions: CidQuestions::default(),
             read_reports: ReadReports::default(),
             own_questions: OwnQuestions::default(),
-            searches: Searches::default(),
-            push: push::Push::default(),
+            searches: SearchQueue::default(),
+            group_send_queue: GroupSendQueue::default(),
             group_messages: GroupMessageCache::default(),
-            fetches: Fetches::default(),
-            open: Vec::new(),
-            end_due: Duration::ZERO,
-            expire_due: Duration::ZERO,
-            taken_due: Duration::ZERO,
-            expired_to: None,
-            clock_due: Duration::ZERO,
-            policy_due: Duration::ZERO,
+            readers: PendingReaders::default(),
+            fetch_server: FetchServer::default(),
+            push: PushScheduler::default(),
+            expiry: ExpiryTimer::new(policy),
+            disappearance: DisappearanceTimer::default(),
         }
     }
 
@@ -164,29 +163,23 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         if !replica.role().serves {
-            out.push(Output::Tell(ask.session, ShardEvent::NotLeader { shard: ask.shard }));
-            return;
+            return out.push(Output::not_leader(ask.session, ask.shard));
         }
         if let Some(chunks) = replica.state().cold(&ask.user) {
-            self.wait_for_disk(ask, chunks, out);
-            return;
+            return self.load_queue.push(ask, chunks, out);
         }
         if !replica.state().knows(&ask.user) && is_refused_to_unknown(&ask.ask) {
-            self.confirm_unknown(replica, ask, out);
-            return;
+            return self.confirm_unknown(replica, ask, out);
         }
         let LeaderRequest { user, session, .. } = &ask;
         match ask.ask {
             ShardRequest::Send { ref send, .. } if matches!(send.to, Conversation::Group(_)) => {
                 self.send_to_group(replica, ask, MessageId::new(wall, chance), now, out);
             }
-            ShardRequest::Send { position, send } => {
-                let mid = MessageId::new(wall, chance);
-                self.send(replica, ask.user, (ask.session, position), send, mid, out);
-            }
+            ShardRequest::Send { .. } => self.send(replica, ask, MessageId::new(wall, chance), out),
             ShardRequest::Attach { .. } => self.attach(replica, ask, wall, chance, out),
             ShardRequest::Detach { generation } => {
-                self.fetches.detached(*session, generation);
+                self.ended(*session, generation);
                 let input = user::Input::Detach { session: *session, generation };
                 out.push(Output::Connected(user.clone(), input));
             }
@@ -202,46 +195,37 @@ impl ShardLeader {
             ShardRequest::Read { conv, seq } => {
                 out.push(Output::HasRead(ask.user, ask.session, conv, seq));
             }
-            ShardRequest::Question { request, question: Question::EraseMessage { by, mid } } => {
-                let asker = Requester { session: ask.session, request };
-                self.erase_message(replica, ask.user, asker, (by, mid), wall, out);
-            }
             ShardRequest::Question { request, question } => {
-                let asker = Requester { session: ask.session, request };
-                self.question(replica, ask.user, asker, question, (wall, chance), out);
+                let requester = Requester { session: ask.session, request };
+                let asked = MailboxQuestion { user: ask.user, requester, question };
+                if matches!(asked.question, Question::EraseMessage { .. }) {
+                    self.erase_message(replica, asked, wall, out);
+                } else {
+                    self.question(replica, asked, Epoch::new(wall, chance), out);
+                }
             }
             ShardRequest::PresenceRequest(request) => {
-                Self::request(replica, ask.user, ask.session, request, out)
+                // Typing events for unknown users are dropped.
+                if replica.state().mailbox(&ask.user).is_some() {
+                    out.push(Output::PresenceRequest(ask.user, ask.session, request));
+                }
             }
-            ShardRequest::Settled { ticket, copies } => self.settled(replica, ticket, copies, out),
+            ShardRequest::Settled { ticket, copies } => {
+                self.own_questions.session_answered(ticket, copies);
+                self.continue_if_settled(replica, ticket, out);
+            }
         }
-    }
-
-    fn wait_for_disk(&mut self, ask: LeaderRequest, chunks: u16, out: &mut Vec<Output>) {
-        if self.waiting_count >= WAITING_MAX {
-            out.push(Output::Tell(ask.session, ShardEvent::NotLeader { shard: ask.shard }));
-            return;
-        }
-        self.waiting_count += 1;
-        let waiting = self.waiting.entry(ask.user.clone()).or_default();
-        if waiting.is_empty() {
-            out.push(Output::Load(ask.user.clone(), chunks));
-        }
-        waiting.push(ask);
     }
 
     /// Returns the requests that waited for this mailbox, after it was loaded into memory.
     pub fn warmed(&mut self, user: &UserId) -> Vec<LeaderRequest> {
-        let waited = self.waiting.remove(user).unwrap_or_default();
-        self.waiting_count -= waited.len();
-        waited
+        self.load_queue.take(user)
     }
 
     /// Records that a device has acknowledged entries up to `n`. Its committed cursor follows
     /// later.
     pub fn acknowledged(&mut self, user: &UserId, device: DeviceId, n: Number) {
-        let known = self.acked.entry((user.clone(), device)).or_default();
-        *known = n.max(*known);
+        self.cursors.advance(user, device, n);
     }
 
     /// Acknowledges entries up to `n` for a device, unless its committed cursor is already there.
@@ -262,28 +246,28 @@ impl ShardLeader {
         }
     }
 
+    /// Passes a message to the recipient's `Mailbox` actor, with the decision about its admission.
     fn send(
         &mut self,
         replica: &mut Replica,
-        to: UserId,
-        (session, position): (SessionId, StreamPosition),
-        mut send: Box<Send>,
+        request: LeaderRequest,
         mid: MessageId,
         out: &mut Vec<Output>,
     ) {
+        let LeaderRequest { user: to, session, ask, .. } = request;
+        let ShardRequest::Send { position, mut send } = ask else { return };
         let state = replica.state();
         send.content = send.content.at_level(state.level());
-        let is_too_new = send.content.needs_level_2() && state.level() < 2;
-        let Some(mailbox) = state.mailbox(&to).filter(|_| !is_too_new) else {
-            if is_too_new {
-                let result = Err(Refusal::Upgrading);
-                return out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
-            }
+        if send.content.needs_level_2() && state.level() < 2 {
+            let result = Err(Refusal::Upgrading);
+            return out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
+        }
+        let Some(mailbox) = state.mailbox(&to) else {
             // The leader itself cannot refuse for good: another node may lead by now and know the
             // user. Only an applied command can.
-            let asked = Asked::Send(session, to.clone(), position);
-            self.propose(replica, to, Change::Append { mid, send }, asked, out);
-            return;
+            let reply = PendingReply::Send(session, to.clone(), position);
+            let change = Change::Append { mid, send };
+            return self.replies.propose_change(replica, to, change, reply, out);
         };
         let (outbox, writer) = (state.outbox(), shard_of(&send.from, self.shards));
         // Blocked senders are admitted here: the replicated state refuses them. Retries of stored
@@ -326,7 +310,8 @@ impl ShardLeader {
         }
         let epoch = Epoch::new(wall, chance);
         let change = Change::LogIn { device: device.clone(), epoch, grant: grant.clone() };
-        self.propose(replica, ask.user.clone(), change, Asked::Attach(ask), out);
+        let user = ask.user.clone();
+        self.replies.propose_change(replica, user, change, PendingReply::Attach(ask), out);
     }
 
     fn finish_attach(&self, replica: &Replica, ask: LeaderRequest, out: &mut Vec<Output>) {
@@ -345,8 +330,8 @@ impl ShardLeader {
             Start::Resume(resume) if position.resumed == Resumed::Yes => resume.n.max(acked),
             Start::Continue(_) if position.resumed == Resumed::Yes => acked,
             Start::Device => {
-                let acked = self.acked.get(&(user.clone(), device.clone())).copied();
-                position.from = acked.unwrap_or_default().clamp(position.from, position.head);
+                let acked = self.cursors.get(&user, &device);
+                position.from = acked.clamp(position.from, position.head);
                 position.from
             }
             _ => Number(0),
@@ -360,33 +345,6 @@ impl ShardLeader {
         out.push(Output::User(user, input));
     }
 
-    fn propose(
-        &mut self,
-        replica: &mut Replica,
-        user: UserId,
-        change: Change,
-        asked: Asked,
-        out: &mut Vec<Output>,
-    ) {
-        let change = change.at_level(replica.state().level());
-        self.submit(replica, Command::Mailbox(user, change), asked, out);
-    }
-
-    fn submit(
-        &mut self,
-        replica: &mut Replica,
-        command: Command,
-        asked: Asked,
-        out: &mut Vec<Output>,
-    ) {
-        self.next_ask += 1;
-        let ticket = self.next_ask;
-        self.asked.insert(ticket, asked);
-        if replica.propose(command, Origin::Leader(ticket)).is_err() {
-            self.lost(replica.shard(), Origin::Leader(ticket), out);
-        }
-    }
-
     /// Handles the effects of applied commands, on a replica that serves. New entries of one user
     /// are passed on together.
     pub fn happened(
@@ -397,7 +355,7 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         let mut logged: BTreeMap<UserId, Vec<Entry>> = BTreeMap::new();
-        let mut enclosed: BTreeMap<ShardId, ()> = BTreeMap::new();
+        let mut enqueued: BTreeSet<ShardId> = BTreeSet::new();
         let mut received: BTreeMap<ShardId, u64> = BTreeMap::new();
         for event in happened {
             match event {
@@ -431,7 +389,7 @@ impl ShardLeader {
                     out.push(Output::Show(roster, post));
                 }
                 ShardEffect::Enqueued(to) => {
-                    enclosed.insert(to, ());
+                    enqueued.insert(to);
                 }
                 ShardEffect::Received(from, upto) => {
                     received.insert(from, upto);
@@ -445,7 +403,7 @@ impl ShardLeader {
             self.pending_cids.applied(from, upto);
             out.push(Output::Taken(from, upto));
         }
-        for to in enclosed.into_keys() {
+        for to in enqueued {
             let batches = self.outbox_sender.send(replica.state().outbox(), to, now);
             out.extend(batches.into_iter().map(Output::Envelopes));
         }
@@ -470,16 +428,18 @@ impl ShardLeader {
             out.push(Output::Taken(from, applied));
         } else if self.outbox_sender.admit(from, first, count, applied) {
             self.pending_cids.arrived(from, first, &envelopes);
-            if replica.state().level() < 2 && envelopes.iter().any(disappearing::needs_level_2) {
-                // The other shard has risen, so all nodes know the level. If this proposal is lost, so
-                // is the next one.
+            if replica.state().level() < 2 && envelopes.iter().any(Envelope::needs_level_2) {
+                // The other shard has risen, so all nodes know the level. If this proposal is lost,
+                // so is the next one.
                 let _before_the_envelopes = replica.propose(Command::level(2), Origin::Shard);
             }
             let command = Command::Receive { from, first, envelopes };
             if replica.propose(command, Origin::Shard).is_err() {
                 self.outbox_sender.forget_proposed();
             }
-            self.copies_arrived(replica, out);
+            for ticket in self.own_questions.tickets() {
+                self.continue_if_settled(replica, ticket, out);
+            }
         }
     }
 
@@ -494,7 +454,7 @@ impl ShardLeader {
     ) {
         if replica.role().serves {
             self.outbox_sender.taken(replica.state().outbox(), by, upto, now);
-            self.admit_waiting(replica, now, out);
+            self.release_group_messages(replica, now, out);
         }
     }
 

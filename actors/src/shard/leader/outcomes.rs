@@ -1,10 +1,12 @@
-//! Command results: sends the result of each Raft proposal to its requester.
+//! Outcomes: sends the result of each Raft proposal to its requester.
 
-use super::{Asked, Output, ShardLeader};
+use super::pending_replies::PendingReply;
+use super::questions::refuse_unknown;
+use super::{Output, ShardLeader, account};
 use crate::ids::ShardId;
 use crate::mailbox::change::Outcome;
 use crate::mailbox::send_queue;
-use crate::packet::{Answer, Requester, ShardEvent, ShardRequest};
+use crate::packet::{Answer, ShardEvent, ShardRequest};
 use crate::shard::replica::{Origin, Replica};
 
 impl ShardLeader {
@@ -20,41 +22,11 @@ impl ShardLeader {
             Origin::Mailbox(user, ticket) => {
                 out.push(Output::Mailbox(user, send_queue::Input::Outcome { ticket, outcome }));
             }
-            Origin::Leader(ticket) => match (self.asked.remove(&ticket), outcome) {
-                (Some(Asked::Attach(ask)), Outcome::Refused(refusal)) => {
-                    let ShardRequest::Attach { generation, .. } = ask.ask else { return };
-                    let tell = ShardEvent::Attached { generation, position: Err(refusal) };
-                    out.push(Output::Tell(ask.session, tell));
+            Origin::Leader(ticket) => {
+                if let Some(reply) = self.replies.take(ticket) {
+                    self.reply(replica, reply, outcome, out);
                 }
-                (Some(Asked::Attach(ask)), _) => self.finish_attach(replica, ask, out),
-                (Some(Asked::Unknown(ask)), outcome) => {
-                    out.push(Self::refuse_unknown(ask, &outcome));
-                }
-                (Some(Asked::Send(session, to, position)), outcome) => {
-                    let result = match outcome {
-                        Outcome::Accepted(accepted) => Ok(accepted),
-                        Outcome::Refused(refusal) => Err(refusal),
-                        Outcome::Done => return,
-                    };
-                    out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
-                }
-                (Some(Asked::Question(session, request)), outcome) => {
-                    let answer = match outcome {
-                        Outcome::Refused(refusal) => Err(refusal),
-                        Outcome::Done | Outcome::Accepted(_) => Ok(Answer::Done),
-                    };
-                    out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
-                }
-                (Some(Asked::Shown(session, request, shown)), outcome) => {
-                    let answer = match outcome {
-                        Outcome::Refused(refusal) => Err(refusal),
-                        Outcome::Done | Outcome::Accepted(_) => Self::of_people(replica, &shown),
-                    };
-                    out.push(Output::Tell(session, ShardEvent::Answer { request, answer }));
-                }
-                (Some(Asked::Own(asker, own)), _) => self.answer_own(replica, *own, asker, out),
-                (None, _) => {}
-            },
+            }
             Origin::Shard => {}
         }
     }
@@ -67,19 +39,53 @@ impl ShardLeader {
                 out.push(Output::Mailbox(user, send_queue::Input::Lost { ticket }));
             }
             Origin::Leader(ticket) => {
-                let session = match self.asked.remove(&ticket) {
-                    Some(Asked::Attach(ask) | Asked::Unknown(ask)) => ask.session,
-                    Some(
-                        Asked::Question(session, _)
-                        | Asked::Send(session, ..)
-                        | Asked::Shown(session, ..)
-                        | Asked::Own(Requester { session, .. }, _),
-                    ) => session,
-                    None => return,
-                };
-                out.push(Output::Tell(session, ShardEvent::NotLeader { shard }));
+                if let Some(reply) = self.replies.take(ticket) {
+                    out.push(Output::not_leader(reply.session(), shard));
+                }
             }
             Origin::Shard => self.outbox_sender.forget_proposed(),
+        }
+    }
+
+    fn reply(
+        &mut self,
+        replica: &Replica,
+        reply: PendingReply,
+        outcome: Outcome,
+        out: &mut Vec<Output>,
+    ) {
+        match (reply, outcome) {
+            (PendingReply::Attach(request), Outcome::Refused(refusal)) => {
+                let ShardRequest::Attach { generation, .. } = request.ask else { return };
+                let refused = ShardEvent::Attached { generation, position: Err(refusal) };
+                out.push(Output::Tell(request.session, refused));
+            }
+            (PendingReply::Attach(request), _) => self.finish_attach(replica, request, out),
+            (PendingReply::UnknownMailbox(request), outcome) => {
+                out.push(refuse_unknown(request, &outcome));
+            }
+            (PendingReply::Send(session, to, position), outcome) => {
+                let result = match outcome {
+                    Outcome::Accepted(accepted) => Ok(accepted),
+                    Outcome::Refused(refusal) => Err(refusal),
+                    Outcome::Done => return,
+                };
+                out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
+            }
+            (PendingReply::Confirmation(requester), Outcome::Refused(refusal)) => {
+                out.push(Output::refusal(requester, refusal));
+            }
+            (PendingReply::Confirmation(requester), _) => {
+                out.push(Output::answer(requester, Ok(Answer::Done)));
+            }
+            (PendingReply::Account(asked), Outcome::Refused(refusal)) => {
+                out.push(Output::refusal(asked.requester, refusal));
+            }
+            (PendingReply::Account(asked), _) => {
+                let answer = account::answer(replica.state(), &asked.user, &asked.question);
+                out.push(Output::answer(asked.requester, answer));
+            }
+            (PendingReply::OwnQuestion(asked), _) => self.answer_own(replica, *asked, out),
         }
     }
 }

@@ -8,8 +8,8 @@ use crate::mailbox::log::SealedRun;
 use crate::mailbox::send_queue;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
-use crate::message::{DeviceInfo, Entry};
-use crate::packet::{Fetch, FetchReply, PresenceRequest, Requester, ShardEvent, Signal};
+use crate::message::{DeviceInfo, Entry, Refusal};
+use crate::packet::{Answer, Fetch, FetchReply, PresenceRequest, Requester, ShardEvent, Signal};
 use crate::shard::outbox_sender::EnvelopeBatch;
 use crate::user::rules as user;
 
@@ -26,7 +26,7 @@ pub enum Output {
     /// Input for the user's `User` actor. If there is none, the input is dropped.
     Connected(UserId, user::Input),
     /// New entries of the user's log, for the `User` actor if there is one. Messages of large
-    /// groups may have to be looked up first (`GroupMessageCache::heard`).
+    /// groups may have to be looked up first (`GroupMessageCache::user_inputs`).
     Logged(UserId, Vec<Entry>),
     /// Client activity reported by a session. It is recorded for the device if the session is
     /// attached.
@@ -57,8 +57,8 @@ pub enum Output {
     /// Request to read this run of the user's log from disk. Afterwards the worker calls
     /// `run_loaded`.
     LoadRun(UserId, SealedRun, RunPurpose),
-    /// New message of a large group, for the caches (`GroupMessageCache`) of the nodes that lead the members'
-    /// shards.
+    /// New message of a large group, for the caches (`GroupMessageCache`) of the nodes that lead
+    /// the members' shards.
     Show(Roster, Box<Entry>),
     /// Request for group messages, to a replica of the group's shard.
     Fetch(Fetch, Source),
@@ -82,6 +82,23 @@ pub enum Output {
     Visibility(UserId, Option<UserId>),
 }
 
+impl Output {
+    /// Returns the answer to a question.
+    pub(super) const fn answer(to: Requester, answer: Result<Answer, Refusal>) -> Self {
+        Self::Tell(to.session, ShardEvent::Answer { request: to.request, answer })
+    }
+
+    /// Returns the refusal of a question.
+    pub(super) const fn refusal(to: Requester, refusal: Refusal) -> Self {
+        Self::answer(to, Err(refusal))
+    }
+
+    /// Returns the reply that makes a session repeat its request.
+    pub(super) const fn not_leader(session: SessionId, shard: ShardId) -> Self {
+        Self::Tell(session, ShardEvent::NotLeader { shard })
+    }
+}
+
 /// Purpose for which a run of a log is read from disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunPurpose {
@@ -91,7 +108,7 @@ pub enum RunPurpose {
     Search(u64),
     /// Group messages requested by the leader of a member's shard, by the ticket of the request.
     GroupMessages(u64),
-    /// Cleaning of the run, on every replica.
+    /// Purge of erased messages from the run, on every replica.
     Cleaning,
 }
 

@@ -18,6 +18,7 @@ use std::time::Duration;
 use crate::ids::{Conversation, SessionId, ShardId, UserId};
 use crate::message::{CidUse, EntryKind};
 use crate::packet::{Envelope, EnvelopeKind};
+use crate::shard::state::State;
 
 /// Client ids from one batch of envelopes.
 struct CidBatch {
@@ -129,6 +130,12 @@ impl PendingCids {
             batch.ids.iter().any(|(of, _)| of == user)
                 || batch.members.iter().any(|members| members.contains(user))
         })
+    }
+
+    /// Returns whether the copy of a message that the user has sent has arrived, applied or not.
+    pub(super) fn has_copy(&self, state: &State, user: &UserId, cid: CidUse) -> bool {
+        state.mailbox(user).is_some_and(|mailbox| mailbox.cids().contains(cid))
+            || self.of(user).any(|pending| pending.cid == cid.cid)
     }
 
     /// Returns the uses of a user's pending ids.

@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Output, ShardLeader};
-use crate::ids::{SessionId, Timestamp, UserId};
+use crate::ids::{Timestamp, UserId};
 use crate::mailbox::rules::Mailbox;
-use crate::packet::{Presence, PresenceRequest};
-use crate::shard::replica::Replica;
+use crate::packet::Presence;
 
 /// Returns the presence of a mailbox's owner as shown to user `by`. If `by` may not see the owner,
 /// the result is the same as for a user who was never online. The permission is checked for every
@@ -28,20 +26,4 @@ pub fn was_there_lately(owner: &Mailbox, wall: Timestamp) -> bool {
     /// later. A time far in the future comes from a clock that was ahead.
     const SIGNS: Duration = Duration::from_secs(45);
     owner.last_seen().is_some_and(|seen| wall.distance(seen) < SIGNS)
-}
-
-impl ShardLeader {
-    /// Handles a presence request or typing event from a session.
-    pub(super) fn request(
-        replica: &Replica,
-        user: UserId,
-        session: SessionId,
-        request: PresenceRequest,
-        out: &mut Vec<Output>,
-    ) {
-        // Typing events for unknown users are dropped.
-        if replica.state().mailbox(&user).is_some() {
-            out.push(Output::PresenceRequest(user, session, request));
-        }
-    }
 }

@@ -14,12 +14,14 @@ mod urgent;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Acknowledged, Output, ShardLeader};
+use super::pending_cursors::PendingCursors;
+use super::{Output, ShardLeader};
 use crate::ids::{Conversation, DeviceId, Epoch, Kind, Number, Timestamp, UserId, millis};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
-use crate::shard::replica::Replica;
+use crate::router::group_messages::GroupMessageCache;
+use crate::shard::state::State;
 
 /// Pause after the first notification of a conversation. It doubles with each further notification
 /// until the device acknowledges the messages.
@@ -89,6 +91,12 @@ struct Span {
 /// have expired.
 type Scope = Option<(DeviceId, Conversation)>;
 
+/// Entries of a user's log to check for unacknowledged messages.
+struct Check {
+    scope: Scope,
+    span: Span,
+}
+
 /// Last notification about a conversation to a device.
 #[derive(Debug, Clone, Copy)]
 struct LastNotice {
@@ -114,14 +122,14 @@ impl LastNotice {
 /// Decision about a conversation with unacknowledged messages.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
-    Tell,
+    Notify,
     Later(Duration),
     Nothing,
 }
 
 /// Pending checks and recent notifications of one shard.
 #[derive(Default)]
-pub(super) struct Push {
+pub(super) struct PushScheduler {
     /// Time that a device has to acknowledge a message. `None` disables notifications.
     after: Option<Duration>,
     /// Pending checks, by time step, user and scope.
@@ -132,10 +140,10 @@ pub(super) struct Push {
     scan: Option<Option<UserId>>,
     scan_due: Duration,
     forget_due: Duration,
-    urgent: urgent::Recent,
+    urgent: urgent::UrgentLimiter,
 }
 
-impl Push {
+impl PushScheduler {
     fn new(after: Option<Duration>) -> Self {
         Self { after, scan: after.map(|_| None), ..Self::default() }
     }
@@ -145,9 +153,10 @@ impl Push {
     }
 
     /// Schedules a check of these entries, not before `at`.
-    fn mark(&mut self, user: UserId, (scope, span): (Scope, Span), at: Duration) {
+    fn mark(&mut self, user: UserId, check: Check, at: Duration) {
         let step = self.step().as_millis();
         let due = u64::try_from(at.as_millis().div_ceil(step)).unwrap_or(u64::MAX);
+        let Check { scope, span } = check;
         let known = self.marks.entry((due, user, scope)).or_insert(span);
         known.after = known.after.min(span.after);
         known.last = known.last.max(span.last);
@@ -167,20 +176,80 @@ impl Push {
             let span = Span { after: Number(entry.n.0 - 1), last: entry.last() };
             // Due times are whole milliseconds. One more millisecond keeps the check from being
             // early.
-            self.mark(user.clone(), (None, span), now + after + Duration::from_millis(1));
+            self.mark(
+                user.clone(),
+                Check { scope: None, span },
+                now + after + Duration::from_millis(1),
+            );
         }
         wakes
     }
 
+    /// Sends the notifications that are due.
+    pub(super) fn tick(
+        &mut self,
+        state: &State,
+        cursors: &PendingCursors,
+        cache: &GroupMessageCache,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
+        if self.after.is_none() {
+            return;
+        }
+        self.forget(now);
+        self.scan(state, now, out);
+        for _ in 0..AT_ONCE {
+            let Some((user, check)) = self.take_due(now) else { return };
+            if let Some(mailbox) = state.mailbox(&user) {
+                let notices = self.look(&user, mailbox, cursors, check, now);
+                send(mailbox, cache, notices, out);
+            } else if let Some(chunks) = state.cold(&user) {
+                out.push(Output::Load(user.clone(), chunks));
+                self.mark(user, check, now + self.step());
+            }
+        }
+    }
+
+    /// Checks all users once, in steps, after a change of leader. The pending checks of the
+    /// previous leader are lost.
+    fn scan(&mut self, state: &State, now: Duration, out: &mut Vec<Output>) {
+        let (Some(from), Some(after)) = (self.scan.take(), self.after) else { return };
+        if now < self.scan_due {
+            self.scan = Some(from);
+            return;
+        }
+        self.scan_due = now + SCAN_EVERY;
+        let mut last = from.clone();
+        for user in state.users_after(from.as_ref()).take(AT_ONCE) {
+            if let Some(chunks) = state.cold(user).filter(|_| user.is_user()) {
+                out.push(Output::Load(user.clone(), chunks));
+                self.scan = Some(last);
+                return;
+            }
+            let mailbox = state.mailbox(user).filter(|_| user.is_user());
+            let lately = mailbox.and_then(|mailbox| Self::lately(mailbox, state.now().wall));
+            if let Some((span, age)) = lately {
+                self.mark(
+                    user.clone(),
+                    Check { scope: None, span },
+                    now + after.saturating_sub(age),
+                );
+            }
+            last = Some(user.clone());
+        }
+        self.scan = (last != from).then_some(last);
+    }
+
     /// Removes and returns the next check that is due.
-    fn take_due(&mut self, now: Duration) -> Option<(UserId, (Scope, Span))> {
+    fn take_due(&mut self, now: Duration) -> Option<(UserId, Check)> {
         let step = self.step().as_millis();
         let first = self.marks.first_entry()?;
         if u128::from(first.key().0) * step > now.as_millis() {
             return None;
         }
         let ((_, user, scope), span) = first.remove_entry();
-        Some((user, (scope, span)))
+        Some((user, Check { scope, span }))
     }
 
     fn verdict(last: Option<&LastNotice>, acked: Number, newest: Number, now: Duration) -> Verdict {
@@ -189,20 +258,21 @@ impl Push {
             Some(last) if acked < last.upto && now < last.next_at() => {
                 Verdict::Later(last.next_at())
             }
-            _ => Verdict::Tell,
+            _ => Verdict::Notify,
         }
     }
 
     /// Checks entries of a user's log and returns the notifications to send.
     fn look(
         &mut self,
-        (user, mailbox): (&UserId, &Mailbox),
-        acked: &Acknowledged,
-        (scope, span): (Scope, Span),
+        user: &UserId,
+        mailbox: &Mailbox,
+        cursors: &PendingCursors,
+        Check { scope, span }: Check,
         now: Duration,
     ) -> Vec<Notice> {
         let mut notices = Vec::new();
-        for device in devices((user, mailbox), acked) {
+        for device in cursors.devices(user, mailbox) {
             let acked = device.acked;
             let mut found = mailbox.theirs(span.after.max(acked), span.last);
             if let Some((of, only)) = &scope {
@@ -211,7 +281,7 @@ impl Push {
                 }
                 found.retain(|conv, _| *conv == only);
                 if found.is_empty() {
-                    notices.extend(self.remind((user, mailbox), &device, only, now));
+                    notices.extend(self.remind(user, mailbox, &device, only, now));
                 }
             }
             for (conv, (first, newest)) in found {
@@ -223,16 +293,16 @@ impl Push {
                     Verdict::Later(at) => {
                         let span = Span { after: upto.max(span.after), last: newest };
                         let scope = Some((key.1, key.2));
-                        self.mark(user.clone(), (scope, span), at);
+                        self.mark(user.clone(), Check { scope, span }, at);
                         continue;
                     }
-                    Verdict::Tell => {}
+                    Verdict::Notify => {}
                 }
                 let n = if first > upto { first } else { newest };
                 let count = last_notice.filter(|last| acked < last.upto).map_or(0, |l| l.count);
                 let last = LastNotice { n, upto: newest, at: now, count: count + 1, reminders: 0 };
                 self.note(key, last);
-                notices.push(notice((user, mailbox), &device, conv, n));
+                notices.push(notice(user, mailbox, &device, conv, n));
             }
         }
         notices
@@ -244,7 +314,7 @@ impl Push {
             let (user, device, conv) = key.clone();
             // The span is empty. Newer messages that must wait extend it.
             let span = Span { after: last.upto, last: last.upto };
-            self.mark(user, (Some((device, conv)), span), last.next_at());
+            self.mark(user, Check { scope: Some((device, conv)), span }, last.next_at());
             self.last_notices.insert(key, last);
         }
     }
@@ -252,7 +322,8 @@ impl Push {
     /// Repeats the last notification of a conversation that has stayed unread.
     fn remind(
         &mut self,
-        (user, mailbox): (&UserId, &Mailbox),
+        user: &UserId,
+        mailbox: &Mailbox,
         device: &DeviceInfo,
         conv: &Conversation,
         now: Duration,
@@ -268,7 +339,7 @@ impl Push {
         last.n = last.n.max(first);
         (last.at, last.count, last.reminders) = (now, last.count + 1, last.reminders + 1);
         self.note(key, last);
-        let notice = notice((user, mailbox), device, conv, last.n);
+        let notice = notice(user, mailbox, device, conv, last.n);
         Some(Notice { is_reminder: true, ..notice })
     }
 
@@ -291,19 +362,19 @@ impl Push {
     }
 }
 
-/// Returns a user's devices, with the acknowledgements that the mailbox does not contain yet.
-fn devices((user, mailbox): (&UserId, &Mailbox), acked: &Acknowledged) -> Vec<DeviceInfo> {
-    let mut devices = mailbox.devices();
-    for device in &mut devices {
-        let known = acked.get(&(user.clone(), device.device.clone()));
-        device.acked = device.acked.max(known.copied().unwrap_or_default());
+impl ShardLeader {
+    /// Enables notifications for devices that have not acknowledged a message within `push_after`.
+    #[must_use]
+    pub fn with_push(mut self, push_after: Option<Duration>) -> Self {
+        self.push = PushScheduler::new(push_after);
+        self
     }
-    devices
 }
 
 /// Creates the notification about entry `n`.
 fn notice(
-    (user, mailbox): (&UserId, &Mailbox),
+    user: &UserId,
+    mailbox: &Mailbox,
     device: &DeviceInfo,
     conv: &Conversation,
     n: Number,
@@ -326,404 +397,19 @@ fn notice(
     }
 }
 
-impl ShardLeader {
-    /// Enables notifications for devices that have not acknowledged a message within `push_after`.
-    #[must_use]
-    pub fn with_push(mut self, push_after: Option<Duration>) -> Self {
-        self.push = Push::new(push_after);
-        self
-    }
-
-    /// Sends the notifications that are due.
-    pub(super) fn wake(&mut self, replica: &Replica, now: Duration, out: &mut Vec<Output>) {
-        if self.push.after.is_none() {
-            return;
+/// Adds the kinds of the messages to notifications, and sends them.
+fn send(mailbox: &Mailbox, cache: &GroupMessageCache, notices: Vec<Notice>, out: &mut Vec<Output>) {
+    for mut notice in notices {
+        let before = Number(notice.n.0.saturating_sub(1));
+        if let ReadResult::Entries(mut entries) = mailbox.log().read(before, 1, 0) {
+            cache.fill(&mut entries);
+            let what = entries.first().map(|entry| &entry.what).filter(|what| !what.is_erased());
+            notice.kind = what.and_then(|what| what.kind()).cloned();
+            notice.urgent = entries.first().is_some_and(|entry| entry.what.is_urgent());
         }
-        self.push.forget(now);
-        self.scan(replica, now, out);
-        for _ in 0..AT_ONCE {
-            let Some((user, what)) = self.push.take_due(now) else { return };
-            let state = replica.state();
-            if let Some(mailbox) = state.mailbox(&user) {
-                let notices = self.push.look((&user, mailbox), &self.acked, what, now);
-                self.tell_kinds(mailbox, notices, out);
-            } else if let Some(chunks) = state.cold(&user) {
-                out.push(Output::Load(user.clone(), chunks));
-                let again = now + self.push.step();
-                self.push.mark(user, what, again);
-            }
-        }
-    }
-
-    /// Adds the kinds of the messages to notifications, and sends them.
-    fn tell_kinds(&self, mailbox: &Mailbox, notices: Vec<Notice>, out: &mut Vec<Output>) {
-        for mut notice in notices {
-            let before = Number(notice.n.0.saturating_sub(1));
-            if let ReadResult::Entries(mut entries) = mailbox.log().read(before, 1, 0) {
-                self.group_messages.fill(&mut entries);
-                let what =
-                    entries.first().map(|entry| &entry.what).filter(|what| !what.is_erased());
-                notice.kind = what.and_then(|what| what.kind()).cloned();
-                notice.urgent = entries.first().is_some_and(|entry| entry.what.is_urgent());
-            }
-            out.push(Output::Wake(Box::new(notice)));
-        }
-    }
-
-    /// Checks all users once, in steps, after a change of leader. The pending checks of the
-    /// previous leader are lost.
-    fn scan(&mut self, replica: &Replica, now: Duration, out: &mut Vec<Output>) {
-        let (Some(from), Some(after)) = (self.push.scan.take(), self.push.after) else { return };
-        if now < self.push.scan_due {
-            self.push.scan = Some(from);
-            return;
-        }
-        self.push.scan_due = now + SCAN_EVERY;
-        let (state, mut last) = (replica.state(), from.clone());
-        for user in state.users_after(from.as_ref()).take(AT_ONCE) {
-            if let Some(chunks) = state.cold(user).filter(|_| user.is_user()) {
-                out.push(Output::Load(user.clone(), chunks));
-                self.push.scan = Some(last);
-                return;
-            }
-            let mailbox = state.mailbox(user).filter(|_| user.is_user());
-            let lately = mailbox.and_then(|mailbox| Push::lately(mailbox, state.now().wall));
-            if let Some((span, age)) = lately {
-                self.push.mark(user.clone(), (None, span), now + after.saturating_sub(age));
-            }
-            last = Some(user.clone());
-        }
-        self.push.scan = (last != from).then_some(last);
+        out.push(Output::Wake(Box::new(notice)));
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use proptest::prelude::*;
-
-    use super::*;
-    use crate::ids::{Cid, Kind, MessageId};
-    use crate::mailbox::rules::{Effect, Now, Policy};
-    use crate::message::{Content, Extra, Send};
-
-    const AFTER: Duration = Duration::from_secs(20);
-    const TICK: Duration = Duration::from_millis(500);
-    const CREATED_AT: Timestamp = Timestamp(1_000_000_000);
-
-    fn user(name: &str) -> UserId {
-        UserId::parse(name).unwrap()
-    }
-
-    fn device(name: &str) -> DeviceId {
-        DeviceId::parse(name).unwrap()
-    }
-
-    fn conv(name: &str) -> Conversation {
-        Conversation::User(user(name))
-    }
-
-    /// Bob's mailbox, the rules under test, and the notifications with their times.
-    struct Bench {
-        mailbox: Mailbox,
-        push: Push,
-        now: Duration,
-        messages: Vec<(Conversation, Number, Duration)>,
-        notices: Vec<(Notice, Duration)>,
-    }
-
-    impl Bench {
-        fn new(devices: &[&str]) -> Self {
-            let mut mailbox = Mailbox::new(user("bob"), Epoch(1));
-            let push = Push::new(Some(AFTER));
-            let now = Now {
-                level: crate::level::NEWEST,
-                wall: CREATED_AT,
-                cautious: CREATED_AT,
-                policy: Policy::default(),
-                large: crate::mailbox::rules::LARGE_GROUP,
-            };
-            for name in devices {
-                mailbox.ensure_device(&device(name), now).unwrap();
-            }
-            Self { mailbox, push, now: Duration::ZERO, messages: Vec::new(), notices: Vec::new() }
-        }
-
-        fn wall(&self) -> Now {
-            let wall = CREATED_AT.after(self.now);
-            Now {
-                level: crate::level::NEWEST,
-                wall,
-                cautious: wall,
-                policy: Policy::default(),
-                large: crate::mailbox::rules::LARGE_GROUP,
-            }
-        }
-
-        fn message(&mut self, from: &str) {
-            let (cid, kind) = (format!("c{}", self.messages.len()), Kind::parse("text").unwrap());
-            let content = Content { kind, body: "hi".into(), reply_to: None, extra: Extra::None };
-            let send = Send {
-                from: user(from),
-                device: device("phone"),
-                to: conv("bob"),
-                cid: Cid::parse(&cid).unwrap(),
-                content: Arc::new(content),
-            };
-            let (mut effects, now) = (Vec::new(), self.wall());
-            let mid = MessageId(self.messages.len() as u128);
-            self.mailbox.append(send, mid, now, &mut effects).unwrap();
-            for effect in effects {
-                let Effect::Logged(entry) = effect else { continue };
-                self.messages.push((conv(from), entry.n, self.now));
-                self.push.logged(&user("bob"), &entry, self.now);
-            }
-        }
-
-        fn acknowledge(&mut self, name: &str, n: u64) {
-            let now = self.wall();
-            self.mailbox.acknowledge(&device(name), Number(n), now, &mut Vec::new());
-        }
-
-        fn tick(&mut self) {
-            self.push.forget(self.now);
-            while let Some((user, what)) = self.push.take_due(self.now) {
-                let who = (&user, &self.mailbox);
-                let notices = self.push.look(who, &Acknowledged::new(), what, self.now);
-                self.notices.extend(notices.into_iter().map(|notice| (notice, self.now)));
-            }
-        }
-
-        fn pass(&mut self, span: Duration) {
-            let until = self.now + span;
-            while self.now < until {
-                self.now += TICK;
-                self.tick();
-            }
-        }
-
-        /// Returns device, conversation and entry number of each notification.
-        fn notices(&mut self) -> Vec<(String, String, u64)> {
-            let notices = std::mem::take(&mut self.notices);
-            notices
-                .iter()
-                .map(|(one, _)| (one.device.to_string(), one.conv.to_string(), one.n.0))
-                .collect()
-        }
-
-        #[track_caller]
-        fn check(&mut self, expected: &[(&str, &str, u64)]) {
-            let notices = self.notices();
-            let notices: Vec<(&str, &str, u64)> =
-                notices.iter().map(|(d, c, n)| (d.as_str(), c.as_str(), *n)).collect();
-            assert_eq!(notices, expected);
-        }
-    }
-
-    #[test]
-    fn each_conversation_causes_one_notification_after_the_delay() {
-        let mut bench = Bench::new(&["laptop", "phone"]);
-        bench.pass(TICK * 3);
-        for from in ["ann", "ann", "cat", "ann"] {
-            bench.message(from);
-        }
-        bench.acknowledge("laptop", 2);
-        bench.pass(AFTER);
-        bench.check(&[]);
-        bench.pass(AFTER / STEPS);
-        let seen: Vec<(u64, Timestamp)> =
-            bench.notices.iter().map(|(one, _)| (one.unread, one.since)).collect();
-        let came = CREATED_AT.after(TICK * 3);
-        assert_eq!(seen, [(3, came), (1, came), (3, came), (1, came)]);
-        let all = [("laptop", "u:ann", 4), ("laptop", "u:cat", 3)];
-        bench.check(&[all[0], all[1], ("phone", "u:ann", 1), ("phone", "u:cat", 3)]);
-        bench.message("ann");
-        bench.pass(AFTER * 2);
-        bench.check(&[]);
-        bench.acknowledge("phone", 4);
-        bench.message("ann");
-        bench.pass(AFTER * 2);
-        // A minute has passed since the first notifications.
-        let again = [("laptop", "u:ann", 5), ("laptop", "u:cat", 3), ("phone", "u:ann", 5)];
-        bench.check(&again);
-    }
-
-    #[test]
-    fn newer_messages_are_reported_after_growing_pauses() {
-        let mut bench = Bench::new(&["phone"]);
-        // A message every 30 s, for an hour.
-        for _ in 0..120 {
-            bench.message("ann");
-            bench.pass(Duration::from_secs(30));
-        }
-        let times: Vec<u64> = bench.notices.iter().map(|(_, at)| at.as_secs()).collect();
-        let pauses: Vec<u64> = times.windows(2).map(|two| (two[1] - two[0]).div_ceil(60)).collect();
-        assert_eq!(pauses, [1, 2, 4, 8, 10, 10, 10, 10], "in minutes");
-        let numbers: Vec<u64> = bench.notices.iter().map(|(one, _)| one.n.0).collect();
-        assert!(numbers.is_sorted_by(|n, next| n < next), "{numbers:?}");
-    }
-
-    #[test]
-    fn an_unread_conversation_is_reported_a_few_times() {
-        let mut bench = Bench::new(&["phone"]);
-        bench.message("ann");
-        bench.pass(Duration::from_secs(7_200));
-        let times: Vec<u64> = bench.notices.iter().map(|(_, at)| at.as_secs() / 60).collect();
-        assert_eq!(times, [0, 1, 3, 7, 15], "in minutes");
-        let id = |notice: &Notice| (notice.n, notice.since, notice.epoch);
-        let first = id(&bench.notices[0].0);
-        assert!(bench.notices.iter().all(|(one, _)| id(one) == first), "all have the same id");
-        // A message that was read on another device, or acknowledged, is not repeated.
-        for reads in [true, false] {
-            bench.notices.clear();
-            bench.message("cat");
-            bench.pass(AFTER * 2);
-            assert_eq!(bench.notices.len(), 1);
-            if reads {
-                bench.mailbox.read(&conv("cat"), crate::ids::Seq(9), &mut Vec::new());
-            } else {
-                bench.acknowledge("phone", 99);
-            }
-            bench.pass(Duration::from_secs(600));
-            assert_eq!(bench.notices.len(), 1);
-        }
-    }
-
-    #[test]
-    fn a_delayed_check_covers_only_its_conversation() {
-        let mut bench = Bench::new(&["phone"]);
-        let rounds: [(&[&str], u64); 4] = [
-            (&["dan"], 300),
-            (&["cat", "dan"], 3),
-            (&["ann", "cat"], 300),
-            (&["dan", "cat", "cat"], 1_800),
-        ];
-        for (from, secs) in rounds {
-            from.iter().for_each(|from| bench.message(from));
-            bench.pass(Duration::from_secs(secs));
-        }
-        let mut times = BTreeMap::new();
-        let mut notices = bench.notices();
-        notices.retain(|(_, _, n)| {
-            *times.entry(*n).or_insert(0) += 1;
-            times[n] == 1
-        });
-        assert_eq!(notices.iter().map(|(_, _, n)| *n).collect::<Vec<_>>(), [1, 2, 4, 5, 3, 7, 6]);
-        // Message 6 (dan) is reported after the last report of message 4 (ann).
-        assert!(times.values().all(|times| *times <= 1 + REMINDERS_MAX), "{times:?}");
-    }
-
-    #[test]
-    fn uncommitted_acknowledgements_prevent_notifications() {
-        let mut bench = Bench::new(&["phone"]);
-        bench.message("ann");
-        bench.now += AFTER * 2;
-        let (bob, what) = bench.push.take_due(bench.now).unwrap();
-        let acked = Acknowledged::from([((bob.clone(), device("phone")), Number(1))]);
-        let notices = bench.push.look((&bob, &bench.mailbox), &acked, what, bench.now);
-        assert_eq!(notices, []);
-    }
-
-    #[test]
-    fn a_new_leader_repeats_only_recent_notifications() {
-        let mut bench = Bench::new(&["phone"]);
-        for from in ["ann", "cat", "ann"] {
-            bench.message(from);
-        }
-        bench.pass(AFTER * 2);
-        bench.check(&[("phone", "u:ann", 1), ("phone", "u:cat", 2)]);
-        let lately = |bench: &Bench| Push::lately(&bench.mailbox, bench.wall().wall);
-        let (span, age) = lately(&bench).unwrap();
-        assert_eq!(age, AFTER * 2);
-        bench.push = Push::new(Some(AFTER));
-        bench.push.mark(user("bob"), (None, span), bench.now);
-        bench.pass(AFTER);
-        bench.check(&[("phone", "u:ann", 1), ("phone", "u:cat", 2)]);
-        bench.now += LOOK_BACK + TICK;
-        assert_eq!(lately(&bench), None);
-        assert_eq!(lately(&Bench::new(&[])), None, "the mailbox is empty");
-    }
-
-    #[test]
-    fn without_a_push_service_no_check_is_scheduled() {
-        let mut bench = Bench::new(&["phone"]);
-        bench.push = Push::default();
-        bench.message("ann");
-        assert!(bench.push.marks.is_empty());
-    }
-
-    /// Notification: entry number, newest entry that it covers, and time.
-    type Known = (Number, Number, Duration);
-
-    #[derive(Debug, Clone)]
-    enum Step {
-        Message(u8),
-        Acknowledge(bool, u64),
-        Pass(u64),
-    }
-
-    fn steps() -> impl Strategy<Value = Vec<Step>> {
-        let step = prop_oneof![
-            4 => (0..3u8).prop_map(Step::Message),
-            2 => (any::<bool>(), 0..40u64).prop_map(|(laptop, n)| Step::Acknowledge(laptop, n)),
-            3 => (0..60u64).prop_map(Step::Pass),
-            1 => (300..700u64).prop_map(Step::Pass),
-        ];
-        prop::collection::vec(step, 0..60)
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig::with_cases(1_000))]
-
-        /// For any order of messages and acknowledgements: no notification is early, names an
-        /// acknowledged message, or follows another one within a minute before the device
-        /// acknowledged. In the end every unacknowledged message was reported.
-        #[test]
-        fn every_unacknowledged_message_is_reported(steps in steps()) {
-            let mut bench = Bench::new(&["laptop", "phone"]);
-            let mut notices: BTreeMap<(DeviceId, Conversation), Vec<Known>> = BTreeMap::new();
-            let end = [Step::Pass((LONGEST_PAUSE + AFTER * 3).as_secs())];
-            for step in steps.into_iter().chain(end) {
-                let ticks = match step {
-                    Step::Message(from) => {
-                        bench.message(["ann", "cat", "dan"][usize::from(from)]);
-                        0
-                    }
-                    Step::Acknowledge(laptop, n) => {
-                        bench.acknowledge(if laptop { "laptop" } else { "phone" }, n);
-                        0
-                    }
-                    Step::Pass(secs) => u32::try_from(secs * 2).unwrap(),
-                };
-                bench.pass(TICK * ticks);
-                for (one, at) in std::mem::take(&mut bench.notices) {
-                    let mut of = bench.messages.iter().filter(|(conv, ..)| *conv == one.conv);
-                    let newest = of.clone().map(|(_, n, _)| *n).max().unwrap();
-                    let (_, _, came) = of.find(|(_, n, _)| *n == one.n).expect("the notification names a message of its conversation");
-                    prop_assert!(*came + AFTER <= at, "a notification came too early");
-                    prop_assert!(one.n > bench.mailbox.device(&one.device).unwrap().acked);
-                    let before = notices.entry((one.device.clone(), one.conv.clone())).or_default();
-                    if let Some((n, _, then)) = before.last() {
-                        prop_assert!(one.n >= *n, "a notification went back");
-                        prop_assert!(
-                            one.acked >= *n || at >= *then + FIRST_PAUSE,
-                            "two notifications were less than a minute apart"
-                        );
-                    }
-                    before.push((one.n, newest, at));
-                }
-            }
-            for name in ["laptop", "phone"] {
-                let acked = bench.mailbox.device(&device(name)).unwrap().acked;
-                for (conv, n, came) in bench.messages.iter().filter(|(_, n, _)| *n > acked) {
-                    let notices = notices.get(&(device(name), conv.clone()));
-                    let mut notices = notices.into_iter().flatten();
-                    let is_notified =
-                        notices.any(|(_, newest, at)| newest >= n && *at >= *came + AFTER);
-                    prop_assert!(is_notified, "{} got no notification for entry {}", name, n);
-                }
-            }
-        }
-    }
-}
+mod tests;

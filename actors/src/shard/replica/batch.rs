@@ -1,4 +1,4 @@
-//! Proposing: collects commands into batches and proposes them as entries of the Raft log.
+//! Batches: collects commands, and proposes them together as one entry of the Raft log.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -79,7 +79,7 @@ impl Replica {
             } else if self.raft.propose(Vec::new(), bytes).is_ok() {
                 self.counted = self.counted.map(|counted| counted + elapsed);
                 let position = LogPosition { index: self.last_index(), term: self.raft.raft.term };
-                self.proposed.push(position, batch, origins);
+                self.proposals.push(position, batch, origins);
             } else {
                 self.pending = batch.commands.into_iter().zip(origins).chain(pending).collect();
                 return;

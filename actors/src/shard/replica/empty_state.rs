@@ -1,4 +1,4 @@
-//! Replicas without a state: new ones, damaged ones, and those whose shard has moved away.
+//! Empty state: replicas that are new or damaged, or whose shard has moved away.
 
 use super::{LogPosition, Replica, State};
 

@@ -44,7 +44,7 @@ pub enum Change {
 
 /// Members that a shard should have.
 #[derive(Debug, Clone, Copy)]
-pub struct Wanted<'a> {
+pub struct WantedMembers<'a> {
     /// Nodes whose replicas should vote.
     pub voters: &'a [NodeId],
     /// Node whose replica should stay a learner.
@@ -55,7 +55,7 @@ pub struct Wanted<'a> {
     pub may_fill: bool,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> WantedMembers<'a> {
     /// Returns the members that a map wants for a shard.
     #[must_use]
     pub fn of(map: &'a ClusterMap, shard: ShardId) -> Self {
@@ -76,8 +76,9 @@ fn ids(ids: &[u64]) -> impl Iterator<Item = ReplicaId> + Clone {
 /// replica id of a node, if known.
 #[must_use]
 pub fn next(
-    (conf, leader): (&ConfState, ReplicaId),
-    wanted: &Wanted<'_>,
+    conf: &ConfState,
+    leader: ReplicaId,
+    wanted: &WantedMembers<'_>,
     present: impl Fn(NodeId) -> Option<ReplicaId>,
     caught_up: impl Fn(ReplicaId) -> bool,
 ) -> Option<Change> {
@@ -168,21 +169,21 @@ impl Replica {
     /// other change is in progress.
     pub fn change_members(
         &mut self,
-        wanted: &Wanted<'_>,
+        wanted: &WantedMembers<'_>,
         present: impl Fn(NodeId) -> Option<ReplicaId>,
     ) -> Option<Change> {
         if !self.may_change_members() {
             return None;
         }
-        let group = (self.members(), ReplicaId(self.raft.raft.id));
-        let change = next(group, wanted, present, |id| self.has_caught_up(id))?;
+        let leader = ReplicaId(self.raft.raft.id);
+        let change = next(self.members(), leader, wanted, present, |id| self.has_caught_up(id))?;
         let proposed = self.raft.propose_conf_change(codec::encode(&change), change.for_raft());
         proposed.ok().map(|()| change)
     }
 
     /// Returns whether this leader has a learner that still needs data or its vote.
     #[must_use]
-    pub fn is_filling(&self, wanted: &Wanted<'_>) -> bool {
+    pub fn is_filling(&self, wanted: &WantedMembers<'_>) -> bool {
         let is_complete =
             |id: ReplicaId| wanted.standby == Some(id.node()) && self.has_caught_up(id);
         !ids(&self.members().learners).all(is_complete)
@@ -192,7 +193,7 @@ impl Replica {
     #[must_use]
     pub fn is_settled(
         &self,
-        wanted: &Wanted<'_>,
+        wanted: &WantedMembers<'_>,
         present: impl Fn(NodeId) -> Option<ReplicaId>,
     ) -> bool {
         let are = |members: &[u64], nodes: &[NodeId]| {
@@ -370,8 +371,8 @@ mod tests {
     }
 
     const PLACE: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
-    const CONFIGURED: Wanted<'_> =
-        Wanted { voters: &PLACE, standby: None, is_exact: false, may_fill: true };
+    const CONFIGURED: WantedMembers<'_> =
+        WantedMembers { voters: &PLACE, standby: None, is_exact: false, may_fill: true };
     const LEADER: ReplicaId = ReplicaId(1);
 
     #[test]
@@ -389,7 +390,7 @@ mod tests {
         let whole = [id(1, 1), id(2, 1), id(3, 1)];
         let next_of = |voters: &[ReplicaId], learners: &[ReplicaId], caught_up: bool| {
             let conf = conf(voters, learners);
-            next((&conf, LEADER), &CONFIGURED, present, if caught_up { always } else { never })
+            next(&conf, LEADER, &CONFIGURED, present, if caught_up { always } else { never })
         };
         assert_eq!(next_of(&whole, &[], true), Some(Change::Remove(id(2, 1))));
         let two = [id(1, 1), id(3, 1)];
@@ -403,7 +404,7 @@ mod tests {
     fn a_learner_that_lost_its_disk_again_is_replaced_too() {
         let present = |node: NodeId| Some(id(node.0, if node.0 == 2 { 3 } else { 1 }));
         let conf = conf(&[id(1, 1), id(3, 1)], &[id(2, 2)]);
-        let change = next((&conf, LEADER), &CONFIGURED, present, |_| true);
+        let change = next(&conf, LEADER, &CONFIGURED, present, |_| true);
         assert_eq!(change, Some(Change::Remove(id(2, 2))));
     }
 
@@ -411,18 +412,18 @@ mod tests {
     fn an_unreachable_node_keeps_its_replica() {
         let present = |node: NodeId| (node.0 != 2).then(|| id(node.0, 1));
         let conf = conf(&[id(1, 1), id(2, 1), id(3, 1)], &[]);
-        assert_eq!(next((&conf, LEADER), &CONFIGURED, present, |_| true), None);
+        assert_eq!(next(&conf, LEADER, &CONFIGURED, present, |_| true), None);
     }
 
     #[test]
     fn an_edited_configuration_removes_no_voter() {
         let conf = conf(&[id(1, 1), id(2, 1), id(3, 1)], &[]);
         let (present, one) = (|node: NodeId| Some(id(node.0, 1)), &PLACE[..1]);
-        let edited = Wanted { voters: one, ..CONFIGURED };
-        assert_eq!(next((&conf, LEADER), &edited, present, |_| true), None);
-        let changed = Wanted { is_exact: true, ..edited };
+        let edited = WantedMembers { voters: one, ..CONFIGURED };
+        assert_eq!(next(&conf, LEADER, &edited, present, |_| true), None);
+        let changed = WantedMembers { is_exact: true, ..edited };
         assert_eq!(
-            next((&conf, LEADER), &changed, present, |_| true),
+            next(&conf, LEADER, &changed, present, |_| true),
             Some(Change::Remove(id(2, 1)))
         );
     }
@@ -431,10 +432,10 @@ mod tests {
     fn a_single_voter_waits_until_two_learners_are_filled() {
         let conf = conf(&[LEADER], &[id(2, 1), id(3, 1)]);
         let (wanted, present) =
-            (Wanted { is_exact: true, ..CONFIGURED }, |node: NodeId| Some(id(node.0, 1)));
-        assert_eq!(next((&conf, LEADER), &wanted, present, |one| one != id(3, 1)), None);
+            (WantedMembers { is_exact: true, ..CONFIGURED }, |node: NodeId| Some(id(node.0, 1)));
+        assert_eq!(next(&conf, LEADER, &wanted, present, |one| one != id(3, 1)), None);
         assert_eq!(
-            next((&conf, LEADER), &wanted, present, |_| true),
+            next(&conf, LEADER, &wanted, present, |_| true),
             Some(Change::Promote(id(2, 1)))
         );
     }
@@ -456,12 +457,12 @@ mod tests {
             let mut learners: Vec<ReplicaId> = learning.map(|node| id(*node, 1)).collect();
             let standby = standby.filter(|node| !to.contains(node)).map(NodeId);
             let (to, goal): (Vec<NodeId>, Vec<ReplicaId>) = to.iter().map(|node| (NodeId(*node), id(*node, 1))).unzip();
-            let wanted = Wanted { voters: &to, standby, is_exact: true, may_fill: true };
+            let wanted = WantedMembers { voters: &to, standby, is_exact: true, may_fill: true };
             for _ in 0..25 {
                 // The leadership moves to the preferred node as soon as that one votes.
                 let leader = *voters.iter().find(|id| **id == goal[0]).unwrap_or(&voters[0]);
                 let present = |node: NodeId| Some(id(node.0, 1));
-                match next((&conf(&voters, &learners), leader), &wanted, present, |_| true) {
+                match next(&conf(&voters, &learners), leader, &wanted, present, |_| true) {
                     Some(Change::Remove(gone)) if voters.contains(&gone) => {
                         prop_assert!(gone != leader && goal.iter().all(|id| voters.contains(id)));
                         voters.retain(|id| *id != gone);
@@ -492,7 +493,7 @@ mod tests {
                 if *votes { voters.push(member) } else { learners.push(member) }
             }
             for _ in 0..20 {
-                let Some(change) = next((&conf(&voters, &learners), LEADER), &CONFIGURED, present, |_| true) else { break };
+                let Some(change) = next(&conf(&voters, &learners), LEADER, &CONFIGURED, present, |_| true) else { break };
                 match change {
                     Change::Remove(gone) => {
                         prop_assert!(present(gone.node()) > Some(gone), "only outdated replicas are removed");

@@ -1,4 +1,4 @@
-//! Raft timing: ticks and election timeouts of a replica.
+//! Pace: ticks and election timeouts of a replica.
 
 use raft::StateRole;
 

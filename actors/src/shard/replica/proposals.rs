@@ -18,7 +18,7 @@ pub enum Origin {
     Shard,
 }
 
-struct Proposed {
+struct Proposal {
     position: LogPosition,
     origins: Vec<Origin>,
     /// The decoded batch, kept so that this replica need not decode its own entry.
@@ -27,11 +27,11 @@ struct Proposed {
 
 /// Pending proposals in log order.
 #[derive(Default)]
-pub(super) struct Proposals(VecDeque<Proposed>);
+pub(super) struct Proposals(VecDeque<Proposal>);
 
 impl Proposals {
     pub(super) fn push(&mut self, position: LogPosition, batch: Batch, origins: Vec<Origin>) {
-        self.0.push_back(Proposed { position, origins, batch: Some(batch) });
+        self.0.push_back(Proposal { position, origins, batch: Some(batch) });
     }
 
     /// Returns the batch proposed as this entry. Another leader may have replaced the entry, which
@@ -42,13 +42,13 @@ impl Proposals {
 
     /// Returns a batch that cannot be applied yet, because mailboxes are missing in memory.
     pub(super) fn put_back(&mut self, position: LogPosition, batch: Batch) {
-        if let Some(proposed) = self.find(position) {
-            proposed.batch = Some(batch);
+        if let Some(proposal) = self.find(position) {
+            proposal.batch = Some(batch);
         }
     }
 
-    fn find(&mut self, position: LogPosition) -> Option<&mut Proposed> {
-        self.0.iter_mut().find(|proposed| proposed.position == position)
+    fn find(&mut self, position: LogPosition) -> Option<&mut Proposal> {
+        self.0.iter_mut().find(|proposal| proposal.position == position)
     }
 
     /// Pairs the outcomes of an applied entry with their proposers. Earlier proposals that were
@@ -57,21 +57,22 @@ impl Proposals {
         &mut self,
         position: LogPosition,
         outcomes: Vec<Outcome>,
-        (answers, lost): (&mut Vec<(Origin, Outcome)>, &mut Vec<Origin>),
+        answers: &mut Vec<(Origin, Outcome)>,
+        lost: &mut Vec<Origin>,
     ) {
-        while let Some(proposed) =
+        while let Some(proposal) =
             self.0.pop_front_if(|first| first.position.index <= position.index)
         {
-            if proposed.position == position {
-                return answers.extend(proposed.origins.into_iter().zip(outcomes));
+            if proposal.position == position {
+                return answers.extend(proposal.origins.into_iter().zip(outcomes));
             }
-            lost.extend(proposed.origins);
+            lost.extend(proposal.origins);
         }
     }
 
     /// Removes all proposals after a loss of leadership and returns their proposers.
     pub(super) fn give_up(&mut self) -> impl Iterator<Item = Origin> {
-        self.0.drain(..).flat_map(|proposed| proposed.origins)
+        self.0.drain(..).flat_map(|proposal| proposal.origins)
     }
 }
 
@@ -102,9 +103,9 @@ mod tests {
         proposals.put_back(at(6, 2), batch(6));
         assert_eq!(proposals.take_batch(at(6, 2)), own, "a returned batch is available again");
         let (mut answers, mut lost) = (Vec::new(), Vec::new());
-        proposals.answer(at(4, 1), vec![Outcome::Done], (&mut answers, &mut lost));
+        proposals.answer(at(4, 1), vec![Outcome::Done], &mut answers, &mut lost);
         assert!(answers.is_empty() && lost.is_empty(), "the entry precedes all proposals");
-        proposals.answer(at(6, 2), vec![Outcome::Done], (&mut answers, &mut lost));
+        proposals.answer(at(6, 2), vec![Outcome::Done], &mut answers, &mut lost);
         assert_eq!(answers, [(Origin::Leader(6), Outcome::Done)]);
         assert_eq!(lost, [Origin::Leader(5)], "the proposal before the applied one is lost");
         assert_eq!(proposals.give_up().collect::<Vec<_>>(), [Origin::Leader(7)]);

@@ -1,5 +1,5 @@
-//! Incoming Raft messages: passes them to the Raft library. `wire` has already rejected invalid
-//! ones.
+//! Raft input: passes messages of other replicas to the Raft library. `wire` has already rejected
+//! invalid ones.
 
 use std::time::Duration;
 

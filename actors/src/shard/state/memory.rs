@@ -1,6 +1,6 @@
 //! Memory of a shard: evicts mailboxes that are also on disk.
 
-use super::{Cold, Slot, State, Warm};
+use super::{ColdMailbox, Slot, State, WarmMailbox};
 use crate::ids::UserId;
 use crate::mailbox::checkpoint::CheckpointIndex;
 use crate::mailbox::rules::Mailbox;
@@ -35,7 +35,7 @@ impl State {
             let Slot::Warm(warm) = &*slot else { continue };
             freed += weight(&warm.mailbox);
             let due = Some(warm.mailbox.due(self.head.policy));
-            *slot = Slot::Cold(Cold { chunks: warm.stored.chunks(), due });
+            *slot = Slot::Cold(ColdMailbox { chunks: warm.stored.chunks(), due });
         }
         freed
     }
@@ -53,5 +53,5 @@ impl State {
 
 fn weight(mailbox: &Mailbox) -> usize {
     const NAMES: usize = 160;
-    size_of::<Warm>() + NAMES + mailbox.log().weight() + mailbox.weight_of_memory()
+    size_of::<WarmMailbox>() + NAMES + mailbox.log().weight() + mailbox.weight_of_memory()
 }

@@ -1,6 +1,6 @@
-//! Cleaning: finds messages whose time is over, and runs on disk that contain erased messages.
+//! Purge: finds messages whose time is over, and runs on disk that contain erased messages.
 //!
-//! This changes no replicated state. Each replica cleans its own disk.
+//! This changes no replicated state. Each replica purges its own disk.
 
 use super::{Slot, State};
 use crate::ids::{Timestamp, UserId};
@@ -13,7 +13,7 @@ impl State {
     pub(in crate::shard) fn note_end(&mut self, user: &UserId, effect: &Effect) {
         let (what, at) = match effect {
             Effect::Logged(entry) => (&entry.what, entry.at),
-            Effect::Spread(spreading) => (&spreading.what, Timestamp(0)),
+            Effect::Spread(fanout) => (&fanout.what, Timestamp(0)),
             _ => return,
         };
         if matches!(what, EntryKind::Erased { .. }) {

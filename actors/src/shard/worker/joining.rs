@@ -9,7 +9,7 @@ use super::{Core, Msg};
 use crate::ids::ShardId;
 use crate::map::{self, ClusterMap};
 use crate::shard::replica::Origin;
-use crate::shard::replica::members::{Change, Wanted};
+use crate::shard::replica::members::{Change, WantedMembers};
 use crate::shard::state::{Command, State};
 use crate::store::{LogStart, Record};
 
@@ -68,14 +68,14 @@ impl Core {
     /// Takes the next membership step for each shard led here.
     fn change_members(&mut self, map: &ClusterMap) {
         let is_filling = |hosted: &Hosted| {
-            hosted.role.serves && hosted.replica.is_filling(&Wanted::of(map, hosted.shard()))
+            hosted.role.serves && hosted.replica.is_filling(&WantedMembers::of(map, hosted.shard()))
         };
         let mut filling = self.shards.values().filter(|hosted| is_filling(hosted)).count();
         let mut changed = Vec::new();
         for (shard, hosted) in self.shards.iter_mut().filter(|(_, hosted)| hosted.role.serves) {
             let was_filling = is_filling(hosted);
             let may_fill = !map.is_changing || was_filling || filling < FILLED_AT_ONCE;
-            let wanted = Wanted { may_fill, ..Wanted::of(map, *shard) };
+            let wanted = WantedMembers { may_fill, ..WantedMembers::of(map, *shard) };
             let present = |node| self.router.replica_for(node, map.version);
             let Some(change) = hosted.replica.change_members(&wanted, present) else { continue };
             match change {
@@ -103,7 +103,7 @@ impl Core {
     fn report_settled(&mut self, map: &ClusterMap) {
         for (shard, hosted) in &mut self.shards {
             let present = |node| self.router.replica(node);
-            let is_settled = hosted.replica.is_settled(&Wanted::of(map, *shard), present)
+            let is_settled = hosted.replica.is_settled(&WantedMembers::of(map, *shard), present)
                 && hosted.storing.require(hosted.replica.log().removed_at());
             self.router.set_settled(*shard, is_settled.then_some(map.version));
         }

@@ -1,4 +1,4 @@
-//! Pending readers: tracks which group messages are missing, and requests each range once. Pure.
+//! Pending readers: tracks which group messages are missing, and requests each range once.
 //!
 //! Requests are derived from the missing ranges. Readers that need the same range share one
 //! request.
@@ -7,11 +7,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Lacking, Source};
+use super::{Reader, Source};
 use crate::ids::{GroupId, Seq, SessionId, ShardId};
 use crate::message::Entry;
-use crate::packet::Fetch;
-use crate::router::group_messages::Wanted;
+use crate::packet::{Fetch, Requester};
+use crate::router::group_messages::MessageRange;
+use crate::shard::leader::Output;
+use crate::shard::leader::search::WAITING_MAX;
 
 /// Time without a reply after which a request is repeated.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
@@ -21,78 +23,71 @@ const ENTRIES_MAX: usize = 256 * 1024;
 
 /// Identity of a pending reader. Each one waits for one page or answer at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Whom {
+pub(super) enum ReaderId {
     /// Session waiting for a page. The flag tells whether the client requested the page itself
     /// (`pull`).
-    Session(SessionId, bool),
-    /// Session and request number of a question.
-    Asker(SessionId, u32),
+    Page(SessionId, bool),
+    /// Sender of a question.
+    Question(Requester),
 }
 
 /// Pending reader and the page or answer it waits to complete.
-pub(super) struct Waiting {
-    pub(super) lacking: Lacking,
+pub(super) struct PendingReader {
+    pub(super) reader: Reader,
     pub(super) entries: Vec<Entry>,
-    pub(super) wanted: Vec<Wanted>,
+    pub(super) ranges: Vec<MessageRange>,
     /// Start of the wait; `None` before the next tick.
     pub(super) since: Option<Duration>,
 }
 
 /// Request sent for one range of messages.
-struct Asked {
+struct SentFetch {
     ticket: u64,
     source: Source,
     /// Time of the request; `None` before the next tick.
     at: Option<Duration>,
 }
 
-impl Asked {
+impl SentFetch {
     /// Sends the request for a range of a group's messages.
-    fn tell(
-        &self,
-        from: ShardId,
-        group: &GroupId,
-        (first, last): (Seq, Seq),
-        ask: &mut impl FnMut(Fetch, Source),
-    ) {
+    fn send(&self, from: ShardId, group: &GroupId, range: (Seq, Seq), out: &mut Vec<Output>) {
+        let (first, last) = range;
         let (ticket, group) = (self.ticket, group.clone());
-        ask(Fetch { from, ticket, group, first, last }, self.source);
+        out.push(Output::Fetch(Fetch { from, ticket, group, first, last }, self.source));
     }
 }
 
 /// Missing messages of one group.
 #[derive(Default)]
-struct Of {
+struct MissingMessages {
     /// Pending readers by the first and last message they need. Of ranges with the same start, the
     /// longest comes first.
-    waiting: BTreeMap<(Seq, Reverse<Seq>), BTreeSet<Whom>>,
+    readers: BTreeMap<(Seq, Reverse<Seq>), BTreeSet<ReaderId>>,
     /// Upper bound for the length of all ranges (last minus first message).
     longest: u64,
-    asked: BTreeMap<(Seq, Seq), Asked>,
+    sent: BTreeMap<(Seq, Seq), SentFetch>,
 }
 
 /// All pending readers.
 #[derive(Default)]
-pub(super) struct Waiters {
-    tickets: u64,
-    all: BTreeMap<Whom, Waiting>,
-    groups: BTreeMap<GroupId, Of>,
+pub(in crate::shard::leader) struct PendingReaders {
+    last_ticket: u64,
+    all: BTreeMap<ReaderId, PendingReader>,
+    groups: BTreeMap<GroupId, MissingMessages>,
     entries: usize,
 }
 
-impl Waiters {
-    pub(super) fn waits(&self, whom: Whom) -> bool {
-        self.all.contains_key(&whom)
+impl PendingReaders {
+    pub(super) fn contains(&self, id: ReaderId) -> bool {
+        self.all.contains_key(&id)
     }
 
-    /// Returns the number of pending questions.
-    pub(super) fn askers(&self) -> usize {
-        let asks = |whom: &&Whom| matches!(whom, Whom::Asker(..));
-        self.all.keys().filter(asks).count()
-    }
-
-    pub(super) const fn has_room(&self, entries: usize) -> bool {
-        self.entries + entries <= ENTRIES_MAX
+    /// Returns whether the limits permit another reader that holds this number of entries.
+    pub(super) fn has_room(&self, id: ReaderId, entries: usize) -> bool {
+        let is_question = |id: &ReaderId| matches!(id, ReaderId::Question(_));
+        let questions = self.all.keys().filter(|id| is_question(id));
+        let has_too_many = is_question(&id) && questions.count() >= WAITING_MAX;
+        !has_too_many && self.entries + entries <= ENTRIES_MAX
     }
 
     /// Returns the readers that need messages of this group in the received range `came`, or
@@ -102,145 +97,140 @@ impl Waiters {
         group: &GroupId,
         came: Option<(Seq, Seq)>,
         gone: Seq,
-    ) -> BTreeSet<Whom> {
-        let Some(of) = self.groups.get(group) else { return BTreeSet::new() };
+    ) -> BTreeSet<ReaderId> {
+        let Some(missing) = self.groups.get(group) else { return BTreeSet::new() };
         let beginning = |from: Seq, to: Seq| {
-            of.waiting.range((from, Reverse(Seq(u64::MAX)))..=(to, Reverse(Seq(0))))
+            missing.readers.range((from, Reverse(Seq(u64::MAX)))..=(to, Reverse(Seq(0))))
         };
         let came = came.into_iter().flat_map(|(first, last)| {
-            let reaching = beginning(Seq(first.0.saturating_sub(of.longest)), last);
+            let reaching = beginning(Seq(first.0.saturating_sub(missing.longest)), last);
             reaching.filter(move |((_, Reverse(end)), _)| *end >= first)
         });
         let gone = beginning(Seq(0), gone);
-        came.chain(gone).flat_map(|(_, whoms)| whoms).copied().collect()
+        came.chain(gone).flat_map(|(_, ids)| ids).copied().collect()
     }
 
-    pub(super) fn get(&self, whom: Whom) -> Option<&Waiting> {
-        self.all.get(&whom)
+    /// Drops the pending pages of a session's attachment that has ended.
+    pub(super) fn detach(&mut self, session: SessionId, generation: u32) {
+        for pull in [false, true] {
+            let id = ReaderId::Page(session, pull);
+            if let Some(PendingReader { reader: Reader::Page(_, read, _), .. }) = self.all.get(&id)
+                && read.generation <= generation
+            {
+                drop(self.take(id));
+            }
+        }
     }
 
     /// Adds a reader, replacing its previous entry.
-    pub(super) fn put(&mut self, whom: Whom, waiting: Waiting) {
-        drop(self.take(whom));
-        for (group, first, last) in &waiting.wanted {
-            let of = self.groups.entry(group.clone()).or_default();
-            of.waiting.entry((*first, Reverse(*last))).or_default().insert(whom);
-            of.longest = of.longest.max(last.0.saturating_sub(first.0));
+    pub(super) fn put(&mut self, id: ReaderId, pending: PendingReader) {
+        drop(self.take(id));
+        for (group, first, last) in &pending.ranges {
+            let missing = self.groups.entry(group.clone()).or_default();
+            missing.readers.entry((*first, Reverse(*last))).or_default().insert(id);
+            missing.longest = missing.longest.max(last.0.saturating_sub(first.0));
         }
-        self.entries += waiting.entries.len();
-        self.all.insert(whom, waiting);
+        self.entries += pending.entries.len();
+        self.all.insert(id, pending);
     }
 
     /// Removes a reader, for good or before `put` adds it again with fewer missing messages.
-    pub(super) fn take(&mut self, whom: Whom) -> Option<Waiting> {
-        let waiting = self.all.remove(&whom)?;
-        self.entries -= waiting.entries.len();
-        for (group, first, last) in &waiting.wanted {
-            let Some(of) = self.groups.get_mut(group) else { continue };
+    pub(super) fn take(&mut self, id: ReaderId) -> Option<PendingReader> {
+        let pending = self.all.remove(&id)?;
+        self.entries -= pending.entries.len();
+        for (group, first, last) in &pending.ranges {
+            let Some(missing) = self.groups.get_mut(group) else { continue };
             let range = (*first, Reverse(*last));
-            let Some(whoms) = of.waiting.get_mut(&range) else { continue };
-            whoms.remove(&whom);
-            if whoms.is_empty() {
-                of.waiting.remove(&range);
+            let Some(ids) = missing.readers.get_mut(&range) else { continue };
+            ids.remove(&id);
+            if ids.is_empty() {
+                missing.readers.remove(&range);
             }
-            if of.waiting.is_empty() {
-                of.longest = 0;
+            if missing.readers.is_empty() {
+                missing.longest = 0;
             }
         }
-        Some(waiting)
+        Some(pending)
     }
 
     /// Requests the group's missing ranges that have no request yet, and drops requests for ranges
     /// that are not needed.
-    pub(super) fn ask(
-        &mut self,
-        from: ShardId,
-        group: &GroupId,
-        ask: &mut impl FnMut(Fetch, Source),
-    ) {
-        let Some(of) = self.groups.get_mut(group) else { return };
+    pub(super) fn fetch_missing(&mut self, from: ShardId, group: &GroupId, out: &mut Vec<Output>) {
+        let Some(missing) = self.groups.get_mut(group) else { return };
         let mut outer: Vec<(Seq, Seq)> = Vec::new();
-        for (first, Reverse(last)) in of.waiting.keys() {
+        for (first, Reverse(last)) in missing.readers.keys() {
             // A range inside another one is covered by the same request.
             if outer.last().is_none_or(|(_, covered)| last > covered) {
                 outer.push((*first, *last));
             }
         }
-        of.asked.retain(|range, _| outer.binary_search(range).is_ok());
-        if of.asked.len() == outer.len() {
+        missing.sent.retain(|range, _| outer.binary_search(range).is_ok());
+        if missing.sent.len() == outer.len() {
             return;
         }
         for range in outer {
-            if of.asked.contains_key(&range) {
+            if missing.sent.contains_key(&range) {
                 continue;
             }
-            self.tickets += 1;
-            let asked = Asked { ticket: self.tickets, source: Source::Nearest, at: None };
-            asked.tell(from, group, range, ask);
-            of.asked.insert(range, asked);
+            self.last_ticket += 1;
+            let sent = SentFetch { ticket: self.last_ticket, source: Source::Nearest, at: None };
+            sent.send(from, group, range, out);
+            missing.sent.insert(range, sent);
         }
     }
 
     /// Asks the leader if a reply from the nearest replica left its range missing: that replica
     /// does not have the messages.
-    pub(super) fn ask_leader_instead(
+    pub(super) fn fetch_from_leader(
         &mut self,
         from: ShardId,
-        (group, ticket): (&GroupId, u64),
-        ask: &mut impl FnMut(Fetch, Source),
+        group: &GroupId,
+        ticket: u64,
+        out: &mut Vec<Output>,
     ) {
-        let Some(of) = self.groups.get_mut(group) else { return };
-        let mut asked = of.asked.iter_mut();
-        if let Some((range, asked)) = asked.find(|(_, asked)| asked.ticket == ticket)
-            && asked.source == Source::Nearest
+        let Some(missing) = self.groups.get_mut(group) else { return };
+        let mut sent = missing.sent.iter_mut();
+        if let Some((range, sent)) = sent.find(|(_, sent)| sent.ticket == ticket)
+            && sent.source == Source::Nearest
         {
-            self.tickets += 1;
-            *asked = Asked { ticket: self.tickets, source: Source::Leader, at: None };
-            asked.tell(from, group, *range, ask);
+            self.last_ticket += 1;
+            *sent = SentFetch { ticket: self.last_ticket, source: Source::Leader, at: None };
+            sent.send(from, group, *range, out);
         }
     }
 
     /// Repeats unanswered requests, alternating between the nearest replica and the leader: either
     /// may be missing.
-    pub(super) fn again(
-        &mut self,
-        from: ShardId,
-        now: Duration,
-        ask: &mut impl FnMut(Fetch, Source),
-    ) {
-        self.groups.retain(|_, of| !of.waiting.is_empty());
-        let is_due = |asked: &Asked| asked.at.is_some_and(|at| now >= at + AGAIN_AFTER);
-        let due = self.groups.iter().filter(|(_, of)| of.asked.values().any(is_due));
+    pub(super) fn retry(&mut self, from: ShardId, now: Duration, out: &mut Vec<Output>) {
+        self.groups.retain(|_, missing| !missing.readers.is_empty());
+        let is_due = |sent: &SentFetch| sent.at.is_some_and(|at| now >= at + AGAIN_AFTER);
+        let due = self.groups.iter().filter(|(_, missing)| missing.sent.values().any(is_due));
         let due: Vec<GroupId> = due.map(|(group, _)| group.clone()).collect();
         // The reader may be gone, while ranges inside its range are still needed.
-        due.iter().for_each(|group| self.ask(from, group, ask));
-        for (group, of) in &mut self.groups {
-            for (range, asked) in &mut of.asked {
-                let at = *asked.at.get_or_insert(now);
+        due.iter().for_each(|group| self.fetch_missing(from, group, out));
+        for (group, missing) in &mut self.groups {
+            for (range, sent) in &mut missing.sent {
+                let at = *sent.at.get_or_insert(now);
                 if now < at + AGAIN_AFTER {
                     continue;
                 }
-                asked.source = match asked.source {
+                sent.source = match sent.source {
                     Source::Nearest => Source::Leader,
                     Source::Leader => Source::Nearest,
                 };
-                asked.at = Some(now);
-                asked.tell(from, group, *range, ask);
+                sent.at = Some(now);
+                sent.send(from, group, *range, out);
             }
         }
     }
 
-    /// Returns the readers that have waited longer than `most` allows for them.
-    pub(super) fn overdue(
-        &mut self,
-        now: Duration,
-        most: impl Fn(&Lacking) -> Option<Duration>,
-    ) -> Vec<Whom> {
+    /// Returns the readers that have waited too long.
+    pub(super) fn overdue(&mut self, now: Duration) -> Vec<ReaderId> {
         let mut overdue = Vec::new();
-        for (whom, waiting) in &mut self.all {
-            let since = *waiting.since.get_or_insert(now);
-            if most(&waiting.lacking).is_some_and(|most| now >= since + most) {
-                overdue.push(*whom);
+        for (id, pending) in &mut self.all {
+            let since = *pending.since.get_or_insert(now);
+            if pending.reader.wait_max().is_some_and(|most| now >= since + most) {
+                overdue.push(*id);
             }
         }
         overdue
@@ -249,24 +239,24 @@ impl Waiters {
     /// Panics if an invariant is broken.
     #[cfg(test)]
     pub(super) fn check(&self) {
-        assert_eq!(self.entries, self.all.values().map(|waiting| waiting.entries.len()).sum());
-        for (group, of) in &self.groups {
-            for ((first, Reverse(last)), whoms) in &of.waiting {
+        assert_eq!(self.entries, self.all.values().map(|pending| pending.entries.len()).sum());
+        for (group, missing) in &self.groups {
+            for ((first, Reverse(last)), ids) in &missing.readers {
                 let range = (group.clone(), *first, *last);
-                assert!(last.0 - first.0 <= of.longest && !whoms.is_empty());
-                assert!(whoms.iter().all(|whom| self.all[whom].wanted.contains(&range)));
+                assert!(last.0 - first.0 <= missing.longest && !ids.is_empty());
+                assert!(ids.iter().all(|id| self.all[id].ranges.contains(&range)));
             }
         }
-        for (whom, waiting) in &self.all {
-            for (group, first, last) in &waiting.wanted {
-                let of = &self.groups[group].waiting;
+        for (id, pending) in &self.all {
+            for (group, first, last) in &pending.ranges {
+                let missing = &self.groups[group].readers;
                 assert!(
-                    of[&(*first, Reverse(*last))].contains(whom),
+                    missing[&(*first, Reverse(*last))].contains(id),
                     "each reader is listed under the messages that it needs"
                 );
-                let mut asked = self.groups[group].asked.keys();
+                let mut sent = self.groups[group].sent.keys();
                 assert!(
-                    asked.any(|(from, to)| from <= first && last <= to),
+                    sent.any(|(from, to)| from <= first && last <= to),
                     "each missing message is requested"
                 );
             }

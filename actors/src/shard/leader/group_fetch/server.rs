@@ -1,42 +1,45 @@
-//! Serving group messages: returns a group's messages to the leaders of other shards.
+//! Fetch server: returns a group's messages to the leaders of its members' shards.
 
 use std::collections::BTreeMap;
 
-use super::super::{Output, RunPurpose, ShardLeader};
 use crate::ids::{NodeId, Number, Seq, UserId};
 use crate::mailbox::log::{ReadResult, page};
 use crate::message::Entry;
 use crate::packet::{Fetch, FetchReply};
+use crate::shard::leader::{Output, RunPurpose};
 use crate::shard::replica::Replica;
 
 /// Maximum number of messages in one reply, and their approximate maximum size in bytes.
 const COUNT: usize = 256;
 const BYTES: usize = 96 * 1024;
 /// Maximum number of requests waiting for a group, or for a run of its log, to be read from disk.
-pub(super) const SERVING_MAX: usize = 1_000;
+pub(super) const REQUESTS_MAX: usize = 1_000;
 
-/// Requests for group messages that wait for the disk.
+/// Requests for group messages that wait for the disk, each with the node that has sent it.
 #[derive(Default)]
-pub(super) struct Serving {
-    tickets: u64,
+pub(in crate::shard::leader) struct FetchServer {
+    /// Requests waiting for a group's mailbox.
+    for_mailbox: BTreeMap<UserId, Vec<(NodeId, Fetch)>>,
     /// Requests waiting for a run of a group's log, by ticket.
-    reading: BTreeMap<u64, (NodeId, Fetch)>,
-    /// Requests waiting for a group's mailbox to be loaded.
-    loading: BTreeMap<UserId, Vec<(NodeId, Fetch)>>,
+    for_run: BTreeMap<u64, (NodeId, Fetch)>,
+    last_ticket: u64,
 }
 
-impl ShardLeader {
-    /// Handles a request for group messages from the leader of a member's shard. Any replica of the
-    /// group's shard can answer.
-    pub fn fetch(&mut self, replica: &Replica, node: NodeId, fetch: Fetch, out: &mut Vec<Output>) {
+impl FetchServer {
+    /// Answers a request, or starts the read from disk that it needs. Ignores the repetition of a
+    /// request that still waits, so that the request is answered once.
+    pub(super) fn serve(
+        &mut self,
+        replica: &Replica,
+        node: NodeId,
+        fetch: Fetch,
+        out: &mut Vec<Output>,
+    ) {
         let owner = UserId::of_group(&fetch.group);
-        let serving = &mut self.fetches.serving;
         if let Some(chunks) = replica.state().cold(&owner) {
-            let waiting = serving.loading.entry(owner.clone()).or_default();
+            let waiting = self.for_mailbox.entry(owner.clone()).or_default();
             let request = (node, fetch);
-            // A repetition of a request that still waits is ignored, so that the request is
-            // answered once.
-            if waiting.len() < SERVING_MAX && !waiting.contains(&request) {
+            if waiting.len() < REQUESTS_MAX && !waiting.contains(&request) {
                 waiting.push(request);
                 out.push(Output::Load(owner, chunks));
             }
@@ -44,13 +47,16 @@ impl ShardLeader {
         }
         let after = Number(fetch.first.0.saturating_sub(1));
         match replica.state().mailbox(&owner).map(|group| group.log().read(after, COUNT, BYTES)) {
-            Some(ReadResult::OnDisk(run)) if serving.reading.len() < SERVING_MAX => {
+            Some(ReadResult::OnDisk(run)) if self.for_run.len() < REQUESTS_MAX => {
                 let request = (node, fetch);
-                if !serving.reading.values().any(|waiting| *waiting == request) {
-                    serving.tickets += 1;
-                    let ticket = serving.tickets;
-                    serving.reading.insert(ticket, request);
-                    out.push(Output::LoadRun(owner, run, RunPurpose::GroupMessages(ticket)));
+                if !self.for_run.values().any(|waiting| *waiting == request) {
+                    self.last_ticket += 1;
+                    self.for_run.insert(self.last_ticket, request);
+                    out.push(Output::LoadRun(
+                        owner,
+                        run,
+                        RunPurpose::GroupMessages(self.last_ticket),
+                    ));
                 }
             }
             Some(ReadResult::OnDisk(_)) => {}
@@ -59,44 +65,41 @@ impl ShardLeader {
         }
     }
 
-    /// Answers the requests that waited for a group's mailbox, after it was loaded into memory.
-    pub fn fetch_warmed(&mut self, replica: &Replica, group: &UserId, out: &mut Vec<Output>) {
-        for (node, fetch) in self.fetches.serving.loading.remove(group).unwrap_or_default() {
-            self.fetch(replica, node, fetch, out);
+    /// Continues the requests that waited for a group's mailbox.
+    pub(super) fn mailbox_loaded(
+        &mut self,
+        replica: &Replica,
+        group: &UserId,
+        out: &mut Vec<Output>,
+    ) {
+        for (node, fetch) in self.for_mailbox.remove(group).unwrap_or_default() {
+            self.serve(replica, node, fetch, out);
         }
     }
 
-    /// Answers a request after the run of the group's log was read from disk.
-    pub(in super::super) fn read_group_messages(
+    /// Drops the requests for a mailbox that cannot be read.
+    pub(super) fn mailbox_lost(&mut self, group: &UserId) {
+        self.for_mailbox.remove(group);
+    }
+
+    /// Answers the request that waited for a run of the group's log.
+    pub(in crate::shard::leader) fn run_loaded(
         &mut self,
         replica: &Replica,
         ticket: u64,
         entries: &[Entry],
         out: &mut Vec<Output>,
     ) {
-        if let Some((node, fetch)) = self.fetches.serving.reading.remove(&ticket) {
+        if let Some((node, fetch)) = self.for_run.remove(&ticket) {
             let after = Number(fetch.first.0.saturating_sub(1));
             let messages = page(entries.iter(), after, COUNT, BYTES);
             reply(replica, node, fetch, &messages, out);
         }
     }
 
-    /// Handles a run that cannot be read from disk. Requests for it are dropped without a reply, so
-    /// the requesters try another replica.
-    pub fn run_lost(&mut self, wanted: RunPurpose) {
-        match wanted {
-            RunPurpose::GroupMessages(ticket) => drop(self.fetches.serving.reading.remove(&ticket)),
-            RunPurpose::Search(ticket) => self.search_lost(ticket),
-            // A replica whose state cannot be read gives up its leadership, and sessions attach
-            // again.
-            RunPurpose::Page(_) | RunPurpose::Cleaning => {}
-        }
-    }
-
-    /// Drops the requests for a group that cannot be read from disk. The requesters try another
-    /// replica.
-    pub fn fetch_lost(&mut self, group: &UserId) {
-        self.fetches.serving.loading.remove(group);
+    /// Drops the request for a run that cannot be read.
+    pub(in crate::shard::leader) fn run_lost(&mut self, ticket: u64) {
+        self.for_run.remove(&ticket);
     }
 }
 

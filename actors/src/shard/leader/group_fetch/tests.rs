@@ -1,4 +1,4 @@
-//! Fetching tests: each reader gets its group messages, whatever order requests and replies take.
+//! Group fetch tests: each reader gets its group messages, whatever order requests and replies take.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,16 +7,19 @@ use proptest::prelude::{any, prop};
 use proptest::{prop_assert_eq, proptest};
 use raft::eraftpb::{ConfState, HardState};
 
-use super::server::SERVING_MAX;
+use super::server::REQUESTS_MAX;
 use super::*;
-use crate::ids::{BootId, Cid, DeviceId, Epoch, Kind, NodeId, ReplicaId, ShardId, Timestamp};
+use crate::ids::{BootId, Cid, DeviceId, Epoch, Kind, ReplicaId, ShardId, Timestamp};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, News};
 use crate::message::history::HistoryFilter;
 use crate::message::{Content, Extra, Send};
-use crate::packet::{Answer, Envelope, EnvelopeKind, Fetch, LeaderRequest, Question, ShardRequest};
+use crate::packet::{
+    Answer, DetachReason, Envelope, EnvelopeKind, LeaderRequest, Question, ShardEvent, ShardRequest,
+};
 use crate::router::group_messages::GroupMessageCache;
+use crate::shard::leader::search::WAITING_MAX;
 use crate::shard::leader::{Quota, RunPurpose};
 use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::replica::{Origin, Outputs, Pace};
@@ -135,7 +138,7 @@ impl Bench {
         let read = PageRequest { session, generation, after, count: 256, bytes, pull: false };
         let mut out = Vec::new();
         self.leader.read(&self.replica, &user("bob"), read, &mut out);
-        self.leader.fetches.waiters.check();
+        self.leader.readers.check();
         out
     }
 
@@ -154,7 +157,7 @@ impl Bench {
             // No session is attached.
             self.leader.settling(&mut self.replica, ticket, 0, self.now, &mut out);
         }
-        self.leader.fetches.waiters.check();
+        self.leader.readers.check();
         out
     }
 
@@ -163,21 +166,21 @@ impl Bench {
         let mut out = Vec::new();
         let fetched = FetchReply { to, ticket, group, messages: posts, gone };
         self.leader.fetched(&self.replica, fetched, &mut out);
-        self.leader.fetches.waiters.check();
+        self.leader.readers.check();
         out
     }
 
     /// Returns the readers that wait for messages of a group.
-    fn waiting(&self, name: &str) -> BTreeSet<Whom> {
+    fn waiting(&self, name: &str) -> BTreeSet<ReaderId> {
         let all = Some((Seq(0), Seq(u64::MAX)));
-        self.leader.fetches.waiters.concerned(&group(name), all, Seq(0))
+        self.leader.readers.concerned(&group(name), all, Seq(0))
     }
 
     fn pass(&mut self, span: Duration) -> Vec<Output> {
         self.now += span;
         let mut out = Vec::new();
-        self.leader.fetch_again(&self.replica, self.now, &mut out);
-        self.leader.fetches.waiters.check();
+        self.leader.retry_fetches(&self.replica, self.now, &mut out);
+        self.leader.readers.check();
         out
     }
 }
@@ -338,10 +341,10 @@ fn a_reply_is_checked_only_for_readers_in_its_range() {
         bench.read(at, 1, at * 10, 100_000);
     }
     assert_eq!(bench.waiting("club").len(), 1_000);
-    let waiters = &bench.leader.fetches.waiters;
+    let readers = &bench.leader.readers;
     for first in [2, 5_000, 10_000] {
         let came = Some((Seq(first), Seq(first + 255)));
-        let concerned = waiters.concerned(&group("club"), came, Seq(0)).len();
+        let concerned = readers.concerned(&group("club"), came, Seq(0)).len();
         assert!((25..=52).contains(&concerned), "{concerned} from {first} on");
     }
     for at in 1..=1_000 {
@@ -449,7 +452,7 @@ fn a_group_that_leaves_memory_during_a_read_has_no_deleted_messages() {
     };
     bench.replica.state_mut().evict(usize::MAX, |_| false);
     assert!(bench.replica.state().cold(&owner).is_some());
-    bench.leader.read_group_messages(&bench.replica, ticket, &posts("club", 2..=2), &mut out);
+    bench.leader.fetch_server.run_loaded(&bench.replica, ticket, &posts("club", 2..=2), &mut out);
     let Some(Output::Fetched(_, fetched)) = out.pop() else { panic!("there is no reply") };
     assert_eq!((fetched.messages.len(), fetched.gone), (1, Seq(0)));
 }
@@ -457,7 +460,7 @@ fn a_group_that_leaves_memory_during_a_read_has_no_deleted_messages() {
 #[test]
 fn an_unreadable_run_does_not_block_other_requests() {
     let (mut bench, fetch) = group_on_disk();
-    for at in 0..=SERVING_MAX {
+    for at in 0..=REQUESTS_MAX {
         let mut out = Vec::new();
         bench.leader.fetch(&bench.replica, NodeId(1), fetch.clone(), &mut out);
         let Some(Output::LoadRun(.., wanted @ RunPurpose::GroupMessages(_))) = out.pop() else {
@@ -472,14 +475,14 @@ fn an_unreadable_run_does_not_block_other_requests() {
 }
 
 /// Returns a reader that waits for these ranges of a group's messages.
-fn waiting_for(ranges: &[(u64, u64)]) -> Waiting {
+fn waiting_for(ranges: &[(u64, u64)]) -> PendingReader {
     let (session, after) = (session(1), Number(0));
     let read = PageRequest { session, generation: 1, after, count: 9, bytes: 9, pull: false };
     let wanted = |(first, last): &(u64, u64)| (group("club"), Seq(*first), Seq(*last));
-    Waiting {
-        lacking: Lacking::Page(user("bob"), read, after),
+    PendingReader {
+        reader: Reader::Page(user("bob"), read, after),
         entries: Vec::new(),
-        wanted: ranges.iter().map(wanted).collect(),
+        ranges: ranges.iter().map(wanted).collect(),
         since: None,
     }
 }
@@ -494,29 +497,29 @@ proptest! {
         came in (1_u64..260, 0_u64..60),
         gone in 0_u64..120,
     ) {
-        let mut waiters = Waiters::default();
-        let mut model: BTreeMap<Whom, Vec<(u64, u64)>> = BTreeMap::new();
+        let mut readers = PendingReaders::default();
+        let mut model: BTreeMap<ReaderId, Vec<(u64, u64)>> = BTreeMap::new();
         for (who, first, length, gap, stays) in steps {
-            let whom = Whom::Session(session(who), false);
+            let id = ReaderId::Page(session(who), false);
             let second = first + length + 1 + gap;
             let ranges = vec![(first, first + length), (second, second + length / 2)];
             if stays {
-                waiters.put(whom, waiting_for(&ranges));
-                model.insert(whom, ranges);
+                readers.put(id, waiting_for(&ranges));
+                model.insert(id, ranges);
             } else {
-                waiters.take(whom);
-                model.remove(&whom);
+                readers.take(id);
+                model.remove(&id);
             }
-            waiters.ask(ShardId(0), &group("club"), &mut |_, _| ());
-            waiters.check();
+            readers.fetch_missing(ShardId(0), &group("club"), &mut Vec::new());
+            readers.check();
         }
         let (first, last) = (came.0, came.0 + came.1);
         let concerns = |ranges: &Vec<(u64, u64)>| {
             ranges.iter().any(|(from, to)| from <= &gone || from <= &last && to >= &first)
         };
-        let all = model.iter().filter(|(_, ranges)| concerns(ranges)).map(|(whom, _)| *whom);
+        let all = model.iter().filter(|(_, ranges)| concerns(ranges)).map(|(id, _)| *id);
         let came = Some((Seq(first), Seq(last)));
-        let found = waiters.concerned(&group("club"), came, Seq(gone));
+        let found = readers.concerned(&group("club"), came, Seq(gone));
         prop_assert_eq!(found, all.collect::<BTreeSet<_>>());
     }
 }

@@ -13,10 +13,12 @@ use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, LinkHash, News};
 use crate::message::history::HistoryFilter;
 use crate::message::{CidUse, Content, EntryKind, Extra, Send};
-use crate::packet::{Envelope, EnvelopeKind, LeaderRequest, ShardRequest};
+use crate::packet::{Envelope, EnvelopeKind, LeaderRequest, ShardEvent, ShardRequest};
 use crate::shard::leader::Quota;
+use crate::shard::leader::own_questions::SETTLED_WITHIN;
 use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::replica::{Outputs, Pace};
+use crate::shard::state::State;
 
 const WALL: Timestamp = Timestamp(1);
 
@@ -192,7 +194,7 @@ fn a_page_waits_for_the_messages_that_the_sessions_know() {
     assert_eq!(bench.apply(), []);
     bench.receive(copy("one"));
     assert_eq!(bodies(&bench.apply()), ["zero", "one"]);
-    assert!(bench.leader.own_questions.waiting.is_empty());
+    assert!(bench.leader.own_questions.tickets().is_empty());
 }
 
 #[test]
@@ -246,7 +248,7 @@ fn a_list_has_the_unread_count_after_all_reports() {
     assert_eq!(bench.ask("bob", conversations()), []);
     assert_eq!(unread(&bench.apply()), 0);
     assert_eq!(unread(&bench.ask("bob", conversations())), 0, "the report is applied");
-    assert!(bench.leader.read_reports.newest.is_empty());
+    assert!(bench.leader.read_reports.is_empty());
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::{LastNotice, Notice, Push, devices, notice};
+use super::{LastNotice, Notice, PushScheduler, notice, send};
 use crate::ids::{DeviceId, Number, Timestamp, UserId};
 use crate::mailbox::rules::Mailbox;
 use crate::message::DeviceInfo;
@@ -19,11 +19,11 @@ use crate::shard::replica::Replica;
 const URGENT_MAX: usize = 10;
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// Times of the latest urgent messages to each user.
+/// Rate limiter: times of the latest urgent messages to each user.
 #[derive(Default)]
-pub(super) struct Recent(BTreeMap<UserId, VecDeque<Duration>>);
+pub(super) struct UrgentLimiter(BTreeMap<UserId, VecDeque<Duration>>);
 
-impl Recent {
+impl UrgentLimiter {
     /// Records an urgent message. Returns `false` if the user has had too many.
     fn admit(&mut self, user: &UserId, now: Duration) -> bool {
         let times = self.0.entry(user.clone()).or_default();
@@ -41,11 +41,12 @@ impl Recent {
     }
 }
 
-impl Push {
+impl PushScheduler {
     /// Returns the notifications about the urgent message in entry `n`, for these devices.
     fn hurry(
         &mut self,
-        (user, mailbox): (&UserId, &Mailbox),
+        user: &UserId,
+        mailbox: &Mailbox,
         n: Number,
         devices: &[DeviceInfo],
         now: Duration,
@@ -63,7 +64,7 @@ impl Push {
             let before = self.last_notices.get(&key).filter(|last| device.acked < last.upto);
             let count = before.map_or(1, |last| last.count + 1);
             self.note(key, LastNotice { n, upto: n, at: now, count, reminders: 0 });
-            notices.push(notice((user, mailbox), device, conv, n));
+            notices.push(notice(user, mailbox, device, conv, n));
         }
         notices
     }
@@ -71,17 +72,19 @@ impl Push {
     /// Returns the notifications about an urgent signal, for these devices.
     fn ring(
         &mut self,
-        (user, mailbox): (&UserId, &Mailbox),
+        user: &UserId,
+        mailbox: &Mailbox,
         signal: &Signal,
         devices: &[DeviceInfo],
-        (now, wall): (Duration, Timestamp),
+        now: Duration,
+        wall: Timestamp,
     ) -> Vec<Notice> {
         if self.after.is_none() || devices.is_empty() || !self.urgent.admit(user, now) {
             return Vec::new();
         }
         let notice = |device: &DeviceInfo| {
             let head = mailbox.log().head();
-            let notice = notice((user, mailbox), device, &signal.conv, head);
+            let notice = notice(user, mailbox, device, &signal.conv, head);
             Notice { urgent: true, signal: Some(signal.id), since: wall, ..notice }
         };
         devices.iter().map(notice).collect()
@@ -90,12 +93,13 @@ impl Push {
 
 impl ShardLeader {
     /// Returns a user's devices, except the connected ones.
-    fn asleep(
+    fn unconnected_devices(
         &self,
-        (user, mailbox): (&UserId, &Mailbox),
+        user: &UserId,
+        mailbox: &Mailbox,
         connected: &[DeviceId],
     ) -> Vec<DeviceInfo> {
-        let mut devices = devices((user, mailbox), &self.acked);
+        let mut devices = self.cursors.devices(user, mailbox);
         devices.retain(|device| !connected.contains(&device.device));
         devices
     }
@@ -111,8 +115,8 @@ impl ShardLeader {
         wall: Timestamp,
     ) -> Vec<Output> {
         let Some(mailbox) = replica.state().mailbox(user) else { return Vec::new() };
-        let devices = self.asleep((user, mailbox), connected);
-        let notices = self.push.ring((user, mailbox), signal, &devices, (now, wall));
+        let devices = self.unconnected_devices(user, mailbox, connected);
+        let notices = self.push.ring(user, mailbox, signal, &devices, now, wall);
         notices.into_iter().map(|notice| Output::Wake(Box::new(notice))).collect()
     }
 
@@ -127,9 +131,9 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         if let Some(mailbox) = replica.state().mailbox(user) {
-            let devices = self.asleep((user, mailbox), connected);
-            let notices = self.push.hurry((user, mailbox), n, &devices, now);
-            self.tell_kinds(mailbox, notices, out);
+            let devices = self.unconnected_devices(user, mailbox, connected);
+            let notices = self.push.hurry(user, mailbox, n, &devices, now);
+            send(mailbox, &self.group_messages, notices, out);
         }
     }
 }
@@ -141,14 +145,14 @@ mod tests {
     #[test]
     fn a_user_gets_ten_urgent_messages_in_a_minute() {
         let (bob, ann) = (UserId::parse("bob").unwrap(), UserId::parse("ann").unwrap());
-        let mut recent = Recent::default();
+        let mut limiter = UrgentLimiter::default();
         let at = Duration::from_secs;
         for second in 0..10 {
-            assert!(recent.admit(&bob, at(second)));
+            assert!(limiter.admit(&bob, at(second)));
         }
-        assert!(!recent.admit(&bob, at(59)) && recent.admit(&ann, at(59)));
-        assert!(recent.admit(&bob, at(60)) && !recent.admit(&bob, at(60)));
-        recent.forget(at(119));
-        assert!(recent.0.contains_key(&bob) && !recent.0.contains_key(&ann));
+        assert!(!limiter.admit(&bob, at(59)) && limiter.admit(&ann, at(59)));
+        assert!(limiter.admit(&bob, at(60)) && !limiter.admit(&bob, at(60)));
+        limiter.forget(at(119));
+        assert!(limiter.0.contains_key(&bob) && !limiter.0.contains_key(&ann));
     }
 }

@@ -1,0 +1,47 @@
+//! Pending cursors: acknowledgements of devices that may not be committed yet.
+//!
+//! Cursors are merged before they are proposed. A device that reconnects in the meantime continues
+//! from its pending cursor, and causes no push notification for the entries before it.
+
+use std::collections::BTreeMap;
+
+use crate::ids::{DeviceId, Number, UserId};
+use crate::mailbox::rules::Mailbox;
+use crate::message::DeviceInfo;
+use crate::shard::state::State;
+
+/// Newest entry that each device has acknowledged.
+#[derive(Default)]
+pub(super) struct PendingCursors {
+    cursors: BTreeMap<(UserId, DeviceId), Number>,
+}
+
+impl PendingCursors {
+    /// Records that a device has acknowledged the entries up to `n`.
+    pub(super) fn advance(&mut self, user: &UserId, device: DeviceId, n: Number) {
+        let cursor = self.cursors.entry((user.clone(), device)).or_default();
+        *cursor = n.max(*cursor);
+    }
+
+    /// Returns the pending cursor of a device, or 0 if it has none.
+    pub(super) fn get(&self, user: &UserId, device: &DeviceId) -> Number {
+        self.cursors.get(&(user.clone(), device.clone())).copied().unwrap_or_default()
+    }
+
+    /// Returns a user's devices, with the acknowledgements that the mailbox does not contain yet.
+    pub(super) fn devices(&self, user: &UserId, mailbox: &Mailbox) -> Vec<DeviceInfo> {
+        let mut devices = mailbox.devices();
+        for device in &mut devices {
+            device.acked = device.acked.max(self.get(user, &device.device));
+        }
+        devices
+    }
+
+    /// Drops the cursors that are committed.
+    pub(super) fn forget_committed(&mut self, state: &State) {
+        self.cursors.retain(|(user, device), n| {
+            let device = state.mailbox(user).and_then(|mailbox| mailbox.device(device));
+            device.is_some_and(|device| device.acked < *n)
+        });
+    }
+}
