@@ -16,23 +16,8 @@
 //! lowest watermark, the next lowest counts. So each message is examined once when all have
 //! received it and once when all have read it, regardless of the number of members.
 //!
-//! **Large groups: one body, many references.** The mailboxes of 100 members are spread over about
-//! 50 of 64 shards. If each mailbox stored the message, it would be replicated and written about 50
-//! times on three nodes each. So in a group of `LARGE_GROUP` members or more, a mailbox stores only
-//! a reference (`EntryKind::Referred`). Consecutive references share one log entry and one
-//! envelope.
-//!
-//! The message itself is sent once to each node that leads a shard of members
-//! (`router::group_messages`), for the connected members. Members who connect later get it from any
-//! replica of the group's shard (`shard::leader::group_fetch`).
-//!
-//! Measured on two cores with 100 members: 270,000 deliveries per second instead of 118,000. With
-//! all members offline: 4,200 messages per second instead of 1,300. The price: if no replica of the
-//! group's shard is reachable, members must wait for its messages.
-//!
-//! The group's log must be kept as long as a mailbox may refer to it. `Mailbox::kept_for` computes
-//! that time: a message may wait in a mailbox, then belong to the history, and then wait for a
-//! device that was added late.
+//! **Large groups.** Their members store only references to the messages in the group's log.
+//! `shard::leader::group_fetch` describes the whole feature.
 
 mod access;
 mod commands;

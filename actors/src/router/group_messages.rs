@@ -6,6 +6,7 @@
 //! from a replica of the group's shard and then cached, because other members will need it, too.
 //!
 //! All shard workers of a node share this cache in memory. Losing it only costs fetches.
+//! `shard::leader::group_fetch` describes the whole feature.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,14 +1,63 @@
-//! Fetching group messages: reads messages of large groups from the group's shard.
+//! Group fetch: reads the messages of large groups, of which members store only references.
 //!
-//! A mailbox stores only references to messages of large groups. Pages and answers for clients need
-//! the messages themselves.
+//! This header describes the whole feature *large groups*.
 //!
-//! Any replica that has applied a message can return it, because messages change only by being
-//! erased, and the member's own mailbox knows the erased ones, too. The nearest replica is asked
-//! first, then the leader. Only the leader can say that a message was deleted.
+//! # One body, many references
+//!
+//! In a small group, each member's mailbox stores a copy of every message. The mailboxes of 100
+//! members are spread over about 50 of 64 shards. With copies, each message would be replicated and
+//! written about 50 times, on three nodes each. So from `mailbox::rules::LARGE_GROUP` members on,
+//! the message is stored in the group's own log, and members get a reference
+//! (`EntryKind::Referred`). Clients never see a reference.
+//!
+//! Measured on two cores with 100 members: 270,000 deliveries per second instead of 118,000. With
+//! all members offline: 4,200 messages per second instead of 1,300. The price: if no replica of the
+//! group's shard is reachable, members must wait for its messages.
+//!
+//! Members still get copies in three cases:
+//!
+//! - The entry is a change of the group.
+//! - The message is silent or urgent, from level 2 on. A reference would not show that.
+//! - The retention time of the history is zero.
+//!
+//! # The way of a message
+//!
+//! 1. `shard::leader::group_send_queue` holds the message back while too many bytes are on their way
+//!    to the members' shards.
+//! 2. `mailbox::groups` appends it to the group's log, and chooses between copies and references.
+//!    `group` lists the members by shard.
+//! 3. `shard::envelopes` puts one envelope for each of these shards into the outbox. Only the
+//!    sender's shard gets the whole message, because the sender keeps a copy. `packet::envelope`
+//!    merges consecutive references into one envelope.
+//! 4. The group's leader sends the message itself once to each node that leads shards of members
+//!    (`Output::Show`, `Packet::GroupMessages`). `router::group_messages` caches it there.
+//! 5. Each member's mailbox logs the reference. `mailbox::log` stores consecutive references as one
+//!    entry.
+//! 6. The member's leader replaces the reference by the cached message, and connected devices get
+//!    it at once.
+//!
+//! # Messages that are not cached
+//!
+//! Pages of the log (`shard::leader::log_pages`) and answers about the history
+//! (`shard::leader::history`) pass through `ShardLeader::resolve`. If the cache lacks a message, the
+//! page or answer waits in `pending_readers`, which requests each missing range once.
+//! `shard::worker::group_fetch` routes the request (`packet::group_messages`) to a replica of the
+//! group's shard, and `server` answers it there.
+//!
+//! Any replica that has applied a message can return it. Messages change only by being erased, and
+//! the member's own mailbox knows the erased ones, too (`mailbox::erasure`). The nearest replica is
+//! asked first, then the leader. Only the leader can say that a message was deleted.
 //!
 //! Unanswered requests are repeated. Each reply serves every reader that waits for one of its
-//! messages, even if it arrives late or answers another request.
+//! messages, even if it arrives late or answers another request. A page waits as long as its session
+//! is attached. An overdue chat list lacks the missing messages, and other overdue questions are
+//! refused.
+//!
+//! # Retention
+//!
+//! The group's log must be kept as long as a mailbox may refer to it. `mailbox::expiry` computes
+//! that time. A reference may wait in a mailbox, then belong to the history, and then wait for a
+//! device that was added late.
 
 mod pending_readers;
 mod server;
