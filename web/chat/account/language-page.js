@@ -9,12 +9,12 @@ import { toast } from "../ui/toast.js";
 export function openLanguagePage(sheet) {
   const list = el(
     "div",
-    { class: "choices inset", role: "radiogroup", "aria-label": t("Language") },
+    { class: "choices", role: "radiogroup", "aria-label": t("Language") },
     choiceRow(undefined, t("Automatic")),
     // Each language has its own name, so that a user finds it on a page in a foreign language.
     ...LANGUAGES.map((tag) => choiceRow(tag, new Intl.DisplayNames(tag, { type: "language" }).of(tag) ?? tag)),
   );
-  sheet.showPage(t("Language"), list);
+  sheet.showPage(t("Language"), el("div", { class: "inset" }, list));
 }
 
 /** @param {string | undefined} language @param {string} name */
