@@ -130,8 +130,8 @@ pub enum ShardRequest {
         start: Start,
         /// Newest entry that the client has acknowledged on this socket.
         acked: Number,
-        /// Time at which the socket was opened, by the gateway's clock. Decides which of two sockets of
-        /// a device is newer.
+        /// Time at which the socket was opened, by the gateway's clock. Decides which of two
+        /// sockets of a device is newer.
         since: Timestamp,
         /// Token of the socket.
         grant: Box<Grant>,
@@ -329,8 +329,8 @@ pub enum ShardEvent {
     Changed(AccountPart),
     /// Tokens of the user were revoked. A session whose token is among them ends.
     Revoked(Box<Access>),
-    /// The user has asked for a list or page. The session answers with `ShardRequest::Settled`, behind all its
-    /// earlier requests.
+    /// The user has asked for a list or page. The session answers with `ShardRequest::Settled`,
+    /// behind all its earlier requests.
     Settle {
         /// Ticket that the answer repeats.
         ticket: u64,

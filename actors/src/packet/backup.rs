@@ -1,7 +1,7 @@
 //! Backup requests: steps in which a backup reads one shard from its leader.
 //!
-//! The order is `Begin`, `Part` until the last one, `Log` and `Marks` as often as needed, and `End`.
-//! Each step can be repeated.
+//! The order is `Begin`, `Part` until the last one, `Log` and `Marks` as often as needed, and
+//! `End`. Each step can be repeated.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

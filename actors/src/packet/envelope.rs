@@ -87,7 +87,8 @@ pub enum EnvelopeKind {
 }
 
 impl Envelope {
-    /// Whether clients wait for the envelope. This holds for group messages on their way to members.
+    /// Whether clients wait for the envelope. This holds for group messages on their way to
+    /// members.
     pub(crate) const fn is_urgent(&self) -> bool {
         matches!(self.what, EnvelopeKind::Spread { .. })
     }

@@ -17,8 +17,8 @@ pub struct Presence {
 /// them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PresenceRequest {
-    /// Subscribe to the owner's presence for a limited time. Answered by `ShardEvent::Presence`, at once
-    /// and after each change.
+    /// Subscribe to the owner's presence for a limited time. Answered by `ShardEvent::Presence`, at
+    /// once and after each change.
     Watch {
         /// User who subscribes.
         by: UserId,

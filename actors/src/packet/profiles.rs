@@ -6,8 +6,8 @@ use crate::ids::{SessionId, UserId};
 
 /// Request for the profile summaries of users whose shards the receiving node leads.
 ///
-/// Answered by `ShardEvent::Profiles`, in several parts. The answer leaves out users whose shards have
-/// another leader.
+/// Answered by `ShardEvent::Profiles`, in several parts. The answer leaves out users whose shards
+/// have another leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProfilesRequest {
     /// Session that receives the answer.

@@ -153,8 +153,8 @@ pub enum Question {
     KeysLeft(DeviceId),
     /// To a key directory: get the packages that a request has taken. Only for the leader itself.
     KeysTaken(u128),
-    /// To `map::SHARD`: replace the cluster map by its next version. Refused with `Conflict` if that
-    /// version exists with another content. Since level 2.
+    /// To `map::SHARD`: replace the cluster map by its next version. Refused with `Conflict` if
+    /// that version exists with another content. Since level 2.
     ChangeMap(Box<ClusterMap>),
     /// One step of a backup of the shard.
     Backup(Box<backup::Request>),

@@ -1,5 +1,5 @@
-//! Backups: passes their steps to the shard leaders, and tells other nodes of the last backup and of
-//! the restore from which this node's data comes.
+//! Backups: passes their steps to the shard leaders, and tells other nodes of the last backup and
+//! of the restore from which this node's data comes.
 
 use std::time::Duration;
 

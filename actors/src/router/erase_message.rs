@@ -16,13 +16,13 @@ use crate::packet::{Answer, Question, ShardEvent};
 const COPY_ERASED_WITHIN: Duration = Duration::from_secs(3);
 /// First pause between two questions about the copy. Each further pause is twice as long.
 const NOT_ERASED_WAIT: Duration = Duration::from_millis(1);
-/// Pause before which the router checks that the user has a copy at all. An admin who joined the group
-/// after the message has none.
+/// Pause before which the router checks that the user has a copy at all. An admin who joined the
+/// group after the message has none.
 const NO_COPY_WAIT: Duration = Duration::from_millis(128);
 
 impl Router {
-    /// Erases a message for everyone, at the request of a user. Returns after the user's own copy is
-    /// erased, so that the next answer to the user does not contain it.
+    /// Erases a message for everyone, at the request of a user. Returns after the user's own copy
+    /// is erased, so that the next answer to the user does not contain it.
     pub async fn erase(
         &self,
         by: &UserId,

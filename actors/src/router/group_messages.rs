@@ -1,9 +1,10 @@
 //! Group message cache: recent messages of large groups, for delivery to their members.
 //!
-//! The mailboxes of a large group's members hold only references to messages (`EntryKind::Referred`).
-//! The leader of the group's shard sends each message once to every node that leads shards of
-//! members. It arrives there before the references do. A message that is missing here is fetched
-//! from a replica of the group's shard and then cached, because other members will need it, too.
+//! The mailboxes of a large group's members hold only references to messages
+//! (`EntryKind::Referred`). The leader of the group's shard sends each message once to every node
+//! that leads shards of members. It arrives there before the references do. A message that is
+//! missing here is fetched from a replica of the group's shard and then cached, because other
+//! members will need it, too.
 //!
 //! All shard workers of a node share this cache in memory. Losing it only costs fetches.
 //! `shard::leader::group_fetch` describes the whole feature.

@@ -13,8 +13,8 @@ use crate::packet::ShardEvent;
 const LATELY: Duration = Duration::from_secs(1);
 
 impl Router {
-    /// Sends `LeaderChanged` to a session whenever the leader of this shard changes, until `unwatch` or
-    /// `close_session`.
+    /// Sends `LeaderChanged` to a session whenever the leader of this shard changes, until
+    /// `unwatch` or `close_session`.
     ///
     /// Also reports a change within the time `LATELY`. The first watched shard of a session is an
     /// exception, because the session has sent no requests to it yet.

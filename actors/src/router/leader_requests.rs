@@ -71,8 +71,8 @@ impl Router {
     /// `Unavailable` after `within`.
     ///
     /// First asks the sender's own mailbox about the `cid`. Fails with `Conflict` if the `cid`
-    /// belongs to another message. Returns after the copy for the sender's mailbox has arrived there,
-    /// so that the sender's next question is answered with this message.
+    /// belongs to another message. Returns after the copy for the sender's mailbox has arrived
+    /// there, so that the sender's next question is answered with this message.
     pub async fn send_once(&self, send: Send, within: Duration) -> Result<Accepted, Refusal> {
         let deadline = clock::monotonic() + within;
         let (from, cid) = (send.from.clone(), send.cid_use());

@@ -50,8 +50,8 @@ struct State {
     settled: BTreeMap<ShardId, u64>,
     /// Version of the map under which this node has handed over its files and clients.
     empty_at: Option<u64>,
-    /// Last version of the map under which all files had their copies on the remaining nodes. `None`
-    /// if this node does not count files.
+    /// Last version of the map under which all files had their copies on the remaining nodes.
+    /// `None` if this node does not count files.
     files_safe_at: Option<u64>,
     /// Nodes that have lost their data, and wait for their next incarnation.
     emptied: BTreeSet<NodeId>,
@@ -243,16 +243,16 @@ impl Router {
         }
     }
 
-    /// Returns the Raft id of a node's replicas, if the node is ready for the shards of this version.
-    /// With an older map, a node would discard the shards that it receives.
+    /// Returns the Raft id of a node's replicas, if the node is ready for the shards of this
+    /// version. With an older map, a node would discard the shards that it receives.
     #[must_use]
     pub fn replica_for(&self, node: NodeId, version: u64) -> Option<ReplicaId> {
         let known = self.membership().maps.get(&node).map_or(0, |map| map.version);
         self.replica(node).filter(|_| node == self.me() || known >= version)
     }
 
-    /// Sets the version of the map whose replicas a shard has. `None` if this node does not lead the
-    /// shard, or if replicas must still move.
+    /// Sets the version of the map whose replicas a shard has. `None` if this node does not lead
+    /// the shard, or if replicas must still move.
     pub fn set_settled(&self, shard: ShardId, version: Option<u64>) {
         let settled = &mut self.membership().settled;
         match version {
@@ -266,8 +266,8 @@ impl Router {
         self.membership().empty_at = version;
     }
 
-    /// Sets the version of the map under which all files have their copies on the remaining nodes, or
-    /// 0. From the first call on, this node ends a removal only under that version.
+    /// Sets the version of the map under which all files have their copies on the remaining nodes,
+    /// or 0. From the first call on, this node ends a removal only under that version.
     pub fn set_files_safe(&self, version: u64) {
         self.membership().files_safe_at = Some(version);
     }

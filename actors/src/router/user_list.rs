@@ -57,8 +57,8 @@ impl Router {
     }
 }
 
-/// Merges lists, each with a mark whether it was cut off. Behind the end of a list that was cut off,
-/// the order is unknown.
+/// Merges lists, each with a mark whether it was cut off. Behind the end of a list that was cut
+/// off, the order is unknown.
 fn merged(lists: Vec<(Vec<UserId>, bool)>, limit: usize) -> UserPage {
     let ends = lists.iter().filter(|(_, more)| *more).filter_map(|(users, _)| users.last());
     let end = ends.min().cloned();

@@ -21,8 +21,8 @@ use crate::mutant::{Mutant, is_planted};
 /// Level 1: maximum step of the expiry clock per batch of commands.
 const STEP_MAX: Duration = Duration::from_secs(3600);
 
-/// Maximum step back of the wall clock that is ignored. The clocks of two leaders may differ by this
-/// much, and clients sort the messages of a conversation by time.
+/// Maximum step back of the wall clock that is ignored. The clocks of two leaders may differ by
+/// this much, and clients sort the messages of a conversation by time.
 pub const STEP_BACK_IGNORED: Duration = Duration::from_secs(30);
 
 /// Clocks of a shard.
@@ -32,8 +32,8 @@ pub struct ExpiryClock {
     pub wall: Timestamp,
     /// Time that has passed, as a time on the wall clock. Never decreases.
     pub(super) age: Timestamp,
-    /// Greatest distance in milliseconds from `age` back to `wall`, since `turned` and in the period
-    /// before it.
+    /// Greatest distance in milliseconds from `age` back to `wall`, since `turned` and in the
+    /// period before it.
     behind: [u64; 2],
     /// Value of `age` at the beginning of the current period.
     turned: Timestamp,
@@ -53,8 +53,8 @@ impl ExpiryClock {
         Timestamp(self.age.0.saturating_sub(behind))
     }
 
-    /// Advances the clocks by the rules of level 1. The expiry clock follows the wall clock in steps
-    /// of up to an hour.
+    /// Advances the clocks by the rules of level 1. The expiry clock follows the wall clock in
+    /// steps of up to an hour.
     pub(super) fn advance_by_steps(&mut self, wall: Timestamp) {
         self.wall = self.wall.max(wall);
         let believed = self.age == Timestamp(0) || is_planted(Mutant::ExpiresByLocalClock);
@@ -165,8 +165,8 @@ mod tests {
     }
 
     proptest! {
-        /// However the wall clock jumps, data is deleted only after two thirds of its retention time
-        /// have passed.
+        /// However the wall clock jumps, data is deleted only after two thirds of its retention
+        /// time have passed.
         #[test]
         fn nothing_expires_early_whatever_the_clock_says(
             steps in prop::collection::vec((0_u64..20, 0_u64..3, 0_u64..400), 1..200),

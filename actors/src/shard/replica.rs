@@ -43,13 +43,14 @@ use crate::mutant::{self, Mutant};
 const MESSAGE_BYTES_MAX: u64 = 96 * 1024;
 /// Limit for entries that are proposed but not committed, in bytes.
 const UNCOMMITTED_BYTES_MAX: u64 = 16 * 1024 * 1024;
-/// Maximum size of the entries that stay in the log after a checkpoint because another replica lacks
-/// them, in bytes. A replica that lacks more receives the checkpoint.
+/// Maximum size of the entries that stay in the log after a checkpoint because another replica
+/// lacks them, in bytes. A replica that lacks more receives the checkpoint.
 const TAIL_BYTES: usize = 1024 * 1024;
 /// Size of the entries that always stay, in bytes. After a failure, another replica can lack the
 /// newest entries of this one.
 const SHORT_TAIL_BYTES: usize = 128 * 1024;
-/// Maximum size of the entries that stay for a backup, in bytes. A slower backup reads the shard again.
+/// Maximum size of the entries that stay for a backup, in bytes. A slower backup reads the shard
+/// again.
 const BACKUP_TAIL_BYTES: usize = 16 * 1024 * 1024;
 
 /// The state of a replica in its Raft group.
@@ -370,9 +371,9 @@ impl Replica {
         out.role_changed = true;
     }
 
-    /// Reports a durable checkpoint at `position`, with the members at that position. It can be sent
-    /// to other replicas, and the entries that it covers can be dropped. Returns the new start of
-    /// the log, for the journal.
+    /// Reports a durable checkpoint at `position`, with the members at that position. It can be
+    /// sent to other replicas, and the entries that it covers can be dropped. Returns the new start
+    /// of the log, for the journal.
     pub fn checkpointed(&mut self, position: LogPosition, members: ConfState) -> LogPosition {
         // Only a leader knows the progress of the others.
         let progress = self.raft.raft.prs().iter().filter(|_| self.role.leads);

@@ -355,9 +355,9 @@ impl State {
         self.head.applied.applied(from)
     }
 
-    /// Adapts the numbers of envelopes to another shard that knows more or less of them, because data
-    /// was lost. `received` is the last envelope that the other shard has applied from this one, and
-    /// `first` the oldest one that it still has for this one.
+    /// Adapts the numbers of envelopes to another shard that knows more or less of them, because
+    /// data was lost. `received` is the last envelope that the other shard has applied from this
+    /// one, and `first` the oldest one that it still has for this one.
     pub(crate) fn mend(&mut self, other: ShardId, received: u64, first: u64) {
         self.head.outbox.continue_after(other, received);
         self.head.applied.skip_to(other, first.saturating_sub(1));

@@ -78,8 +78,8 @@ fn local(kind: MessageType) -> bool {
         kind,
         MessageType::MsgHup
             | MessageType::MsgBeat
-            // `MsgPropose`: nodes send commands as `ShardRequest` requests instead. The library would decode
-            // the membership changes in such a message with protobuf.
+            // `MsgPropose`: nodes send a `ShardRequest` for a command instead. The library
+            // would decode the membership changes in such a message with protobuf.
             | MessageType::MsgPropose
             | MessageType::MsgUnreachable
             | MessageType::MsgSnapStatus

@@ -110,7 +110,8 @@ mod tests {
         UserId::parse(name).unwrap()
     }
 
-    /// Returns the proposed `since`, or the refusal, for a message in the mailbox of bob or of a group.
+    /// Returns the proposed `since`, or the refusal, for a message in the mailbox of bob or of a
+    /// group.
     fn judge(
         by: &str,
         is_admin: bool,

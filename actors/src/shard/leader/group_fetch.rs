@@ -22,8 +22,8 @@
 //!
 //! # The way of a message
 //!
-//! 1. `shard::leader::group_send_queue` holds the message back while too many bytes are on their way
-//!    to the members' shards.
+//! 1. `shard::leader::group_send_queue` holds the message back while too many bytes are on their
+//!    way to the members' shards.
 //! 2. `mailbox::groups` appends it to the group's log, and chooses between copies and references.
 //!    `group` lists the members by shard.
 //! 3. `shard::envelopes` puts one envelope for each of these shards into the outbox. Only the
@@ -39,8 +39,8 @@
 //! # Messages that are not cached
 //!
 //! Pages of the log (`shard::leader::log_pages`) and answers about the history
-//! (`shard::leader::history`) pass through `ShardLeader::resolve`. If the cache lacks a message, the
-//! page or answer waits in `pending_readers`, which requests each missing range once.
+//! (`shard::leader::history`) pass through `ShardLeader::resolve`. If the cache lacks a message,
+//! the page or answer waits in `pending_readers`, which requests each missing range once.
 //! `shard::worker::group_fetch` routes the request (`packet::group_messages`) to a replica of the
 //! group's shard, and `server` answers it there.
 //!
@@ -49,9 +49,9 @@
 //! asked first, then the leader. Only the leader can say that a message was deleted.
 //!
 //! Unanswered requests are repeated. Each reply serves every reader that waits for one of its
-//! messages, even if it arrives late or answers another request. A page waits as long as its session
-//! is attached. An overdue chat list lacks the missing messages, and other overdue questions are
-//! refused.
+//! messages, even if it arrives late or answers another request. A page waits as long as its
+//! session is attached. An overdue chat list lacks the missing messages, and other overdue
+//! questions are refused.
 //!
 //! # Retention
 //!
@@ -285,7 +285,8 @@ fn span(messages: &[Entry]) -> Option<(Seq, Seq)> {
     Some((first, seqs.max()?))
 }
 
-/// Replaces references to the group's messages up to `gone`, which are deleted, by `EntryKind::Expired`.
+/// Replaces references to the group's messages up to `gone`, which are deleted, by
+/// `EntryKind::Expired`.
 fn give_up(entries: &mut [Entry], group: &GroupId, gone: Seq) {
     for entry in entries {
         if let EntryKind::Referred { group: of, seq, .. } = &entry.what

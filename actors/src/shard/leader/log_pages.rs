@@ -30,7 +30,7 @@ impl ShardLeader {
                 self.resolve(replica, Reader::Page(user.clone(), read, head), entries, out);
             }
             ReadResult::OnDisk(run) => {
-                out.push(Output::LoadRun(user.clone(), run, RunPurpose::Page(read)))
+                out.push(Output::LoadRun(user.clone(), run, RunPurpose::Page(read)));
             }
         }
     }

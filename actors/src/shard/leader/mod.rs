@@ -6,9 +6,9 @@
 //! Never     changes the replicated state directly: it proposes Raft commands.
 //! Fails by  losing its volatile state: sessions attach again, and envelopes are sent again.
 //!
-//! Each field of `ShardLeader` that has state is a type of its own, with private fields. The methods
-//! of `ShardLeader` pass requests and results between these parts. `ShardLeader::ask` is the entry
-//! for all requests of sessions.
+//! Each field of `ShardLeader` that has state is a type of its own, with private fields. The
+//! methods of `ShardLeader` pass requests and results between these parts. `ShardLeader::ask` is
+//! the entry for all requests of sessions.
 
 mod account;
 mod cid_questions;

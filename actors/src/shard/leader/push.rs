@@ -162,8 +162,8 @@ impl PushScheduler {
         known.last = known.last.max(span.last);
     }
 
-    /// Schedules a check for a new entry. Returns whether it can cause notifications: a message that
-    /// is not silent.
+    /// Schedules a check for a new entry. Returns whether it can cause notifications: a message
+    /// that is not silent.
     pub(super) fn logged(&mut self, user: &UserId, entry: &Entry, now: Duration) -> bool {
         let Some(after) = self.after else { return false };
         // Groups have mailboxes, too, but no devices.
@@ -176,11 +176,8 @@ impl PushScheduler {
             let span = Span { after: Number(entry.n.0 - 1), last: entry.last() };
             // Due times are whole milliseconds. One more millisecond keeps the check from being
             // early.
-            self.mark(
-                user.clone(),
-                Check { scope: None, span },
-                now + after + Duration::from_millis(1),
-            );
+            let at = now + after + Duration::from_millis(1);
+            self.mark(user.clone(), Check { scope: None, span }, at);
         }
         wakes
     }

@@ -198,8 +198,8 @@ fn change(question: Question, is_known: bool, epoch: Epoch) -> Result<Change, Qu
     })
 }
 
-/// Returns whether a question requests the push subscription that a device has. Browsers repeat this
-/// request at each login.
+/// Returns whether a question requests the push subscription that a device has. Browsers repeat
+/// this request at each login.
 fn is_subscribed(question: &Question, mailbox: Option<&Mailbox>) -> bool {
     let Question::Subscribe { device, subscription: Some(subscription) } = question else {
         return false;
@@ -207,8 +207,8 @@ fn is_subscribed(question: &Question, mailbox: Option<&Mailbox>) -> bool {
     mailbox.and_then(|mailbox| mailbox.subscription(device)) == Some(&**subscription)
 }
 
-/// Returns the answer to a question about a deleted account, to a request that changes nothing, or to
-/// a refused signal.
+/// Returns the answer to a question about a deleted account, to a request that changes nothing, or
+/// to a refused signal.
 fn answer_at_once(
     question: &Question,
     mailbox: Option<&Mailbox>,

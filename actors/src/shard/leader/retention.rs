@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use crate::mailbox::rules::Policy;
 
-/// Returns the retention times to propose. `present` are the replicated ones and `own` those of this
-/// node. `others` has those of each other node, `None` if it is unreachable.
+/// Returns the retention times to propose. `present` are the replicated ones and `own` those of
+/// this node. `others` has those of each other node, `None` if it is unreachable.
 #[must_use]
 pub fn next(present: Policy, own: Policy, others: &[Option<Policy>]) -> Policy {
     let time = |of: fn(&Policy) -> Duration| {

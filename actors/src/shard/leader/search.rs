@@ -1,8 +1,8 @@
 //! Search: one question about chats or messages, with the entries that it has found so far.
 //!
 //! The set of entries is chosen at one moment, and the answer contains the newest entry number of
-//! that moment. Entries change only by losing their content when they are erased, so some of them can
-//! be read a little later.
+//! that moment. Entries change only by losing their content when they are erased, so some of them
+//! can be read a little later.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,8 +23,8 @@ use crate::shard::state::State;
 pub(super) const WAITING_MAX: usize = 256;
 /// Maximum number of rounds of one search. Each round reads further candidates if too few matched.
 const ROUNDS_MAX: u32 = 32;
-/// Maximum number of rounds of a search for a message that an admin erases. The log of a group has no
-/// index of times, and the message can be old.
+/// Maximum number of rounds of a search for a message that an admin erases. The log of a group has
+/// no index of times, and the message can be old.
 const ADMIN_ROUNDS_MAX: u32 = 256;
 /// Maximum difference between the clocks that set the times of two entries of a group.
 const CLOCKS_APART: Duration = Duration::from_secs(600);
@@ -235,8 +235,8 @@ impl Search {
             return true;
         };
         *rounds += 1;
-        // The times of a user's log can decrease after a clock was set right. Its index of times has
-        // limited the search already.
+        // The times of a user's log can decrease after a clock was set right. Its index of times
+        // has limited the search already.
         let is_group = self.user.group().is_some();
         for n in &self.candidates {
             *searched = Some(*n);

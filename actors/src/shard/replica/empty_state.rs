@@ -27,8 +27,8 @@ impl Replica {
         self.is_blank
     }
 
-    /// Replaces the state by an empty one, after the replica was removed from its group. The vote and
-    /// the log stay.
+    /// Replaces the state by an empty one, after the replica was removed from its group. The vote
+    /// and the log stay.
     pub fn discard(&mut self, empty: State) {
         self.state = empty;
         (self.lacks_state, self.is_dormant) = (true, true);

@@ -1,8 +1,8 @@
 //! Raft membership changes: moves a shard to other nodes, and replaces the replica of a lost disk.
 //!
 //! A node that comes back without its data has a new incarnation, and so a new replica id. The
-//! shard's leader compares the members with the cluster map, and takes the first possible step. Each
-//! is a committed entry of the shard's log:
+//! shard's leader compares the members with the cluster map, and takes the first possible step.
+//! Each is a committed entry of the shard's log:
 //!
 //! 1. Remove the replica of an old incarnation, or a learner that the map does not want.
 //! 2. Add a wanted replica as a learner, which does not count towards majorities.
@@ -313,8 +313,8 @@ impl Replica {
     pub fn could_lead(&self, node: NodeId) -> bool {
         let progress = self.id_of(node).and_then(|id| self.raft.raft.prs().get(id));
         progress.is_some_and(|progress| {
-            // After a lost link, Raft sends nothing to a replica that has all entries. Its state then
-            // changes only with the next entry.
+            // After a lost link, Raft sends nothing to a replica that has all entries. Its state
+            // then changes only with the next entry.
             let receives =
                 progress.state == ProgressState::Replicate || progress.matched == self.last_index();
             receives && progress.pending_request_snapshot == raft::INVALID_INDEX

@@ -1,4 +1,4 @@
-//! Group fetch tests: each reader gets its group messages, whatever order requests and replies take.
+//! Group fetch tests: each reader gets its group messages, in any order of requests and replies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
