@@ -149,7 +149,8 @@ fn safe_to_stop(view: &ClusterView, name: &str, json: bool) -> Outcome {
     }
 }
 
-/// Adds the replication lag of each shard, which only its leader knows.
+/// Adds the present replication lag of each shard, which only its leader knows. The asked node has
+/// the lag only from the leaders' last heartbeats.
 async fn ask_leaders(view: &mut ClusterView, asked: &str, token: Option<&str>) {
     let others = view
         .nodes

@@ -1,4 +1,4 @@
-//! Media: HTTP service for photos, films and other files, on a port of its own.
+//! Media: HTTP service for photos, videos and other files, on a port of its own.
 //!
 //! Owns      the listener, its threads, and the limits of users. `actors::files` owns the disk.
 //! Promises  an offset counts only bytes that all storage nodes have flushed. A file gets its id when
@@ -6,6 +6,60 @@
 //! Never     works on a thread of the chat. Gives an id to a client that knows only the hash. Stores
 //!           the sender, the name or the type of a file.
 //! Fails by  answering `unavailable`. Clients continue at the last offset, at any node.
+//!
+//! # The life of a file
+//!
+//! Files never pass through Raft. A file is immutable and named after its content, so its copies
+//! need no agreement, and a large upload delays no message. A message carries only the file's
+//! description, with its id and its key. Nodes read no message bodies, so they do not know which
+//! messages refer to a file. For that reason a file has an expiry date, and no reference count.
+//!
+//! 1. **Encryption.** The sender's device encrypts the file in chunks that can be decrypted alone,
+//!    and hashes the result. `api::discovery` tells the device the address of this service.
+//! 2. **Upload.** `api::tus` receives a resumable upload, and `api::put` a whole file.
+//!    `policy::limits` counts the user's bytes, and `policy::throttle` slows uploads down while
+//!    messages are slow. For a file that is stored already, `api::possession` asks only for the
+//!    last bytes, as a proof that the client has the file.
+//! 3. **Placement.** The id is a keyed hash of the file's SHA-256. Its prefix ranks the nodes in
+//!    the same order everywhere. `replication::lookup` chooses the first nodes that answer and have
+//!    space: the *storage nodes*, two by default.
+//! 4. **Storage.** `replication::upload` writes the bytes to all storage nodes at once.
+//!    `replication::backend` hides whether a store is this node's disk, another node or a `bucket`.
+//!    Signed requests to another node go from `replication::peer_client` to its
+//!    `replication::peer_server`. The client then gets the id, and sends its message.
+//! 5. **Download.** `api::downloads` serves byte ranges at any node, for a token or a signed link.
+//!    `replication::lookup` finds a copy. `policy::scanner` can have a service of the operator check
+//!    the file first. `policy::popularity` detects hot files, and `policy::cache` keeps them on
+//!    further nodes.
+//! 6. **Repair.** Each node compares its files with those of the others, and fetches the ones that
+//!    it should have (`replication::repair`). `replication::census` counts the copies for
+//!    `rookery status`, and `api::losses` lists the files without any copy.
+//! 7. **Deletion.** A file expires one day after the longest life of a message (`retention`). A
+//!    client that forwards the file moves this date, and the latest date of all copies counts.
+//!    Files and messages expire by the same clock (`Media::set_expiry_clock`). With
+//!    `api::takedown`, an operator deletes a file at once, and blocks its id.
+//!
+//! A bucket replaces the storage nodes of new files, and has no repair and no census. A backup
+//! reads the files through `api::export`, and a restore writes them through `import`.
+//!
+//! # Parts outside this module
+//!
+//! | path | part |
+//! |---|---|
+//! | `actors/src/files/id.rs` | ids of files, names of uploads |
+//! | `actors/src/files/disk.rs` | uploads and copies on this node's disk |
+//! | `actors/src/files/rules.rs` | storage nodes, copies to make and to delete |
+//! | `actors/src/files/repair.rs` | repair, and deletion of expired and surplus copies |
+//! | `actors/src/files/census.rs` | count of the copies, and the catalogue of all files |
+//! | `actors/src/files/scrub.rs` | regular search for damaged copies |
+//! | `actors/src/files/gc.rs` | deletion of abandoned uploads |
+//! | `actors/src/archive/file_pool.rs` | files in a backup |
+//! | `src/node/files.rs` | start and stop of this service |
+//! | `src/node/status/files.rs` | files in the status of the cluster |
+//! | `src/cli/file_copy.rs` | copy of the files for `rookery backup` and `rookery archive` |
+//! | `client/src/media/` | Rust client: encryption, upload and download |
+//! | `web/client/media/` | JavaScript client: the same, and the files kept on the device |
+//! | `web/chat/media/` | web chat: attachments, viewer and voice messages |
 
 mod api;
 mod bucket;
