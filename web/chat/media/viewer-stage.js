@@ -1,5 +1,6 @@
 // The large picture of the viewer: wheel, double click and fingers zoom, swipes lead to the next one or close.
 
+import { isRightToLeft } from "../ui/element.js";
 import { inside, WHOLE, zoomAt } from "./zoom.js";
 
 /** Distance of a swipe that leads to another picture, in pixels. */
@@ -108,7 +109,7 @@ export function stage(area, actions) {
     if (Math.hypot(x, y) < STILL) tap(event);
     else if (event.pointerType === "mouse") return;
     else if (Math.abs(x) > SWIPE && Math.abs(x) > Math.abs(y))
-      actions.step((area.matches(":dir(rtl)") ? x > 0 : x < 0) ? 1 : -1);
+      actions.step((isRightToLeft(area) ? x > 0 : x < 0) ? 1 : -1);
     else if (y > SWIPE * 1.5) actions.close();
   };
   const tap = (/** @type {PointerEvent} */ event) => {

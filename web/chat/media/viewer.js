@@ -1,7 +1,7 @@
 // Viewer: one picture or video of a conversation in the whole window, with the next and the previous one.
 
 import { exactTime } from "../ui/dates.js";
-import { el, emit } from "../ui/element.js";
+import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { loadAddress, saveFile, thumbAddress } from "./media-files.js";
@@ -153,10 +153,9 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
   }
 
   dialog.addEventListener("keydown", (event) => {
-    const isRightToLeft = dialog.matches(":dir(rtl)");
     const run = {
-      ArrowLeft: () => void step(isRightToLeft ? 1 : -1),
-      ArrowRight: () => void step(isRightToLeft ? -1 : 1),
+      ArrowLeft: () => void step(isRightToLeft(dialog) ? 1 : -1),
+      ArrowRight: () => void step(isRightToLeft(dialog) ? -1 : 1),
       "+": () => zoom(1.4),
       "=": () => zoom(1.4),
       "-": () => zoom(1 / 1.4),

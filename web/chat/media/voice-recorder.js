@@ -2,7 +2,7 @@
 
 import { beginBusy } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
-import { el, emit } from "../ui/element.js";
+import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { lengthOf } from "../messages/message-text.js";
 import { microphoneHelp, Recording } from "./recording.js";
@@ -95,7 +95,7 @@ export class VoiceRecorder extends HTMLElement {
   move(right, down) {
     if (!this.held || this.#over) return;
     // The finger cancels by a slide towards the start of the line.
-    const direction = this.matches(":dir(rtl)") ? 1 : -1;
+    const direction = isRightToLeft(this) ? 1 : -1;
     const slid = right * direction;
     this.style.setProperty("--slide", `${Math.max(0, Math.min(CANCEL, slid)) * direction}px`);
     if (slid > CANCEL) this.cancel();

@@ -3,7 +3,7 @@
 import { isUnencrypted } from "../../client/kinds.js";
 import { avatar } from "../ui/avatar.js";
 import { exactTime } from "../ui/dates.js";
-import { el, emit } from "../ui/element.js";
+import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { closeMenu, openMenu } from "../ui/menu.js";
 import { ask } from "../ui/sheet.js";
@@ -228,7 +228,7 @@ class Viewer {
       if (clientY - y > 90 && clientY - y > Math.abs(clientX - x)) return this.#dialog.close();
       if (!wasPaused) this.#hold(false);
       const { left, right, width } = area.getBoundingClientRect();
-      const fromStart = area.matches(":dir(rtl)") ? right - clientX : clientX - left;
+      const fromStart = isRightToLeft(area) ? right - clientX : clientX - left;
       if (timeStamp - time < HOLD_MS) this.#step(fromStart < width * BACK_PART ? -1 : 1);
     });
     area.addEventListener("pointercancel", () => {
@@ -241,7 +241,7 @@ class Viewer {
   #handleKey(event) {
     const { target, key } = event;
     if (target instanceof HTMLTextAreaElement || event.ctrlKey || event.metaKey || event.altKey) return;
-    const backKey = this.#dialog.matches(":dir(rtl)") ? "ArrowRight" : "ArrowLeft";
+    const backKey = isRightToLeft(this.#dialog) ? "ArrowRight" : "ArrowLeft";
     if (key === "ArrowLeft" || key === "ArrowRight") this.#step(key === backKey ? -1 : 1);
     else if (key === " " && !(target instanceof HTMLButtonElement)) this.#hold(!this.#stage.isPaused);
     else return;
