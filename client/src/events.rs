@@ -55,8 +55,8 @@ pub enum Event {
     Disconnected { why: Why, retry_in: Option<Duration> },
     /// The stored position is lost: the log has a new id, or events were deleted.
     ///
-    /// `docs/protocol.md` says what to reload for each `reason`. Delivery continues after event
-    /// `n`.
+    /// `docs/protocol/delivery.md` says what to reload for each `reason`. Delivery continues after
+    /// event `n`.
     Fresh { n: u64, reason: String },
     /// Message to the user.
     Message { n: u64, message: Message },

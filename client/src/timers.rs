@@ -1,7 +1,7 @@
 //! Timers: the time after which new messages of each conversation disappear.
 //!
-//! The timer is a setting that participants send each other (`docs/protocol.md`, "Disappearing
-//! messages"). The client adds it to no message: an application gives its events to [`Timers`],
+//! The timer is a setting that participants send each other (`docs/protocol/message-kinds.md`).
+//! The client adds it to no message: an application gives its events to [`Timers`],
 //! and sets [`Letter::ttl_s`](crate::Letter::ttl_s).
 
 use std::collections::BTreeMap;

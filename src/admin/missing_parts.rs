@@ -49,7 +49,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
 }
 
 /// Place in the manual for disks that are lost for ever.
-const LOST_MAJORITY: &str = "see \"Lost majority\" in docs/operations.md";
+const LOST_MAJORITY: &str = "see \"Lost majority\" in docs/operations/recovery.md";
 
 /// Returns the description and the remedy if shards cannot have a majority, because too many of
 /// their nodes run with empty data directories.

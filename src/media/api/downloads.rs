@@ -41,6 +41,8 @@ const SAFE: [(HeaderName, HeaderValue); 5] = [
 ];
 
 /// Reads a part of a file, and changes to another node if one fails.
+///
+/// `sendfile` would save a copy, but would skip the comparison of each block with its checksum.
 pub(crate) struct Download {
     id: FileId,
     stores: std::vec::IntoIter<Store>,

@@ -1,5 +1,5 @@
-// Call: state, media and signals of this device, for calls with one person and in groups. `docs/protocol.md` describes
-// the signals.
+// Call: state, media and signals of this device, for calls with one person and in groups.
+// `docs/protocol/message-kinds.md` describes the signals.
 
 import { live } from "../../client/live.js";
 import { CallKeys } from "./keys.js";
