@@ -8,9 +8,6 @@ import { build } from "esbuild";
 /** Entry of the first group: the list of conversations and the sign-in form. */
 export const APP = "chat/app.js";
 
-/** Modules that signing in needs. They must not wait for the second group. */
-const SIGN_IN = ["client/sign-in.js", "client/memory-store.js"];
-
 /** Entries of the second group: the modules that nearly every visit needs after the first page. All others are rare. */
 const SESSION = [
   ...[
@@ -35,7 +32,7 @@ const SESSION = [
     "media/voice-recorder",
   ].map((name) => `chat/${name}.js`),
   // Without `media/send`, a tab would lose its recording after an upgrade of the nodes.
-  ...["actions", "media/files", "media/open", "media/send", "seal"].map((name) => `client/${name}.js`),
+  ...["media/files", "media/open", "media/send", "seal"].map((name) => `client/${name}.js`),
 ];
 
 /** Names of the generated modules that import a whole group. */
@@ -92,7 +89,7 @@ export class Groups {
   /** Returns the statement to append to a module. @param {string} path */
   importFor(path) {
     if (this.#first.has(path) || this.#inputs[path]?.format === "cjs") return "";
-    const isEarly = path === APP || this.#session.has(path) || SIGN_IN.includes(path);
+    const isEarly = path === APP || this.#session.has(path);
     return `\nimport "${isEarly ? FIRST_GROUP : SESSION_GROUP}";\n`;
   }
 

@@ -4,6 +4,7 @@ import { Nodes, Refusal } from "./http.js";
 import { letterOf } from "./kinds.js";
 import { Answers } from "./live.js";
 import { Rules } from "./rules/rules.js";
+import { signIn } from "./sign-in.js";
 
 /** @import { Calls, ChatOptions, Connection, ConnectionOptions, Entry, Position } from "./rookery.js" */
 /** @import { Effect, Fault, Letter } from "./rules/effects.js" */
@@ -44,6 +45,7 @@ export class Session {
     try {
       return JSON.parse(atob(/** @type {string} */ (this.token).split(".")[1].replace(/-/g, "+").replace(/_/g, "/")));
     } catch {
+      // The token is missing, or is no JWT.
       return {};
     }
   }
@@ -90,9 +92,7 @@ export class Session {
     if (token && !this.token) return token;
     if (why === "ends") return this.#issued(await this.#renew());
     if (!password) throw new Refusal({ code: "unauthenticated", message: "the session has ended; sign in again" });
-    return this.#issued(
-      await (await import("./sign-in.js")).signIn(this.nodes, { user, password, ...this.device }, register),
-    );
+    return this.#issued(await signIn(this.nodes, { user, password, ...this.device }, register));
   }
 
   async #renew() {
@@ -133,7 +133,7 @@ function clock() {
 export class Wire {
   #session;
   #options;
-  #hear;
+  #listener;
   #now = clock();
   #isRunning = false;
   /** Whether a node has seen a token. The stored one of an earlier session is not refused yet. */
@@ -150,12 +150,12 @@ export class Wire {
   /**
    * @param {Session} session
    * @param {{ resume?: Position } & Pick<ChatOptions, "WebSocket" | "trace">} options
-   * @param {(effect: Effect) => void} hear Gets the effects that concern the application.
+   * @param {(effect: Effect) => void} listener Gets the effects that concern the application.
    */
-  constructor(session, options, hear) {
+  constructor(session, options, listener) {
     this.#session = session;
     this.#options = options;
-    this.#hear = hear;
+    this.#listener = listener;
     // The first node names others, so waits grow only after some failures.
     this.rules = new Rules({ device: session.device.device, renewable: session.isRenewable, nodes: 3 }, options.resume);
     this.run((rules) => rules.start());
@@ -201,7 +201,7 @@ export class Wire {
    * @param {unknown} d
    * @param {boolean} [isRepeatable] Whether to repeat the request for a minute, until a node answers.
    */
-  ask(op, d, isRepeatable) {
+  request(op, d, isRepeatable) {
     return this.run((rules) => this.#answers.wait(rules.ask(op, d, isRepeatable)));
   }
 
@@ -212,8 +212,8 @@ export class Wire {
       const { frame } = effect;
       this.#options.trace?.("out", frame.op === "auth" ? { ...frame, d: "…" } : frame);
       this.#socket.send(JSON.stringify(frame));
-    } else if (effect.do === "reply") this.#answers.arrived(effect.ticket, effect);
-    else if (effect.do === "answer") this.#answers.arrived(effect.cid, effect);
+    } else if (effect.do === "reply") this.#answers.settle(effect.ticket, effect);
+    else if (effect.do === "answer") this.#answers.settle(effect.cid, effect);
     else if (effect.do === "hangUp") {
       const socket = this.#socket;
       this.#socket = undefined;
@@ -221,7 +221,7 @@ export class Wire {
       socket?.close?.();
     } else if (effect.do === "prefer") this.#session.nodes.prefer(effect.url);
     else if (effect.do === "learn") this.#session.nodes.learn(effect.urls);
-    else this.#hear(effect);
+    else this.#listener(effect);
   }
 
   /** @param {boolean} renew */
@@ -302,7 +302,7 @@ export function openConnection(options) {
       wire.run((rules) => rules.ack(n));
       return /** @type {Position} */ (wire.rules.position);
     },
-    ask: (op, d) => wire.ask(op, d),
+    ask: (op, d) => wire.request(op, d),
     call: (call, given) => session.call(call, given),
     async close() {
       wire.run((rules) => rules.shut());

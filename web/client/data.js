@@ -140,17 +140,17 @@ export class Data {
 
   /** Reads the tables that are held in memory. @returns {Promise<void>} */
   async load() {
-    const tables = /** @type {Record<string, Map<string, any>>} */ (this.tables);
     this.#hasChanged = false;
-    await Promise.all(
-      Object.keys(tables).map(async (table) => {
-        tables[table] = new Map(
-          /** @type {[string, any][]} */ (await this.store?.read(table, { from: "", to: "\uffff" })),
-        );
+    const loaded = await Promise.all(
+      Object.keys(this.tables).map(async (table) => {
+        const rows = await this.store?.read(table, { from: "", to: "\uffff" });
+        return [table, new Map(/** @type {[string, any][]} */ (rows))];
       }),
     );
     // The rows that were read can lack these changes.
     if (this.#hasChanged) return this.load();
+    // All tables change at once, so that no action misses an unsent message in between.
+    Object.assign(this.tables, Object.fromEntries(loaded));
     for (const changes of [this.side?.changes ?? [], ...this.#unstored]) this.#set(changes);
   }
 

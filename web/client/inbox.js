@@ -34,8 +34,8 @@ export class Inbox {
   #changes = new Map();
   #data;
   #me;
-  /** @type {Row[]} Messages of other users, for notifications. */
-  arrived = [];
+  /** @type {Row[]} New messages of other users, for notifications. */
+  unread = [];
 
   /** @param {Data} data @param {string} me */
   constructor(data, me) {
@@ -132,7 +132,7 @@ export class Inbox {
       if (!talk.last || !isBefore(row, talk.last)) talk.last = row;
       if (isNew && seq > talk.readUpTo) {
         talk.recent = [...talk.recent, seq];
-        this.arrived.push(row);
+        this.unread.push(row);
       }
     } else if (kind === ".edit" && talk.last && talk.last.mid === target && isValidEdit(row, talk.last)) {
       talk.last = { ...talk.last, body, edited: true };

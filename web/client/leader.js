@@ -4,6 +4,7 @@ import { Wire } from "./connection.js";
 import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
+import { loadConversations } from "./sign-in.js";
 import { TimerKeeper } from "./timer-keeper.js";
 
 /** @import { Data, OutboxRow } from "./data.js" */
@@ -66,11 +67,11 @@ export class Leader {
     clearTimeout(this.#startTimer);
     if (this.#isLost) return this.#drain();
     // Begins at the newest event. Older messages are loaded when the user wants to see them.
-    if (!this.#data.position) await this.#list();
+    if (!this.#data.position) await this.#loadList();
     // A new connection acknowledges its position.
     if (this.#storing) await this.#storing;
     if (this.#isOver || this.#isLost || !session) return;
-    this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#hear(effect));
+    this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#handleEffect(effect));
     this.#reviewClearText();
     for (const row of this.#data.tables.outbox.values()) this.submit(row);
   }
@@ -109,14 +110,14 @@ export class Leader {
   }
 
   /** Handles a request of any tab. @param {string} op @param {any} d @param {boolean} [isRepeatable] */
-  async ask(op, d, isRepeatable) {
+  async request(op, d, isRepeatable) {
     const wire = this.#wire;
     // A timer that is late means that the browser has frozen this tab.
     if (op === "delay") return wire?.delay ?? 0;
     // False if a node may have the message already.
     if (op === "withdraw") return (wire?.rules.withdraw(d) ?? true) || this.#held.delete(d);
     if (!wire) throw offline();
-    return wire.ask(op, d, isRepeatable);
+    return wire.request(op, d, isRepeatable);
   }
 
   /** Sends a row of the outbox. @param {OutboxRow} row */
@@ -166,7 +167,7 @@ export class Leader {
   }
 
   /** @param {Effect} effect */
-  #hear(effect) {
+  #handleEffect(effect) {
     if (this.#isOver) return;
     if (effect.do === "connected") {
       this.#welcome = effect;
@@ -282,14 +283,14 @@ export class Leader {
     if (this.#isOver) return;
     if (n) this.#wire?.run((rules) => rules.ack(n));
     const { state, node } = chat.link.value;
-    for (const row of inbox.arrived) if (state === "live" || row.at > Date.now() - FRESH) chat.arrived(row);
+    for (const row of inbox.unread) if (state === "live" || row.at > Date.now() - FRESH) chat.talks.announce(row);
     if (isCaughtUp) {
       chat.share({ link: { state: "live", node } });
-      if (!this.#isListed) this.#list();
+      if (!this.#isListed) this.#loadList();
       this.#release();
-      this.#timers.lookAtAll();
+      this.#timers.checkAll();
     } else if (state === "live")
-      this.#timers.look(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
+      this.#timers.check(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
   }
 
   async #changeLog() {
@@ -309,6 +310,7 @@ export class Leader {
   async #renewToken() {
     const { session, nodes } = this.#chat;
     const old = session?.token;
+    // A failed renewal is repeated at the next check.
     const token = await session?.get("ends").catch(() => old);
     if (!token || this.#isOver) return;
     if (token !== old) this.#wire?.run((rules) => rules.renewToken(token));
@@ -330,12 +332,11 @@ export class Leader {
   }
 
   /** Loads the conversation list. The socket works without it, and then sends the whole log. */
-  async #list() {
-    this.#isListed = await import("./sign-in.js")
-      .then((part) => part.loadConversations(this.#chat))
-      .then(
-        () => true,
-        () => false,
-      );
+  async #loadList() {
+    this.#isListed = await loadConversations(this.#chat).then(
+      () => true,
+      // The request is repeated when the socket has caught up.
+      () => false,
+    );
   }
 }

@@ -4,14 +4,6 @@ import { Refusal } from "./http.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Fault } from "./http.js" */
-/** @typedef {typeof import("./actions.js")} Actions */
-/**
- * Methods for the functions of `actions.js`: their first parameter is the object itself.
- *
- * @template {keyof Actions} Name
- * @typedef {{ [Each in Name]: Actions[Each] extends (owner: any, ...given: infer Given) => infer Result
- *   ? (...given: Given) => Promise<Awaited<Result>> : never }} Methods
- */
 
 /**
  * Value that the library changes.
@@ -27,7 +19,7 @@ import { Refusal } from "./http.js";
  * @param {Set<T>} set
  * @param {T} entry
  */
-export function join(set, entry) {
+export function register(set, entry) {
   set.add(entry);
   return () => void set.delete(entry);
 }
@@ -42,13 +34,13 @@ export function join(set, entry) {
  * @returns {Live<T>}
  */
 export function live(value, onUse = () => {}) {
-  /** @type {Set<{ hear: (value: T) => void }>} */
-  const hearers = new Set();
-  /** @param {(value: T) => void} hear */
-  const subscribe = (hear) => {
-    const end = join(hearers, { hear });
-    if (hearers.size === 1) onUse(true);
-    hear(value);
+  /** @type {Set<{ listener: (value: T) => void }>} */
+  const listeners = new Set();
+  /** @param {(value: T) => void} listener */
+  const subscribe = (listener) => {
+    const end = register(listeners, { listener });
+    if (listeners.size === 1) onUse(true);
+    listener(value);
     return end;
   };
   return {
@@ -58,7 +50,7 @@ export function live(value, onUse = () => {}) {
       return value;
     },
     get isWatched() {
-      return hearers.size > 0;
+      return listeners.size > 0;
     },
     /** Returns the value, without an effect. */
     peek: () => value,
@@ -66,9 +58,9 @@ export function live(value, onUse = () => {}) {
     set(next) {
       if (next === value) return;
       value = next;
-      for (const { hear } of [...hearers]) {
+      for (const { listener } of [...listeners]) {
         try {
-          hear(next);
+          listener(next);
         } catch (error) {
           // An error of one subscriber must not keep the value from the others.
           (globalThis.reportError ?? console.error)(error);
@@ -98,37 +90,18 @@ export function live(value, onUse = () => {}) {
 /** Answers that arrive later, by a key. */
 export class Answers {
   /** @type {Map<unknown, (answer: { ok?: any, err?: Fault }) => void>} */
-  #waiting = new Map();
+  #pending = new Map();
 
   /** Returns a promise of the answer. @param {unknown} key @returns {Promise<any>} */
   wait(key) {
     return new Promise((resolve, reject) => {
-      this.#waiting.set(key, ({ ok, err }) => (err ? reject(new Refusal(err)) : resolve(ok)));
+      this.#pending.set(key, ({ ok, err }) => (err ? reject(new Refusal(err)) : resolve(ok)));
     });
   }
 
   /** Handles an answer. Only the first one counts. @param {unknown} key @param {{ ok?: any, err?: Fault }} answer */
-  arrived(key, answer) {
-    this.#waiting.get(key)?.(answer);
-    this.#waiting.delete(key);
+  settle(key, answer) {
+    this.#pending.get(key)?.(answer);
+    this.#pending.delete(key);
   }
-}
-
-/**
- * Adds methods to a class. Their code is loaded with the first use of one of them.
- *
- * @template {new (...given: any[]) => object} Base
- * @template {keyof Actions} Name
- * @param {Base} base
- * @param {Name[]} names
- * @returns {Base & (new (...given: any[]) => Methods<Name>)}
- */
-export function withActions(base, ...names) {
-  const extended = class extends base {};
-  for (const name of names) {
-    /** @type {any} */ (extended.prototype)[name] = async function (/** @type {any[]} */ ...given) {
-      return (await /** @type {Promise<any>} */ (import("./actions.js")))[name](this, ...given);
-    };
-  }
-  return /** @type {any} */ (extended);
 }

@@ -1,4 +1,4 @@
-// Memory store: keeps the data of a chat where there is no IndexedDB. Loaded only there.
+// Memory store: keeps the data of a chat where there is no IndexedDB.
 
 /** @import { Key, Store } from "./rookery.js" */
 

@@ -16,8 +16,8 @@ export class People {
   #chat;
   /** @type {Map<string, Live<Person>>} */
   #people = new Map();
-  /** Users whose profiles were asked for without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
-  #asked = new Set();
+  /** Users whose profiles were requested without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
+  #requested = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #hasBlocked = false;
@@ -57,13 +57,15 @@ export class People {
     const chat = this.#chat;
     await chat.ready;
     const known = chat.tables.people.get(user);
-    if (this.#asked.has(user) || (known && known.at > Date.now() - maxAge)) return;
-    this.#asked.add(user);
-    const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {});
+    if (this.#requested.has(user) || (known && known.at > Date.now() - maxAge)) return;
+    this.#requested.add(user);
+    const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {
+      // The user name stands in for the profile, until `watchAll` repeats the request.
+    });
     if (!loaded) return;
     const { name, about, avatar } = loaded;
     await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, at: Date.now() } }]);
-    this.#asked.delete(user);
+    this.#requested.delete(user);
   }
 
   /** Watches all people with a subscriber, on a new connection and from time to time. Repeats failed requests for profiles. */
@@ -72,16 +74,18 @@ export class People {
     this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
     for (const [user, person] of this.#people) {
       if (person.isWatched) this.#watch(user);
-      if (this.#asked.delete(user)) this.#load(user, PROFILE_FOR);
+      if (this.#requested.delete(user)) this.#load(user, PROFILE_FOR);
     }
   }
 
   /** @param {string} user */
   #watch(user) {
     if (this.#chat.link.value.state !== "live") return;
-    this.#chat.ask("watch", { users: [user] }).then(
-      ({ presence }) => this.#present(presence[0]),
-      () => {},
+    this.#chat.request("watch", { users: [user] }).then(
+      ({ presence }) => this.#showPresence(presence[0]),
+      () => {
+        // The next connection or renewal repeats the watch.
+      },
     );
   }
 
@@ -90,24 +94,25 @@ export class People {
   }
 
   /** @param {{ user: string, online: boolean, last_seen_ms?: number | null }} presence */
-  #present({ user, online, last_seen_ms }) {
+  #showPresence({ user, online, last_seen_ms }) {
     this.show(user, { online, lastSeen: last_seen_ms ?? undefined });
   }
 
   async loadBlocked() {
     this.#hasBlocked = true;
-    const answer = await this.#chat.insist("blocked", {}).catch(() => {
+    const answer = await this.#chat.requestWithRetry("blocked", {}).catch(() => {
+      // The next use of the list repeats the request.
       this.#hasBlocked = false;
     });
     if (answer) this.blocked.set(new Set(answer.users));
   }
 
   /** Handles an event without a number. @param {Frame} frame */
-  signalled(frame) {
+  handleEvent(frame) {
     const { ev, d } = frame;
     if (ev === "signal") this.#chat.emit(ev, d);
-    else if (ev === "typing") this.#chat.talk(d.conv).typed(d.from, d.on);
-    else if (ev === "presence") this.#present(d);
+    else if (ev === "typing") this.#chat.talk(d.conv).setTyping(d.from, d.on);
+    else if (ev === "presence") this.#showPresence(d);
     else if (ev === "changed") {
       if (d.what === "blocked") this.loadBlocked();
       if (d.what === "profile") this.#chat.profile();

@@ -20,8 +20,8 @@ export type Conv = `u:${string}` | `g:${string}`;
 export interface Live<T> extends AsyncIterable<T> {
   /** Current value. The same object until something changes; never changed in place. */
   readonly value: T;
-  /** Calls `hear` now and after each change. The returned function ends the subscription. */
-  subscribe(hear: (value: T) => void): () => void;
+  /** Calls `listener` now and after each change. The returned function ends the subscription. */
+  subscribe(listener: (value: T) => void): () => void;
 }
 
 /** Credentials. */
@@ -134,7 +134,7 @@ export interface Chat {
   ): Promise<Blob>;
   /**
    * Returns an address for `<img>`, `<audio>` and `<video>`, valid while this page is open. With the service worker of
-   * the chat, a film plays at once and from any place. Otherwise, the whole file is loaded first. `URL.revokeObjectURL`
+   * the chat, a video plays at once and from any place. Otherwise, the whole file is loaded first. `URL.revokeObjectURL`
    * frees its memory.
    */
   fileUrl(file: Message | MediaFile): Promise<string>;
@@ -146,14 +146,14 @@ export interface Chat {
    * sound or a notification. Messages that arrived long before cause no event, and neither do muted conversations,
    * unless the message mentions the user.
    */
-  on(event: "message", hear: (message: Message, talk: Talk) => void): () => void;
+  on(event: "message", listener: (message: Message, talk: Talk) => void): () => void;
   /**
    * `signal`: a device has sent a signal. All tabs get this event. Signals to the user's own name come from the user's
    * other devices.
    */
-  on(event: "signal", hear: (signal: Events["signal"]) => void): () => void;
+  on(event: "signal", listener: (signal: Events["signal"]) => void): () => void;
   /** `other`: an event unknown to this version, or the refusal of a request that expects no answer. */
-  on(event: "other", hear: (frame: unknown) => void): () => void;
+  on(event: "other", listener: (frame: unknown) => void): () => void;
 
   /**
    * Sends a short text, at most 16 KiB, to the connected devices of a user or of the other members of a group, for example
@@ -388,13 +388,13 @@ export interface MediaFile {
   /** Media type, such as `image/webp`. */
   readonly type: string;
   readonly name?: string;
-  /** Width and height of pictures and films, in pixels. */
+  /** Width and height of pictures and videos, in pixels. */
   readonly w?: number;
   readonly h?: number;
   /** Thumbnail: JPEG or WebP in base64url, at most 8 KiB. */
   readonly thumb?: string;
   readonly pack?: "gzip";
-  /** Length of a film or a voice message, in milliseconds. */
+  /** Length of a video or a voice message, in milliseconds. */
   readonly ms?: number;
   /** Voice message: loudness of up to 64 equal parts, one byte each, in base64url. */
   readonly wave?: string;
@@ -420,7 +420,7 @@ export interface FileOptions extends Omit<Draft, "kind" | "body">, Partial<Omit<
   quality?: "standard" | "best" | "original";
 }
 
-/** Picture or film, ready to be sent: `talk.sendFile(prepared.file, { ...prepared, caption })`. */
+/** Picture or video, ready to be sent: `talk.sendFile(prepared.file, { ...prepared, caption })`. */
 export interface PreparedFile {
   readonly file: Blob;
   readonly name?: string;
@@ -431,8 +431,8 @@ export interface PreparedFile {
 }
 
 /**
- * Prepares a picture or a film in a browser, for example for a preview: pictures are made smaller, turned upright, and
- * lose the place where they were taken. Animated pictures, films and other files keep their content.
+ * Prepares a picture or a video in a browser, for example for a preview: pictures are made smaller, turned upright, and
+ * lose the place where they were taken. Animated pictures, videos and other files keep their content.
  */
 export function prepareFile(file: Blob, options?: { best?: boolean }): Promise<PreparedFile>;
 

@@ -99,15 +99,15 @@ export async function open(chat, received, areRows) {
   } = chat;
   for (const entry of received) {
     const { ev, d: row = entry } = /** @type {Frame} */ (areRows ? {} : entry);
-    if (ev === "erased") await tell(chat, ev, row.mid);
-    if (ev === "group") await tell(chat, "regrouped", row);
+    if (ev === "erased") await notify(chat, ev, row.mid);
+    if (ev === "group") await notify(chat, "regrouped", row);
     // A message to oneself also arrives as `sent`.
     if (ev && ev !== "sent" && (ev !== "message" || row.from === user)) continue;
     // The outbox has the content. A node must not get any other message past the encryption by naming a `cid`.
     const written = ev === "sent" && data.tables.outbox.get(row.cid ?? "");
     if (written) {
-      await tell(chat, "confirmed", { ...row, ...written.sealed, from: user });
-      if (row.conv[0] === "g") await tell(chat, "placed", row);
+      await notify(chat, "confirmed", { ...row, ...written.sealed, from: user });
+      if (row.conv[0] === "g") await notify(chat, "placed", row);
       continue;
     }
     if (row.erased) {
@@ -126,7 +126,7 @@ export async function open(chat, received, areRows) {
     } catch (error) {
       console.warn("rookery: cannot decrypt a message:", error);
     }
-    if (ev === "sent" && row.conv[0] === "g") await tell(chat, "placed", row);
+    if (ev === "sent" && row.conv[0] === "g") await notify(chat, "placed", row);
   }
 }
 
@@ -136,7 +136,7 @@ export async function open(chat, received, areRows) {
  *
  * @param {Client} chat @param {string} event @param {unknown} value
  */
-async function tell(chat, event, value) {
+async function notify(chat, event, value) {
   await chat.options.seal?.ready;
   /** @type {Promise<unknown>[]} */
   const tasks = [];

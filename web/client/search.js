@@ -1,4 +1,4 @@
-// Search: finds messages that are stored on this device. Loaded with the first search.
+// Search: finds messages that are stored on this device.
 
 import { fileOf } from "./media/file.js";
 

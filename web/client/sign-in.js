@@ -1,5 +1,4 @@
-// Sign-in: token of a password, user of a token, and conversation list of a device that has none. Loaded for the first
-// start of a device, and for tokens of the application.
+// Sign-in: token of a password, user of a token, and conversation list of a device that has none.
 
 /** @import { Calls, Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */

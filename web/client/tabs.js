@@ -43,13 +43,13 @@ export class Tabs {
         chat.replaced();
       } else if (notice.ask) {
         if (!this.isLeader) return;
-        const result = await chat.leader?.ask(.../** @type {Request} */ (notice.request)).then(
+        const result = await chat.leader?.request(.../** @type {Request} */ (notice.request)).then(
           (ok) => ({ ok }),
           ({ fault }) => ({ err: fault }),
         );
         this.post({ answer: notice.ask, ...result });
-      } else if (notice.answer) this.#answers.arrived(notice.answer, notice);
-      else chat.noticed(notice);
+      } else if (notice.answer) this.#answers.settle(notice.answer, notice);
+      else chat.handleNotice(notice);
     };
     this.#timer = setInterval(() => this.#check(), CHECK_EVERY);
     this.claim();
@@ -76,7 +76,9 @@ export class Tabs {
           this.#abort.signal.onabort = resolve;
         });
       })
-      .catch(() => {});
+      .catch(() => {
+        // The request rejects when this tab closes or loses the lock. The next lines handle the loss.
+      });
     // Another tab has taken the lock, because this one was frozen.
     if (this.isLeader && !this.#abort.signal.aborted) {
       this.isLeader = false;
@@ -98,16 +100,17 @@ export class Tabs {
    * @param {number} [wait]
    * @returns {Promise<any>}
    */
-  ask(request, wait = 60_000) {
-    const ask = Math.random();
-    setTimeout(() => this.#answers.arrived(ask, { err: offline().fault }), wait);
-    this.post({ ask, request });
-    return this.#answers.wait(ask);
+  request(request, wait = 60_000) {
+    const id = Math.random();
+    setTimeout(() => this.#answers.settle(id, { err: offline().fault }), wait);
+    this.post({ ask: id, request });
+    return this.#answers.wait(id);
   }
 
   async #check() {
     if (this.isLeader || globalThis.document?.hidden || !navigator.locks) return;
-    const delay = await this.ask(["delay"], ANSWER_WAIT).catch(() => Infinity);
+    // A missing answer counts as a frozen tab.
+    const delay = await this.request(["delay"], ANSWER_WAIT).catch(() => Infinity);
     if (delay > FROZEN_AFTER && !this.isLeader && !this.#abort.signal.aborted) this.claim(true);
   }
 

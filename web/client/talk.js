@@ -1,16 +1,17 @@
-// Talk: the messages of one conversation that are loaded, what the user does in it, and the members of a group.
+// Talk: the messages of one conversation that are loaded, and the user's actions in it.
 
 import { History } from "./history.js";
 import { Refusal } from "./http.js";
 import { unreadOf } from "./inbox.js";
 import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, stateOf } from "./kinds.js";
-import { live, withActions } from "./live.js";
+import { live } from "./live.js";
+import * as actions from "./message-actions.js";
 import { TIMER, isTtl, replaces, timerIn } from "./timer.js";
 
 /** @import * as rookery from "./rookery.js" */
-/** @import { Conv, Draft, Group, Message } from "./rookery.js" */
+/** @import { Draft, FileOptions, Message } from "./rookery.js" */
 /** @import { Live } from "./live.js" */
-/** @import { Change, OutboxRow } from "./data.js" */
+/** @import { Change } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
 
 /** Number of messages that are loaded at once. */
@@ -31,21 +32,7 @@ const DAY = 86_400_000;
 const isOlder = (row, other) => (isSameEra(row, other) ? (row.n ?? Infinity) < (other.n ?? 0) : row.at < other.at);
 
 /** @implements {rookery.Talk} */
-export class Talk extends withActions(
-  History,
-  "find",
-  "around",
-  "react",
-  "edit",
-  "sendFile",
-  "again",
-  "discard",
-  "erase",
-  "poll",
-  "vote",
-  "star",
-  "set",
-) {
+export class Talk extends History {
   /** @type {Entry[]} Loaded messages in their order. */
   entries = [];
   /** The same entries by `mid`. @type {Map<string | undefined, Entry>} */
@@ -121,6 +108,16 @@ export class Talk extends withActions(
     const rows = await this.rowsBefore(this.entries[0]?.row, count);
     this.insert(rows);
     return rows.length > 0;
+  }
+
+  /** @param {string} mid */
+  find(mid) {
+    return actions.findMessage(this, mid);
+  }
+
+  /** @param {Message} message */
+  around(message) {
+    return actions.loadAround(this, message);
   }
 
   // Showing
@@ -225,13 +222,13 @@ export class Talk extends withActions(
   }
 
   /** Another user is typing, or has stopped. @param {string} user @param {boolean} on */
-  typed(user, on) {
+  setTyping(user, on) {
     clearTimeout(this.#typists.get(user));
     const wasOn = this.#typists.delete(user);
     if (on)
       this.#typists.set(
         user,
-        setTimeout(() => this.typed(user, false), TYPING_FOR),
+        setTimeout(() => this.setTyping(user, false), TYPING_FOR),
       );
     if (on === wasOn) return;
     this.typing.set([...this.#typists.keys()]);
@@ -262,6 +259,56 @@ export class Talk extends withActions(
   /** @param {string | Draft} draft @param {object} [more] Further fields of the stored row. */
   post(draft, more) {
     return this.chat.send({ ...letterOf(this.conv, draft), ...more });
+  }
+
+  /** @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
+  async sendFile(file, options) {
+    return (await import("./media/send.js")).sendFile(this, file, options);
+  }
+
+  /** @param {string} question @param {readonly string[]} options @param {boolean} [many] */
+  async poll(question, options, many) {
+    return actions.sendPoll(this, question, options, many);
+  }
+
+  /** @param {Message} message @param {readonly number[]} options */
+  vote(message, options) {
+    return actions.vote(this, message, options);
+  }
+
+  /** @param {Message} message @param {string} emoji */
+  react(message, emoji) {
+    return actions.react(this, message, emoji);
+  }
+
+  /** @param {Message} message @param {string} text */
+  edit(message, text) {
+    return actions.edit(this, message, text);
+  }
+
+  /** @param {Message} message */
+  erase(message) {
+    return actions.erase(this, message);
+  }
+
+  /** @param {Message} message @param {{ unencrypted?: boolean }} [options] */
+  again(message, options) {
+    return actions.sendAgain(this, message, options);
+  }
+
+  /** @param {Message} message */
+  discard(message) {
+    return actions.discard(this, message);
+  }
+
+  /** @param {Message} message @param {boolean} on */
+  star(message, on) {
+    return actions.setStarred(this, message, on);
+  }
+
+  /** @param {Parameters<typeof actions.changeSettings>[1]} settings */
+  set(settings) {
+    return actions.changeSettings(this, settings);
   }
 
   /** @param {number} seconds */
@@ -297,12 +344,18 @@ export class Talk extends withActions(
     const cid = `read ${this.conv}`;
     const reported = Math.max(readUpTo, this.chat.tables.outbox.get(cid)?.read ?? 0);
     if (seq > reported || pastUnread) {
-      this.chat.write({ conv: this.conv, cid, read: Math.max(seq, reported), seq: UNSENT, at: Date.now(), from: "" });
+      this.chat.enqueue({ conv: this.conv, cid, read: Math.max(seq, reported), seq: UNSENT, at: Date.now(), from: "" });
     }
   }
 
   /** @param {string} text */
   write(text) {
+    this.#saveDraft(text);
+    this.#reportTyping(text);
+  }
+
+  /** @param {string} text */
+  #saveDraft(text) {
     clearTimeout(this.#draftTimer);
     const store = () => {
       if ((this.chat.tables.drafts.get(this.conv) ?? "") !== text) {
@@ -311,33 +364,16 @@ export class Talk extends withActions(
     };
     if (text) this.#draftTimer = setTimeout(store, DRAFT_AFTER);
     else store();
+  }
+
+  /** @param {string} text */
+  #reportTyping(text) {
     clearTimeout(this.#typingTimer);
     const report = (/** @type {boolean} */ on) => {
       this.#typedAt = on ? Date.now() : 0;
-      this.chat.tell("typing", { to: this.conv, on });
+      this.chat.notify("typing", { to: this.conv, on });
     };
     if (text ? Date.now() - this.#typedAt > TYPING_EVERY : this.#typedAt) report(!!text);
     if (text) this.#typingTimer = setTimeout(() => report(false), TYPING_EVERY);
-  }
-}
-
-/** @implements {rookery.GroupTalk} */
-export class GroupTalk extends withActions(Talk, "load", "add", "remove", "role", "update", "link", "leave") {
-  /** Number of changes of the group, and their number when the group was loaded. */
-  changes = 1;
-  loaded = 0;
-
-  /** @type {Live<Group>} */
-  group = live(/** @type {Group} */ ({ title: "", members: [], myRole: "member", post: "all", link: false }), () => {
-    this.load();
-  });
-
-  /** @override @param {Change[]} changes */
-  changed(changes) {
-    super.changed(changes);
-    // A restore of the cluster can undo changes of the group.
-    if (!changes.some(({ key, row }) => key === "log" || (row?.change && row.conv === this.conv))) return;
-    this.changes++;
-    if (this.group.isWatched) this.load();
   }
 }

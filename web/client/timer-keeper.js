@@ -22,13 +22,13 @@ export class TimerKeeper {
   }
 
   /** Called when a new connection has delivered all missed events. */
-  lookAtAll() {
+  checkAll() {
     this.#failed.clear();
-    this.look([...this.#chat.tables.talks.values()].map(({ conv }) => conv));
+    this.check([...this.#chat.tables.talks.values()].map(({ conv }) => conv));
   }
 
   /** Called when this device has all events. @param {readonly Conv[]} convs Conversations that may have changed. */
-  look(convs) {
+  check(convs) {
     const chat = this.#chat;
     for (const conv of convs) {
       const { timer, owedBy } = chat.data.talk(conv);

@@ -46,7 +46,7 @@ export class Node {
    * @param {string} path
    * @param {{ headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal }} [options]
    */
-  async ask(method, path, { headers, body, signal } = {}) {
+  async request(method, path, { headers, body, signal } = {}) {
     // The time ends with the headers of the answer. A download may take longer.
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), TIMEOUT);

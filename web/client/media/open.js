@@ -15,7 +15,7 @@ const SEALED = storedRange(2 * PIECE, 0, 1).to;
 /** Types that a browser shows without running anything. Others could act as a page of the application. */
 const HARMLESS = /^(image\/(?!svg)|audio\/|video\/)[\w.+-]+/;
 
-/** Smallest film that is worth a player of its own, in bytes. */
+/** Smallest video that is worth a player of its own, in bytes. */
 const STREAMED_MIN = 2 ** 20;
 /** Time without data after which a download continues with another request, in milliseconds. */
 const SILENCE = 30_000;
@@ -23,7 +23,7 @@ const SILENCE = 30_000;
 /**
  * File that is being loaded, for all who want it.
  *
- * @typedef {{ content: Promise<Blob>, hearers: Set<(part: number) => void>, stop: AbortController }} Load
+ * @typedef {{ content: Promise<Blob>, listeners: Set<(part: number) => void>, stop: AbortController }} Load
  */
 
 /** @type {Map<string, Load>} */
@@ -75,10 +75,10 @@ export async function openFile(chat, file, { onProgress = () => {}, signal } = {
 /** @param {Client} chat @param {Message | MediaFile} file @param {(part: number) => void} onProgress @param {AbortSignal} [signal] */
 async function load(chat, file, onProgress, signal) {
   const { id = "" } = infoOf(file);
-  const hear = (/** @type {number} */ part) => onProgress(part);
+  const listener = (/** @type {number} */ part) => onProgress(part);
   const current = loads.get(id) ?? start(chat, file);
   loads.set(id, current);
-  current.hearers.add(hear);
+  current.listeners.add(listener);
   try {
     return await new Promise((resolve, reject) => {
       current.content.then(resolve, reject);
@@ -86,9 +86,9 @@ async function load(chat, file, onProgress, signal) {
       if (signal?.aborted) reject(signal.reason);
     });
   } finally {
-    current.hearers.delete(hear);
+    current.listeners.delete(listener);
     // Nobody wants the file any more, or it is complete.
-    if (!current.hearers.size) {
+    if (!current.listeners.size) {
       current.stop.abort();
       loads.delete(id);
     }
@@ -99,8 +99,8 @@ async function load(chat, file, onProgress, signal) {
 function start(chat, file) {
   const info = infoOf(file);
   const stop = new AbortController();
-  /** @type {Load["hearers"]} */
-  const hearers = new Set();
+  /** @type {Load["listeners"]} */
+  const listeners = new Set();
   const read = async () => {
     const parts = [];
     let size = 0;
@@ -108,14 +108,14 @@ function start(chat, file) {
     for await (const part of contentOf(chat, info, { signal: stop.signal })) {
       parts.push(new Blob([part]));
       size += part.length;
-      for (const hear of hearers) hear(size / info.size);
+      for (const listener of listeners) listener(size / info.size);
     }
     const packed = new Blob(parts);
     const content = info.pack ? await unpack(packed).catch(refuse) : packed;
     void filesOf(chat).keep(info.id ?? "", content, messageOf(file));
     return content;
   };
-  return { content: read(), hearers, stop };
+  return { content: read(), listeners, stop };
 }
 
 /** @param {Client} chat @param {Message | MediaFile} file @returns {Promise<string>} */
@@ -150,7 +150,7 @@ export async function* contentOf(chat, file, { from = 0, to = file.size, signal 
   while (at < stored.to) {
     const start = at;
     const headers = { range: `bytes=${at}-${stored.to - 1}` };
-    const response = await atNode(chat, (node) => node.ask("GET", path, { headers, signal }), { signal });
+    const response = await atNode(chat, (node) => node.request("GET", path, { headers, signal }), { signal });
     if (response.status !== 206 && at)
       throw new Refusal({ code: "unavailable", message: "the answer has the wrong part of the file" });
     for await (const pieces of wholePieces(response, stored.to - at, signal)) {

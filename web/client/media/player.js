@@ -1,4 +1,4 @@
-// Player: serves films to the service worker of the chat, which gives them to `<video>`. A film plays at once, and from
+// Player: serves videos to the service worker of the chat, which gives them to `<video>`. A video plays at once, and from
 // any place.
 
 import { filesOf } from "./files.js";
@@ -7,18 +7,18 @@ import { contentOf, typeOf } from "./open.js";
 /** @import { MediaFile, Message } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
 
-/** Part of a film that is kept while the page is open, in bytes. */
+/** Part of a video that is kept while the page is open, in bytes. */
 const BLOCK = 2 ** 18;
-/** Time for the answer of a service worker that can play films, in milliseconds. */
+/** Time for the answer of a service worker that can play videos, in milliseconds. */
 const WORKER_WAIT = 1_000;
 
-/** Films by the last part of their addresses. @type {Map<string, Film>} */
-const films = new Map();
-/** Address of all films, if the service worker can play them. @type {Promise<string | undefined> | undefined} */
+/** Videos by the last part of their addresses. @type {Map<string, Video>} */
+const videos = new Map();
+/** Address of all videos, if the service worker can play them. @type {Promise<string | undefined> | undefined} */
 let folder;
 
 /**
- * Returns an address that plays a film, or undefined without a service worker.
+ * Returns an address that plays a video, or undefined without a service worker.
  *
  * @param {Client} chat @param {MediaFile} file @param {Message} [message]
  */
@@ -29,7 +29,7 @@ export async function playerUrl(chat, file, message) {
   const address = await folder;
   if (!address) return;
   const name = file.id ?? "";
-  if (!films.has(name)) films.set(name, new Film(chat, file, message));
+  if (!videos.has(name)) videos.set(name, new Video(chat, file, message));
   return address + name;
 }
 
@@ -37,7 +37,7 @@ export async function playerUrl(chat, file, message) {
 function findFolder(serviceWorker) {
   const { port1, port2 } = new MessageChannel();
   serviceWorker.addEventListener("message", ({ data, ports }) => {
-    if (data.film) serve(films.get(data.film), data.range, ports[0]);
+    if (data.film) serve(videos.get(data.film), data.range, ports[0]);
   });
   serviceWorker.startMessages();
   return new Promise((resolve) => {
@@ -48,17 +48,17 @@ function findFolder(serviceWorker) {
 }
 
 /**
- * Answers a request for a film: first with its size, and then with a part for each message of the worker.
+ * Answers a request for a video: first with its size, and then with a part for each message of the worker.
  *
- * @param {Film | undefined} film @param {string | null} range @param {MessagePort} port
+ * @param {Video | undefined} video @param {string | null} range @param {MessagePort} port
  */
-function serve(film, range, port) {
-  if (!film) return port.postMessage({});
-  const { size } = film.file;
+function serve(video, range, port) {
+  if (!video) return port.postMessage({});
+  const { size } = video.file;
   const [, from = "0", last = ""] = /^bytes=(\d+)-(\d*)$/.exec(range ?? "") ?? [];
   const to = Math.min(Number(last || Infinity) + 1, size);
   const stop = new AbortController();
-  const parts = film.read(Number(from), to, stop.signal);
+  const parts = video.read(Number(from), to, stop.signal);
   port.onmessage = async ({ data }) => {
     if (data === "stop") return stop.abort();
     try {
@@ -68,10 +68,10 @@ function serve(film, range, port) {
       port.postMessage({ error: `${error}` });
     }
   };
-  port.postMessage({ size, type: typeOf(film.file), from: Number(from), to });
+  port.postMessage({ size, type: typeOf(video.file), from: Number(from), to });
 }
 
-class Film {
+class Video {
   #chat;
   #message;
   /**

@@ -1,4 +1,4 @@
-// Prepare: pictures and films before they are sent. Needs a browser.
+// Prepare: pictures and videos before they are sent. Needs a browser.
 
 import { toBase64url } from "./file.js";
 
@@ -13,8 +13,8 @@ const THUMB_SIDE = 256;
 const THUMB_MAX = 8_192;
 /** Begin of a file that shows whether a picture is animated, in bytes. */
 const HEAD = 4_096;
-/** Time to show a picture of a film, in milliseconds. */
-const FILM_WAIT = 10_000;
+/** Time to show a picture of a video, in milliseconds. */
+const VIDEO_WAIT = 10_000;
 
 /** @typedef {{ width: number, height: number, draw(context: OffscreenCanvasRenderingContext2D, w: number, h: number): void }} Source */
 
@@ -23,7 +23,7 @@ export async function prepareFile(file, { best } = {}) {
   const name = /** @type {File} */ (file).name || undefined;
   const plain = { file, ...(name && { name }) };
   try {
-    if (file.type.startsWith("video/")) return { ...plain, ...(await describeFilm(file)) };
+    if (file.type.startsWith("video/")) return { ...plain, ...(await describeVideo(file)) };
     if (!/^image\/(?!svg)/.test(file.type)) return plain;
     const bitmap = await createImageBitmap(file);
     /** @type {Source} */
@@ -92,15 +92,15 @@ async function isAnimated(file) {
   return head.startsWith("\x89PNG") && head.split("IDAT")[0].includes("acTL");
 }
 
-/** Returns size, length and thumbnail of a film. @param {Blob} file */
-async function describeFilm(file) {
+/** Returns size, length and thumbnail of a video. @param {Blob} file */
+async function describeVideo(file) {
   const url = URL.createObjectURL(file);
   const video = document.createElement("video");
   const heard = (/** @type {string} */ event) =>
     new Promise((resolve, reject) => {
       video.addEventListener(event, resolve, { once: true });
       video.addEventListener("error", reject, { once: true });
-      setTimeout(reject, FILM_WAIT);
+      setTimeout(reject, VIDEO_WAIT);
     });
   try {
     video.muted = true;
@@ -111,7 +111,7 @@ async function describeFilm(file) {
     const ms = Number.isFinite(duration) ? Math.round(duration * 1_000) : undefined;
     const found = { ...(width && { w: width, h: height }), ...(ms && { ms }) };
     if (!width) return found;
-    // Many films begin with a black picture.
+    // Many videos begin with a black picture.
     if (ms) {
       const seeked = heard("seeked");
       video.currentTime = Math.min(1, duration / 3);

@@ -1,6 +1,6 @@
 // Queue: a limited number of uploads at a time, the smallest file first.
 
-/** Number of uploads at a time: of small files, and of large ones. A photo does not wait for films. */
+/** Number of uploads at a time: of small files, and of large ones. A photo does not wait for videos. */
 const PARALLEL = 3;
 /** Size from which a file is large, in bytes. */
 const LARGE = 2 ** 23;

@@ -1,6 +1,7 @@
 // Send: from a file to the message about it. The tab with the socket uploads the files of all tabs.
 
 import { Refusal } from "../http.js";
+import { newCid } from "../kinds.js";
 import { fileOf, toBase64url } from "./file.js";
 import { filesOf } from "./files.js";
 import { SealedFile, importKey } from "./format.js";
@@ -55,7 +56,7 @@ export async function sendFile(talk, file, options = {}) {
   const info = isNew ? describe(file, options) : fileOf(file);
   if (!info) throw new Refusal({ code: "bad_request", message: "this message has no file" });
   const body = JSON.stringify(isNew ? info : { ...info, text: caption ?? info.text });
-  const cid = chat.newCid();
+  const cid = newCid();
   if (isNew) filesOf(chat).put(cid, file);
   return talk.post({ ...draft, kind: "media", body }, { cid, progress: 0 });
 }
@@ -70,7 +71,7 @@ export async function sendToAll(given, file, { kind, ttl, client, ...options }, 
   const chat = /** @type {Client} */ (given);
   await chat.ready;
   const body = JSON.stringify(describe(file, options));
-  const key = chat.newCid();
+  const key = newCid();
   filesOf(chat).put(key, file);
   for (const [conv, cid] of cids) chat.talk(conv).post({ kind, ttl, client, body }, { cid, key, progress: 0 });
 }
@@ -133,7 +134,7 @@ export async function upload(chat, cid) {
       files.drop(key);
     // The tab with the socket may be another one by this time.
     const sent = row();
-    if (sent) chat.noticed({ changes: [{ table: "outbox", key: cid, row: sent }] });
+    if (sent) chat.leader?.submit(sent);
   } catch (error) {
     // Without a session, the upload continues after the next login.
     if (stop.signal.aborted || /** @type {Refusal} */ (error).code === "unauthenticated") return;
@@ -229,5 +230,9 @@ export async function storeFile(chat, file, options = {}) {
 /** @param {Chat} chat @param {MediaFile} file @param {Parameters<typeof atNode>[2]} [options] */
 export async function keepFile(chat, { id }, options) {
   const path = `/v1/media/${encodeURIComponent(id ?? "")}/keep`;
-  await atNode(/** @type {Client} */ (chat), (node) => node.ask("POST", path, { signal: options?.signal }), options);
+  await atNode(
+    /** @type {Client} */ (chat),
+    (node) => node.request("POST", path, { signal: options?.signal }),
+    options,
+  );
 }

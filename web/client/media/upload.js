@@ -36,7 +36,7 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
   let isInterrupted = false;
 
   /** Returns the id if the file is complete. @param {Response} response */
-  const heard = ({ headers }) => {
+  const takeProgress = ({ headers }) => {
     offset = Number(headers.get("upload-offset") ?? offset);
     onProgress(offset / length);
     return headers.get("media-id");
@@ -49,24 +49,24 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
     }
     const metadata = `sha256 ${btoa(String.fromCharCode(...hash))},sealed`;
     const headers = { ...TUS, "upload-length": `${length}`, "upload-metadata": metadata };
-    const response = await node.ask("POST", "/v1/uploads", { headers, signal });
+    const response = await node.request("POST", "/v1/uploads", { headers, signal });
     path = new URL(response.headers.get("location") ?? "", node.service.url).pathname;
-    return heard(response);
+    return takeProgress(response);
   };
   /** @param {Node} node */
   const send = async (node) => {
     let id = path ? undefined : await create(node);
     // The node tells how much it has. Of a file that is already stored, it wants only the end.
-    const ask = async () => heard(await node.ask("HEAD", path, { headers: TUS, signal }));
-    if (isInterrupted && !id) id = await ask();
+    const readOffset = async () => takeProgress(await node.request("HEAD", path, { headers: TUS, signal }));
+    if (isInterrupted && !id) id = await readOffset();
     while (!id) {
       const body = await file.read(offset, Math.min(offset + step, length));
       const headers = { ...TUS, "upload-offset": `${offset}`, "content-type": "application/offset+octet-stream" };
       const start = performance.now();
-      const request = node.ask("PATCH", path, { headers, body, signal });
-      id = await request.then(heard, (error) => {
+      const request = node.request("PATCH", path, { headers, body, signal });
+      id = await request.then(takeProgress, (error) => {
         if (error.status !== 409) throw error;
-        return ask();
+        return readOffset();
       });
       const time = performance.now() - start;
       if (time < SHORT) step = Math.min(step * 2, STEP_MAX);
@@ -98,7 +98,7 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
     );
   } catch (error) {
     if (path && signal?.aborted && signal.reason !== "pause") {
-      atNode(chat, (node) => node.ask("DELETE", path, { headers: TUS })).catch(() => {});
+      atNode(chat, (node) => node.request("DELETE", path, { headers: TUS })).catch(() => {});
     }
     throw error;
   }

@@ -54,25 +54,25 @@ export class Requests {
    *
    * @param {string} op
    * @param {unknown} d
-   * @param {(reply: Frame) => void} [hear] Gets the reply, or an empty frame if the connection is lost before.
+   * @param {(reply: Frame) => void} [listener] Gets the reply, or an empty frame if the connection is lost before.
    */
-  write(op, d, hear) {
+  write(op, d, listener) {
     const id = `${++this.#lastId}`;
-    this.#unanswered.set(id, hear);
+    this.#unanswered.set(id, listener);
     this.#rules.effects.push({ do: "write", frame: { id, op, d } });
     return id;
   }
 
   /** Handles a reply. @param {string} re @param {Frame} reply */
-  arrived(re, reply) {
-    const hear = this.#unanswered.get(re);
+  handleReply(re, reply) {
+    const listener = this.#unanswered.get(re);
     this.#unanswered.delete(re);
-    hear?.(reply);
+    listener?.(reply);
   }
 
   /** Handles the loss of the connection. */
   detach() {
-    for (const id of this.#unanswered.keys()) this.arrived(id, {});
+    for (const id of this.#unanswered.keys()) this.handleReply(id, {});
   }
 
   /**
@@ -83,7 +83,7 @@ export class Requests {
    * @param {boolean | undefined} isRepeatable
    * @param {Fault} [err] Reason to refuse the request.
    */
-  ask(op, d, isRepeatable, err) {
+  request(op, d, isRepeatable, err) {
     const ticket = ++this.#lastTicket;
     if (err) this.#reply(ticket, { err });
     else {

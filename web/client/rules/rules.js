@@ -140,12 +140,12 @@ export class Rules {
   arrived(/** @type {Frame} */ frame) {
     const { re, err, n, ev, d } = frame;
     if (this.isLive) this.#alive();
-    if (re) this.#requests.arrived(re, frame);
+    if (re) this.#requests.handleReply(re, frame);
     else if (err) {
       if (err.retry) this.#events.repeatAck(err.retry_after_ms);
-      this.#tell(frame);
+      this.#emit(frame);
     } else if (n) {
-      for (const next of this.#events.arrive(n, frame)) this.#tell(next);
+      for (const next of this.#events.arrive(n, frame)) this.#emit(next);
     } else if (ev === "hello") this.#greeted(d);
     else if (ev === "pong") this.#events.pong(d.head);
     else if (ev === "goaway") {
@@ -153,7 +153,7 @@ export class Rules {
       if (this.isLive) this.#leaveAt = Math.min(this.#leaveAt, this.now + d.wait_ms);
     } else {
       if (ev === "caught_up") this.#events.caughtUp(d.n);
-      this.#tell(frame);
+      this.#emit(frame);
     }
   }
 
@@ -204,7 +204,7 @@ export class Rules {
   ask(op, d, isRepeatable) {
     const err = this.#refusal(this.#requests.isFull, "too many requests at once");
     if (isRepeatable && !err) this.#pause.shorten();
-    return this.#requests.ask(op, d, isRepeatable, err);
+    return this.#requests.request(op, d, isRepeatable, err);
   }
 
   /** Sends a request without a reply. Without a connection, the request is dropped. */
@@ -223,7 +223,7 @@ export class Rules {
     if (!this.isLive) return;
     this.#authenticate(undefined, (frame) => {
       if (frame.ok) this.#alive(frame.ok.heartbeat_ms);
-      if (frame.err) this.#tell(frame);
+      if (frame.err) this.#emit(frame);
     });
   }
 
@@ -292,9 +292,9 @@ export class Rules {
     });
   }
 
-  /** @param {Position | undefined} resume @param {(reply: Frame) => void} hear */
-  #authenticate(resume, hear) {
-    this.#requests.write("auth", { token: this.#token, device: this.#settings.device, resume }, hear);
+  /** @param {Position | undefined} resume @param {(reply: Frame) => void} listener */
+  #authenticate(resume, listener) {
+    this.#requests.write("auth", { token: this.#token, device: this.#settings.device, resume }, listener);
   }
 
   #loggedIn(/** @type {any} */ welcome) {
@@ -368,7 +368,7 @@ export class Rules {
     this.#silentAt = this.now + heartbeat * SILENT_HEARTBEATS;
   }
 
-  #tell(/** @type {Frame} */ frame) {
+  #emit(/** @type {Frame} */ frame) {
     this.effects.push({ do: "tell", frame });
   }
 

@@ -29,14 +29,14 @@ after(async () => {
   await cluster?.stop();
 });
 
-const film = (/** @type {string} */ name) => new File([randomBytes(SIZE)], name, { type: "video/mp4" });
+const video = (/** @type {string} */ name) => new File([randomBytes(SIZE)], name, { type: "video/mp4" });
 const sha = async (/** @type {Blob} */ blob) =>
   Buffer.from(await crypto.subtle.digest("SHA-256", await blob.arrayBuffer())).toString("hex");
 const named = (/** @type {string} */ name) => (/** @type {readonly Message[]} */ messages) =>
   messages.some((message) => message.mid && fileOf(message)?.name === name);
 
 test("a file arrives, and later texts do not wait for it", { skip }, async () => {
-  const file = film("lake.mp4");
+  const file = video("lake.mp4");
   const talk = ann.talk("u:bob");
   /** @type {number[]} */
   const parts = [];
@@ -63,7 +63,7 @@ test("a file arrives, and later texts do not wait for it", { skip }, async () =>
 
 test("an upload can be cancelled", { skip }, async () => {
   const talk = ann.talk("u:bob");
-  const sending = talk.sendFile(film("cancelled.mp4"));
+  const sending = talk.sendFile(video("cancelled.mp4"));
   sending.catch(() => {});
   const messages = await until(talk.messages, (all) => all.at(-1)?.state === "waiting");
   assert.equal(await talk.discard(/** @type {Message} */ (messages.at(-1))), true);
@@ -81,7 +81,7 @@ test("a refused file can be sent again", { skip }, async () => {
           { status: 429 },
         );
   try {
-    await assert.rejects(talk.sendFile(film("again.mp4")), /too many files today/);
+    await assert.rejects(talk.sendFile(video("again.mp4")), /too many files today/);
   } finally {
     globalThis.fetch = fetch;
   }
@@ -101,7 +101,7 @@ test("a file without a message can be stored, for a profile picture", { skip }, 
 
 test("an upload continues after its node was killed", { skip }, async () => {
   const talk = ann.talk("u:bob");
-  const file = film("killed.mp4");
+  const file = video("killed.mp4");
   const sending = talk.sendFile(file);
   await until(talk.messages, (all) => all.at(-1)?.state === "waiting");
   await cluster.kill(/** @type {string} */ (cluster.urls.at(-1)));

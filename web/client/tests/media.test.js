@@ -16,7 +16,7 @@ import { chatOf, disk, startNode } from "./media-node.js";
 /** @import { MediaFile } from "../rookery.js" */
 
 const MIB = 2 ** 20;
-const film = (/** @type {number} */ size) => new File([randomBytes(size)], "film.mp4", { type: "video/mp4" });
+const video = (/** @type {number} */ size) => new File([randomBytes(size)], "video.mp4", { type: "video/mp4" });
 /** @param {Blob} blob */
 const bytesOf = async (blob) => Buffer.from(await blob.arrayBuffer());
 
@@ -91,7 +91,7 @@ test("a file arrives as it was, and the nodes cannot read it", async () => {
   const node = await startNode(shared);
   const chat = chatOf(node.url);
   const text = new File(["rookery ".repeat(50_000)], "notes.txt", { type: "text/plain" });
-  for (const file of [film(3 * MIB + 5), text, new File([], "empty")]) {
+  for (const file of [video(3 * MIB + 5), text, new File([], "empty")]) {
     const info = await storeFile(chat, file);
     assert.equal(info.name, file.name);
     assert.equal(info.pack, file === text ? "gzip" : undefined);
@@ -107,7 +107,7 @@ test("the same file is not uploaded again", async () => {
   const shared = disk();
   const node = await startNode(shared);
   const chat = chatOf(node.url);
-  const file = film(MIB);
+  const file = video(MIB);
   const [first, second] = await Promise.all([storeFile(chat, file), storeFile(chat, file)]);
   assert.deepEqual([second.id, second.key], [first.id, first.key]);
   assert.equal(node.log.filter((line) => line === "POST").length, 2, "one upload, and one longer retention");
@@ -129,7 +129,7 @@ test("an upload continues through another node", async () => {
     return requests >= 3;
   });
   const chat = chatOf(first.url, second.url);
-  const file = film(3 * MIB);
+  const file = video(3 * MIB);
   const info = await storeFile(chat, file);
   assert.ok(requests === 3 && second.log.includes("HEAD"));
   assert.ok(!second.log.includes("PATCH 0"), "nothing is sent twice");
@@ -141,7 +141,7 @@ test("a cancelled upload is removed", async () => {
   const shared = disk();
   const stop = new AbortController();
   const node = await startNode(shared, ({ method }) => void (method === "PATCH" && stop.abort()));
-  await assert.rejects(storeFile(chatOf(node.url), film(MIB), { signal: stop.signal }));
+  await assert.rejects(storeFile(chatOf(node.url), video(MIB), { signal: stop.signal }));
   await eventually(() => !shared.uploads.size);
   await node.stop();
 });
@@ -157,7 +157,7 @@ test("a download continues where it was broken, and can begin anywhere", async (
     return true;
   });
   const chat = chatOf(node.url);
-  const file = film(2 * MIB);
+  const file = video(2 * MIB);
   const info = await storeFile(chat, file);
   const content = await bytesOf(file);
   assert.deepEqual(await bytesOf(await openFile(chat, info)), content);
@@ -172,7 +172,7 @@ test("a changed file is refused", async () => {
   const shared = disk();
   const node = await startNode(shared);
   const chat = chatOf(node.url);
-  const info = await storeFile(chat, film(200_000));
+  const info = await storeFile(chat, video(200_000));
   const stored = /** @type {Buffer} */ (shared.files.get(info.id ?? ""));
   stored[150_000] ^= 1;
   await assert.rejects(openFile(chat, info), /damaged/);

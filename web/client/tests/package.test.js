@@ -9,7 +9,7 @@ import { skip, start } from "./cluster.js";
 
 test("the library has not grown by accident", async () => {
   // These sizes are alarms for an unintended import. Raise one if its growth is intended, and never shorten a name or text.
-  // Not counted: the parts that `import()` loads with their first use, such as search and sign-in.
+  // Not counted: the parts that `import()` loads with their first use, which are media and encryption.
   const chat = await sizeOf("chat.js");
   assert.ok(chat <= 24 * 1_024, `openChat has ${chat} bytes`);
   const connection = await sizeOf("connection.js");

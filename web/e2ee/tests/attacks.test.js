@@ -153,9 +153,9 @@ test("a node that repeats old messages of a group gets them for no later member"
   await ann.send("g:club", "on its way");
   const [old, late] = ann.messages.slice(-2);
   const place = (/** @type {unknown} */ message) =>
-    Promise.all([ann.hearers.confirmed?.(message), ann.hearers.placed?.(message)]);
+    Promise.all([ann.listeners.confirmed?.(message), ann.listeners.placed?.(message)]);
   await place(old);
-  await ann.hearers.regrouped?.({ conv: "g:club", at: Date.now(), by: "bob", change: "added", users: ["eve"] });
+  await ann.listeners.regrouped?.({ conv: "g:club", at: Date.now(), by: "bob", change: "added", users: ["eve"] });
   await place(old);
   await place(late);
   const rows = await new Vault(ann.store).all("contents");

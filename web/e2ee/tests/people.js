@@ -182,7 +182,7 @@ export class Device {
   /** Encrypted bodies that this device has sent. */
   #own = new Set();
   /** Listeners for the events of the chat. @type {Record<string, (value: any) => unknown>} */
-  hearers = {};
+  listeners = {};
 
   /**
    * @param {Node} node @param {string} user @param {string} device @param {import("../../client/rookery.js").Store} [store]
@@ -208,8 +208,8 @@ export class Device {
       ready: Promise.resolve(),
       nodes,
       session: { get: async () => `${user}/${device}` },
-      on: (/** @type {string} */ event, /** @type {(value: any) => unknown} */ hear) => {
-        this.hearers[event] = hear;
+      on: (/** @type {string} */ event, /** @type {(value: any) => unknown} */ listener) => {
+        this.listeners[event] = listener;
         return () => {};
       },
       talk: () => ({ changes: node.groups.size }),

@@ -32,7 +32,7 @@ test("the author keeps no copy of a message that is erased directly after its co
   assert.equal(await hasCopy(), true);
   const message = ann.messages.at(-1);
   // Both events can arrive in one part of the log.
-  await Promise.all([ann.hearers.confirmed?.(message), ann.hearers.erased?.(message?.mid)]);
+  await Promise.all([ann.listeners.confirmed?.(message), ann.listeners.erased?.(message?.mid)]);
   assert.equal(await hasCopy(), false);
 });
 

@@ -1,0 +1,83 @@
+// Account: the user's profile, settings and devices, logouts, and signals to other devices.
+
+import { Refusal } from "./http.js";
+
+/** @import { Chat, Profile, Settings } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+
+/** @param {Client} chat */
+export function takeOver(chat) {
+  if (chat.tabs?.isLeader ?? true) chat.lead(true);
+  else chat.tabs?.claim(true);
+}
+
+/** @param {Client} chat @param {{ evenUnsent?: boolean }} [options] */
+export async function signOut(chat, { evenUnsent } = {}) {
+  if (!evenUnsent && [...chat.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal)) {
+    throw new Refusal({ code: "conflict", message: "some messages are not sent yet", retry: true });
+  }
+  const { data } = chat;
+  const { device = "" } = chat.me.value ?? {};
+  await chat.call("DELETE /v1/devices/{device}", { device }).catch(() => {
+    // Without a connection, at least the data of this device is deleted.
+  });
+  await chat.signedOut(true, undefined, data);
+}
+
+/** @param {Client} chat @param {{ keepData?: boolean }} [options] */
+export async function logoutEverywhere(chat, { keepData } = {}) {
+  await chat.ready;
+  const { data } = chat;
+  await chat.call("POST /v1/logout", { everywhere: true });
+  await (keepData ? chat.revoked() : chat.signedOut(true, undefined, data));
+}
+
+/** @param {Client} chat */
+export async function logoutOthers(chat) {
+  await chat.call("POST /v1/logout/others", {});
+}
+
+/** @param {Client} chat @param {string} old @param {string} next */
+export async function changePassword(chat, old, next) {
+  await chat.call("POST /v1/password", { old, new: next });
+}
+
+/** @param {Client} chat @param {Partial<Profile>} [changes] @returns {Promise<Profile>} */
+export async function updateProfile(chat, changes) {
+  const present = await chat.requestWithRetry("profile", { ...changes });
+  await chat.data.commit([{ table: "people", key: chat.user, row: { ...present, at: Date.now() } }]);
+  return present;
+}
+
+/** @param {Client} chat @param {Partial<Settings>} [changes] @returns {Promise<Settings>} */
+export async function updateSettings(chat, changes) {
+  return { lastSeen: (await chat.requestWithRetry("settings", { last_seen: changes?.lastSeen })).last_seen };
+}
+
+/** @param {Client} chat @param {string} user */
+export async function setBlocked(chat, user, on = true) {
+  await chat.requestWithRetry(on ? "block" : "unblock", { user });
+  await chat.people.loadBlocked();
+}
+
+/** @param {Client} chat @returns {ReturnType<Chat["devices"]>} */
+export async function listDevices(chat) {
+  const answer = await chat.call("GET /v1/devices", {});
+  return answer.devices.map(({ last_seen_ms: lastSeen, ...device }) => ({
+    ...device,
+    lastSeen,
+    current: device.device === chat.me.value?.device,
+  }));
+}
+
+/** @param {Client} chat @param {string} device */
+export async function removeDevice(chat, device) {
+  await chat.call("DELETE /v1/devices/{device}", { device });
+  // The user may have made room for this device.
+  if (chat.link.value.state !== "live") chat.reconnect();
+}
+
+/** @param {Client} chat @param {Parameters<Chat["signal"]>} given @returns {ReturnType<Chat["signal"]>} */
+export async function sendSignal(chat, ...[to, body, { urgent } = {}]) {
+  return (await chat.requestWithRetry("signal", { to, body, urgent })).told;
+}

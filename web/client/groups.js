@@ -1,0 +1,105 @@
+// Groups: the conversation of a group, with its members and settings.
+
+import { newCid } from "./kinds.js";
+import { live } from "./live.js";
+import { Talk } from "./talk.js";
+
+/** @import * as rookery from "./rookery.js" */
+/** @import { Group, Ops, Refusal } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+/** @import { Change } from "./data.js" */
+/** @import { Live } from "./live.js" */
+
+/** @implements {rookery.GroupTalk} */
+export class GroupTalk extends Talk {
+  /** Number of changes of the group, and their number when the group was loaded. */
+  changes = 1;
+  loaded = 0;
+
+  /** @type {Live<Group>} */
+  group = live(/** @type {Group} */ ({ title: "", members: [], myRole: "member", post: "all", link: false }), () => {
+    this.load();
+  });
+
+  /** @param {string[]} users */
+  async add(...users) {
+    await requestAbout(this, "group.add", { users });
+  }
+
+  /** @param {string[]} users */
+  async remove(...users) {
+    await requestAbout(this, "group.remove", { users });
+  }
+
+  /** @param {string} user @param {"admin" | "member"} role */
+  async role(user, role) {
+    await requestAbout(this, "group.role", { user, role });
+  }
+
+  /** @param {Parameters<rookery.GroupTalk["update"]>[0]} changes */
+  async update(changes) {
+    await requestAbout(this, "group.update", changes);
+  }
+
+  /** @returns {ReturnType<rookery.GroupTalk["link"]>} */
+  async link(on = true) {
+    const link = await requestAbout(this, "group.link", { on });
+    // No event reports a change of the link.
+    this.group.set({ ...this.group.value, link: on });
+    return on ? link : undefined;
+  }
+
+  async leave() {
+    await requestAbout(this, "group.leave", {});
+  }
+
+  /** Loads the group, if it has changed. @returns {Promise<void>} */
+  async load() {
+    const { chat, conv, group, changes } = this;
+    if (this.loaded === changes) return;
+    this.loaded = changes;
+    await chat.ready;
+    /** @type {any} */
+    let next = chat.tables.people.get(conv);
+    if (next) group.set(next);
+    try {
+      next = await requestAbout(this, "group.info", {});
+      const me = next.members.find((/** @type {{ user: string }} */ { user }) => user === chat.user);
+      next = { ...next, myRole: me?.role ?? "gone" };
+    } catch (error) {
+      if (/** @type {Refusal} */ (error).retry) this.loaded = 0;
+      else next = { ...group.peek(), myRole: "gone" };
+    }
+    // The group may have changed during the request.
+    if (this.changes !== changes) return this.load();
+    if (!next) return;
+    group.set(next);
+    await chat.data.commit([{ table: "people", key: conv, row: next }]);
+  }
+
+  /** @override @param {Change[]} changes */
+  changed(changes) {
+    super.changed(changes);
+    // A restore of the cluster can undo changes of the group.
+    if (!changes.some(({ key, row }) => key === "log" || (row?.change && row.conv === this.conv))) return;
+    this.changes++;
+    if (this.group.isWatched) this.load();
+  }
+}
+
+/** @param {Client} chat @param {string} title @param {readonly string[]} members @returns {Promise<GroupTalk>} */
+export async function createGroup(chat, title, members) {
+  const { group } = await chat.requestWithRetry("group.create", { title, members: [...members], cid: newCid() });
+  return chat.talk(`g:${group}`);
+}
+
+/** @param {Client} chat @param {string} secret @returns {Promise<GroupTalk>} */
+export async function joinGroup(chat, secret) {
+  const { group } = await chat.requestWithRetry("group.join", { secret });
+  return chat.talk(`g:${group}`);
+}
+
+/** Sends a request about a group. @param {GroupTalk} talk @param {keyof Ops} op @param {object} d @returns {Promise<any>} */
+function requestAbout({ chat, conv }, op, d) {
+  return chat.requestWithRetry(op, /** @type {any} */ ({ group: conv, ...d }));
+}

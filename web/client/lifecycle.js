@@ -1,0 +1,220 @@
+// Lifecycle of a chat: opens the stored data of a user at a login, and closes it at the end of the session.
+
+import { Session } from "./connection.js";
+import { Data, indexedDbStore } from "./data.js";
+import { Refusal } from "./http.js";
+import { newCid } from "./kinds.js";
+import { REASON, memoryStore } from "./memory-store.js";
+import { SideStore } from "./side-store.js";
+import { userOf } from "./sign-in.js";
+import { Tabs } from "./tabs.js";
+
+/** @import { Login } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+/** @import { SessionRow } from "./data.js" */
+
+/** Time in which the stored data can be read. Later, the user can go on without it. All times are in milliseconds. */
+const STORE_WAIT = 5_000;
+/** Time for which a logout waits until its token is deleted from a full store. */
+const LOGOUT_WAIT = 1_000;
+/** Reason for a logout that keeps the data. */
+const REVOKED = { code: "unauthenticated", message: "this device was logged out; sign in again" };
+
+export class Lifecycle {
+  #chat;
+  #closing = new AbortController();
+
+  /** @param {Client} chat */
+  constructor(chat) {
+    this.#chat = chat;
+  }
+
+  /** Aborted when the application closes the chat. */
+  get signal() {
+    return this.#closing.signal;
+  }
+
+  /** Starts a session. @param {Login} [login] Default: the stored one. @param {boolean} [isNew] Whether to check the password. */
+  async start(login, isNew) {
+    const chat = this.#chat;
+    const session = new Session(chat.nodes, login);
+    session.isTyped = !!isNew && !!login && "password" in login;
+    let user = chat.remembered();
+    if (login && "user" in login) user = login.user;
+    else if (login) {
+      // The application's function for tokens may use the chat, so `openChat` must return first.
+      await Promise.resolve();
+      user = await userOf(chat, session);
+    }
+    if (user || chat.options.store) await this.#open(user, session, isNew);
+    else this.end();
+  }
+
+  /** Reads the stored data again. */
+  async restart() {
+    const login = this.#chat.session?.login;
+    this.#clear();
+    await this.start(login);
+  }
+
+  /** Ends a session whose token was revoked, in all tabs. Keeps the data. */
+  async revoke() {
+    const chat = this.#chat;
+    const { data, session } = chat;
+    if (!session) return;
+    chat.lead(false);
+    const row = data.session;
+    // Another tab may have stored a newer login.
+    if (row?.token === session.token) {
+      await data.commit(
+        [{ table: "self", key: "session", row: { ...row, token: "" } }],
+        AbortSignal.timeout(LOGOUT_WAIT),
+      );
+      chat.post({ isEnd: true });
+    }
+    if (session === chat.session) await this.end(false, new Refusal(REVOKED));
+  }
+
+  /**
+   * Ends the session.
+   *
+   * @param {boolean} [isErased] Whether to delete the data.
+   * @param {Refusal} [refusal]
+   * @param {Data} [data] Data of the session, if a node may have ended the session in the meantime.
+   */
+  async end(isErased = false, refusal, { store } = this.#chat.data) {
+    const chat = this.#chat;
+    if (isErased) chat.post({ isEnd: true });
+    this.#clear();
+    if (isErased) {
+      chat.remember();
+      await store?.erase();
+    }
+    chat.link.set({ state: "signed-out", refusal, isErased });
+  }
+
+  /** Closes the chat for good. The session stays stored. */
+  close() {
+    this.#closing.abort();
+    this.#chat.stop();
+    this.#chat.link.set({ state: "closed" });
+  }
+
+  /** @param {string | undefined} user @param {Session} session @param {boolean} [isNew] */
+  async #open(user, session, isNew) {
+    const chat = this.#chat;
+    const name = `${chat.name} ${user}`;
+    const { data, refusal } = await this.#loadData(name, session);
+    if (this.signal.aborted) return;
+    // The application can have one store for all users.
+    const old = user && data.session?.user !== user ? undefined : data.session;
+    const evicted = old ? undefined : data.side?.device;
+    if (!session.login && !old?.token) {
+      if (evicted) chat.storage.set("evicted");
+      return this.end(false, old ? new Refusal(REVOKED) : refusal);
+    }
+    const device = old?.device ?? `web-${newCid().slice(-9)}`;
+    session.device = { device, label: chat.options.label };
+    // A wrong password changes nothing for the present user.
+    if (isNew || data.session !== old) await session.get("start");
+    else session.resume(old);
+    // The keys of that device are lost. While the cluster lists it, this device would wait for its approval.
+    if (isNew && evicted) {
+      await session
+        .call("DELETE /v1/devices/{device}", { device: evicted })
+        .catch((error) => console.warn("rookery: cannot remove the evicted device:", error));
+    }
+    this.#clear();
+    chat.storage.set("ok");
+    if (data.session !== old) {
+      await data.store?.erase();
+      await data.load();
+    }
+    chat.nodes.learn(old?.urls ?? []);
+    /** @type {SessionRow} */
+    const row = {
+      user: user ?? old?.user ?? "",
+      device,
+      token: session.token ?? "",
+      urls: chat.nodes.urls,
+      clockAhead: session.clockAhead,
+    };
+    chat.data = data;
+    chat.session = session;
+    chat.remember(row.user);
+    chat.me.set({ user: row.user, device });
+    chat.list.refresh();
+    chat.link.set({ state: "connecting" });
+    if (isNew || !old) await data.commit([{ table: "self", key: "session", row }]);
+    // The chat may have ended while the store was full.
+    if (data !== chat.data || this.signal.aborted) return;
+    if (data.side) data.side.device = device;
+    // Tabs share only the browser's database.
+    if (chat.options.store || refusal) return void chat.lead(true);
+    chat.tabs = new Tabs(chat, name);
+    chat.post({ isNew: true });
+  }
+
+  /**
+   * Reads the stored data. If that fails, returns empty data in memory, with the reason.
+   *
+   * @param {string} name Name of the database.
+   * @param {Session} session
+   * @returns {Promise<{ data: Data, refusal?: Refusal }>}
+   */
+  async #loadData(name, session) {
+    const chat = this.#chat;
+    const { store } = chat.options;
+    /** @type {Data} */
+    const data = store
+      ? new Data(store, chat)
+      : new Data(
+          indexedDbStore(name, () => this.#checkStore(data)),
+          chat,
+          new SideStore(name),
+        );
+    const loading = data.load();
+    const timeout = new Promise((_, reject) => {
+      AbortSignal.timeout(STORE_WAIT).onabort = reject;
+    });
+    try {
+      await Promise.race([loading, timeout]);
+      return { data };
+    } catch {
+      // Node.js has no IndexedDB, some browsers forbid it in private windows, and a damaged one does not answer.
+      loading.then(
+        () => {
+          // The store was only slow.
+          if (!chat.session) this.start(session.login);
+        },
+        () => {
+          // The returned refusal reports this failure.
+        },
+      );
+      return { data: new Data(memoryStore(), chat), refusal: new Refusal(REASON) };
+    }
+  }
+
+  /** Ends the session if the browser has deleted the database of the open chat. @param {Data} data */
+  async #checkStore(data) {
+    const rows = await data.store?.read("self", { from: "session", to: "session" }).catch(() => {
+      // A database that cannot be read may still have its rows.
+    });
+    if (!rows || rows.length || data !== this.#chat.data) return;
+    this.#clear();
+    this.#chat.storage.set("evicted");
+    await this.end();
+  }
+
+  /** Stops everything, and shows nothing of the user any more. */
+  #clear() {
+    const chat = this.#chat;
+    chat.stop();
+    if (!chat.session) return;
+    chat.session = undefined;
+    chat.data = new Data();
+    chat.me.set(undefined);
+    chat.list.refresh();
+    chat.talks.reset();
+  }
+}

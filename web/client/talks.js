@@ -1,0 +1,80 @@
+// Talks: the conversations that the application has used. Passes changed rows on to them and to the conversation list.
+
+import { GroupTalk } from "./groups.js";
+import { UNSENT } from "./kinds.js";
+import { Answers } from "./live.js";
+import { Talk } from "./talk.js";
+
+/** @import { Conv, Message } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+/** @import { Change } from "./data.js" */
+/** @import { Row } from "./kinds.js" */
+
+/** Time in which any tab or device can mark a message as read, so that no notification is needed. In milliseconds. */
+const NOTICE_AFTER = 300;
+
+export class Talks {
+  #chat;
+  /** @type {Map<Conv, Talk>} */
+  #talks = new Map();
+  /** Results of sent messages, by `cid`. */
+  #sends = new Answers();
+
+  /** @param {Client} chat */
+  constructor(chat) {
+    this.#chat = chat;
+  }
+
+  /** Returns the same object for a conversation each time. @param {Conv} conv */
+  get(conv) {
+    const talk = this.#talks.get(conv) ?? new (conv[0] === "g" ? GroupTalk : Talk)(this.#chat, conv);
+    this.#talks.set(conv, talk);
+    return talk;
+  }
+
+  /** Resolves when a node has accepted a message, and rejects at its refusal. @param {string} cid @returns {Promise<Message>} */
+  waitUntilSent(cid) {
+    return this.#sends.wait(cid);
+  }
+
+  /** Shows changed rows. @param {Change[]} changes */
+  show(changes) {
+    const { list, people } = this.#chat;
+    /** @type {Set<Conv>} */
+    const convs = new Set();
+    for (const { table, key, row, sent = row, conv = sent?.conv } of changes) {
+      const name = /** @type {string} */ (key);
+      if (table === "people") {
+        people.show(name);
+        convs.add(/** @type {Conv} */ (name.startsWith("g:") ? name : `u:${name}`));
+      } else if (table === "drafts") convs.add(/** @type {Conv} */ (name));
+      else if (conv) convs.add(conv);
+      if (table === "messages" && row) this.get(row.conv).setTyping(row.from, false);
+      if (sent?.cid && (sent.refusal || sent.seq < UNSENT)) {
+        this.#sends.settle(sent.cid, { err: sent.refusal, ok: this.get(sent.conv).project(sent) });
+      }
+    }
+    // The settings of all conversations are in one.
+    const isAll = changes.some(({ key, row }) => row?.kind === ".state" || key === "clockAhead");
+    for (const [conv, talk] of this.#talks) if (isAll || convs.has(conv)) talk.changed(changes);
+    if (isAll || convs.size) list.refresh(isAll ? undefined : convs);
+  }
+
+  /** Emits the event `message` for a received message, unless it is read or muted by then. @param {Row} row */
+  announce(row) {
+    const chat = this.#chat;
+    setTimeout(() => {
+      const item = chat.conversations.value.find(({ conv }) => conv === row.conv);
+      const talk = this.get(row.conv);
+      const message = talk.project(row);
+      const isRead = row.seq <= chat.data.talk(row.conv).readUpTo;
+      const isWanted = item && (!chat.list.isQuiet(item) || message.mentions.includes(chat.user));
+      if (!isRead && isWanted) chat.emit("message", message, talk);
+    }, NOTICE_AFTER);
+  }
+
+  /** Forgets all loaded messages. */
+  reset() {
+    for (const talk of this.#talks.values()) talk.reset();
+  }
+}
