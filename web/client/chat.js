@@ -6,13 +6,13 @@ import { createGroup, joinGroup } from "./groups.js";
 import { Nodes, Refusal, offline } from "./http.js";
 import { Inbox } from "./inbox.js";
 import { UNSENT, isSilent } from "./kinds.js";
-import { Leader } from "./leader.js";
+import { Leader } from "./leader-tab.js";
 import { Lifecycle } from "./lifecycle.js";
-import { List } from "./list.js";
+import { List } from "./conversation-list.js";
 import { live, register } from "./live.js";
 import { People } from "./people.js";
 import { search } from "./search.js";
-import { StorageState } from "./storage-state.js";
+import { StorageState } from "./storage/state.js";
 import { Talks } from "./talks.js";
 
 /** @import * as rookery from "./rookery.js" */

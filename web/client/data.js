@@ -1,12 +1,12 @@
 // Data: rows that all tabs hold in memory, and the store behind them in IndexedDB.
 
-import { SideStore, isWritten } from "./side-store.js";
-import { WriteQueue } from "./write-queue.js";
+import { SideStore, isWritten } from "./storage/side-store.js";
+import { WriteQueue } from "./storage/write-queue.js";
 
 /** @import { Conv, Key, Position, Profile, Store } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Past, Row } from "./kinds.js" */
-/** @import { Timer } from "./timer.js" */
+/** @import { Timer } from "./disappearing/timer.js" */
 
 /**
  * Entry of the conversation list. Only the tab with the socket writes these rows.

@@ -2,7 +2,7 @@
 // that a node gets, computed from a draft.
 
 import { Refusal } from "./http.js";
-import { timerIn } from "./timer.js";
+import { timerIn } from "./disappearing/timer.js";
 
 /** @import { Conv, Draft, Events, Message } from "./rookery.js" */
 /** @import { Letter } from "./rules/effects.js" */

@@ -5,7 +5,7 @@ import { Data, indexedDbStore } from "./data.js";
 import { Refusal } from "./http.js";
 import { newCid } from "./kinds.js";
 import { REASON, memoryStore } from "./memory-store.js";
-import { SideStore } from "./side-store.js";
+import { SideStore } from "./storage/side-store.js";
 import { userOf } from "./sign-in.js";
 import { Tabs } from "./tabs.js";
 

@@ -6,7 +6,7 @@ import { unreadOf } from "./inbox.js";
 import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, stateOf } from "./kinds.js";
 import { live } from "./live.js";
 import * as actions from "./message-actions.js";
-import { TIMER, isTtl, replaces, timerIn } from "./timer.js";
+import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Draft, FileOptions, Message } from "./rookery.js" */

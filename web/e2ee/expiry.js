@@ -1,12 +1,12 @@
 // Expiry: deletes keys and contents whose time is over.
 
-import { HOUR } from "./missing.js";
+import { HOUR } from "./earlier-messages/rules.js";
 import { KEEP_FOR, senderKey } from "./streams.js";
 
 /** @import { Client } from "../client/chat.js" */
-/** @import { ClusterClock } from "./clock.js" */
-/** @import { OwnDevice } from "./device.js" */
-/** @import { MembershipRow } from "./memberships.js" */
+/** @import { ClusterClock } from "./cluster-clock.js" */
+/** @import { OwnDevice } from "./own-device.js" */
+/** @import { MembershipRow } from "./earlier-messages/memberships.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Change, Vault } from "./vault.js" */
 

@@ -43,7 +43,7 @@ import { withPauses } from "./pauses.js";
 
 /** @import { ClientState } from "ts-mls" */
 /** @import { KeyPackage as Package } from "ts-mls" */
-/** @import { Keys } from "./chain.js" */
+/** @import { Keys } from "./device-chain.js" */
 /**
  * Device in an MLS group. `id` is `USER/DEVICE`, `key` its signature key in Base64, and `leaf` its place.
  *

@@ -2,11 +2,11 @@
 // A tab therefore finds each key unused, and a message that a tab has opened before has its content in the snapshot.
 
 import { live } from "../client/live.js";
-import { Directory } from "./directory.js";
+import { Directory } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
-import { Invitations } from "./invitations.js";
+import { Invitations } from "./invitation-files.js";
 import { readBody } from "./mls.js";
-import { Receiving } from "./receiving.js";
+import { Receiving } from "./inbound.js";
 import { isEncrypted, streamOf } from "./streams.js";
 import { Vault } from "./vault.js";
 

@@ -3,10 +3,10 @@
 // The chain of such an account begins with the *shared device*. Everybody knows its private key, so each visitor can sign
 // in its name. All entries follow the usual rules: other clients need no exception, and other chains have none.
 
-import { nextEntry, sign } from "./chain.js";
+import { nextEntry, sign } from "./device-chain.js";
 
-/** @import { Keys } from "./chain.js" */
-/** @import { Devices } from "./directory.js" */
+/** @import { Keys } from "./device-chain.js" */
+/** @import { Devices } from "./device-directory.js" */
 
 const SHARED_DEVICE = "all-visitors";
 /** The Ed25519 keys whose secret is 32 zeros. @type {Keys} */

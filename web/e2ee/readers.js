@@ -1,12 +1,12 @@
 // Readers of a conversation: the devices for which messages are encrypted.
 
-import { insist } from "./directory.js";
+import { insist } from "./device-directory.js";
 import { step } from "./pauses.js";
 import { isShared } from "./public-account.js";
 
 /** @import { Conv } from "../client/rookery.js" */
-/** @import { OwnDevice } from "./device.js" */
-/** @import { Directory } from "./directory.js" */
+/** @import { OwnDevice } from "./own-device.js" */
+/** @import { Directory } from "./device-directory.js" */
 /**
  * Readers of a conversation.
  *

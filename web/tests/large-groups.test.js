@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Nodes } from "../client/http.js";
-import { enrol } from "../e2ee/tests/people.js";
+import { enrol } from "../e2ee/tests/simulated-devices.js";
 import { browserTest, messages, say } from "./support/browser.js";
 
 /** @import { Visit } from "./support/browser.js" */

@@ -2,11 +2,11 @@
 
 import { mkdir, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
-import { digitsOf, nextEntry, safetyNumber, sign } from "../e2ee/chain.js";
+import { digitsOf, nextEntry, safetyNumber, sign } from "../e2ee/device-chain.js";
 import { fromBase64, hashOf, toBase64 } from "../e2ee/encoding.js";
-import { EARLIER, MISSING } from "../e2ee/missing.js";
+import { EARLIER, MISSING } from "../e2ee/earlier-messages/rules.js";
 import { Vault } from "../e2ee/vault.js";
-import { Device, Node, enrol } from "../e2ee/tests/people.js";
+import { Device, Node, enrol } from "../e2ee/tests/simulated-devices.js";
 import { eventually } from "../tests/support/eventually.js";
 
 /** @import { Conv } from "../client/rookery.js" */

@@ -4,7 +4,7 @@
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { chromium } from "playwright-core";
-import { Node, enrol } from "../e2ee/tests/people.js";
+import { Node, enrol } from "../e2ee/tests/simulated-devices.js";
 import { program, QUIET } from "../tests/support/chromium.js";
 
 /** Measured messages in each direction. */

@@ -5,7 +5,7 @@ import { fileOf } from "./file.js";
 import { filesOf } from "./files.js";
 import { PIECE, importKey, storedRange, unseal } from "./format.js";
 import { atNode } from "./nodes.js";
-import { unpack } from "./pack.js";
+import { unpack } from "./compression.js";
 
 /** @import { MediaFile, Message } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */

@@ -7,8 +7,8 @@ import { filesOf } from "./files.js";
 import { SealedFile, importKey } from "./format.js";
 import { fingerprint, hashOf, toHex } from "./hash.js";
 import { atNode } from "./nodes.js";
-import { pack } from "./pack.js";
-import { inTurn } from "./queue.js";
+import { pack } from "./compression.js";
+import { inTurn } from "./upload-queue.js";
 import { uploadFile } from "./upload.js";
 
 /** @import { Chat, Conv, FileOptions, MediaFile, Message } from "../rookery.js" */

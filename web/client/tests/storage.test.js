@@ -6,7 +6,7 @@ import { setImmediate as settle } from "node:timers/promises";
 import { Session } from "../connection.js";
 import { Refusal } from "../http.js";
 import { memoryStore } from "../rookery.js";
-import { WriteQueue } from "../write-queue.js";
+import { WriteQueue } from "../storage/write-queue.js";
 
 const DAY = 86_400_000;
 

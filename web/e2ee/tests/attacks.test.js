@@ -2,16 +2,16 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createKeys, nextEntry, sign } from "../chain.js";
-import { OwnDevice } from "../device.js";
-import { Directory } from "../directory.js";
+import { createKeys, nextEntry, sign } from "../device-chain.js";
+import { OwnDevice } from "../own-device.js";
+import { Directory } from "../device-directory.js";
 import { createPackage } from "../mls.js";
 import { Vault } from "../vault.js";
 import { eventually } from "../../tests/support/eventually.js";
-import { Device, Node, setUp as setUpPeople } from "./people.js";
+import { Device, Node, setUp as setUpPeople } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
-/** @import { Keys } from "../chain.js" */
+/** @import { Keys } from "../device-chain.js" */
 
 /** Returns an entry that adds a device. @param {string} user @param {string[]} chain @param {string} device @param {Keys} keys */
 const added = async (user, chain, device, keys) =>

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { placeOf } from "../../client/kinds.js";
 import { memoryStore } from "../../client/rookery.js";
 import { eventually } from "../../tests/support/eventually.js";
-import { unmarked } from "../rows.js";
-import { Device, Node } from "./people.js";
+import { unmarked } from "../chat-rows.js";
+import { Device, Node } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 

@@ -7,11 +7,11 @@ import { createCommit } from "ts-mls/createCommit.js";
 import { getCiphersuiteFromName } from "ts-mls/crypto/ciphersuite.js";
 import { getCiphersuiteImpl } from "ts-mls/crypto/getCiphersuiteImpl.js";
 import { generateKeyPackage } from "ts-mls/keyPackage.js";
-import { createKeys } from "../chain.js";
+import { createKeys } from "../device-chain.js";
 import { textOf, utf8 } from "../encoding.js";
 import { create, createPackage, decrypt, encrypt, joinGroup, readBody, readPackage, refsOf } from "../mls.js";
 
-/** @import { Keys } from "../chain.js" */
+/** @import { Keys } from "../device-chain.js" */
 /** @import { OwnPackage } from "../mls.js" */
 /** Device with one key package. @typedef {{ id: string, keys: Keys, own: OwnPackage }} Device */
 

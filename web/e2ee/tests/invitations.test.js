@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Device, Node, enrol } from "./people.js";
+import { Device, Node, enrol } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 

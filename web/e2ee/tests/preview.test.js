@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Nodes } from "../../client/http.js";
 import { memoryStore } from "../../client/rookery.js";
 import { Preview } from "../preview.js";
-import { Device, Node } from "./people.js";
+import { Device, Node } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { Conv, Store } from "../../client/rookery.js" */

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { createKeys, devicesOf } from "../chain.js";
+import { createKeys, devicesOf } from "../device-chain.js";
 import { admitsVisitors, visitorEntry } from "../public-account.js";
-import { setUp } from "./people.js";
+import { setUp } from "./simulated-devices.js";
 
-/** @import { Node } from "./people.js" */
+/** @import { Node } from "./simulated-devices.js" */
 
 /** Checks a chain as each client does. @param {string} user @param {string[]} chain */
 const checked = async (user, chain = []) => ({ user, chain, at: 0, ...(await devicesOf(user, chain)) });

@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { memoryStore } from "../../client/rookery.js";
-import { devicesOf, digitsOf, safetyNumber } from "../chain.js";
+import { devicesOf, digitsOf, safetyNumber } from "../device-chain.js";
 import { hashOf, toBase64 } from "../encoding.js";
 import { refOf } from "../mls.js";
 import { Vault } from "../vault.js";
-import { Device, Node } from "./people.js";
+import { Device, Node } from "./simulated-devices.js";
 
 const folder = new URL("../../../tests/e2ee/", import.meta.url);
 /** @param {string} name */

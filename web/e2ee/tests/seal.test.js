@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { asked, setUp } from "./people.js";
+import { asked, setUp } from "./simulated-devices.js";
 
 test("two users with two devices each read everything, and the node reads nothing", async (t) => {
   const { node, enter, join } = await setUp(t);

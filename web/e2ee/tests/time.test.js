@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { createKeys } from "../chain.js";
+import { createKeys } from "../device-chain.js";
 import { createPackage, readPackage, refOf } from "../mls.js";
 import { Vault } from "../vault.js";
-import { Device, Node, enrol } from "./people.js";
+import { Device, Node, enrol } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 

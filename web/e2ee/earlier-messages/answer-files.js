@@ -1,15 +1,15 @@
 // Files: answers that are too long for a message. They are encrypted and uploaded like photos.
 
-import { fileOf, toBase64url } from "../client/media/file.js";
-import { SealedFile, importKey } from "../client/media/format.js";
-import { hashHere } from "../client/media/hash.js";
-import { contentOf } from "../client/media/open.js";
-import { pack } from "../client/media/pack.js";
-import { uploadFile } from "../client/media/upload.js";
-import { random, toHex } from "./encoding.js";
+import { fileOf, toBase64url } from "../../client/media/file.js";
+import { SealedFile, importKey } from "../../client/media/format.js";
+import { hashHere } from "../../client/media/hash.js";
+import { contentOf } from "../../client/media/open.js";
+import { pack } from "../../client/media/compression.js";
+import { uploadFile } from "../../client/media/upload.js";
+import { random, toHex } from "../encoding.js";
 
-/** @import { MediaFile } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
+/** @import { MediaFile } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
 
 const TYPE = "application/jsonl";
 /** Longest line, in characters. A content of 20 KiB can be longer as JSON. */

@@ -1,27 +1,27 @@
 // Earlier messages: asks other devices for messages that this one cannot read, and answers such questions.
 
-import { live } from "../client/live.js";
-import { Accepting } from "./accepting.js";
-import { Answering } from "./answering.js";
-import { readEntry } from "./chain.js";
-import { insist } from "./directory.js";
-import { random, toHex } from "./encoding.js";
+import { live } from "../../client/live.js";
+import { Accepting } from "./answer-reader.js";
+import { Answering } from "./answer-writer.js";
+import { readEntry } from "../device-chain.js";
+import { insist } from "../device-directory.js";
+import { random, toHex } from "../encoding.js";
 import { Memberships } from "./memberships.js";
-import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./missing.js";
-import { countDevices } from "./public-account.js";
-import { readableContent } from "./rows.js";
-import { KEEP_FOR } from "./streams.js";
+import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./rules.js";
+import { countDevices } from "../public-account.js";
+import { readableContent } from "../chat-rows.js";
+import { KEEP_FOR } from "../streams.js";
 
-/** @import { Conv, Events, Refusal } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
-/** @import { Content } from "./contents.js" */
-/** @import { OwnDevice } from "./device.js" */
-/** @import { Directory } from "./directory.js" */
-/** @import { Wanted } from "./missing.js" */
-/** @import { Member } from "./mls.js" */
-/** @import { EarlierState } from "./seal.js" */
-/** @import { Sending } from "./sending.js" */
-/** @import { Change, Vault } from "./vault.js" */
+/** @import { Conv, Events, Refusal } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+/** @import { Content } from "../content-copies.js" */
+/** @import { OwnDevice } from "../own-device.js" */
+/** @import { Directory } from "../device-directory.js" */
+/** @import { Wanted } from "./rules.js" */
+/** @import { Member } from "../mls.js" */
+/** @import { EarlierState } from "../seal.js" */
+/** @import { Sending } from "../outbound.js" */
+/** @import { Change, Vault } from "../vault.js" */
 /**
  * Question or answer of another device, until it is handled. `key`: signature key of this device. `at`: time of the arrival.
  *

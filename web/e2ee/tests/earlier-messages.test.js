@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { setUp } from "./people.js";
+import { setUp } from "./simulated-devices.js";
 
-/** @import { Device } from "./people.js" */
+/** @import { Device } from "./simulated-devices.js" */
 
 /** Returns the content of a message, as soon as a device can read it. @param {Device} device @param {any} message @param {() => Promise<void>} receive */
 const readable = (device, message, receive) =>

@@ -11,15 +11,15 @@ import {
   readQuestion,
   shortAnswers,
   turnOf,
-} from "../missing.js";
+} from "../earlier-messages/rules.js";
 
 const HOUR = 3_600_000;
 const NOW = 1_800_000_000_000;
 
-/** @param {string} mid @param {Partial<import("../missing.js").Wanted>} [more] @returns {import("../missing.js").Wanted} */
+/** @param {string} mid @param {Partial<import("../earlier-messages/rules.js").Wanted>} [more] @returns {import("../earlier-messages/rules.js").Wanted} */
 const wanted = (mid, more) => ({ mid, conv: "u:bob", from: "bob", since: NOW, tries: 0, at: 0, ...more });
 
-/** @param {Partial<import("../contents.js").ContentRow>} [more] */
+/** @param {Partial<import("../content-copies.js").ContentRow>} [more] */
 const content = (more) => ({ kind: "text", body: "the lake at seven", stream: "ann>bob", ...more });
 
 test("questions and answers have the form that all clients know", () => {

@@ -1,11 +1,11 @@
 // Supply: the key packages of this device, with which others invite it while it is away.
 
-import { insist } from "./directory.js";
+import { insist } from "./device-directory.js";
 import { createPackage } from "./mls.js";
 import { KEEP_FOR } from "./streams.js";
 
-/** @import { OwnDevice } from "./device.js" */
-/** @import { Directory } from "./directory.js" */
+/** @import { OwnDevice } from "./own-device.js" */
+/** @import { Directory } from "./device-directory.js" */
 /** @import { OwnPackage } from "./mls.js" */
 /** @import { Vault } from "./vault.js" */
 /**

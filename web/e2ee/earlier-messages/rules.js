@@ -1,12 +1,12 @@
 // Missing messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
 // rules: no storage and no network.
 
-import { EARLIER, INVITATION } from "./contents.js";
-import { utf8 } from "./encoding.js";
-import { CONTENT_MAX } from "./streams.js";
+import { EARLIER, INVITATION } from "../content-copies.js";
+import { utf8 } from "../encoding.js";
+import { CONTENT_MAX } from "../streams.js";
 
-/** @import { Conv } from "../client/rookery.js" */
-/** @import { ContentRow } from "./contents.js" */
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { ContentRow } from "../content-copies.js" */
 /**
  * Message that this device cannot read. `target` is the message that it is about. `at`: time of the last question.
  *

@@ -1,7 +1,7 @@
 // Directory: the device chains of all users, as the nodes serve them and as this device trusts them.
 
-import { continues, devicesOf, readEntry } from "./chain.js";
-import { ClusterClock } from "./clock.js";
+import { continues, devicesOf, readEntry } from "./device-chain.js";
+import { ClusterClock } from "./cluster-clock.js";
 import { hashOf, random, toHex } from "./encoding.js";
 import { limiter } from "./limiter.js";
 

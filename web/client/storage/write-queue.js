@@ -1,7 +1,7 @@
 // Write queue: repeats failed writes of a store, in their order, until they succeed. A caller that waits for its write
 // therefore neither acknowledges a message nor uses a key that is not stored.
 
-/** @import { Store } from "./rookery.js" */
+/** @import { Store } from "../rookery.js" */
 /** @typedef {Parameters<Store["write"]>[0]} Rows */
 /** @typedef {"full" | "failing"} Failure */
 

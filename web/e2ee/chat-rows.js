@@ -1,15 +1,15 @@
 // Rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
 import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../client/kinds.js";
-import { replaces, timerIn } from "../client/timer.js";
-import { isInternal } from "./missing.js";
+import { replaces, timerIn } from "../client/disappearing/timer.js";
+import { isInternal } from "./earlier-messages/rules.js";
 
 /** @import { Key } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
 /** @import { Change, TalkRow } from "../client/data.js" */
 /** @import { Row } from "../client/kinds.js" */
-/** @import { Content } from "./contents.js" */
-/** @import { Earlier } from "./missing.js" */
+/** @import { Content } from "./content-copies.js" */
+/** @import { Earlier } from "./earlier-messages/rules.js" */
 /** Place of a message in the data of the chat. @typedef {Pick<Row, "conv" | "mid" | "kind" | "reply_to">} Place */
 
 /** Number of rows that are read at once. */

@@ -3,11 +3,11 @@
 // A message is encrypted for the members that its sender knows. The nodes deliver it to the members at the time of its
 // arrival, which can be days later. A user who has joined in between cannot decrypt it, but has a right to its content.
 
-import { expiredGroupRows } from "./streams.js";
+import { expiredGroupRows } from "../streams.js";
 
-/** @import { Conv, Events } from "../client/rookery.js" */
-/** @import { ContentRow } from "./contents.js" */
-/** @import { Change, Vault } from "./vault.js" */
+/** @import { Conv, Events } from "../../client/rookery.js" */
+/** @import { ContentRow } from "../content-copies.js" */
+/** @import { Change, Vault } from "../vault.js" */
 /** Last change of a user's membership. @typedef {{ conv: string, user: string, isMember: boolean, at: number }} MembershipRow */
 
 export class Memberships {

@@ -5,7 +5,7 @@ import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 import { loadConversations } from "./sign-in.js";
-import { TimerKeeper } from "./timer-keeper.js";
+import { TimerKeeper } from "./disappearing/timer-keeper.js";
 
 /** @import { Data, OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */

@@ -1,16 +1,16 @@
 // Receiving: decrypts messages, and checks which device has sent them.
 
-import { contentRows, storedContent } from "./contents.js";
-import { taskRows } from "./earlier.js";
-import { isInternal } from "./missing.js";
+import { contentRows, storedContent } from "./content-copies.js";
+import { taskRows } from "./earlier-messages/exchange.js";
+import { isInternal } from "./earlier-messages/rules.js";
 import { decrypt, joinGroup, readBody, refsOf } from "./mls.js";
 import { groupRows, memberRows, partsOf, senderKey, senderRows, streamOf, unpack, withGroup } from "./streams.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
-/** @import { Content } from "./contents.js" */
-/** @import { OwnDevice } from "./device.js" */
-/** @import { Devices, Directory } from "./directory.js" */
-/** @import { Invitations } from "./invitations.js" */
+/** @import { Content } from "./content-copies.js" */
+/** @import { OwnDevice } from "./own-device.js" */
+/** @import { Devices, Directory } from "./device-directory.js" */
+/** @import { Invitations } from "./invitation-files.js" */
 /** @import { Body, Member } from "./mls.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Change, Vault } from "./vault.js" */

@@ -1,22 +1,22 @@
 // Accepting: stores messages that other devices have sent again, and shows them.
 
-import { TIMER } from "../client/timer.js";
-import { endRow } from "./contents.js";
-import { insist } from "./directory.js";
-import { linesOf } from "./files.js";
-import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./missing.js";
-import { opened, rowOf, show, storedRow, unmarked } from "./rows.js";
-import { CONTENT_MAX, KEEP_FOR } from "./streams.js";
+import { TIMER } from "../../client/disappearing/timer.js";
+import { endRow } from "../content-copies.js";
+import { insist } from "../device-directory.js";
+import { linesOf } from "./answer-files.js";
+import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.js";
+import { opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
+import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 
-/** @import { Conv } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
-/** @import { History } from "../client/history.js" */
-/** @import { Row } from "../client/kinds.js" */
-/** @import { ClusterClock } from "./clock.js" */
-/** @import { Content } from "./contents.js" */
-/** @import { Earlier, Wanted } from "./missing.js" */
-/** @import { Change, Vault } from "./vault.js" */
-/** @import { Task } from "./earlier.js" */
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+/** @import { History } from "../../client/history.js" */
+/** @import { Row } from "../../client/kinds.js" */
+/** @import { ClusterClock } from "../cluster-clock.js" */
+/** @import { Content } from "../content-copies.js" */
+/** @import { Earlier, Wanted } from "./rules.js" */
+/** @import { Change, Vault } from "../vault.js" */
+/** @import { Task } from "./exchange.js" */
 
 /** Number of messages in a request. */
 const PAGE = 200;

@@ -1,7 +1,7 @@
 // Timer: the time after which new messages of a conversation disappear. Pure rules: `docs/protocol.md` describes the message.
 
-/** @import { Conv } from "./rookery.js" */
-/** @import { Row } from "./kinds.js" */
+/** @import { Conv } from "../rookery.js" */
+/** @import { Row } from "../kinds.js" */
 
 /**
  * Setting, with the time, the sender and the number of the message that has made it. `isCopy`: only a clear-text note of the

@@ -2,8 +2,8 @@
 
 import { replaces } from "./timer.js";
 
-/** @import { Conv } from "./rookery.js" */
-/** @import { Client } from "./chat.js" */
+/** @import { Conv } from "../rookery.js" */
+/** @import { Client } from "../chat.js" */
 
 /** Shortest and longest wait of a member for the repetition by another one, in milliseconds. */
 const WAIT_MIN = 2_000;

@@ -1,9 +1,9 @@
 // Storage state: whether this device can store messages and keys, in this tab and in the tab with the socket.
 
-import { live } from "./live.js";
+import { live } from "../live.js";
 
-/** @import { StorageState as State } from "./rookery.js" */
-/** @import { Client } from "./chat.js" */
+/** @import { StorageState as State } from "../rookery.js" */
+/** @import { Client } from "../chat.js" */
 /** @import { Failure } from "./write-queue.js" */
 
 export class StorageState {

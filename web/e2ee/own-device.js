@@ -1,16 +1,16 @@
 // Own device: its keys, its place in the device chain, and the approval of other devices.
 
 import { live } from "../client/live.js";
-import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./chain.js";
-import { insist } from "./directory.js";
+import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./device-chain.js";
+import { insist } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
 import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
 import { awaitedDevices, oncePerRestore } from "./restores.js";
-import { Supply } from "./supply.js";
+import { Supply } from "./own-key-packages.js";
 
 /** @import { Events, Refusal } from "../client/rookery.js" */
-/** @import { Keys } from "./chain.js" */
-/** @import { Devices, Directory } from "./directory.js" */
+/** @import { Keys } from "./device-chain.js" */
+/** @import { Devices, Directory } from "./device-directory.js" */
 /** @import { DeviceState } from "./seal.js" */
 /** @import { Vault } from "./vault.js" */
 /** Request of a device to be approved. @typedef {{ device: string, key: string, text: string, at: number }} RequestRow */

@@ -1,10 +1,10 @@
 // Sending: encrypts messages. The new state of the keys is stored before the message leaves.
 
-import { INVITATION, contentRows } from "./contents.js";
-import { insist } from "./directory.js";
+import { INVITATION, contentRows } from "./content-copies.js";
+import { insist } from "./device-directory.js";
 import { random, toHex } from "./encoding.js";
 import { create, encrypt } from "./mls.js";
-import { Packages } from "./packages.js";
+import { Packages } from "./foreign-key-packages.js";
 import { namesOf } from "./readers.js";
 import {
   groupRows,
@@ -20,11 +20,11 @@ import {
 } from "./streams.js";
 
 /** @import { Conv, Refusal } from "../client/rookery.js" */
-/** @import { Content } from "./contents.js" */
-/** @import { EncryptedConversations } from "./conversations.js" */
-/** @import { OwnDevice } from "./device.js" */
-/** @import { Directory } from "./directory.js" */
-/** @import { Invitations } from "./invitations.js" */
+/** @import { Content } from "./content-copies.js" */
+/** @import { EncryptedConversations } from "./encrypted-conversations.js" */
+/** @import { OwnDevice } from "./own-device.js" */
+/** @import { Directory } from "./device-directory.js" */
+/** @import { Invitations } from "./invitation-files.js" */
 /** @import { Readers, Reading } from "./readers.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Vault } from "./vault.js" */

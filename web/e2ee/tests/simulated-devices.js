@@ -6,7 +6,7 @@ import { Nodes } from "../../client/http.js";
 import { live } from "../../client/live.js";
 import { memoryStore } from "../../client/rookery.js";
 import { eventually } from "../../tests/support/eventually.js";
-import { createKeys, nextEntry, sign } from "../chain.js";
+import { createKeys, nextEntry, sign } from "../device-chain.js";
 import { createPackage } from "../mls.js";
 import { openSeal } from "../seal.js";
 

@@ -2,11 +2,11 @@
 // messages, so only the order of their arrival at this device decides.
 
 import { isUnencrypted } from "../client/kinds.js";
-import { isSame, storedRow } from "./rows.js";
+import { isSame, storedRow } from "./chat-rows.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
-/** @import { EncryptedConversations } from "./conversations.js" */
+/** @import { EncryptedConversations } from "./encrypted-conversations.js" */
 /** @import { Vault } from "./vault.js" */
 
 /** Number of older messages that are loaded before a conversation becomes encrypted. */

@@ -1,13 +1,13 @@
 // Packages: gets the key packages with which other devices are invited to a group.
 
-import { insist } from "./directory.js";
+import { insist } from "./device-directory.js";
 import { limiter } from "./limiter.js";
 import { readPackage } from "./mls.js";
 import { namesOf } from "./readers.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
-/** @import { OwnDevice } from "./device.js" */
-/** @import { Directory } from "./directory.js" */
+/** @import { OwnDevice } from "./own-device.js" */
+/** @import { Directory } from "./device-directory.js" */
 /** @import { ForeignPackage } from "./mls.js" */
 /** @import { Reading } from "./readers.js" */
 /** @import { Change, Vault } from "./vault.js" */
