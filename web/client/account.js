@@ -14,7 +14,12 @@ export function takeOver(chat) {
 /** @param {Client} chat @param {{ evenUnsent?: boolean }} [options] */
 export async function signOut(chat, { evenUnsent } = {}) {
   if (!evenUnsent && [...chat.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal)) {
-    throw new Refusal({ code: "conflict", message: "some messages are not sent yet", retry: true });
+    throw new Refusal({
+      code: "conflict",
+      reasonCode: "unsent_messages",
+      message: "some messages are not sent yet",
+      retry: true,
+    });
   }
   const { data } = chat;
   const { device = "" } = chat.me.value ?? {};

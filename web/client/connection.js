@@ -91,7 +91,12 @@ export class Session {
     if (typeof token === "function") return token(why);
     if (token && !this.token) return token;
     if (why === "ends") return this.#issued(await this.#renew());
-    if (!password) throw new Refusal({ code: "unauthenticated", message: "the session has ended; sign in again" });
+    if (!password)
+      throw new Refusal({
+        code: "unauthenticated",
+        reasonCode: "session_ended",
+        message: "the session has ended; sign in again",
+      });
     return this.#issued(await signIn(this.nodes, { user, password, ...this.device }, register));
   }
 

@@ -1,4 +1,4 @@
-// List: the conversation list and the number of unread messages.
+// Conversation list: its entries, and the number of unread messages.
 
 import { unreadOf } from "./inbox.js";
 import { isSilent } from "./kinds.js";

@@ -1,11 +1,16 @@
 // HTTP: calls of the API, addresses of the nodes, and refusals.
 
-/** @import { Calls, Codes } from "./rookery.js" */
+/** @import { Calls, Codes, ReasonCode } from "./rookery.js" */
 
 /** Time after which a call without an answer is repeated at another node, in milliseconds. */
 const TIMEOUT = 15_000;
 
-/** Refusal as the protocol describes it. @typedef {{ code: string, message?: string, detail?: string, retry?: boolean, retry_after_ms?: number, isDowngrade?: boolean }} Fault */
+/**
+ * Refusal as the protocol describes it. Only the library sets `reasonCode` and `isDowngrade`.
+ *
+ * @typedef {{ code: string, message?: string, detail?: string, retry?: boolean, retry_after_ms?: number,
+ *   reasonCode?: string, isDowngrade?: boolean }} Fault
+ */
 
 export class Refusal extends Error {
   /** @param {Fault} fault */
@@ -14,6 +19,7 @@ export class Refusal extends Error {
     /** The same as a value that can be cloned, for other tabs. */
     this.fault = fault;
     this.code = /** @type {Codes} */ (fault.code);
+    this.reasonCode = /** @type {ReasonCode | undefined} */ (fault.reasonCode);
     this.retry = !!fault.retry;
     this.retryAfterMs = fault.retry_after_ms;
     this.isDowngrade = !!fault.isDowngrade;
@@ -21,7 +27,8 @@ export class Refusal extends Error {
 }
 
 /** Returns the reason to give up because there is no connection. */
-export const offline = () => new Refusal({ code: "unavailable", message: "no connection", retry: true });
+export const offline = () =>
+  new Refusal({ code: "unavailable", reasonCode: "offline", message: "no connection", retry: true });
 
 /** Addresses of the nodes. The first one is used, and the others are tried after it. */
 export class Nodes {
@@ -91,7 +98,7 @@ export class Nodes {
       } catch {
         // JavaScript does not tell these two causes apart.
         const message = `${url} cannot be reached, or its setting \`[http] cors_origins\` lacks this page`;
-        fault = { code: "unavailable", message, retry: true };
+        fault = { code: "unavailable", reasonCode: "unreachable", message, retry: true };
       }
       const wait = fault.retry_after_ms ?? 100 * attempt;
       if (!isSafe || !fault.retry || attempt > this.urls.length + 2 || wait > 5_000) throw new Refusal(fault);

@@ -94,7 +94,7 @@ export class Inbox {
       const row = this.changes.find((change) => change.table === "messages" && change.row?.mid === mid)?.row ?? stored;
       const message = "nobody fetched this message in time";
       const gone = (/** @type {Row} */ old) =>
-        ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", message } };
+        ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", reasonCode: "not_fetched", message } };
       // Nobody can hide a change of the timer.
       if (row && row.kind !== TIMER) this.put("messages", [conv, placeOf(row)], gone(row));
       const talk = this.talk(conv);

@@ -105,7 +105,10 @@ export function isBefore(a, b) {
 function parse(text) {
   try {
     return JSON.parse(text ?? "");
-  } catch {}
+  } catch {
+    // The callers treat a damaged body like a missing one.
+    return undefined;
+  }
 }
 
 /** @param {unknown} value @returns {string[]} */

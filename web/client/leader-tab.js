@@ -1,4 +1,4 @@
-// Leader: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
+// Leader tab: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
 import { Wire } from "./connection.js";
 import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
@@ -138,7 +138,9 @@ export class Leader {
     };
     // The cluster knows a `cid` for 30 days. An older message could arrive twice.
     if (at < Date.now() - 29 * DAY)
-      return change({ refusal: { code: "unavailable", message: "not sent for a month" } });
+      return change({
+        refusal: { code: "unavailable", reasonCode: "unsent_too_long", message: "not sent for a month" },
+      });
     if (progress !== undefined) return import("./media/send.js").then((part) => part.upload(this.#chat, cid));
     if (this.#chat.link.value.state !== "live")
       return void (this.#held.has(cid) || this.#held.set(cid, this.#data.talk(conv).timer?.ttl_s));

@@ -18,7 +18,11 @@ const STORE_WAIT = 5_000;
 /** Time for which a logout waits until its token is deleted from a full store. */
 const LOGOUT_WAIT = 1_000;
 /** Reason for a logout that keeps the data. */
-const REVOKED = { code: "unauthenticated", message: "this device was logged out; sign in again" };
+const REVOKED = {
+  code: "unauthenticated",
+  reasonCode: "logged_out",
+  message: "this device was logged out; sign in again",
+};
 
 export class Lifecycle {
   #chat;

@@ -3,7 +3,11 @@
 /** @import { Key, Store } from "./rookery.js" */
 
 /** Reason for the use of this store in a browser. */
-export const REASON = { code: "unavailable", message: "the browser does not open its storage" };
+export const REASON = {
+  code: "unavailable",
+  reasonCode: "no_storage",
+  message: "the browser does not open its storage",
+};
 
 /** Returns a text whose order is that of the key. @param {Key} key */
 const textOf = (key) => [key].flat().join("\0");

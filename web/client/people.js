@@ -18,6 +18,8 @@ export class People {
   #people = new Map();
   /** Users whose profiles were requested without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
   #requested = new Set();
+  /** Calls of `#load` that wait for a login, by their arguments. @type {Set<string>} */
+  #deferred = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #hasBlocked = false;
@@ -55,7 +57,12 @@ export class People {
   /** Loads a profile that is missing, or older than `maxAge`. @param {string} user @param {number} maxAge */
   async #load(user, maxAge) {
     const chat = this.#chat;
+    // A view reads a person often. Before a login, only one of these calls has to wait.
+    const key = `${maxAge} ${user}`;
+    if (this.#deferred.has(key)) return;
+    if (!chat.me.value) this.#deferred.add(key);
     await chat.ready;
+    this.#deferred.delete(key);
     const known = chat.tables.people.get(user);
     if (this.#requested.has(user) || (known && known.at > Date.now() - maxAge)) return;
     this.#requested.add(user);

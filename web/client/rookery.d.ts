@@ -497,12 +497,36 @@ export function sendOnce(talk: Talk, draft: Draft, cid: string): Promise<Message
 /** Reason for a refusal, with the codes of the protocol. */
 export class Refusal extends Error {
   readonly code: Codes;
+  /** Stable name of the English `message`, for translations. Missing in refusals of a node, and for rare causes. */
+  readonly reasonCode?: ReasonCode;
   /** Whether a retry can help, and after how long. */
   readonly retry: boolean;
   readonly retryAfterMs?: number;
   /** Whether the conversation is encrypted, but the message could only be sent as clear text. */
   readonly isDowngrade?: boolean;
 }
+
+/** Cause of a refusal that the library has made itself. Later versions can add causes. */
+export type ReasonCode =
+  | "offline"
+  | "unreachable" // a call has reached no node
+  | "session_ended"
+  | "logged_out" // the token was revoked
+  | "no_storage"
+  | "unsent_messages" // `signOut` would lose messages
+  | "unsent_too_long"
+  | "not_fetched" // the message has expired before any device has fetched it
+  | "insecure_page"
+  | "no_media_service"
+  | "no_file"
+  | "file_not_uploaded"
+  | "file_lost" // the file of an unsent message has left this device
+  | "file_unreadable"
+  | "file_damaged"
+  | "file_too_large"
+  | "unpacked_too_large"
+  | "not_encrypted" // `Seal.close` has failed with an error that has no `reasonCode`
+  | `seal_${string}`; // the `reasonCode` of that error
 
 /** End-to-end encryption. */
 export interface Seal {

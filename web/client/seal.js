@@ -69,8 +69,10 @@ async function encrypt(chat, cid) {
   } catch (error) {
     // The end of the chat has interrupted the encryption. The next start repeats it.
     if (!chat.leader || chat.data !== data) return;
-    const { message: reason = error, isDowngrade } = Object(error);
-    result = { refusal: { code: "unavailable", message: `the message was not encrypted: ${reason}`, isDowngrade } };
+    const { message: reason = error, reasonCode = "not_encrypted", isDowngrade } = Object(error);
+    result = {
+      refusal: { code: "unavailable", reasonCode, message: `the message was not encrypted: ${reason}`, isDowngrade },
+    };
   }
   const row = outbox.get(cid);
   if (!row) return;

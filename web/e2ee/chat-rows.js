@@ -1,4 +1,4 @@
-// Rows: readable messages in the local data of the chat, for other devices of the user and from them.
+// Chat rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
 import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../client/kinds.js";
 import { replaces, timerIn } from "../client/disappearing/timer.js";

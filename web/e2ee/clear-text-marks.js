@@ -1,4 +1,4 @@
-// Marks: shown on clear text in an encrypted conversation. Nodes choose the dates, numbers and senders of such
+// Clear-text marks: shown on clear text in an encrypted conversation. Nodes choose the dates, numbers and senders of such
 // messages, so only the order of their arrival at this device decides.
 
 import { isUnencrypted } from "../client/kinds.js";

@@ -1,4 +1,4 @@
-// Contents: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
+// Content copies: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
 
 import { hashOf } from "./encoding.js";
 import { KEEP_FOR } from "./streams.js";

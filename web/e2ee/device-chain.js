@@ -1,6 +1,7 @@
 // Device chain: the signed list of a user's devices. Pure rules: no storage and no network.
 
 import { blocks, fromBase64, hash, hashOf, numberOf, toBase64, utf8 } from "./encoding.js";
+import { SealError } from "./error.js";
 
 /**
  * Signature keys of a device: both in Base64, the private one as PKCS #8.
@@ -61,7 +62,10 @@ export async function devicesOf(user, chain) {
     const entry = readEntry(text);
     const { verb, device, key, signed, signatures } = entry;
     const fail = (/** @type {string} */ reason) => {
-      throw new Error(`the device chain of ${user} is forged or damaged: entry ${i + 1} ${reason}`);
+      throw new SealError(
+        "seal_forged_chain",
+        `the device chain of ${user} is forged or damaged: entry ${i + 1} ${reason}`,
+      );
     };
     if (entry.user !== user) fail("belongs to another user");
     // The first entry can follow an older chain, which the nodes have deleted.

@@ -1,4 +1,4 @@
-// Directory: the device chains of all users, as the nodes serve them and as this device trusts them.
+// Device directory: the device chains of all users, as the nodes serve them and as this device trusts them.
 
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { ClusterClock } from "./cluster-clock.js";
@@ -46,7 +46,7 @@ const PAUSE = 500;
  *
  * @template T @param {() => Promise<T>} request @param {number} [attempts] @returns {Promise<T>}
  */
-export async function insist(request, attempts = ATTEMPTS) {
+export async function withRetry(request, attempts = ATTEMPTS) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await request();
@@ -120,7 +120,9 @@ export class Directory {
     if (age < Math.min(maxAge, known ? LAZY : LAZY_WITHOUT)) return known;
     const loading = this.#loadOnce(user, known);
     if (age > maxAge) return loading;
-    loading.catch(() => {});
+    loading.catch(() => {
+      // The known chain is recent enough, and the next use loads it again.
+    });
     return known;
   }
 
@@ -155,7 +157,7 @@ export class Directory {
   /** Returns the entries that the nodes have. @param {string} user @param {number} [attempts] @returns {Promise<string[]>} */
   async served(user, attempts) {
     try {
-      return (await insist(() => this.call("GET /v1/users/{user}/devices", { user }), attempts)).entries;
+      return (await withRetry(() => this.call("GET /v1/users/{user}/devices", { user }), attempts)).entries;
     } catch (error) {
       if (/** @type {Refusal} */ (error).code === "not_found") return [];
       throw error;

@@ -1,6 +1,7 @@
-// Packages: gets the key packages with which other devices are invited to a group.
+// Foreign key packages: the keys with which other devices are invited to a group.
 
-import { insist } from "./device-directory.js";
+import { withRetry } from "./device-directory.js";
+import { SealError } from "./error.js";
 import { limiter } from "./limiter.js";
 import { readPackage } from "./mls.js";
 import { namesOf } from "./readers.js";
@@ -9,7 +10,7 @@ import { namesOf } from "./readers.js";
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { ForeignPackage } from "./mls.js" */
-/** @import { Reading } from "./readers.js" */
+/** @import { Audience } from "./readers.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /** Packages of a user for the next group of a stream. @typedef {{ stream: string, user: string, at: number, packages: string[] }} PackagesRow */
 
@@ -38,11 +39,11 @@ export class Packages {
   /**
    * Returns a package of each other device. Records the devices that have none.
    *
-   * @param {string} stream @param {Reading} reading @param {number} [wait] Time until the next attempt.
+   * @param {string} stream @param {Audience} audience @param {number} [wait] Time until the next attempt.
    * @returns {Promise<ForeignPackage[]>}
    */
-  async of(stream, reading, wait = 500) {
-    const { users, devices } = reading;
+  async of(stream, audience, wait = 500) {
+    const { users, devices } = audience;
     const { id: own, user: me } = this.#device;
     /** Keys of the devices of each user. @type {Map<string, Map<string, string>>} */
     const wanted = new Map();
@@ -69,10 +70,14 @@ export class Packages {
     await this.#record([...devices.keys()], present);
     const others = users.filter((user) => user !== me);
     if (!others.length || packages.some(({ id }) => !id.startsWith(`${me}/`))) return packages;
-    if (wait > WAIT) throw new Error(`no device of ${namesOf(others)} has keys for new messages. Try again later`);
+    if (wait > WAIT)
+      throw new SealError(
+        "seal_no_key_packages",
+        `no device of ${namesOf(others)} has keys for new messages. Try again later`,
+      );
     // A new device uploads its packages after its approval.
     await new Promise((resolve) => setTimeout(resolve, wait));
-    return this.of(stream, reading, 2 * wait);
+    return this.of(stream, audience, 2 * wait);
   }
 
   /** Deletes the packages that a group has used. @param {string} stream @returns {Promise<Change[]>} */
@@ -92,7 +97,7 @@ export class Packages {
     const { clock } = this.#directory;
     const usable = await read(kept, keys, clock.now());
     if (usable.length === keys.size) return usable;
-    const answer = await insist(() => this.#take(user));
+    const answer = await withRetry(() => this.#take(user));
     await clock.set(answer);
     const packages = answer.keys.flatMap((key) => (key.long ? [key.package, key.long] : key.package));
     await this.#vault.write([
@@ -138,6 +143,7 @@ export class Packages {
  * @param {string[]} texts @param {ReadonlyMap<string, string>} keys @param {number} now
  */
 async function read(texts, keys, now) {
+  // A damaged or expired package counts as a missing one.
   const found = await Promise.all(texts.map((text) => readPackage(text, now).catch(() => undefined)));
   return [...keys].flatMap(([id, key]) => found.find((each) => each?.id === id && each.key === key) ?? []);
 }

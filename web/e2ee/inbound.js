@@ -1,4 +1,4 @@
-// Receiving: decrypts messages, and checks which device has sent them.
+// Inbound messages: decrypts them, and checks which device has sent them.
 
 import { contentRows, storedContent } from "./content-copies.js";
 import { taskRows } from "./earlier-messages/exchange.js";
@@ -16,7 +16,7 @@ import { groupRows, memberRows, partsOf, senderKey, senderRows, streamOf, unpack
 /** @import { Change, Vault } from "./vault.js" */
 /** Parts of the own device that decryption needs. @typedef {Pick<OwnDevice, "user" | "keys" | "isIn" | "used">} Receiver */
 
-export class Receiving {
+export class Inbound {
   #device;
   #vault;
   #directory;

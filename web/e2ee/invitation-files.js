@@ -1,9 +1,10 @@
-// Invitations: the Welcome of a large group is in a file of the cluster, because it does not fit into a message.
+// Invitation files: the Welcome of a large group is in a file of the cluster, because it does not fit into a message.
 
 import { offline } from "../client/http.js";
 import { atNode } from "../client/media/nodes.js";
 import { uploadFile } from "../client/media/upload.js";
 import { fromBase64, hash } from "./encoding.js";
+import { SealError } from "./error.js";
 import { FILE, readWelcome } from "./mls.js";
 
 /** @import { Client } from "../client/chat.js" */
@@ -51,7 +52,11 @@ export class Invitations {
       const { code, message: reason } = /** @type {Refusal} */ (error);
       const cause =
         code === "not_found" ? "the cluster stores no files. Its setting `media_listen` changes that" : reason;
-      throw new Error(`the invitation to this large group was not uploaded: ${cause}`, { cause: error });
+      throw new SealError(
+        "seal_invitation_not_uploaded",
+        `the invitation to this large group was not uploaded: ${cause}`,
+        { cause: error },
+      );
     }
   }
 

@@ -7,7 +7,9 @@ export function queue() {
   /** @template T @param {() => Promise<T>} task @returns {Promise<T>} */
   return (task) => {
     const result = previous.then(task);
-    previous = result.catch(() => {});
+    previous = result.catch(() => {
+      // The caller gets the error. It must not stop the next task.
+    });
     return result;
   };
 }

@@ -1,8 +1,9 @@
-// Sending: encrypts messages. The new state of the keys is stored before the message leaves.
+// Outbound messages: encrypts them. The new state of the keys is stored before the message leaves.
 
 import { INVITATION, contentRows } from "./content-copies.js";
-import { insist } from "./device-directory.js";
+import { withRetry } from "./device-directory.js";
 import { random, toHex } from "./encoding.js";
+import { SealError } from "./error.js";
 import { create, encrypt } from "./mls.js";
 import { Packages } from "./foreign-key-packages.js";
 import { namesOf } from "./readers.js";
@@ -25,14 +26,14 @@ import {
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { Invitations } from "./invitation-files.js" */
-/** @import { Readers, Reading } from "./readers.js" */
+/** @import { Readers, Audience } from "./readers.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Vault } from "./vault.js" */
 
 /** Age of the device chains from which a new group is made, in milliseconds. */
 const RECENT = 10_000;
 
-export class Sending {
+export class Outbound {
   #device;
   #vault;
   #directory;
@@ -74,16 +75,16 @@ export class Sending {
   async #close(conv, content) {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
     const start = Date.now();
-    let reading = await this.#check(conv);
-    let row = reading && (await this.#find(stream, reading));
-    if (reading && !row) {
+    let audience = await this.#check(conv);
+    let row = audience && (await this.#find(stream, audience));
+    if (audience && !row) {
       // The present group may contain a device that is missing in a chain of the last hour.
-      reading = await this.#check(conv, RECENT + Date.now() - start);
-      row = reading && ((await this.#find(stream, reading)) ?? (await this.#renew(stream, reading)));
+      audience = await this.#check(conv, RECENT + Date.now() - start);
+      row = audience && ((await this.#find(stream, audience)) ?? (await this.#renew(stream, audience)));
     }
     if (!row) return content;
     const { group } = row;
-    const users = conv[0] === "g" ? reading?.users : undefined;
+    const users = conv[0] === "g" ? audience?.users : undefined;
     await this.#invite(conv, row);
     const packed = pack(content);
     return this.#vault.locked(async () => {
@@ -97,20 +98,23 @@ export class Sending {
 
   /** Returns the readers. Undefined if the message is sent as it is. @param {Conv} conv @param {number} [maxAge] */
   async #check(conv, maxAge) {
-    const reading = await this.#readers.of(conv, maxAge, !!maxAge);
-    const { reason, isOpen, isForSome, held } = reading;
+    const audience = await this.#readers.of(conv, maxAge, !!maxAge);
+    const { reason, reasonCode, isOpen, isForSome, held } = audience;
     if (isOpen && !(await this.#conversations.has(conv))) return;
-    if (reason && !isForSome) throw Object.assign(new Error(reason), { isDowngrade: isOpen });
+    if (reason && !isForSome) throw Object.assign(new SealError(reasonCode, reason), { isDowngrade: isOpen });
     await this.#conversations.add(conv);
     if (held.length)
-      throw new Error(`the keys of ${namesOf(held)} are new. Compare the safety number, or accept the new keys`);
-    return reading;
+      throw new SealError(
+        "seal_new_keys",
+        `the keys of ${namesOf(held)} are new. Compare the safety number, or accept the new keys`,
+      );
+    return audience;
   }
 
   /**
    * Returns the present group if exactly the readers can read it.
    *
-   * @param {string} stream @param {Reading} reading @returns {Promise<GroupRow | undefined>}
+   * @param {string} stream @param {Audience} audience @returns {Promise<GroupRow | undefined>}
    */
   async #find(stream, { devices }) {
     const row = newestOf(await this.#vault.all("groups", stream));
@@ -124,12 +128,12 @@ export class Sending {
       : undefined;
   }
 
-  /** Creates the next group of a stream. @param {string} stream @param {Reading} reading @returns {Promise<GroupRow>} */
-  async #renew(stream, reading) {
+  /** Creates the next group of a stream. @param {string} stream @param {Audience} audience @returns {Promise<GroupRow>} */
+  async #renew(stream, audience) {
     const { id, keys } = this.#device;
-    const packages = await this.#packages.of(stream, reading);
+    const packages = await this.#packages.of(stream, audience);
     // The missing devices may have no packages. Then the present group is still the right one.
-    const present = await this.#find(stream, reading);
+    const present = await this.#find(stream, audience);
     if (present) return present;
     const now = this.#directory.clock.now();
     const groupId = nextId(stream, await this.#vault.all("groups", stream));
@@ -143,7 +147,7 @@ export class Sending {
     }
     return this.#vault.locked(async () => {
       // Another tab can have been faster. Two groups must not use the same packages.
-      const other = await this.#find(stream, reading);
+      const other = await this.#find(stream, audience);
       if (other) return other;
       const rows = groupRows(withGroup(await this.#vault.all("groups", stream), row, now));
       await this.#vault.write([...rows, ...memberRows(groupId, senders), ...(await this.#packages.used(stream))]);
@@ -173,7 +177,7 @@ export class Sending {
       });
     // The message can return before the answer of the node.
     await store({ cid, body });
-    await insist(() => this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }));
+    await withRetry(() => this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }));
     await store();
   }
 }

@@ -2,8 +2,9 @@
 
 import { live } from "../client/live.js";
 import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./device-chain.js";
-import { insist } from "./device-directory.js";
+import { withRetry } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
+import { SealError } from "./error.js";
 import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
 import { awaitedDevices, oncePerRestore } from "./restores.js";
 import { Supply } from "./own-key-packages.js";
@@ -82,11 +83,6 @@ export class OwnDevice {
     return chain?.active.get(this.device) === this.keys.publicKey;
   }
 
-  /** Reason why this device cannot encrypt. */
-  get reason() {
-    return this.state.peek().reason;
-  }
-
   /** Resolves when it is known whether this device can encrypt. */
   async ready() {
     await this.started;
@@ -111,7 +107,7 @@ export class OwnDevice {
       if (this.state.peek().state === "starting") this.look();
     } catch (error) {
       const reason = `this browser cannot encrypt messages: ${/** @type {Error} */ (error).message}`;
-      this.state.set({ state: "failed", reason });
+      this.state.set({ state: "failed", reason, reasonCode: "seal_browser_unsupported" });
     }
   }
 
@@ -179,6 +175,7 @@ export class OwnDevice {
         await this.#show({
           state: "failed",
           reason: isOld ? "this version of the cluster cannot store keys" : message,
+          reasonCode: isOld ? "seal_cluster_too_old" : undefined,
         });
         wait = CHECK_EVERY;
       }
@@ -263,7 +260,7 @@ export class OwnDevice {
 
   /** Devices of the user that the cluster knows. @returns {Promise<Set<string>>} */
   async #listed() {
-    const { devices } = await insist(() => this.#directory.call("GET /v1/devices", {}));
+    const { devices } = await withRetry(() => this.#directory.call("GET /v1/devices", {}));
     return new Set(devices.map(({ device }) => device));
   }
 
@@ -303,7 +300,7 @@ export class OwnDevice {
     if (!isOwn || device === this.device) return;
     const isOld = () => at < this.#directory.clock.now() - REQUEST_FOR;
     // The clock of this device may have been changed since the last reading.
-    if (isOld()) await insist(() => this.supply.read());
+    if (isOld()) await withRetry(() => this.supply.read());
     if (isOld()) return;
     const old = await this.#vault.get("requests", device);
     if (old?.at > at) return;
@@ -332,14 +329,15 @@ export class OwnDevice {
     const { user, keys } = this;
     /** @type {RequestRow | undefined} */
     let request = await this.#vault.get("requests", device);
-    if (!request) throw new Error(`${device} does not wait for approval`);
+    if (!request) throw new SealError("seal_no_approval_request", `${device} does not wait for approval`);
     const { key } = request;
     if (digits.replace(/\D/g, "") !== (await digitsOf(user, device, key)).replace(/ /g, "")) {
-      throw new Error("these are not the digits of the other device. Compare them again");
+      throw new SealError("seal_wrong_digits", "these are not the digits of the other device. Compare them again");
     }
     for (const end = Date.now() + REPEAT_WAIT; Date.now() < end && !this.isOver;) {
       const own = await this.#directory.devices(user, 0);
-      if (!own || !this.isIn(own)) throw new Error("this device is not approved itself");
+      if (!own || !this.isIn(own))
+        throw new SealError("seal_device_not_approved", "this device is not approved itself");
       if (own.all.has(key)) return;
       request = await this.#vault.get("requests", device);
       const isNext =
@@ -357,7 +355,10 @@ export class OwnDevice {
           setTimeout(resolve, 1_000);
         });
     }
-    throw new Error(`${device} must be online for its approval. Open the chat there, and try again`);
+    throw new SealError(
+      "seal_device_offline",
+      `${device} must be online for its approval. Open the chat there, and try again`,
+    );
   }
 
   /** Removes a device from the chain, so that it gets no more keys. @param {string} device */
@@ -386,7 +387,8 @@ export class OwnDevice {
   /** Begins a new device chain with this device alone. */
   async beginAnew() {
     const served = await this.#directory.served(this.user);
-    if (!(await this.#begin(served))) throw new Error("another device has changed the list of devices. Try again");
+    if (!(await this.#begin(served)))
+      throw new SealError("seal_devices_changed", "another device has changed the list of devices. Try again");
     await this.lookAgain();
   }
 }

@@ -1,6 +1,6 @@
-// Supply: the key packages of this device, with which others invite it while it is away.
+// Own key packages: the keys with which others invite this device while it is away.
 
-import { insist } from "./device-directory.js";
+import { withRetry } from "./device-directory.js";
 import { createPackage } from "./mls.js";
 import { KEEP_FOR } from "./streams.js";
 
@@ -46,7 +46,7 @@ export class Supply {
 
   /** Uploads key packages if the cluster has few, or if the last one is old. */
   async refill() {
-    const { single, last, long } = await insist(() => this.read());
+    const { single, last, long } = await withRetry(() => this.read());
     const now = this.#directory.clock.now();
     const reusable = /** @type {PackageRow[]} */ (await this.#vault.all("packages")).filter(({ isLast }) => isLast);
     const present = reusable.filter((row) => isFresh(row, now)).sort((a, b) => b.since - a.since);

@@ -6,7 +6,7 @@ import { Directory } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
 import { Invitations } from "./invitation-files.js";
 import { readBody } from "./mls.js";
-import { Receiving } from "./inbound.js";
+import { Inbound } from "./inbound.js";
 import { isEncrypted, streamOf } from "./streams.js";
 import { Vault } from "./vault.js";
 
@@ -57,7 +57,7 @@ export class Preview {
     );
   }
 
-  /** Returns the rows that `Receiving` reads for a message. @param {Row} row @returns {Promise<Prefix[]>} */
+  /** Returns the rows that `Inbound` reads for a message. @param {Row} row @returns {Promise<Prefix[]>} */
   async #prefixesOf(row) {
     const { conv, from, body = "" } = row;
     const group = groupOf(row) ?? "";
@@ -85,7 +85,7 @@ export class Preview {
     const chat = /** @type {Client} */ (
       /** @type {unknown} */ ({ nodes, link: live({}), session: { get: async () => token } })
     );
-    const receiving = new Receiving(
+    const inbound = new Inbound(
       {
         user,
         keys,
@@ -98,10 +98,10 @@ export class Preview {
       new Invitations(chat, vault),
       () => {},
     );
-    /** @type {Map<Row, Awaited<ReturnType<Receiving["open"]>>>} */
+    /** @type {Map<Row, Awaited<ReturnType<Inbound["open"]>>>} */
     const contents = new Map();
     for (const row of rows) {
-      await receiving.open(/** @type {Events["message"]} */ (row)).then(
+      await inbound.open(/** @type {Events["message"]} */ (row)).then(
         (content) => contents.set(row, content),
         (error) => console.debug("rookery: cannot decrypt a message:", error),
       );

@@ -1,21 +1,23 @@
 // Readers of a conversation: the devices for which messages are encrypted.
 
-import { insist } from "./device-directory.js";
+import { withRetry } from "./device-directory.js";
 import { step } from "./pauses.js";
 import { isShared } from "./public-account.js";
 
 /** @import { Conv } from "../client/rookery.js" */
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
+/** @import { SealReasonCode } from "./seal.js" */
 /**
  * Readers of a conversation.
  *
- * @typedef {object} Reading
+ * @typedef {object} Audience
  * @property {string[]} users
  * @property {Map<string, string>} devices Active devices of the users: `USER/DEVICE` and their signature keys.
  * @property {string[]} newKeys Users whose keys have changed unexpectedly.
  * @property {string[]} held Those of them whose earlier keys were compared. Nothing is sent to them.
  * @property {string} [reason] Reason why messages cannot be encrypted.
+ * @property {SealReasonCode} [reasonCode]
  * @property {boolean} [isOpen] Whether messages are then sent as they are, if the conversation was never encrypted.
  * @property {boolean} [isForSome] Whether some members of a group have no keys. If the group was encrypted before, messages
  *   are encrypted for the others.
@@ -27,6 +29,26 @@ const DEVICES = 500;
 const LARGE = 32;
 /** Users that a reason names. */
 const NAMES = 3;
+
+/** @typedef {Pick<Audience, "reason" | "reasonCode">} Cause */
+
+/** @type {Cause} */
+const TOO_MANY = {
+  reasonCode: "seal_too_many_devices",
+  reason: `conversations with more than ${DEVICES} devices cannot be encrypted`,
+};
+/** @type {Cause} */
+const NO_KEYS = { reasonCode: "seal_device_without_keys", reason: "this device has no keys yet" };
+/** @type {Cause} */
+const NOT_APPROVED = {
+  reasonCode: "seal_device_not_approved",
+  reason: "this device is not approved yet. Enter its digits on another device of yours",
+};
+/** @param {readonly string[]} users @returns {Cause} */
+const withoutKeys = (users) => ({
+  reasonCode: "seal_users_without_keys",
+  reason: `${namesOf(users)} cannot receive encrypted messages yet`,
+});
 
 export class Readers {
   #device;
@@ -61,9 +83,10 @@ export class Readers {
     const version = this.#versionOf(conv);
     let members = this.#members.get(conv);
     if (members?.version !== version) {
-      const users = insist(() => this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) })).then(
+      const users = withRetry(() => this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) })).then(
         (group) => group.members.map((member) => member.user),
       );
+      // The caller gets the error, and the next call makes another attempt.
       users.catch(() => this.#members.delete(conv));
       members = { version, users };
       this.#members.set(conv, members);
@@ -74,46 +97,44 @@ export class Readers {
   /**
    * @param {Conv} conv @param {number} [maxAge] Age from which the device chains are loaded again.
    * @param {boolean} [isNew] Whether a new MLS group needs them. Then this age holds for large groups, too.
-   * @returns {Promise<Reading>}
+   * @returns {Promise<Audience>}
    */
   async of(conv, maxAge, isNew) {
-    const { user: me, id, keys, reason } = this.#device;
-    /** @type {Reading} */
-    const reading = { users: await this.#users(conv), devices: new Map(), newKeys: [], held: [] };
+    const { user: me, id, keys, state } = this.#device;
+    const { reason, reasonCode } = state.peek();
+    const failure = reason === undefined ? undefined : { reason, reasonCode };
+    /** @type {Audience} */
+    const audience = { users: await this.#users(conv), devices: new Map(), newKeys: [], held: [] };
     // Without keys, this browser cannot check any chain. Other devices of the user may still encrypt.
-    if (!keys) return { ...reading, reason, isOpen: !(await this.#directory.served(me)).length };
-    const open = (/** @type {string} */ cause) => ({ ...reading, reason: cause, isOpen: true });
-    const tooMany = `conversations with more than ${DEVICES} devices cannot be encrypted`;
-    if (reading.users.length > DEVICES) return open(tooMany);
+    if (!keys) return { ...audience, ...failure, isOpen: !(await this.#directory.served(me)).length };
+    const open = (/** @type {Cause} */ cause) => ({ ...audience, ...cause, isOpen: true });
+    if (audience.users.length > DEVICES) return open(TOO_MANY);
     /** @type {string[]} */
     const without = [];
-    const rows = reading.users.length < LARGE ? undefined : await this.#directory.rows();
+    const rows = audience.users.length < LARGE ? undefined : await this.#directory.rows();
     await Promise.all(
-      reading.users.map(async (user) => {
+      audience.users.map(async (user) => {
         await step();
         const chain = await (rows
           ? this.#directory.devicesOfMember(user, rows, isNew ? maxAge : undefined)
           : this.#directory.devices(user, maxAge));
         for (const [device, key] of chain?.active ?? [])
-          if (!isShared(key)) reading.devices.set(`${user}/${device}`, key);
+          if (!isShared(key)) audience.devices.set(`${user}/${device}`, key);
         if (!chain?.active.size) without.push(user);
-        if (chain?.isNew && user !== me) reading.newKeys.push(user);
-        if (chain?.isHeld && user !== me) reading.held.push(user);
+        if (chain?.isNew && user !== me) audience.newKeys.push(user);
+        if (chain?.isHeld && user !== me) audience.held.push(user);
       }),
     );
     const others = without.filter((user) => user !== me);
-    const isActive = reading.devices.get(id) === keys.publicKey;
+    const isActive = audience.devices.get(id) === keys.publicKey;
     if (others.length) {
-      const isForSome = isActive && others.length < reading.users.length - 1 && reading.devices.size <= DEVICES;
-      return { ...open(`${namesOf(others)} cannot receive encrypted messages yet`), isForSome };
+      const isForSome = isActive && others.length < audience.users.length - 1 && audience.devices.size <= DEVICES;
+      return { ...open(withoutKeys(others)), isForSome };
     }
-    if (without.length) return open(reason ?? "this device has no keys yet");
-    if (reading.devices.size > DEVICES) return open(tooMany);
-    if (isActive) return reading;
-    return {
-      ...reading,
-      reason: reason ?? "this device is not approved yet. Enter its digits on another device of yours",
-    };
+    if (without.length) return open(failure ?? NO_KEYS);
+    if (audience.devices.size > DEVICES) return open(TOO_MANY);
+    if (isActive) return audience;
+    return { ...audience, ...(failure ?? NOT_APPROVED) };
   }
 }
 

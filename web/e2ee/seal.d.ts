@@ -4,7 +4,7 @@
  * `openChat` needs the encryption before there is a chat. The README of the client has an example.
  */
 
-import type { Chat, Conv, Live, Seal, Store } from "../client/rookery.js";
+import type { Chat, Conv, Live, ReasonCode, Seal, Store } from "../client/rookery.js";
 
 /**
  * Starts the encryption for the signed-in user, also after a later login. Keys are kept in `store`. Default: a database
@@ -49,6 +49,24 @@ export interface Encryption extends Seal {
   stop(): void;
 }
 
+/** Stable name of an English reason, for translations. Errors of this module have it as `reasonCode`, except rare ones. */
+export type SealReasonCode =
+  | "seal_browser_unsupported"
+  | "seal_cluster_too_old"
+  | "seal_device_without_keys"
+  | "seal_device_not_approved"
+  | "seal_users_without_keys"
+  | "seal_too_many_devices"
+  | "seal_new_keys" // the keys of a verified contact have changed
+  | "seal_forged_chain"
+  | "seal_no_key_packages"
+  | "seal_text_too_long"
+  | "seal_invitation_not_uploaded"
+  | "seal_no_approval_request"
+  | "seal_wrong_digits"
+  | "seal_device_offline" // the device to approve
+  | "seal_devices_changed";
+
 export interface DeviceState {
   /** `waiting`: another device of the user must approve this one. */
   readonly state: "starting" | "active" | "waiting" | "failed";
@@ -59,6 +77,7 @@ export interface DeviceState {
   readonly digits?: string;
   /** Reason for the user. Set if `failed`. */
   readonly reason?: string;
+  readonly reasonCode?: SealReasonCode;
 }
 
 export interface EarlierState {
@@ -73,6 +92,7 @@ export interface ConversationState {
   readonly state: "checking" | "encrypted" | "open";
   /** Reason for the user why messages are not encrypted, or cannot be sent. */
   readonly reason?: string;
+  readonly reasonCode?: ReasonCode;
   /** Users whose keys have changed unexpectedly. `verify` removes a user from this list. */
   readonly newKeys: readonly string[];
 }

@@ -1,4 +1,14 @@
 // Encryption of a chat: connects the parts for the signed-in user. `seal.d.ts` describes the interface.
+//
+// Each device has its own keys in `vault.js`. A user's devices sign a list of each other (`device-chain.js`): `own-device.js`
+// keeps this device in it, and `device-directory.js` checks the lists of other users.
+//
+// `outbound.js` encrypts a message for the devices that `readers.js` names. Each direction of a conversation has its own MLS
+// group (`streams.js`, `mls.js`). Other readers mean a new group, whose invitations use `foreign-key-packages.js`.
+// `inbound.js` joins such a group with `own-key-packages.js`, decrypts, and checks the sender. A key works once, so
+// `content-copies.js` keeps the result until `expiry.js` deletes it. `earlier-messages/` gets unreadable messages again.
+//
+// `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
 import { indexedDbStore } from "../client/data.js";
 import { live } from "../client/live.js";
@@ -14,9 +24,9 @@ import { Invitations } from "./invitation-files.js";
 import { queue } from "./limiter.js";
 import { Marks } from "./clear-text-marks.js";
 import { Readers } from "./readers.js";
-import { Receiving } from "./inbound.js";
+import { Inbound } from "./inbound.js";
 import { Restores } from "./restores.js";
-import { Sending } from "./outbound.js";
+import { Outbound } from "./outbound.js";
 import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
 
@@ -70,7 +80,7 @@ class Session {
     this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
     this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
     this.invitations = new Invitations(chat, this.vault);
-    this.sending = new Sending(
+    this.outbound = new Outbound(
       this.device,
       this.vault,
       this.directory,
@@ -78,9 +88,9 @@ class Session {
       this.invitations,
       this.conversations,
     );
-    this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.sending);
-    this.receiving = new Receiving(this.device, this.vault, this.directory, this.invitations, () =>
-      this.earlier.look(),
+    this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.outbound);
+    this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, () =>
+      this.earlier.schedule(),
     );
     this.restores = new Restores(chat, this.device, this.vault, this.directory);
     this.expiry = new Expiry(chat, this.device, this.vault, this.directory.clock);
@@ -89,7 +99,7 @@ class Session {
   /** The chat has received all events. */
   connected() {
     this.restores.follow().then(
-      () => this.earlier.look(),
+      () => this.earlier.schedule(),
       (error) => {
         if (!this.device.isOver) console.warn("rookery: cannot renew the keys after a restore:", error);
       },
@@ -205,21 +215,21 @@ class Encryption {
 
   /** @param {Conv} conv @param {{ kind: string, body: string }} content */
   async close(conv, content) {
-    const { device, restores, sending } = await this.#ready();
+    const { device, restores, outbound } = await this.#ready();
     await device.ready();
     await restores.follow();
-    return sending.close(conv, content);
+    return outbound.close(conv, content);
   }
 
   /** @param {Events["message"]} message */
   async open(message) {
     const { kind = "" } = message;
-    const { conversations, device, earlier, marks, receiving } = await this.#ready();
+    const { conversations, device, earlier, marks, inbound } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
     if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
-    return receiving.open(message).catch((error) => earlier.instead(message, error));
+    return inbound.open(message).catch((error) => earlier.recover(message, error));
   }
 
   /** @param {string} device @param {string} digits */
@@ -253,14 +263,14 @@ class Encryption {
     this.#checked.add(conv);
     const { conversations, device, marks, readers } = await this.#ready();
     await device.ready();
-    const { reason, isOpen, newKeys } = await readers
+    const { reason, reasonCode, isOpen, newKeys } = await readers
       .of(conv, maxAge)
       // Messages cannot be sent, for example because a chain is forged.
-      .catch(({ message }) => ({ reason: message, isOpen: true, newKeys: [] }));
+      .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [] }));
     if (device.isOver) return;
     const wasEncrypted = await conversations.has(conv);
     /** @type {seal.ConversationState} */
-    const next = { state: isOpen && !wasEncrypted ? "open" : "encrypted", reason, newKeys };
+    const next = { state: isOpen && !wasEncrypted ? "open" : "encrypted", reason, reasonCode, newKeys };
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
     if (!isOpen && !wasEncrypted && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);
@@ -275,7 +285,9 @@ class Encryption {
       device
         ?.show()
         .then(() => earlier?.show())
-        .catch(() => {});
+        .catch((error) => {
+          if (!device.isOver) console.warn("rookery: cannot show the state of the encryption:", error);
+        });
       this.#checked.clear();
       for (const [conv, state] of this.#states) if (state.isWatched) this.#check(conv);
     }, SHOW_AFTER);
@@ -296,7 +308,7 @@ class Encryption {
     const withheld = resend ? {} : { withheldUpTo: await newestMid(vault) };
     await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
     // A question of this user may have waited for the agreement.
-    earlier.look();
+    earlier.schedule();
   }
 
   stop() {

@@ -1,6 +1,7 @@
 // Streams: one direction of a conversation, with the MLS groups for its messages. Pure rules: no storage and no network.
 
 import { random, textOf, toHex, utf8 } from "./encoding.js";
+import { SealError } from "./error.js";
 
 /** @import { Conv } from "../client/rookery.js" */
 /** @import { Group, Member, Sender } from "./mls.js" */
@@ -90,7 +91,7 @@ export function isPresent({ since, seen }, members, devices, absences, { now, ow
 /** @param {{ kind: string, body: string }} content */
 export function pack({ kind, body }) {
   const plain = utf8(JSON.stringify({ kind, body }));
-  if (plain.length > CONTENT_MAX) throw new Error("the text is too long. Send it as a file");
+  if (plain.length > CONTENT_MAX) throw new SealError("seal_text_too_long", "the text is too long. Send it as a file");
   const padded = new Uint8Array(Math.ceil(plain.length / BLOCK) * BLOCK).fill(0x20);
   padded.set(plain);
   return padded;

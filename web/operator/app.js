@@ -50,7 +50,7 @@ let answered = Date.now();
 let next;
 
 /** Refusal of a request. */
-class Refused extends Error {
+class HttpError extends Error {
   /**
    * @param {number} status
    * @param {string} detail
@@ -72,12 +72,12 @@ async function get(path) {
   const headers = token ? { authorization: `Bearer ${token}` } : {};
   const answer = await fetch(path, { headers, cache: "no-store", signal: AbortSignal.timeout(WITHIN) });
   const body = await answer.json();
-  if (!answer.ok) throw new Refused(answer.status, body.detail ?? `HTTP status ${answer.status}`);
+  if (!answer.ok) throw new HttpError(answer.status, body.detail ?? `HTTP status ${answer.status}`);
   return body;
 }
 
 /** @param {unknown} error */
-const reason = (error) => (error instanceof Refused ? error.message : "This node does not answer.");
+const reason = (error) => (error instanceof HttpError ? error.message : "This node does not answer.");
 
 /** @param {Cluster} latest */
 function show(latest) {
@@ -104,7 +104,7 @@ async function refresh() {
     show(await get("/admin/cluster"));
     setView("content");
   } catch (error) {
-    if (error instanceof Refused && error.status === 401) return askForToken();
+    if (error instanceof HttpError && error.status === 401) return askForToken();
     health.lost(reason(error), cluster, answered);
     byId("content").classList.add("stale");
     setView("content");

@@ -1,4 +1,4 @@
-// Pack: compression of files before their encryption.
+// Compression of files before their encryption.
 
 import { Refusal } from "../http.js";
 
@@ -30,7 +30,11 @@ export async function unpack(packed) {
     transform(part, controller) {
       size += part.length;
       if (size > UNPACKED_MAX)
-        throw new Refusal({ code: "too_large", message: "the file is too large after unpacking" });
+        throw new Refusal({
+          code: "too_large",
+          reasonCode: "unpacked_too_large",
+          message: "the file is too large after unpacking",
+        });
       controller.enqueue(part);
     },
   });

@@ -19,6 +19,7 @@ export function fileOf({ kind, body }) {
   try {
     fields = Object(JSON.parse(body));
   } catch {
+    // Other programs can write any body.
     return;
   }
   /** @type {any} */

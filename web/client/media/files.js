@@ -107,6 +107,7 @@ class Files {
       !!this.#store &&
       this.#store.write([{ table, key, row }]).then(
         () => true,
+        // The store is only a cache, except for `#keepWritten`, which reports the failure.
         () => false,
       )
     );
@@ -224,8 +225,9 @@ class Files {
     const [old] = await this.#read("used", id);
     const source = message?.mid && { conv: message.conv, mid: message.mid, until: message.expiresAt };
     const used = { table: "used", key: id, row: { ...old, ...source, id, at: Date.now(), size: content.size } };
-    // Without space, the file is loaded again the next time.
-    await this.#store?.write(isNew ? [used, { table: "opened", key: id, row: { content } }] : [used]).catch(() => {});
+    await this.#store?.write(isNew ? [used, { table: "opened", key: id, row: { content } }] : [used]).catch(() => {
+      // Without space, the file is loaded again the next time.
+    });
     if (message?.expiresAt) await this.#clean();
   }
 
@@ -236,7 +238,7 @@ class Files {
         { table: "opened", key: id },
         { table: "used", key: id },
       ])
-      .catch(() => {});
+      .catch((error) => console.warn("rookery: cannot delete an opened file:", error));
   }
 
   /** Deletes the content of a file, and the key with which it was uploaded. @param {string} id */
@@ -250,13 +252,13 @@ class Files {
   async #findErased() {
     const erased = [];
     for (const { conv, mid } of /** @type {OpenedFile[]} */ (await this.#read("used"))) {
-      const row =
-        conv &&
-        mid &&
-        (await this.#chat
-          .talk(conv)
-          .storedRow(mid)
-          .catch(() => {}));
+      if (!conv || !mid) continue;
+      const row = await this.#chat
+        .talk(conv)
+        .storedRow(mid)
+        .catch(() => {
+          // The next page repeats this check.
+        });
       if (row?.erased) erased.push(mid);
     }
     await this.#clean(erased);

@@ -39,7 +39,11 @@ export function storedLength(size) {
 /** Returns the encryption of the browser, which pages without a secure address do not have. */
 export function webCrypto() {
   if (crypto.subtle) return crypto.subtle;
-  throw new Refusal({ code: "forbidden", message: "photos and files need a page with a secure address (https)" });
+  throw new Refusal({
+    code: "forbidden",
+    reasonCode: "insecure_page",
+    message: "photos and files need a page with a secure address (https)",
+  });
 }
 
 /** @param {string} key In base64url. */

@@ -81,5 +81,8 @@ function startWorker() {
     // The policy of the chat page allows the addresses of this policy.
     policy ??= /** @type {any} */ (globalThis).trustedTypes?.createPolicy("rookery", { createScriptURL: () => url });
     return new Worker(policy?.createScriptURL("") ?? url, { type: "module" });
-  } catch {}
+  } catch {
+    // The caller then computes the hash in this thread.
+    return undefined;
+  }
 }

@@ -71,8 +71,8 @@ export class Node {
 /** @param {Response} response */
 async function refusalOf(response) {
   const { status, headers } = response;
+  // A proxy between can answer in its own way. The status then stands for the reason.
   const fault = await response.json().catch(() => ({}));
-  // A proxy between can answer in its own way.
   const retry = status === 429 || status >= 500;
   const after = Number(headers.get("retry-after")) * 1_000 || undefined;
   return Object.assign(
@@ -117,7 +117,11 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
       const isKnown = nodes.services.delete(url);
       missing = !isKnown && error.code === "not_found" ? missing + 1 : 0;
       if (missing >= urls.length)
-        throw new Refusal({ code: "not_found", message: "this cluster has no media service" });
+        throw new Refusal({
+          code: "not_found",
+          reasonCode: "no_media_service",
+          message: "this cluster has no media service",
+        });
       const { retryAfterMs = 0 } = error;
       if (!(error.retry || missing) || left < 0 || retryAfterMs > LONGEST_WAIT) throw error;
       nodes.turn++;

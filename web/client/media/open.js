@@ -34,13 +34,16 @@ export const typeOf = ({ type }) => HARMLESS.exec(type)?.[0] ?? "application/oct
 
 /** Throws the reason for a wrong key, changed bytes or wrong compression. @param {unknown} error @returns {never} */
 function refuse(error) {
-  throw error instanceof Refusal ? error : new Refusal({ code: "gone", message: "the file is damaged" });
+  throw error instanceof Refusal
+    ? error
+    : new Refusal({ code: "gone", reasonCode: "file_damaged", message: "the file is damaged" });
 }
 
 /** @param {Message | MediaFile} file */
 const infoOf = (file) => {
   const info = "body" in file ? fileOf(file) : file;
-  if (!info) throw new Refusal({ code: "not_found", message: "this message has no readable file" });
+  if (!info)
+    throw new Refusal({ code: "not_found", reasonCode: "no_file", message: "this message has no readable file" });
   return info;
 };
 
@@ -57,7 +60,8 @@ async function contentHere(chat, file) {
   await chat.ready;
   if (id) return filesOf(chat).opened(id, messageOf(file));
   const written = "body" in file && (await filesOf(chat).written(file.key));
-  if (!written) throw new Refusal({ code: "not_found", message: "the file is not uploaded yet" });
+  if (!written)
+    throw new Refusal({ code: "not_found", reasonCode: "file_not_uploaded", message: "the file is not uploaded yet" });
   return written;
 }
 
@@ -170,11 +174,16 @@ export async function* contentOf(chat, file, { from = 0, to = file.size, signal 
  */
 async function* wholePieces(response, length, signal) {
   const reader = /** @type {ReadableStream<Uint8Array<ArrayBuffer>>} */ (response.body).getReader();
+  const cancel = () =>
+    void reader.cancel().catch(() => {
+      // A broken stream needs no cancellation.
+    });
   let rest = new Uint8Array();
   try {
     while (length) {
       // A lost connection can stay open and send nothing.
-      const late = setTimeout(() => void reader.cancel().catch(() => {}), SILENCE);
+      const late = setTimeout(cancel, SILENCE);
+      // The caller continues after a broken connection.
       const { value } = await reader.read().catch(() => ({ value: undefined }));
       clearTimeout(late);
       signal?.throwIfAborted();
@@ -189,6 +198,6 @@ async function* wholePieces(response, length, signal) {
       length -= end;
     }
   } finally {
-    reader.cancel().catch(() => {});
+    cancel();
   }
 }

@@ -54,7 +54,7 @@ export async function sendFile(talk, file, options = {}) {
   const isNew = file instanceof Blob;
   /** @type {MediaFile | undefined} */
   const info = isNew ? describe(file, options) : fileOf(file);
-  if (!info) throw new Refusal({ code: "bad_request", message: "this message has no file" });
+  if (!info) throw new Refusal({ code: "bad_request", reasonCode: "no_file", message: "this message has no file" });
   const body = JSON.stringify(isNew ? info : { ...info, text: caption ?? info.text });
   const cid = newCid();
   if (isNew) filesOf(chat).put(cid, file);
@@ -111,7 +111,12 @@ export async function upload(chat, cid) {
     if (info.id) await keepFile(chat, info, { signal: stop.signal, isEndless: true });
     else {
       let content = await files.written(key);
-      if (!content) throw new Refusal({ code: "gone", message: "the file is not on this device any more" });
+      if (!content)
+        throw new Refusal({
+          code: "gone",
+          reasonCode: "file_lost",
+          message: "the file is not on this device any more",
+        });
       if (info.prepare) {
         const prepared = await prepare(content, info);
         ({ content, info } = prepared);
@@ -139,7 +144,9 @@ export async function upload(chat, cid) {
     // Without a session, the upload continues after the next login.
     if (stop.signal.aborted || /** @type {Refusal} */ (error).code === "unauthenticated") return;
     const fault =
-      error instanceof Refusal ? error.fault : { code: "gone", message: `the file cannot be read: ${error}` };
+      error instanceof Refusal
+        ? error.fault
+        : { code: "gone", reasonCode: "file_unreadable", message: `the file cannot be read: ${error}` };
     await change({ refusal: fault });
   } finally {
     clearInterval(timer);
@@ -173,7 +180,11 @@ async function store(chat, content, info, options) {
   await files.ready;
   const print = await fingerprint(content);
   // The same file to several conversations is uploaded once.
-  while (current.has(print)) await current.get(print)?.catch(() => {});
+  while (current.has(print)) {
+    await current.get(print)?.catch(() => {
+      // The other upload reports its own failure. This one makes another attempt.
+    });
+  }
   const known = files.uploaded(print);
   if (known) {
     const isKept = await keepFile(chat, known, { signal: options.signal, isEndless: true }).then(

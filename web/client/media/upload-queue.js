@@ -1,4 +1,4 @@
-// Queue: a limited number of uploads at a time, the smallest file first.
+// Upload queue: a limited number of uploads at a time, the smallest file first.
 
 /** Number of uploads at a time: of small files, and of large ones. A photo does not wait for videos. */
 const PARALLEL = 3;

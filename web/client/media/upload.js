@@ -45,7 +45,7 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
   const create = async (node) => {
     if (length > node.service.size_max) {
       const message = `the file is larger than ${Math.floor(node.service.size_max / 2 ** 20)} MiB, the limit of this cluster`;
-      throw new Refusal({ code: "too_large", message });
+      throw new Refusal({ code: "too_large", reasonCode: "file_too_large", message });
     }
     const metadata = `sha256 ${btoa(String.fromCharCode(...hash))},sealed`;
     const headers = { ...TUS, "upload-length": `${length}`, "upload-metadata": metadata };
@@ -98,7 +98,9 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
     );
   } catch (error) {
     if (path && signal?.aborted && signal.reason !== "pause") {
-      atNode(chat, (node) => node.request("DELETE", path, { headers: TUS })).catch(() => {});
+      atNode(chat, (node) => node.request("DELETE", path, { headers: TUS })).catch(() => {
+        // The nodes delete an abandoned upload after some time.
+      });
     }
     throw error;
   }

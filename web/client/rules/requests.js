@@ -18,7 +18,7 @@ const LOST = { code: "unavailable", message: "connection lost before the reply",
 /**
  * Queued request of the application.
  *
- * @typedef {object} Queued
+ * @typedef {object} QueuedRequest
  * @property {string} op
  * @property {unknown} d
  * @property {number} notBefore Time of the next attempt. `Infinity` while the request is unanswered.
@@ -35,7 +35,7 @@ export class Requests {
   #rules;
   /** Functions that get the reply, by the id of the request. @type {Map<string, ((reply: Frame) => void) | undefined>} */
   #unanswered = new Map();
-  /** @type {Map<number, Queued>} By the ticket. Requests without retries leave when they are sent. */
+  /** @type {Map<number, QueuedRequest>} By the ticket. Requests without retries leave when they are sent. */
   #queue = new Map();
   #lastId = 0;
   #lastTicket = 0;

@@ -64,7 +64,9 @@ test("a file arrives, and later texts do not wait for it", { skip }, async () =>
 test("an upload can be cancelled", { skip }, async () => {
   const talk = ann.talk("u:bob");
   const sending = talk.sendFile(video("cancelled.mp4"));
-  sending.catch(() => {});
+  sending.catch(() => {
+    // The test checks the messages, not this result.
+  });
   const messages = await until(talk.messages, (all) => all.at(-1)?.state === "waiting");
   assert.equal(await talk.discard(/** @type {Message} */ (messages.at(-1))), true);
   assert.ok(talk.messages.value.every(({ key }) => key !== messages.at(-1)?.key));

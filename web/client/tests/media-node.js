@@ -45,7 +45,9 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
     // A broken request leaves the bytes that have arrived.
     try {
       for await (const part of request) parts.push(part);
-    } catch {}
+    } catch {
+      // The client has cancelled the request. The received part counts.
+    }
     const body = Buffer.concat(parts);
     const state = (/** @type {string} */ upload) => {
       const { length, hash, data } = /** @type {any} */ (uploads.get(upload));

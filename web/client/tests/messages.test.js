@@ -1,4 +1,4 @@
-// Tests of the parts that need no cluster: the store, the messages of the user, and the received events.
+// Tests of messages without a cluster: their store, their form for the user, their way through the seal, and received events.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -246,7 +246,7 @@ test("an error of one subscriber does not keep a value from the others", (contex
   assert.match(String(report.mock.calls[0].arguments[0]), /mine/);
 });
 
-test("a conversation of 50,000 messages stays fast", async () => {
+test("a conversation of 50,000 messages computes only its unsent ones again", async (t) => {
   const store = memoryStore();
   const count = 50_000;
   const rows = Array.from({ length: count }, (_, i) =>
@@ -271,13 +271,16 @@ test("a conversation of 50,000 messages stays fast", async () => {
   await until(talk.messages, ({ length }) => length >= 50);
   while (await talk.earlier(10_000));
   assert.equal(talk.messages.value.length, count);
-  const start = performance.now();
+  const loaded = talk.messages.value;
+  const projections = t.mock.method(/** @type {any} */ (talk), "project");
   changes = 0;
   for (let i = 0; i < 100; i++) talk.send("x");
-  const each = (performance.now() - start) / 100;
   assert.equal(talk.messages.value.length, count + 100);
   assert.equal(changes, 100);
+  const computed = projections.mock.callCount();
+  const shown = talk.messages.value;
   await chat.close();
-  // Measured: 10 ms while up to 100 messages are unsent. A computation of all messages takes 100 ms.
-  assert.ok(each < 30, `${each} ms for a message`);
+  // Each change computes the unsent messages, and the last message for the conversation list.
+  assert.ok(computed <= 100 * (100 + 1), `${computed} messages were computed`);
+  assert.ok(loaded.every((message, i) => message === shown[i]));
 });

@@ -1,4 +1,4 @@
-// Files: answers that are too long for a message. They are encrypted and uploaded like photos.
+// Answer files: answers that are too long for a message. They are encrypted and uploaded like photos.
 
 import { fileOf, toBase64url } from "../../client/media/file.js";
 import { SealedFile, importKey } from "../../client/media/format.js";
@@ -56,6 +56,8 @@ export async function* linesOf(chat, described, longest) {
       if (done) return;
     }
   } finally {
-    reader.cancel().catch(() => {});
+    reader.cancel().catch(() => {
+      // A broken stream needs no cancellation, and `read` has thrown its error.
+    });
   }
 }

@@ -1,8 +1,8 @@
-// Accepting: stores messages that other devices have sent again, and shows them.
+// Answer reader: stores messages that other devices have sent again, and shows them.
 
 import { TIMER } from "../../client/disappearing/timer.js";
 import { endRow } from "../content-copies.js";
-import { insist } from "../device-directory.js";
+import { withRetry } from "../device-directory.js";
 import { linesOf } from "./answer-files.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.js";
 import { opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
@@ -23,7 +23,7 @@ const PAGE = 200;
 /** Longest answer of another user, in bytes. Without a limit, any user could make this device load large files. */
 const FOREIGN_MAX = IDS * 2 * CONTENT_MAX;
 
-export class Accepting {
+export class AnswerReader {
   /** Conversations that have got messages which the chat did not have. @type {Set<Conv>} */
   #grown = new Set();
   #chat;
@@ -106,7 +106,7 @@ export class Accepting {
       // The number from which on everything is stored here.
       while (history.floor) {
         const range = { limit: PAGE, ...(history.floor < Infinity && { before: history.floor }) };
-        await insist(() => history.fetch(range));
+        await withRetry(() => history.fetch(range));
       }
       this.#grown.delete(conv);
     }

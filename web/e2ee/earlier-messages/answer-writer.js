@@ -1,4 +1,4 @@
-// Answering: sends messages to devices that cannot read them.
+// Answer writer: sends messages to devices that cannot read them.
 
 import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
 import { storeText } from "./answer-files.js";
@@ -17,7 +17,7 @@ import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
 /** Time between two answers with all messages to one device, in milliseconds. */
 const ALL_EVERY = 600_000;
 
-export class Answering {
+export class AnswerWriter {
   #chat;
   #device;
   #vault;

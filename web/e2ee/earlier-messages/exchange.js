@@ -1,10 +1,13 @@
-// Earlier messages: asks other devices for messages that this one cannot read, and answers such questions.
+// Exchange of earlier messages: asks other devices for messages that this one cannot read, and answers such questions.
+//
+// `rules.js` decides who asks and who may get an answer, with the help of `memberships.js` in groups. `answer-writer.js`
+// sends messages again, `answer-reader.js` stores them, and `answer-files.js` carries long answers as files.
 
 import { live } from "../../client/live.js";
-import { Accepting } from "./answer-reader.js";
-import { Answering } from "./answer-writer.js";
+import { AnswerReader } from "./answer-reader.js";
+import { AnswerWriter } from "./answer-writer.js";
 import { readEntry } from "../device-chain.js";
-import { insist } from "../device-directory.js";
+import { withRetry } from "../device-directory.js";
 import { random, toHex } from "../encoding.js";
 import { Memberships } from "./memberships.js";
 import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./rules.js";
@@ -20,7 +23,7 @@ import { KEEP_FOR } from "../streams.js";
 /** @import { Wanted } from "./rules.js" */
 /** @import { Member } from "../mls.js" */
 /** @import { EarlierState } from "../seal.js" */
-/** @import { Sending } from "../outbound.js" */
+/** @import { Outbound } from "../outbound.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /**
  * Question or answer of another device, until it is handled. `key`: signature key of this device. `at`: time of the arrival.
@@ -38,8 +41,8 @@ import { KEEP_FOR } from "../streams.js";
 const COLLECT = 2_000;
 /** Time until another attempt after an error. */
 const RETRY_AFTER = 60_000;
-/** Longest time between two looks. */
-const LOOK_EVERY = HOUR;
+/** Longest time between two runs. */
+const RUN_EVERY = HOUR;
 
 /**
  * Returns the row that keeps a question or an answer until it is handled.
@@ -64,26 +67,26 @@ export class EarlierMessages {
   #device;
   #vault;
   #directory;
-  #sending;
-  #accepting;
-  #answering;
+  #outbound;
+  #answerReader;
+  #answerWriter;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
-  #lookAt = Infinity;
+  #dueAt = Infinity;
   #isWorking = false;
 
-  /** @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Sending} sending */
-  constructor(chat, device, vault, directory, sending) {
+  /** @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound */
+  constructor(chat, device, vault, directory, outbound) {
     this.#chat = chat;
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
-    this.#sending = sending;
-    this.#accepting = new Accepting(chat, vault, directory.clock, device.user);
+    this.#outbound = outbound;
+    this.#answerReader = new AnswerReader(chat, vault, directory.clock, device.user);
     this.memberships = new Memberships(vault, device.user);
-    this.#answering = new Answering(chat, device, vault, directory, (conv, content) => this.#post(conv, content));
+    this.#answerWriter = new AnswerWriter(chat, device, vault, directory, (conv, content) => this.#post(conv, content));
     device.state.subscribe(({ state }) => {
-      if (state === "active") this.look();
+      if (state === "active") this.schedule();
     });
   }
 
@@ -93,30 +96,31 @@ export class EarlierMessages {
    *
    * @param {Events["message"]} message @param {unknown} error @returns {Promise<Content>}
    */
-  async instead(message, error) {
+  async recover(message, error) {
     const { mid, from, reply_to: target } = message;
     const conv = /** @type {Conv} */ (message.conv);
     const content =
-      (await this.#accepting.content(message)) ?? (await readableContent(this.#chat, { conv, mid, reply_to: target }));
+      (await this.#answerReader.content(message)) ??
+      (await readableContent(this.#chat, { conv, mid, reply_to: target }));
     if (content) return content;
     if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
       /** @type {Wanted} */
       const row = { mid, conv, from, target, since: Date.now(), tries: 0, at: 0 };
       await this.#vault.write([{ table: "wanted", key: mid, row }]);
-      this.look(COLLECT);
+      this.schedule(COLLECT);
     }
     throw error;
   }
 
-  /** Handles questions and answers, and asks for missing messages. @param {number} [wait] */
-  look(wait = 0) {
+  /** Plans a run that handles questions and answers, and asks for missing messages. @param {number} [wait] */
+  schedule(wait = 0) {
     // This clock runs like the timer, also when the user sets the clock of the device.
-    const at = performance.now() + Math.min(wait, LOOK_EVERY);
-    if (at >= this.#lookAt || this.#device.isOver) return;
-    this.#lookAt = at;
+    const at = performance.now() + Math.min(wait, RUN_EVERY);
+    if (at >= this.#dueAt || this.#device.isOver) return;
+    this.#dueAt = at;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
-      this.#lookAt = Infinity;
+      this.#dueAt = Infinity;
       // One tab at a time does this.
       this.#vault.alone("earlier", () => this.#work());
     }, at - performance.now());
@@ -124,17 +128,17 @@ export class EarlierMessages {
 
   stop() {
     clearTimeout(this.#timer);
-    this.#lookAt = -Infinity;
+    this.#dueAt = -Infinity;
   }
 
   async #work() {
-    if (this.#isWorking) return this.look(COLLECT);
+    if (this.#isWorking) return this.schedule(COLLECT);
     // The log may still have answers of other devices. With the connection, this is called again.
     if (this.#device.state.peek().state !== "active" || this.#chat.link.value.state !== "live") return;
     this.#isWorking = true;
     let next = 0;
     try {
-      next = Math.min(await this.#handle(), await this.#askAll(), await this.#ask());
+      next = Math.min(await this.#handleTasks(), await this.#requestAll(), await this.#requestMissing());
     } catch (error) {
       if (this.#device.isOver) return;
       next = Date.now() + RETRY_AFTER;
@@ -142,11 +146,11 @@ export class EarlierMessages {
     } finally {
       this.#isWorking = false;
     }
-    this.look(next - Date.now());
+    this.schedule(next - Date.now());
   }
 
-  /** Handles the questions and answers of other devices. Returns the time of the next look. */
-  async #handle() {
+  /** Handles the questions and answers of other devices. Returns the time of the next run. */
+  async #handleTasks() {
     let next = Infinity;
     /** @type {Task[]} */
     const tasks = await this.#vault.all("tasks");
@@ -155,7 +159,7 @@ export class EarlierMessages {
       /** @type {number | undefined | void} */
       let again;
       try {
-        again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answering.answer(task));
+        again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answerWriter.answer(task));
       } catch (error) {
         if (this.#device.isOver) throw error;
         if (/** @type {Refusal} */ (error).retry) again = Date.now() + RETRY_AFTER;
@@ -182,14 +186,17 @@ export class EarlierMessages {
         ...messages.map(({ mid }) => mid),
         ...questions.flatMap((task) => readQuestion(task.body).mids ?? []),
       ];
-      return this.#answering.answered(asking, mids);
+      return this.#answerWriter.answered(asking, mids);
     }
     const question = from === me ? await this.#question() : undefined;
     const isAwaited = question && question.state !== "done";
     if (isAwaited) await this.#setQuestion({ ...question, state: "loading" });
-    for await (const mids of this.#accepting.accept(answer)) if (from === me) await this.#answering.answered(me, mids);
+    for await (const mids of this.#answerReader.accept(answer))
+      if (from === me) await this.#answerWriter.answered(me, mids);
     if (!isAwaited) return;
-    await this.#accepting.complete().catch((error) => console.warn("rookery: cannot load all older messages:", error));
+    await this.#answerReader
+      .complete()
+      .catch((error) => console.warn("rookery: cannot load all older messages:", error));
     await this.#setQuestion({ ...question, state: "done" });
   }
 
@@ -224,7 +231,7 @@ export class EarlierMessages {
   }
 
   /** Asks once for all messages, if another device has approved this one. */
-  async #askAll() {
+  async #requestAll() {
     if (await this.#question()) return Infinity;
     const {
       user,
@@ -240,7 +247,7 @@ export class EarlierMessages {
   }
 
   /** Asks for messages that are missing. Returns the time of the next question. */
-  async #ask() {
+  async #requestMissing() {
     const { user } = this.#device;
     const question = await this.#question();
     const given = {
@@ -252,7 +259,7 @@ export class EarlierMessages {
     /** @type {Wanted[]} */
     const rows = [];
     for (const row of /** @type {Wanted[]} */ (await this.#vault.all("wanted"))) {
-      if (await this.#accepting.showLate(row)) await this.#vault.write([{ table: "wanted", key: row.mid }]);
+      if (await this.#answerReader.showLate(row)) await this.#vault.write([{ table: "wanted", key: row.mid }]);
       else rows.push(row);
     }
     const { questions, next } = questionsOf(rows, user, given);
@@ -274,9 +281,9 @@ export class EarlierMessages {
 
   /** Encrypts and sends a message. @param {Conv} conv @param {Content} content */
   async #post(conv, content) {
-    const sealed = await this.#sending.close(conv, content);
+    const sealed = await this.#outbound.close(conv, content);
     if (sealed.kind !== ".mls") throw new Error(`messages in ${conv} are not encrypted`);
-    await insist(() =>
+    await withRetry(() =>
       this.#directory.call("POST /v1/messages", { to: conv, ...sealed, cid: `mls-${toHex(random(16))}` }),
     );
   }

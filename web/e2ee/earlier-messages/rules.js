@@ -1,4 +1,4 @@
-// Missing messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
+// Rules for earlier messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
 // rules: no storage and no network.
 
 import { EARLIER, INVITATION } from "../content-copies.js";

@@ -8,7 +8,7 @@ import { Directory } from "../device-directory.js";
 import { createPackage } from "../mls.js";
 import { Vault } from "../vault.js";
 import { eventually } from "../../tests/support/eventually.js";
-import { Device, Node, setUp as setUpPeople } from "./simulated-devices.js";
+import { Device, startDevices } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { Keys } from "../device-chain.js" */
@@ -19,12 +19,8 @@ const added = async (user, chain, device, keys) =>
 
 /** Starts a node with ann and bob, who has a second device that he has removed. @param {TestContext} t */
 async function setUp(t) {
-  const node = await new Node().start();
-  const ann = await new Device(node, "ann", "phone").is("active");
-  t.after(() => {
-    ann.stop();
-    node.stop();
-  });
+  const { node, enter } = await startDevices(t);
+  const ann = await enter("ann", "phone").is("active");
   const [phone, laptop] = await Promise.all([createKeys(), createKeys()]);
   const first = await added("bob", [], "phone", phone);
   const second = await sign(await added("bob", [first], "laptop", laptop), "phone", phone);
@@ -146,7 +142,7 @@ test("a device with the password alone cannot read along", async (t) => {
 });
 
 test("a node that repeats old messages of a group gets them for no later member", async (t) => {
-  const { node, enter } = await setUpPeople(t);
+  const { node, enter } = await startDevices(t);
   const [ann] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   node.groups.set("g:club", ["ann", "bob"]);
   await ann.send("g:club", "old");
@@ -167,7 +163,7 @@ test("a node that repeats old messages of a group gets them for no later member"
 });
 
 test("a node that hides the own chain gets a new one only after a restore, and only once", async (t) => {
-  const { node, enter, join } = await setUpPeople(t);
+  const { node, enter, join } = await startDevices(t);
   const phone = await enter("ann", "phone").is("active");
   (await join(phone, "laptop")).stop();
   phone.stop();

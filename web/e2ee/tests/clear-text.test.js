@@ -6,20 +6,16 @@ import { placeOf } from "../../client/kinds.js";
 import { memoryStore } from "../../client/rookery.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { unmarked } from "../chat-rows.js";
-import { Device, Node } from "./simulated-devices.js";
+import { startDevices } from "./simulated-devices.js";
 
+/** @import { Device } from "./simulated-devices.js" */
 /** @import { TestContext } from "node:test" */
 
 /** Starts a node with a device of ann and one of bob. @param {TestContext} t */
 async function setUp(t) {
-  const node = await new Node().start();
-  t.after(() => node.stop());
+  const { node, enter: addDevice } = await startDevices(t);
   /** @param {string} user @param {import("../../client/rookery.js").Store} [store] */
-  const enter = (user, store) => {
-    const device = new Device(node, user, "phone", store);
-    t.after(() => device.stop());
-    return device;
-  };
+  const enter = (user, store) => addDevice(user, "phone", store);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((user) => enter(user).is("active")));
   return { node, enter, ann, bob };
 }

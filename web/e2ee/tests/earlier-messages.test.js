@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { setUp } from "./simulated-devices.js";
+import { startDevices } from "./simulated-devices.js";
 
 /** @import { Device } from "./simulated-devices.js" */
 
@@ -38,7 +38,7 @@ const restored = (device) =>
   device.data.commit([{ table: "self", key: "log", row: { era: device.data.era + 1, head: 0 } }]);
 
 test("a new device gets the stored messages of another one, also those that no node has", async (t) => {
-  const { enter, join, receive } = await setUp(t);
+  const { enter, join, receive } = await startDevices(t);
   const phone = await enter("ann", "phone").is("active");
   const old = {
     mid: "01HV000000AAAAAAAAAAAAAAAA",
@@ -86,7 +86,7 @@ test("a new device gets the stored messages of another one, also those that no n
 });
 
 test("a message that no device of the user can read comes again from its sender", async (t) => {
-  const { node, enter, receive } = await setUp(t);
+  const { node, enter, receive } = await startDevices(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   await ann.send("u:bob", "the first one");
   await bob.receive();
@@ -112,7 +112,7 @@ test("a message that no device of the user can read comes again from its sender"
 });
 
 test("a sender can agree with new keys, and keep the earlier messages back", async (t) => {
-  const { node, enter, receive } = await setUp(t);
+  const { node, enter, receive } = await startDevices(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   await ann.send("u:bob", "for the old phone");
   await receive();
@@ -134,7 +134,7 @@ test("a sender can agree with new keys, and keep the earlier messages back", asy
 });
 
 test("after a restore, a lost invitation is replaced, and a device that the backup lacks stays approved", async (t) => {
-  const { node, enter, join } = await setUp(t);
+  const { node, enter, join } = await startDevices(t);
   const [phone, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   const backup = new Map(node.chains);
   (await join(phone, "laptop")).stop();
@@ -153,7 +153,7 @@ test("after a restore, a lost invitation is replaced, and a device that the back
 });
 
 test("after a restore, a chain that began after the backup replaces the old one again", async (t) => {
-  const { node, enter } = await setUp(t);
+  const { node, enter } = await startDevices(t);
   (await enter("ann", "lost").is("active")).stop();
   const backup = new Map(node.chains);
   const phone = await enter("ann", "phone").is("waiting");
@@ -166,7 +166,7 @@ test("after a restore, a chain that began after the backup replaces the old one 
 });
 
 test("a member whose device was missing gets a message of the group, a later member does not", async (t) => {
-  const { node, enter, receive } = await setUp(t);
+  const { node, enter, receive } = await startDevices(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   node.groups.set("g:club", ["ann", "bob"]);
   await ann.send("g:club", "hello Bob");

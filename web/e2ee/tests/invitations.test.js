@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Device, Node, enrol } from "./simulated-devices.js";
+import { enrol, startDevices } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 
@@ -13,13 +13,8 @@ const DEVICES = 8;
 
 /** Starts a node with a group of ann, bob, and members with many devices. @param {TestContext} t */
 async function setUp(t) {
-  const node = await new Node().start();
-  const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => new Device(node, name, "phone").is("active")));
-  t.after(() => {
-    ann.stop();
-    bob.stop();
-    node.stop();
-  });
+  const { node, enter } = await startDevices(t);
+  const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   const members = Array.from({ length: MEMBERS }, (_, i) => `member-${i}`);
   await Promise.all(
     members.map(async (user) => {

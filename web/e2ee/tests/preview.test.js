@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Nodes } from "../../client/http.js";
 import { memoryStore } from "../../client/rookery.js";
 import { Preview } from "../preview.js";
-import { Device, Node } from "./simulated-devices.js";
+import { startDevices } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { Conv, Store } from "../../client/rookery.js" */
@@ -34,13 +34,9 @@ function copiedStore() {
 
 /** Starts ann and bob. `preview` returns the newest message as the service worker of bob reads it. @param {TestContext} t */
 async function setUp(t) {
-  const node = await new Node().start();
+  const { node, enter } = await startDevices(t);
   const { store, snapshot } = copiedStore();
-  const [ann, bob] = await Promise.all([
-    new Device(node, "ann", "phone").is("active"),
-    new Device(node, "bob", "phone", store).is("active"),
-  ]);
-  t.after(() => [ann, bob, node].forEach((part) => part.stop()));
+  const [ann, bob] = await Promise.all([enter("ann", "phone").is("active"), enter("bob", "phone", store).is("active")]);
   /** @param {Conv} conv @param {typeof snapshot} [copy] */
   const preview = async (conv, copy = snapshot) => {
     const page = /** @type {any[]} */ (bob.messages);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
 import { createKeys, devicesOf } from "../device-chain.js";
 import { admitsVisitors, visitorEntry } from "../public-account.js";
-import { setUp } from "./simulated-devices.js";
+import { startDevices } from "./simulated-devices.js";
 
 /** @import { Node } from "./simulated-devices.js" */
 
@@ -16,7 +16,7 @@ const checked = async (user, chain = []) => ({ user, chain, at: 0, ...(await dev
 const activeOf = async (node, user) => [...(await checked(user, node.chains.get(user))).active.keys()];
 
 test("a second visitor reads and writes while the first one is away, and contacts see no new keys", async (t) => {
-  const { visitor, enter } = await setUp(t);
+  const { visitor, enter } = await startDevices(t);
   const [first, bob] = await Promise.all([visitor("mia", "first").is("active"), enter("bob", "phone").is("active")]);
   await first.send("u:bob", "one");
   assert.deepEqual(await bob.receive(), ["one"]);
@@ -35,13 +35,13 @@ test("a second visitor reads and writes while the first one is away, and contact
 });
 
 test("visitors who arrive together all get a place", async (t) => {
-  const { node, visitor } = await setUp(t);
+  const { node, visitor } = await startDevices(t);
   await Promise.all(["a", "b", "c"].map((name) => visitor("mia", name).is("active")));
   assert.deepEqual((await activeOf(node, "mia")).sort(), ["a", "all-visitors", "b", "c"]);
 });
 
 test("the eighth visitor takes the place of the first, who is signed out", async (t) => {
-  const { node, visitor } = await setUp(t);
+  const { node, visitor } = await startDevices(t);
   /** @type {string[]} */
   const removals = [];
   node.lie = (call, answer) => (call.startsWith("DELETE ") ? removals.push(call) && {} : answer);
@@ -51,7 +51,7 @@ test("the eighth visitor takes the place of the first, who is signed out", async
 });
 
 test("a visitor whose browser has lost its keys returns under the same name", async (t) => {
-  const { node, visitor } = await setUp(t);
+  const { node, visitor } = await startDevices(t);
   (await visitor("mia", "phone").is("active")).stop();
   await visitor("mia", "phone").is("active");
   assert.equal(node.chains.get("mia")?.length, 4);
@@ -65,7 +65,7 @@ test("a full chain begins anew", async () => {
 });
 
 test("a device that takes a real account for a public one needs approval, and changes nothing", async (t) => {
-  const { node, visitor, enter } = await setUp(t);
+  const { node, visitor, enter } = await startDevices(t);
   await enter("ann", "phone").is("active");
   const spy = await visitor("ann", "spy").is("waiting");
   assert.ok(spy.seal.device.value.digits);
@@ -73,7 +73,7 @@ test("a device that takes a real account for a public one needs approval, and ch
 });
 
 test("the shared key approves nothing in the chain of a real account", async (t) => {
-  const { node, enter } = await setUp(t);
+  const { node, enter } = await startDevices(t);
   await enter("ann", "phone").is("active");
   const chain = node.chains.get("ann") ?? [];
   const keys = await createKeys();
@@ -83,7 +83,7 @@ test("the shared key approves nothing in the chain of a real account", async (t)
 });
 
 test("a node that invents a public chain for a real account gets no device into it, and contacts are warned", async (t) => {
-  const { node, visitor, enter } = await setUp(t);
+  const { node, visitor, enter } = await startDevices(t);
   const [ann, bob] = await Promise.all([enter("ann", "phone").is("active"), enter("bob", "phone").is("active")]);
   await ann.send("u:bob", "hello");
   await bob.send("u:ann", "hello");

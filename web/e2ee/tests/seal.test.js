@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { asked, setUp } from "./simulated-devices.js";
+import { asked, startDevices } from "./simulated-devices.js";
 
 test("two users with two devices each read everything, and the node reads nothing", async (t) => {
-  const { node, enter, join } = await setUp(t);
+  const { node, enter, join } = await startDevices(t);
   const ann = await enter("ann", "phone").is("active");
   const bob = await enter("bob", "phone").is("active");
   const [annToo, bobToo] = await Promise.all([join(ann, "laptop"), join(bob, "laptop")]);
@@ -24,7 +24,7 @@ test("two users with two devices each read everything, and the node reads nothin
 });
 
 test("the author keeps no copy of a message that is erased directly after its confirmation", async (t) => {
-  const { enter } = await setUp(t);
+  const { enter } = await startDevices(t);
   const [ann] = await Promise.all([enter("ann", "phone").is("active"), enter("bob", "phone").is("active")]);
   const hasCopy = async () =>
     JSON.stringify(await ann.store.read("contents", { from: "", to: "\uffff" })).includes("a secret");
@@ -37,7 +37,7 @@ test("the author keeps no copy of a message that is erased directly after its co
 });
 
 test("all members of a group read it, and a removed member reads nothing new", async (t) => {
-  const { node, enter } = await setUp(t);
+  const { node, enter } = await startDevices(t);
   const [ann, bob, eve] = await Promise.all(["ann", "bob", "eve"].map((name) => enter(name, "phone").is("active")));
   node.groups.set("g:club", ["ann", "bob", "eve"]);
   await ann.send("g:club", "one");
@@ -53,7 +53,7 @@ test("all members of a group read it, and a removed member reads nothing new", a
 });
 
 test("a removed device reads nothing new, and a new device nothing old", async (t) => {
-  const { enter, join } = await setUp(t);
+  const { enter, join } = await startDevices(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   await ann.send("u:bob", "before");
   const laptop = await join(bob, "laptop");
@@ -68,7 +68,7 @@ test("a removed device reads nothing new, and a new device nothing old", async (
 });
 
 test("wrong digits approve no device", async (t) => {
-  const { enter } = await setUp(t);
+  const { enter } = await startDevices(t);
   const ann = await enter("ann", "phone").is("active");
   await enter("ann", "laptop").is("waiting");
   await asked(ann);
@@ -76,7 +76,7 @@ test("wrong digits approve no device", async (t) => {
 });
 
 test("a message that arrives again is answered from the store, but not as another message", async (t) => {
-  const { node, enter } = await setUp(t);
+  const { node, enter } = await startDevices(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   await ann.send("u:bob", "once");
   await bob.receive();
@@ -90,7 +90,7 @@ test("a message that arrives again is answered from the store, but not as anothe
 });
 
 test("a tab that ends between storing and sending uses no key twice, and loses no invitation", async (t) => {
-  const { node, enter } = await setUp(t);
+  const { node, enter } = await startDevices(t);
   const ann = await enter("ann", "phone").is("active");
   const bob = await enter("bob", "phone").is("active");
   let isDown = true;
@@ -112,7 +112,7 @@ test("a tab that ends between storing and sending uses no key twice, and loses n
 });
 
 test("the only device of a user can sign out and in again, and contacts are told", async (t) => {
-  const { node, enter } = await setUp(t);
+  const { node, enter } = await startDevices(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   await ann.send("u:bob", "one");
   node.devices.delete("bob/phone");
@@ -130,7 +130,7 @@ test("the only device of a user can sign out and in again, and contacts are told
 });
 
 test("a removed device can be approved again", async (t) => {
-  const { enter, join } = await setUp(t);
+  const { enter, join } = await startDevices(t);
   const ann = await enter("ann", "phone").is("active");
   const laptop = await join(ann, "laptop");
   await ann.seal.remove("laptop");
@@ -138,7 +138,9 @@ test("a removed device can be approved again", async (t) => {
   const back = await enter("ann", "laptop", laptop.store).is("waiting");
   await eventually(async () => {
     await ann.receive();
-    await ann.seal.approve("laptop", back.seal.device.value.digits ?? "").catch(() => {});
+    await ann.seal.approve("laptop", back.seal.device.value.digits ?? "").catch(() => {
+      // The approval fails until the request has arrived.
+    });
     return back.seal.device.value.state === "active";
   });
   await ann.send("u:ann", "a note");
@@ -146,7 +148,7 @@ test("a removed device can be approved again", async (t) => {
 });
 
 test("without keys of the other user, messages stay unencrypted, but never after encrypted ones", async (t) => {
-  const { node, enter } = await setUp(t);
+  const { node, enter } = await startDevices(t);
   const ann = await enter("ann", "phone").is("active");
   assert.deepEqual(await ann.send("u:bob", "plain"), { kind: "text", body: "plain" });
   await eventually(() => ann.seal.state("u:bob").value.state === "open");
@@ -160,7 +162,7 @@ test("without keys of the other user, messages stay unencrypted, but never after
 });
 
 test("contacts learn of a new device from its user's next message", async (t) => {
-  const { enter, join } = await setUp(t);
+  const { enter, join } = await startDevices(t);
   const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
   await ann.send("u:bob", "one");
   const laptop = await join(bob, "laptop");

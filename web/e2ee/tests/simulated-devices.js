@@ -1,4 +1,4 @@
-// People with devices, and a small node for them: the key directory over HTTP, and the messages in their order.
+// Simulated devices, and a small node for them: the key directory over HTTP, and the messages in their order.
 
 import { createServer } from "node:http";
 import { Data } from "../../client/data.js";
@@ -268,7 +268,7 @@ export const asked = (device) =>
   });
 
 /** Starts a node, and returns functions that add devices. All stop with the test. @param {import("node:test").TestContext} t */
-export async function setUp(t) {
+export async function startDevices(t) {
   const node = await new Node().start();
   /** @type {Device[]} */
   const devices = [];

@@ -6,30 +6,22 @@ import { eventually } from "../../tests/support/eventually.js";
 import { createKeys } from "../device-chain.js";
 import { createPackage, readPackage, refOf } from "../mls.js";
 import { Vault } from "../vault.js";
-import { Device, Node, enrol } from "./simulated-devices.js";
+import { enrol, startDevices } from "./simulated-devices.js";
 
+/** @import { Device } from "./simulated-devices.js" */
 /** @import { TestContext } from "node:test" */
 
 const DAY = 86_400_000;
 
 /** Starts a node. `clocks` has the days that have passed, and those by which the devices are wrong. @param {TestContext} t */
 async function setUp(t) {
-  const node = await new Node().start();
+  const { node, enter: addDevice } = await startDevices(t);
   const clocks = { passed: 0, wrong: 0 };
   const real = Date.now;
   node.now = () => real() + clocks.passed * DAY;
   t.mock.method(Date, "now", () => node.now() + clocks.wrong * DAY);
-  /** @type {Device[]} */
-  const devices = [];
-  t.after(() => {
-    for (const device of devices) device.stop();
-    node.stop();
-  });
   /** @param {string} user @param {string} [name] @param {Device} [before] The same device at its last start. */
-  const enter = (user, name = "phone", before = undefined) => {
-    devices.push(new Device(node, user, name, before?.store));
-    return devices[devices.length - 1];
-  };
+  const enter = (user, name = "phone", before = undefined) => addDevice(user, name, before?.store);
   /** Starts a device again, and waits until it has replaced its packages. @param {Device} device */
   const restart = async (device) => {
     device.stop();
