@@ -4,6 +4,7 @@
 import { Refusal } from "./http.js";
 import { timerIn } from "./disappearing/timer.js";
 
+/** @import { Fault } from "./http.js" */
 /** @import { Conv, Draft, Events, Message } from "./rookery.js" */
 /** @import { Letter } from "./rules/effects.js" */
 
@@ -32,7 +33,7 @@ import { timerIn } from "./disappearing/timer.js";
  * @property {boolean} [erased]
  * @property {boolean} [edited]
  * @property {Events["group"]} [change]
- * @property {{ code: string, message?: string, retry?: boolean, isDowngrade?: boolean }} [refusal]
+ * @property {Fault} [refusal]
  */
 
 /**

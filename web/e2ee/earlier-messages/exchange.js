@@ -216,7 +216,8 @@ export class EarlierMessages {
   /** The question of this device for all messages, if it has asked. @returns {Promise<Question | undefined>} */
   async #question() {
     const question = await this.#vault.get("self", "earlier");
-    return question?.key === this.#device.keys.publicKey ? question : undefined;
+    // Keys are missing while the device starts.
+    return question?.key === this.#device.keys?.publicKey ? question : undefined;
   }
 
   /** @param {Question} row */
