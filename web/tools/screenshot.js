@@ -1,0 +1,115 @@
+// Makes the picture of the README: `node tools/screenshot.js`. It shows the demonstration of `rookery dev`, with the
+// pages of this working tree, as Mia sees it on a desktop and Leo on a phone. The machine needs a font with emoji,
+// such as Noto Color Emoji.
+
+import { writeFile } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
+import { chromium } from "playwright-core";
+import { start } from "../client/tests/cluster.js";
+import { program, QUIET } from "../tests/support/chromium.js";
+
+/** @import { Browser, BrowserContextOptions, Page } from "playwright-core" */
+
+const PICTURE = fileURLToPath(new URL("../../docs/images/chat.webp", import.meta.url));
+
+const ACCOUNTS = `demo_accounts = [
+  { user = "mia-keller", name = "Mia Keller", password = "look around" },
+  { user = "leo-brandt", name = "Leo Brandt", password = "look around" },
+]`;
+
+/** Pixels of the picture for each pixel of the layout. */
+const SCALE = 1.5;
+
+/** @type {BrowserContextOptions} */
+const DESKTOP = { viewport: { width: 1000, height: 720 }, colorScheme: "light" };
+/** @type {BrowserContextOptions} */
+const PHONE = { viewport: { width: 375, height: 720 }, colorScheme: "dark", isMobile: true, hasTouch: true };
+
+/** Frames of the two screens, on a transparent background. */
+const STYLE = `
+  body { display: flex; align-items: center; gap: 28px; width: max-content; margin: 0; }
+  img { height: 720px; }
+  .desktop { border: 1px solid #8b909a; border-radius: 12px; }
+  .phone { border: 8px solid #3b3f47; border-radius: 32px; }`;
+
+/** Longest wait for a step, in milliseconds. */
+const DEADLINE = 60_000;
+
+/**
+ * Signs in as one of the invented people.
+ *
+ * @param {Browser} browser
+ * @param {string} url
+ * @param {{ name: string, device: BrowserContextOptions }} visitor
+ */
+async function signIn(browser, url, { name, device }) {
+  const page = await browser.newPage({
+    locale: "en-GB",
+    reducedMotion: "reduce",
+    serviceWorkers: "block",
+    deviceScaleFactor: SCALE,
+    ...device,
+  });
+  page.setDefaultTimeout(DEADLINE);
+  await page.goto(url);
+  await page.getByRole("button", { name: `Look around as ${name}` }).click();
+  await page.locator("html[data-ready]").waitFor({ state: "attached" });
+  return page;
+}
+
+/** @param {Page} page @param {RegExp} title */
+const openConversation = (page, title) => page.getByRole("link", { name: title }).click();
+
+/** Sends a message, and waits until the other person sees it. @param {Page} from @param {Page} to @param {string} text */
+async function sendMessage(from, to, text) {
+  await from.getByRole("textbox", { name: "Message" }).fill(text);
+  await from.getByRole("button", { name: "Send", exact: true }).click();
+  await to.getByRole("log").getByText(text).waitFor();
+}
+
+/** Returns a screen as an element `img`. @param {Page} page @param {string} frame Class in `STYLE`. */
+async function imageOf(page, frame) {
+  await page.mouse.move(0, 0);
+  const bytes = await page.screenshot({ animations: "disabled" });
+  return `<img class="${frame}" src="data:image/png;base64,${bytes.toString("base64")}">`;
+}
+
+/** Runs in a page: converts a PNG to WebP, which is far smaller. @param {string} png Base64. */
+async function toWebp(png) {
+  const image = Object.assign(new Image(), { src: `data:image/png;base64,${png}` });
+  await image.decode();
+  const canvas = Object.assign(document.createElement("canvas"), { width: image.width, height: image.height });
+  canvas.getContext("2d")?.drawImage(image, 0, 0);
+  return canvas.toDataURL("image/webp", 0.9).replace(/^.*,/, "");
+}
+
+const cluster = await start(1, ACCOUNTS);
+const browser = await chromium.launch({ executablePath: program, args: QUIET });
+try {
+  const [url = ""] = cluster.urls;
+  const mia = await signIn(browser, url, { name: "Mia", device: DESKTOP });
+  const leo = await signIn(browser, url, { name: "Leo", device: PHONE });
+
+  // Both people have keys from here on, so these messages are encrypted.
+  await openConversation(mia, /^Leo Brandt/);
+  await openConversation(leo, /^Mia Keller/);
+  await sendMessage(leo, mia, "On my way 🚲");
+  await sendMessage(mia, leo, "The door is open");
+
+  await openConversation(mia, /Lake weekend/);
+  await mia.getByRole("log").locator("media-picture.loaded").waitFor();
+  await mia
+    .getByRole("log")
+    .getByText("The forecast")
+    .evaluate((text) => text.scrollIntoView());
+
+  const screens = (await imageOf(mia, "desktop")) + (await imageOf(leo, "phone"));
+  const page = await browser.newPage({ viewport: { width: 1500, height: 800 }, deviceScaleFactor: SCALE });
+  await page.setContent(`<!doctype html><style>${STYLE}</style>${screens}`);
+  const png = await page.locator("body").screenshot({ omitBackground: true });
+  await writeFile(PICTURE, await page.evaluate(toWebp, png.toString("base64")), "base64");
+  console.log(PICTURE);
+} finally {
+  await browser.close();
+  await cluster.stop();
+}
