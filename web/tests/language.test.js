@@ -1,0 +1,208 @@
+// Tests that all screens work in another language: no text stays English, and the layout is mirrored.
+
+import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
+import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/invented-language.js";
+
+const PHOTO = fileURLToPath(new URL("../chat/icon-192.png", import.meta.url));
+const PHONE = { width: 390, height: 800 };
+
+/** Latin letters that the users of this test have written, and names that are the same in all languages. */
+const CONTENT = /\b(ann|bob)-\w+|\b(Ann|Bob|Rookery|EUR|PNG|DE02)\b|icon-192\.png|https?:\S+|fake[\w ]+/gi;
+
+const click = (page, name, role = "button") =>
+  page
+    .getByRole(role, { name: name instanceof RegExp ? name : phrase(name) })
+    .last()
+    .click();
+const field = (page, name) => page.getByLabel(phrase(name)).last();
+const close = async (page) => {
+  await page.keyboard.press("Escape");
+  await page.locator("dialog[open]").waitFor({ state: "detached" });
+};
+
+/** Chooses an entry of the menu below a button. */
+async function choose(page, button, entry) {
+  await click(page, button);
+  await click(page, entry, "menuitem");
+}
+
+/** Waits for a heading, and checks that the longer texts do not widen the page or a dialog. */
+async function see(page, title) {
+  await page
+    .getByRole("heading", { name: phrase(title) })
+    .last()
+    .waitFor();
+  const tooWide = await page.evaluate(() =>
+    [document.documentElement, ...document.querySelectorAll("dialog[open], .sheet-body")]
+      .filter((box) => box.scrollWidth > box.clientWidth + 1)
+      .map((box) => box.className || box.tagName),
+  );
+  assert.deepEqual(tooWide, [], title);
+}
+
+async function register(ann, visit) {
+  await ann.goto(visit.url);
+  await click(ann.getByRole("group"), "Create account");
+  await field(ann, "Your name").fill("Ann");
+  await field(ann, "User name").fill(visit.user("ann"));
+  await field(ann, "Password").fill("correct horse");
+  await ann.keyboard.press("Enter");
+  await see(ann, "Chats");
+  await ready(ann);
+}
+
+async function visitSettings(ann) {
+  await click(ann, "Settings");
+  await see(ann, "Settings");
+  await click(ann, /@ann/);
+  await see(ann, "Your profile");
+  await click(ann, "Back");
+  for (const title of ["Notifications", "Privacy", "Devices", "Account"]) {
+    await click(ann, new RegExp(`^⟦?${title}`));
+    await see(ann, title);
+    await click(ann, "Back");
+  }
+  await close(ann);
+}
+
+async function visitStories(ann) {
+  await click(ann, "New conversation");
+  await click(ann, /New story/);
+  await field(ann, "Text of the story").fill("שלום");
+  await click(ann, "Send the story");
+  await click(ann, /Your story/);
+  await click(ann, /Seen by/);
+  await ann.reload();
+  await ready(ann);
+}
+
+async function visitMessages(ann, bob) {
+  await field(ann, "Message").fill("שלום");
+  await ann.keyboard.press("Enter");
+  await messages(bob).filter({ hasText: "שלום" }).waitFor();
+  await say(bob, "καλημέρα");
+  const [own, other] = ["שלום", "καλημέρα"].map((hasText) => messages(ann).getByText(hasText));
+  await other.waitFor();
+  assert.ok((await own.boundingBox()).x < (await other.boundingBox()).x, "own messages are on the left");
+
+  await other.click({ button: "right" });
+  await click(ann, "Forward", "menuitem");
+  await ann.getByRole("list", { name: phrase("Forward to") }).waitFor();
+  await close(ann);
+  await own.click({ button: "right" });
+  await click(ann, "Delete for everyone", "menuitem");
+  await click(ann, "Delete");
+
+  await choose(ann, "Add", "Poll");
+  await field(ann, "Question").fill("מתי?");
+  await ann
+    .getByRole("textbox", { name: /Option/ })
+    .nth(0)
+    .fill("α");
+  await ann
+    .getByRole("textbox", { name: /Option/ })
+    .nth(1)
+    .fill("β");
+  await click(ann.getByRole("dialog"), "Send");
+  await messages(ann).getByText("מתי?").waitFor();
+
+  await choose(ann, "Add", "Payment request");
+  await field(ann, "Amount.*").fill("12");
+  await field(ann, "IBAN").fill("DE02 1203 0000 0000 2020 51");
+  await click(ann, "Send the request");
+  await messages(ann).locator("payment-card").waitFor();
+}
+
+async function visitMedia(ann) {
+  const chooser = ann.waitForEvent("filechooser");
+  await choose(ann, "Add", "Photos and videos");
+  await (await chooser).setFiles(PHOTO);
+  await field(ann, "Caption").waitFor();
+  await click(ann.getByRole("dialog"), "Send");
+  await click(ann, /Open photo/);
+  await ann.getByRole("button", { name: phrase("Save") }).waitFor();
+  await close(ann);
+  await click(ann, "Record a voice message");
+  await click(ann, "Pause");
+  await ann.getByRole("button", { name: phrase("Listen") }).waitFor();
+  await ann.reload();
+  await ready(ann);
+}
+
+async function visitCall(ann, bob) {
+  await bob.getByRole("button", { name: "Voice call", exact: true }).click();
+  await click(ann, "Accept");
+  await click(ann, "Hang up");
+  await ann.reload();
+  await ready(ann);
+}
+
+/** Opens the sheet about the open conversation, and some of its pages. */
+async function visitInfo(ann, title, pages) {
+  await ann.locator("talk-view header").getByRole("button", { name: title }).click();
+  for (const page of pages) {
+    await click(ann.getByRole("dialog"), new RegExp(page));
+    await see(ann, page);
+    await click(ann, "Back");
+  }
+  await close(ann);
+}
+
+async function visitActions(ann) {
+  await choose(ann, "Actions", "Disappearing messages");
+  await ann.getByRole("button", { name: phrase("Set") }).waitFor();
+  await close(ann);
+  await choose(ann, "Actions", "Export chat");
+  await see(ann, "Export chat");
+  await close(ann);
+}
+
+async function visitGroup(ann, visit) {
+  await click(ann, "New conversation");
+  await click(ann, /Import a chat/);
+  await field(ann, "Choose the file").waitFor({ state: "attached" });
+  await ann.reload();
+  await click(ann, "New conversation");
+  await click(ann, /New group/);
+  await field(ann, "Group name").fill("λίμνη");
+  await field(ann, "Find people").fill(visit.user("bob"));
+  await ann.getByRole("checkbox", { name: "Bob" }).check();
+  await click(ann, "Create group");
+  await visitInfo(ann, "λίμνη", ["Add people", "Invite link"]);
+}
+
+browserTest(
+  "all screens are translated into a longer language that is written from right to left",
+  async (visit) => {
+    const found = [];
+    const context = await visit.profile({ locale: LANGUAGE, viewport: PHONE });
+    await context.exposeFunction("foundText", (text) => found.push(text));
+    await context.addInitScript(watchTexts);
+    const ann = await context.newPage();
+    await register(ann, visit);
+    assert.deepEqual(await ann.locator("html").evaluate(({ lang, dir }) => [lang, dir]), [LANGUAGE, "rtl"]);
+    await visitSettings(ann);
+
+    const bob = await visit.join("Bob");
+    await talkTo(bob, visit.user("ann"));
+    await say(bob, "γεια");
+    await click(ann, /Bob/, "link");
+    await visitMessages(ann, bob);
+    await visitMedia(ann);
+    await visitCall(ann, bob);
+    await visitInfo(ann, "Bob", ["Media, files and links", "Encryption"]);
+    await visitActions(ann);
+    await ann.goto(visit.url);
+    await visitStories(ann);
+    await visitGroup(ann, visit);
+
+    assert.ok(found.includes("καλημέρα"), "the page has reported no texts");
+    assert.deepEqual(
+      [...new Set(found)].filter((text) => /[a-z]{2}/i.test(text.replace(CONTENT, ""))),
+      [],
+    );
+  },
+  { pages: await pagesWithLanguage() },
+);

@@ -1,0 +1,55 @@
+// Invented language: longer than English and right to left. Each phrase is in brackets, so any other text stands out.
+
+import { collectPhrases } from "../../tools/phrases.js";
+import { builtPages } from "./pages.js";
+
+/** Tag that browsers and Android use for such a language. */
+export const LANGUAGE = "ar-XB";
+
+const TAIL = " ·· ···· ··⟧";
+
+/** Returns pages that have the language. */
+export async function pagesWithLanguage() {
+  const phrases = Object.entries(await collectPhrases());
+  return builtPages({ [LANGUAGE]: Object.fromEntries(phrases.map(([key, text]) => [key, `⟦${text}${TAIL}`])) });
+}
+
+/** Matches a phrase, also if it was not translated. The test then goes on, and reports all such texts at its end. */
+export const phrase = (pattern) => new RegExp(`^⟦?(${pattern})(${TAIL})?$`);
+
+/** Runs in a page: passes each text and label outside the brackets to `foundText`, whenever the page changes. */
+export function watchTexts() {
+  const known = new Set();
+  const report = (text) => {
+    if (!known.has(text)) globalThis.foundText(text);
+    known.add(text);
+  };
+  /** Reports the parts outside brackets. Returns the number of open brackets, because a phrase can span nodes. */
+  const read = (text, open = 0) => {
+    for (const part of text.split(/([⟦⟧])/)) {
+      if (part === "⟦") open++;
+      else if (part === "⟧") open = Math.max(open - 1, 0);
+      else if (!open && part.trim()) report(part.trim());
+    }
+    return open;
+  };
+  const scan = () => {
+    // The first paint has a catalogue only after its first request.
+    if (!document.body || document.querySelector("body > .loading")) return;
+    let open = 0;
+    const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_ELEMENT | NodeFilter.SHOW_TEXT);
+    while (walker.nextNode()) {
+      const node = walker.currentNode;
+      if (node instanceof Element) {
+        for (const name of ["alt", "aria-label", "aria-valuetext", "placeholder", "title"])
+          read(node.getAttribute(name) ?? "");
+      } else if (!node.parentElement.closest("noscript, style")) open = read(node.data, open);
+    }
+  };
+  new MutationObserver(scan).observe(document, {
+    subtree: true,
+    childList: true,
+    characterData: true,
+    attributes: true,
+  });
+}
