@@ -32,24 +32,62 @@ const folderOrder = ROWS.flatMap((row, index) =>
   }),
 );
 
+/** Syntax that hides a fault. */
+const TRAPS = [
+  {
+    selector: "CallExpression[callee.property.name='waitForFunction'] > :function[async=true]",
+    message: "`waitForFunction` takes any promise as true and does not wait. Use `eventually` with `page.evaluate`.",
+  },
+];
+
+/** Places where a string becomes a text on the screen. The test in an invented language finds the indirect ways. */
+const TEXT_PLACES = [
+  "CallExpression[callee.name='toast'] > Literal",
+  "CallExpression[callee.name='el'] > Literal:not(:first-child)",
+  "CallExpression[callee.name='el'] > ObjectExpression > Property[key.name=/^(alt|placeholder|text|title)$/] > Literal.value",
+  "Property[key.value='aria-label'] > Literal.value",
+];
+const UNTRANSLATED = TEXT_PLACES.map((place) => ({
+  selector: `${place}[value=/[A-Z][a-z]|[a-z] [a-z]/]`,
+  message: "Pass this text through `t`.",
+}));
+
+/** Plugin with one rule: a handler that ignores an error says why. `no-empty` does the same for `catch` blocks. @type {import("eslint").ESLint.Plugin} */
+const errors = {
+  rules: {
+    explained: {
+      create: (context) => ({
+        /** @param {any} handler */
+        "CallExpression[callee.property.name='catch'] > ArrowFunctionExpression[params.length=0]"(handler) {
+          const { body, loc } = handler;
+          if (body.body?.length !== 0 && body.name !== "undefined") return;
+          let statement = handler;
+          while (!/Statement$|Declaration$|Definition$/.test(statement.type)) statement = statement.parent;
+          const lines = context.sourceCode.getAllComments().map((comment) => comment.loc?.end.line ?? 0);
+          if (lines.some((line) => line >= statement.loc.start.line - 1 && line <= loc.end.line)) return;
+          context.report({ node: handler, message: "Show or log this error, or say in a comment why not." });
+        },
+      }),
+    },
+  },
+};
+
 export default [
   { ignores: ["dist/"] },
   js.configs.recommended,
   {
     languageOptions: { globals: { ...globals.browser, ...globals.node } },
     rules: {
-      "no-empty": ["error", { allowEmptyCatch: true }],
-      "no-restricted-syntax": [
-        "error",
-        {
-          selector: "CallExpression[callee.property.name='waitForFunction'] > :function[async=true]",
-          message:
-            "`waitForFunction` takes any promise as true and does not wait. Use `eventually` with `page.evaluate`.",
-        },
-      ],
+      "no-restricted-syntax": ["error", ...TRAPS],
       // `{ at, ...others }` is the plain way to leave one property out.
       "no-unused-vars": ["error", { ignoreRestSiblings: true }],
     },
+  },
+  { ignores: ["**/tests/**"], plugins: { errors }, rules: { "errors/explained": "error" } },
+  {
+    files: ["chat/**"],
+    ignores: ["chat/tests/**"],
+    rules: { "no-restricted-syntax": ["error", ...TRAPS, ...UNTRANSLATED] },
   },
   ...folderOrder,
   { files: ["chat/sw.js"], languageOptions: { globals: globals.serviceworker } },

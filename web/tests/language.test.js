@@ -8,8 +8,8 @@ import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/inven
 const PHOTO = fileURLToPath(new URL("../chat/icon-192.png", import.meta.url));
 const PHONE = { width: 390, height: 800 };
 
-/** Latin letters that the users of this test have written, and names that are the same in all languages. */
-const CONTENT = /\b(ann|bob)-\w+|\b(Ann|Bob|Rookery|EUR|PNG|DE02)\b|icon-192\.png|https?:\S+|fake[\w ]+/gi;
+/** Latin letters in names of people, devices and files, in addresses, and in codes of currencies and accounts. */
+const CONTENT = /\b(ann|bob)-\w+|\b(Ann|Bob|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|https?:\S+/g;
 
 const click = (page, name, role = "button") =>
   page
@@ -134,6 +134,7 @@ async function visitMedia(ann) {
 async function visitCall(ann, bob) {
   await bob.getByRole("button", { name: "Voice call", exact: true }).click();
   await click(ann, "Accept");
+  await bob.getByRole("dialog", { name: /call/ }).getByText(/\d:\d\d/).waitFor();
   await click(ann, "Hang up");
   await ann.reload();
   await ready(ann);
@@ -169,7 +170,7 @@ async function visitGroup(ann, visit) {
   await field(ann, "Group name").fill("λίμνη");
   await field(ann, "Find people").fill(visit.user("bob"));
   await ann.getByRole("checkbox", { name: "Bob" }).check();
-  await click(ann, "Create group");
+  await click(ann, /Create group/);
   await visitInfo(ann, "λίμνη", ["Add people", "Invite link"]);
 }
 

@@ -17,6 +17,7 @@ const FOLDERS = ["tests", "tests/calls", "e2ee/tests", "client/tests", "chat/tes
 /** Files that take longest, in this order. They start first, so that both processes end at about the same time. */
 const LONGEST = [
   "encryption",
+  "language",
   "year",
   "stories",
   "everyday",

@@ -14,8 +14,8 @@ export async function pagesWithLanguage() {
   return builtPages({ [LANGUAGE]: Object.fromEntries(phrases.map(([key, text]) => [key, `⟦${text}${TAIL}`])) });
 }
 
-/** Matches a phrase, also if it was not translated. The test then goes on, and reports all such texts at its end. */
-export const phrase = (pattern) => new RegExp(`^⟦?(${pattern})(${TAIL})?$`);
+/** Matches a text that begins with a phrase, also if it was not translated. The test then goes on, and reports all such texts at its end. */
+export const phrase = (pattern) => new RegExp(`^⟦?(${pattern})(${TAIL}|$)`);
 
 /** Runs in a page: passes each text and label outside the brackets to `foundText`, whenever the page changes. */
 export function watchTexts() {
@@ -34,16 +34,16 @@ export function watchTexts() {
     return open;
   };
   const scan = () => {
-    // The first paint has a catalogue only after its first request.
-    if (!document.body || document.querySelector("body > .loading")) return;
+    if (!document.body) return;
     let open = 0;
+    // The line `.loading` is there before any catalogue.
     const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_ELEMENT | NodeFilter.SHOW_TEXT);
     while (walker.nextNode()) {
       const node = walker.currentNode;
       if (node instanceof Element) {
         for (const name of ["alt", "aria-label", "aria-valuetext", "placeholder", "title"])
           read(node.getAttribute(name) ?? "");
-      } else if (!node.parentElement.closest("noscript, style")) open = read(node.data, open);
+      } else if (!node.parentElement.closest("noscript, style, body > .loading")) open = read(node.data, open);
     }
   };
   new MutationObserver(scan).observe(document, {
