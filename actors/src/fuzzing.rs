@@ -34,7 +34,7 @@ pub fn peers(bytes: &[u8]) -> bool {
             Packet::Snapshot(_, bytes) => transfer::fuzz(&bytes),
             Packet::Incarnation(bytes) => incarnation::fuzz(&bytes),
             Packet::Facts(facts) => {
-                facts::rules::compare(&example_facts(), &facts, ("a", "b")).is_empty()
+                facts::rules::compare(&example_facts(), &facts, "a", "b").is_empty()
             }
             other => codec::encode(&other).is_empty(),
         };

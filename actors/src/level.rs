@@ -110,7 +110,7 @@ pub fn encode<T: Serialize>(level: u8, value: &T) -> Vec<u8> {
 
 /// Encoded data, separated from its header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Written<'a> {
+pub struct Payload<'a> {
     /// Level of the data.
     pub level: u8,
     /// The data without the header.
@@ -118,13 +118,13 @@ pub struct Written<'a> {
 }
 
 /// Reads the header of encoded data.
-pub fn read(bytes: &[u8]) -> Result<Written<'_>, UnknownLevel> {
+pub fn read(bytes: &[u8]) -> Result<Payload<'_>, UnknownLevel> {
     match bytes.split_first_chunk::<HEADER_BYTES>() {
         Some(([level @ FIRST_WRITTEN..=LAST, version @ ..], bytes)) => {
             known(*level, Version(*version))?;
-            Ok(Written { level: *level, bytes })
+            Ok(Payload { level: *level, bytes })
         }
-        _ => Ok(Written { level: OLDEST, bytes }),
+        _ => Ok(Payload { level: OLDEST, bytes }),
     }
 }
 
@@ -138,10 +138,10 @@ pub fn known(level: u8, version: Version) -> Result<(), UnknownLevel> {
 ///
 /// The router reports this node's `newest` to the others, and records theirs.
 #[derive(Debug, Clone)]
-pub struct KnownLevels(Arc<Mutex<Known>>);
+pub struct KnownLevels(Arc<Mutex<Reports>>);
 
 #[derive(Debug)]
-struct Known {
+struct Reports {
     /// Newest level that this node may use.
     newest: u8,
     /// Newest level of each other node. `None` while the node is unreachable or has not reported.
@@ -152,7 +152,7 @@ struct Known {
     steady: Duration,
 }
 
-impl Known {
+impl Reports {
     /// Returns the newest level that all nodes know, or `None` if a node has not reported.
     fn common(&self) -> Option<u8> {
         self.others.values().try_fold(self.newest, |least, other| Some(least.min((*other)?)))
@@ -173,7 +173,7 @@ impl KnownLevels {
         let others = others.into_iter().map(|node| (node, None)).collect();
         let newest = newest().min(max.max(OLDEST));
         let (since, steady) = (Duration::ZERO, steady());
-        Self(Arc::new(Mutex::new(Known { newest, others, since, steady })))
+        Self(Arc::new(Mutex::new(Reports { newest, others, since, steady })))
     }
 
     /// Replaces `STEADY`, for simulations.
@@ -183,7 +183,7 @@ impl KnownLevels {
         self
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, Reports> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

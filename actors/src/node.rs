@@ -1,9 +1,9 @@
 //! Node: starts the components of one node in order and stops them in reverse.
 
 mod bootstrap;
-mod following;
+mod data_dir;
 mod introduction;
-mod locating;
+mod map_sync;
 mod progress;
 mod restored_data;
 mod workers;
@@ -29,9 +29,9 @@ use crate::map::{ClusterMap, Contact, Member};
 use crate::router::{self, Router};
 use crate::shard::worker::{self, Disks, Settings, Worker};
 use crate::store::{MapStore, Store, StoreError, StoreOptions};
-use bootstrap::{Port, Replicas, Waiting};
-use following::Following;
-use locating::Located;
+use bootstrap::{PendingReplicas, Port, Replicas};
+use data_dir::DataDir;
+use map_sync::MapSync;
 use progress::Progress;
 
 pub use workers::Workers;
@@ -150,7 +150,7 @@ pub struct Node {
     root: ActorRef<()>,
     health: watch::Receiver<Health>,
     progress: Progress,
-    following: Option<JoinHandle<()>>,
+    map_sync: Option<JoinHandle<()>>,
 }
 
 /// Root supervisor: watches the shard workers, the links and the incarnation service. Data on disk
@@ -187,7 +187,7 @@ impl Actor for Root {
 impl Node {
     /// Opens the data directory, then starts the shard workers and the links.
     pub async fn start(options: Options) -> Result<Self, StartError> {
-        let (Located { me, map, store, recovery }, origin) = restored_data::open(&options).await?;
+        let (DataDir { me, map, store, recovery }, origin) = restored_data::open(&options).await?;
         let (boot, map) = (BootId(rand::rng().random()), Arc::new(map));
         let clock = Arc::clone(&options.settings.clock);
         let router = Router::new(me, boot, options.shards, std::iter::empty(), clock);
@@ -200,8 +200,8 @@ impl Node {
         let replicas = Replicas::new(&options, router.clone(), disks.clone(), recovery.shards);
         let hosted = replicas.none();
         let replicas = match store.incarnations.incarnation {
-            Some(_) => Waiting::Opened(replicas.open(&store.incarnations)?),
-            None => Waiting::Closed(Box::new(replicas)),
+            Some(_) => PendingReplicas::Opened(replicas.open(&store.incarnations)?),
+            None => PendingReplicas::Closed(Box::new(replicas)),
         };
         let (health_tx, health) = watch::channel(Health::Well);
         let health_tx = Arc::new(health_tx);
@@ -215,7 +215,7 @@ impl Node {
             root,
             health,
             progress,
-            following: None,
+            map_sync: None,
         };
         let mut workers = Vec::new();
         for shards in hosted {
@@ -265,7 +265,7 @@ impl Node {
         };
         let root = self.root.get_cell();
         let links = Links::start(config, Arc::new(router.clone()), Some(root)).await?;
-        let following = Following {
+        let map_sync = MapSync {
             router,
             maps: MapStore::of(&options.data),
             incarnations: self.store.incarnation_store.clone(),
@@ -276,7 +276,7 @@ impl Node {
             health,
         };
         self.router.set_links(Box::new(links));
-        self.following = Some(tokio::spawn(following.run()));
+        self.map_sync = Some(tokio::spawn(map_sync.run()));
         Ok(())
     }
 
@@ -354,7 +354,7 @@ impl Node {
 
     /// Writes a last checkpoint and stops the node: first the workers, then the storage.
     pub async fn stop(self) {
-        self.following.iter().for_each(JoinHandle::abort);
+        self.map_sync.iter().for_each(JoinHandle::abort);
         self.workers.checkpoint();
         // The workers answer this request after the checkpoint request. By then, the storage has
         // queued the checkpoint.

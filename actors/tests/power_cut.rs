@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use actors::ids::{Incarnation, NodeId, ShardId};
 use actors::store::{
-    Checkpoint, DiskTrust, Durability, Incarnations, LogStart, Record, Recovery, Replicas, Store,
-    StoreError, StoreOptions, Wanted, Wholeness, install_real_fsync,
+    Checkpoint, DiskTrust, Durability, ExpectedIdentity, Incarnations, LogStart, Record, Recovery,
+    Replicas, Store, StoreError, StoreOptions, Wholeness, install_real_fsync,
 };
 use device::{DIR, Device, MODE, child, lines};
 use raft::eraftpb::{Entry, HardState};
@@ -40,14 +40,14 @@ enum Mode {
 
 /// Last index of each shard that the store has confirmed to the child process.
 #[derive(Debug, Default)]
-struct Answered {
+struct ConfirmedIndexes {
     journal: BTreeMap<ShardId, u64>,
     checkpoints: BTreeMap<ShardId, u64>,
 }
 
 #[test]
 fn confirmed_writes_survive_a_power_cut() {
-    let Some(After { answered, recovery, store, _disk }) = cut(Mode::Proven) else { return };
+    let Some(Aftermath { answered, recovery, store, _disk }) = cut(Mode::Proven) else { return };
     assert_eq!(answered.journal.len(), usize::from(SHARDS), "{answered:?}");
     assert!(!recovery.checkpoints_lost);
     for (shard, index) in &answered.journal {
@@ -63,14 +63,16 @@ fn confirmed_writes_survive_a_power_cut() {
 
 #[test]
 fn confirmed_checkpoints_survive_a_power_cut() {
-    let Some(After { answered, recovery, store, _disk }) = cut(Mode::Checkpoints) else { return };
+    let Some(Aftermath { answered, recovery, store, _disk }) = cut(Mode::Checkpoints) else {
+        return;
+    };
     check_images(&answered, &recovery, &store);
 }
 
 #[test]
 fn the_power_cut_test_detects_an_unflushed_journal() {
     let Some(after) = cut(Mode::JournalInMemory) else { return };
-    let After { answered, recovery, .. } = &after;
+    let Aftermath { answered, recovery, .. } = &after;
     let lost = answered.journal.iter().any(|(shard, index)| {
         let log = recovery.shards.get(shard).and_then(|found| found.journal.as_ref());
         log.is_none_or(|log| log.start.index + (log.entries.len() as u64) < *index)
@@ -81,7 +83,7 @@ fn the_power_cut_test_detects_an_unflushed_journal() {
 #[test]
 fn the_power_cut_test_detects_unflushed_checkpoints() {
     let Some(after) = cut(Mode::CheckpointsUnflushed) else { return };
-    let After { answered, recovery, .. } = &after;
+    let Aftermath { answered, recovery, .. } = &after;
     let lost = answered.checkpoints.iter().any(|(shard, index)| {
         let image = recovery.shards.get(shard).and_then(|found| found.image.as_ref());
         image.is_none_or(|image| image.at.index < *index)
@@ -211,7 +213,7 @@ fn answer(what: &str, shard: ShardId, index: u64) {
 
 /// Checks that each checkpoint is at least as new as the confirmed one, and that all its values
 /// have the same index.
-fn check_images(answered: &Answered, recovery: &Recovery, store: &Store) {
+fn check_images(answered: &ConfirmedIndexes, recovery: &Recovery, store: &Store) {
     assert_eq!(answered.checkpoints.len(), usize::from(SHARDS), "{answered:?}");
     for (shard, index) in &answered.checkpoints {
         let image = recovery.shards[shard].image.clone().unwrap();
@@ -230,8 +232,8 @@ fn entry(index: u64) -> Entry {
     Entry { index, term: 1, data, ..Entry::default() }
 }
 
-fn wanted() -> Wanted {
-    Wanted {
+fn wanted() -> ExpectedIdentity {
+    ExpectedIdentity {
         cluster: "cut".to_owned(),
         node: "north".to_owned(),
         node_id: NodeId(1),
@@ -242,8 +244,8 @@ fn wanted() -> Wanted {
 
 /// Writes confirmed before the power cut, and the data found after it. Dropping it closes the store
 /// before it unmounts the file system.
-struct After {
-    answered: Answered,
+struct Aftermath {
+    answered: ConfirmedIndexes,
     recovery: Recovery,
     store: Store,
     _disk: Device,
@@ -251,11 +253,11 @@ struct After {
 
 /// Lets a child process write, simulates the power cut, and opens the remaining data. Returns
 /// `None` if this machine cannot mount the file system.
-fn cut(mode: Mode) -> Option<After> {
+fn cut(mode: Mode) -> Option<Aftermath> {
     let disk = Device::new()?;
     let mut child = child("child_process_writes_until_killed", &disk.mount, &format!("{mode:?}"));
     let output = lines(&mut child);
-    let mut answered = Answered::default();
+    let mut answered = ConfirmedIndexes::default();
     while !answered.enough(mode) {
         let line = output.recv_timeout(testbase::PATIENCE).expect("the child process writes");
         answered.take(&line);
@@ -266,10 +268,10 @@ fn cut(mode: Mode) -> Option<After> {
     let fatal = Arc::new(|error| panic!("{error}"));
     let options = StoreOptions { disk: DiskTrust::Unsafe, ..StoreOptions::new(fatal) };
     let (store, recovery) = Store::open(&disk.mount, &wanted(), options).unwrap();
-    Some(After { answered, recovery, store, _disk: disk })
+    Some(Aftermath { answered, recovery, store, _disk: disk })
 }
 
-impl Answered {
+impl ConfirmedIndexes {
     fn take(&mut self, line: &str) {
         let words: Vec<&str> = line.split(' ').collect();
         let [what @ ("J" | "C"), shard, index] = words[..] else { return };

@@ -16,8 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use actors::ids::{Incarnation, NodeId, ShardId};
 use actors::store::{
-    Checkpoint, DiskTrust, Incarnations, LogStart, LostJournal, Record, Recovery, Replicas, Store,
-    StoreError, StoreOptions, Wanted, Wholeness, data_set_aside,
+    Checkpoint, DiskTrust, ExpectedIdentity, Incarnations, LogStart, LostJournal, Record, Recovery,
+    Replicas, Store, StoreError, StoreOptions, Wholeness, data_set_aside,
 };
 use raft::eraftpb::Entry;
 use rustix::process::{Resource, Rlimit, geteuid, setrlimit};
@@ -44,7 +44,11 @@ fn open(dir: &Path) -> Result<(Store, Recovery), StoreError> {
     options.lost_journal = LostJournal::NewIncarnation;
     let members = ["north", "south", "west"].map(str::to_owned).to_vec();
     let (cluster, node) = ("starved".to_owned(), "north".to_owned());
-    Store::open(dir, &Wanted { cluster, node, node_id: NodeId(1), shards: 2, members }, options)
+    Store::open(
+        dir,
+        &ExpectedIdentity { cluster, node, node_id: NodeId(1), shards: 2, members },
+        options,
+    )
 }
 
 /// Fills a new directory with entries and a checkpoint.

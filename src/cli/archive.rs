@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use actors::archive::{self, Loss, Stopped};
+use actors::archive::{self, Loss, OfflineArchive};
 use actors::files::{BLOCK_BYTES, DIRECTORIES, Disk, DiskOptions, FileId, FilesError, Stored};
 use actors::ids::ShardId;
 use actors::store::{DiskTrust, install_real_fsync};
@@ -58,8 +58,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
         (false, false) => Loss::Nothing,
     };
     let (read, written) = (progress::line("reading", "shards"), progress::line("saving", "shards"));
-    let Stopped { mut snapshot, absent, has_all_nodes } =
-        archive::save(&data, &to, accepted, disk, (&mut { read }, &mut { written }))?;
+    let OfflineArchive { mut snapshot, absent, has_all_nodes } =
+        archive::save(&data, &to, accepted, disk, &mut { read }, &mut { written })?;
     let disks = data.iter().map(|data| Disk::open(data, DiskOptions::default()));
     let mut disks = Disks { disks: disks.collect::<Result<_, _>>()?, has_all_nodes };
     let copied = file_copy::copy(&mut disks, &mut snapshot, None, false).await?;

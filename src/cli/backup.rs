@@ -7,7 +7,7 @@ mod shards;
 
 use std::path::{Path, PathBuf};
 
-use actors::archive::{self, Catalog, Contents, Kind, Pruned, Snapshot};
+use actors::archive::{self, BackupDirectory, Contents, Kind, PruneReport, Snapshot};
 use clap::Args;
 use rookery::admin::BackupView;
 use serde_json::{Value, json};
@@ -63,8 +63,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
 async fn save(to: &Path, options: &Options) -> Outcome {
     let mut cluster = Cluster::connect(&options.admin, u64::from(options.speed) << 20).await?;
     let BackupView { cluster: name, shards, incarnation, time, .. } = cluster.begin().await?;
-    let catalog = Catalog::open(to, &name)?;
-    let dir = catalog.unfinished();
+    let backups = BackupDirectory::open(to, &name)?;
+    let dir = backups.unfinished();
     let saved = shards::copy(&mut cluster, &dir, shards).await?;
     let (kind, time, files, config) = (Kind::Backup, Some(time), None, None);
     let contents =
@@ -78,28 +78,28 @@ async fn save(to: &Path, options: &Options) -> Outcome {
         let unreadable = |error| Failure::new(format!("{}: {error}", file.display()));
         snapshot.save_config(&std::fs::read(file).map_err(unreadable)?)?;
     }
-    let earlier = catalog.newest()?;
+    let earlier = backups.newest()?;
     let copied =
         file_copy::copy(&mut cluster, &mut snapshot, earlier, options.verify.is_some()).await?;
     if options.verify.is_some() {
         archive::verify_parts(&snapshot, &mut progress::line("checking", "shards"))?;
     }
     let time = time.unwrap_or_default();
-    catalog.publish(&mut snapshot, &Date(time).name_after(&archive::backups_in(to)?))?;
-    let mut pruned = Pruned::default();
+    backups.publish(&mut snapshot, &Date(time).name_after(&archive::backups_in(to)?))?;
+    let mut pruned = PruneReport::default();
     if snapshot.contents.has_all_files() {
         if let Err(failure) = cluster.complete(time).await {
             eprintln!("warning: the metric of the backup's age stays: {}", failure.message);
         }
         if let Some(keep) = options.keep {
-            pruned = catalog.prune(keep.into(), &snapshot)?;
+            pruned = backups.prune(keep.into(), &snapshot)?;
         }
     }
     report(&snapshot, &copied, &pruned, options.json);
     incompleteness(&snapshot, &copied).map_or(Ok(()), |text| Err(Failure::new(text)))
 }
 
-fn report(snapshot: &Snapshot, copied: &CopyReport, pruned: &Pruned, json: bool) {
+fn report(snapshot: &Snapshot, copied: &CopyReport, pruned: &PruneReport, json: bool) {
     for dir in &pruned.larger {
         eprintln!(
             "warning: {} stays, because it has more than twice the accounts and groups of the \

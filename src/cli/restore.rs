@@ -8,7 +8,7 @@ use actors::archive::{self, Contents, FilePool, Kind, Restore, Snapshot, Target}
 use actors::files::{DIRECTORIES, FileId, Stored, rules};
 use actors::ids::NodeId;
 use actors::map::ClusterMap;
-use actors::store::{DiskTrust, StoreId, Wanted, install_real_fsync};
+use actors::store::{DiskTrust, ExpectedIdentity, StoreId, install_real_fsync};
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
 use rookery::config::{Config, Node};
@@ -187,7 +187,7 @@ fn prepare(
                  machine, with one --name",
             ));
         }
-        let node = Wanted {
+        let node = ExpectedIdentity {
             cluster: config.cluster.name.clone(),
             node: name,
             node_id,

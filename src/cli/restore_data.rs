@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use actors::store::{Aside, Restored, StoreError, data_set_aside, restore_data};
+use actors::store::{DamagedData, RestoreOutcome, StoreError, data_set_aside, restore_data};
 use serde_json::{Value, json};
 
 use super::{Failure, Outcome, check, say};
@@ -45,12 +45,12 @@ pub(crate) fn run(
 }
 
 /// Returns the data that was set aside, and the result of putting some back.
-fn report(found: &[Aside], restored: Option<Restored>) -> Value {
-    let describe = |aside: &Aside| {
+fn report(found: &[DamagedData], restored: Option<RestoreOutcome>) -> Value {
+    let describe = |aside: &DamagedData| {
         let written = httpdate::fmt_http_date(aside.written);
         json!({"parts": aside.parts, "bytes": aside.bytes, "written": written})
     };
-    let restored = restored.map(|Restored { data, replaced }| {
+    let restored = restored.map(|RestoreOutcome { data, replaced }| {
         let replaced: Vec<String> =
             replaced.iter().map(|path| path.display().to_string()).collect();
         json!({"parts": data.parts, "set_aside_instead": replaced})
@@ -59,7 +59,7 @@ fn report(found: &[Aside], restored: Option<Restored>) -> Value {
 }
 
 /// Describes data that was set aside: names, time of the last change, and size.
-fn line(aside: &Aside) -> String {
+fn line(aside: &DamagedData) -> String {
     let (date, mib) = (httpdate::fmt_http_date(aside.written), aside.bytes.div_ceil(1 << 20));
     format!("{}  {date}  {mib} MiB", aside.parts.join(", "))
 }

@@ -1,4 +1,4 @@
-//! Catalog: a directory with the backups of one cluster.
+//! Backup directory: all backups of one cluster.
 //!
 //! ```text
 //! 2026-03-07T020000Z/   one backup, named after its time
@@ -25,14 +25,14 @@ const LOCK: &str = "rookery.lock";
 const NAME: &str = "0000-00-00T000000Z";
 
 /// Locked directory of backups.
-pub struct Catalog {
+pub struct BackupDirectory {
     dir: PathBuf,
     _lock: File,
 }
 
-/// Result of [`Catalog::prune`].
+/// Result of [`BackupDirectory::prune`].
 #[derive(Debug, Default)]
-pub struct Pruned {
+pub struct PruneReport {
     /// Deleted backups.
     pub deleted: Vec<PathBuf>,
     /// Old backups that stay, because they have more than twice the mailboxes of the newest one.
@@ -54,7 +54,7 @@ pub fn backups_in(dir: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
     Ok(names.iter().filter(is_backup).map(|name| dir.join(name)).filter(has_parts).collect())
 }
 
-impl Catalog {
+impl BackupDirectory {
     /// Creates or opens the directory for the backups of a cluster, and begins an empty backup.
     pub fn open(dir: &Path, cluster: &str) -> Result<Self, ArchiveError> {
         let names = names_in(dir)?;
@@ -69,15 +69,15 @@ impl Catalog {
             TryLockError::WouldBlock => ArchiveError::Busy(dir.to_owned()),
             TryLockError::Error(error) => failed(&dir.join(LOCK))(error),
         })?;
-        let catalog = Self { dir: dir.to_owned(), _lock: lock };
-        if let Some(Snapshot { contents, .. }) = catalog.newest()?
+        let backups = Self { dir: dir.to_owned(), _lock: lock };
+        if let Some(Snapshot { contents, .. }) = backups.newest()?
             && contents.cluster != cluster
         {
             return Err(ArchiveError::OtherCluster(dir.to_owned(), contents.cluster));
         }
-        remove(&catalog.unfinished())?;
-        create_directory(&catalog.unfinished())?;
-        Ok(catalog)
+        remove(&backups.unfinished())?;
+        create_directory(&backups.unfinished())?;
+        Ok(backups)
     }
 
     /// Returns the directory of the backup that is being written.
@@ -105,8 +105,8 @@ impl Catalog {
     /// Deletes the backups before the newest `keep` complete ones, and the files that no backup has.
     ///
     /// A much larger backup stays. A cluster that has lost its data must not displace it.
-    pub fn prune(&self, keep: usize, newest: &Snapshot) -> Result<Pruned, ArchiveError> {
-        let (mut pruned, mut complete) = (Pruned::default(), 1);
+    pub fn prune(&self, keep: usize, newest: &Snapshot) -> Result<PruneReport, ArchiveError> {
+        let (mut pruned, mut complete) = (PruneReport::default(), 1);
         for dir in backups_in(&self.dir)?.into_iter().rev().filter(|dir| *dir != newest.dir) {
             let contents = match Snapshot::open(&dir) {
                 Ok(snapshot) => Some(snapshot.contents),
@@ -161,9 +161,9 @@ mod tests {
     }
 
     /// Writes the backup of a day with one file, whose content is the day, and prunes to two.
-    fn back_up(dir: &Path, day: u8, mailboxes: usize, is_complete: bool) -> Pruned {
-        let catalog = Catalog::open(dir, "nest").unwrap();
-        let mut snapshot = Snapshot { dir: catalog.unfinished(), contents: sample() };
+    fn back_up(dir: &Path, day: u8, mailboxes: usize, is_complete: bool) -> PruneReport {
+        let backups = BackupDirectory::open(dir, "nest").unwrap();
+        let mut snapshot = Snapshot { dir: backups.unfinished(), contents: sample() };
         let ((id, stored), pool) = (file(day), snapshot.pool());
         let mut new = pool.begin().unwrap();
         new.add(&[day]).unwrap();
@@ -172,8 +172,8 @@ mod tests {
         list.add(&id, &stored).unwrap();
         snapshot.contents.files = Some(list.finish(is_complete).unwrap());
         snapshot.contents.saved[0].mailboxes = mailboxes;
-        catalog.publish(&mut snapshot, &format!("2026-03-0{day}T020000Z")).unwrap();
-        if is_complete { catalog.prune(2, &snapshot).unwrap() } else { Pruned::default() }
+        backups.publish(&mut snapshot, &format!("2026-03-0{day}T020000Z")).unwrap();
+        if is_complete { backups.prune(2, &snapshot).unwrap() } else { PruneReport::default() }
     }
 
     /// Returns the days whose files are in the pool.
@@ -235,11 +235,17 @@ mod tests {
     fn a_directory_of_another_cluster_or_process_or_purpose_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         back_up(dir.path(), 1, 10, true);
-        assert!(matches!(Catalog::open(dir.path(), "other"), Err(ArchiveError::OtherCluster(..))));
-        let _running = Catalog::open(dir.path(), "nest").unwrap();
-        assert!(matches!(Catalog::open(dir.path(), "nest"), Err(ArchiveError::Busy(_))));
+        assert!(matches!(
+            BackupDirectory::open(dir.path(), "other"),
+            Err(ArchiveError::OtherCluster(..))
+        ));
+        let _running = BackupDirectory::open(dir.path(), "nest").unwrap();
+        assert!(matches!(BackupDirectory::open(dir.path(), "nest"), Err(ArchiveError::Busy(_))));
         let home = tempfile::tempdir().unwrap();
         fs::create_dir(home.path().join(UNFINISHED)).unwrap();
-        assert!(matches!(Catalog::open(home.path(), "nest"), Err(ArchiveError::Occupied(_))));
+        assert!(matches!(
+            BackupDirectory::open(home.path(), "nest"),
+            Err(ArchiveError::Occupied(_))
+        ));
     }
 }

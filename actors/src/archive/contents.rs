@@ -57,7 +57,7 @@ pub struct Contents {
     /// Checksum of the configuration, if it was saved.
     pub config: Option<u32>,
     /// All shards, in the order of their numbers.
-    pub saved: Vec<Saved>,
+    pub saved: Vec<SavedShard>,
 }
 
 /// Source of a snapshot.
@@ -71,7 +71,7 @@ pub enum Kind {
 
 /// Saved shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Saved {
+pub struct SavedShard {
     /// The shard.
     pub shard: ShardId,
     /// Last log entry that its keys and values include.
@@ -214,7 +214,8 @@ impl Contents {
         if let Some(checksum) = *config {
             line("config", vec![checksum.into()]);
         }
-        for Saved { shard, at, mailboxes, is_complete, checksum, log } in saved.iter().copied() {
+        for SavedShard { shard, at, mailboxes, is_complete, checksum, log } in saved.iter().copied()
+        {
             let numbers = [shard.0.into(), at.index, at.term, mailboxes as u64, is_complete.into()];
             let checksums = std::iter::once(checksum).chain(log).map(u64::from);
             line("shard", numbers.into_iter().chain(checksums).collect());
@@ -263,7 +264,7 @@ impl Contents {
             }
             ("config", &[checksum]) => self.config = Some(crc(checksum)?),
             ("shard", &[shard, index, term, mailboxes, is_complete, checksum, ref log @ ..]) => {
-                self.saved.push(Saved {
+                self.saved.push(SavedShard {
                     shard: ShardId(u16::try_from(shard).ok()?),
                     at: LogStart { index, term },
                     mailboxes: usize::try_from(mailboxes).ok()?,
@@ -300,7 +301,8 @@ pub(super) mod tests {
     /// Returns the description of a backup with one shard and no files.
     pub(in crate::archive) fn sample() -> Contents {
         let (shard, at) = (ShardId(0), LogStart { index: 9, term: 2 });
-        let saved = Saved { shard, at, mailboxes: 3, is_complete: true, checksum: 7, log: Some(8) };
+        let saved =
+            SavedShard { shard, at, mailboxes: 3, is_complete: true, checksum: 7, log: Some(8) };
         Contents {
             cluster: "nest".to_owned(),
             shards: 1,
@@ -345,7 +347,7 @@ pub(super) mod tests {
             std::fs::write(dir.path().join(CONTENTS), text).unwrap();
             Snapshot::open(dir.path())
         };
-        let saved = vec![Saved { log: None, ..sample().saved[0] }];
+        let saved = vec![SavedShard { log: None, ..sample().saved[0] }];
         let first = Contents { kind: Kind::Archive, time: None, saved, ..sample() };
         assert_eq!(open(1).unwrap().contents, first);
         assert!(matches!(open(FORMAT + 1), Err(ArchiveError::Newer(_))));

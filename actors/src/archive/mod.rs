@@ -1,16 +1,17 @@
 //! Archives and backups: a cluster saved as plain files, and data directories made from them.
 //!
-//! An *archive* is written from the data directories of a stopped cluster (`saving`). A *backup* is
-//! read from a running one, by the command `rookery backup`:
+//! An *archive* is written from the data directories of a stopped cluster (`offline_archive`). A
+//! *backup* is read from a running one, by the command `rookery backup`:
 //!
 //! 1. The leader of each shard gives its newest checkpoint, and from then on its log entries
 //!    (`crate::packet::backup`, `shard/worker/backup.rs`). No shard waits for this.
 //! 2. The leaders report how their envelopes move. `cut` chooses a log position for each shard, so
 //!    that all shards agree about their envelopes. Each saved log ends there.
-//! 3. New files go into the pool that all backups of a directory share (`file_pool`, `catalog`).
+//! 3. New files go into the pool that all backups of a directory share (`file_pool`,
+//!    `backup_directory`).
 //! 4. The description with all checksums is written last (`contents`).
 //!
-//! `restoring` checks all of it (`verification`), and applies the logs to the checkpoints (`replay`).
+//! `restore` checks all of it (`verification`), and applies the logs to the checkpoints (`replay`).
 //! A restored node completes the work at its first start (`restore_state`).
 //!
 //! ```text
@@ -28,15 +29,15 @@
 //! Never     changes messages. Never overwrites the data of a node that has run.
 //! Fails by  an error that names the file, or the shards that are incomplete.
 
-mod catalog;
+mod backup_directory;
 mod contents;
 mod cut;
 mod file_pool;
+mod offline_archive;
 mod pair_file;
 mod replay;
+mod restore;
 mod restore_state;
-mod restoring;
-mod saving;
 mod shard_copy;
 mod verification;
 
@@ -50,13 +51,13 @@ use rustix::process::geteuid;
 use crate::ids::ShardId;
 use crate::store::{DiskTrust, StoreError, StoreOptions};
 
-pub use catalog::{Catalog, Pruned, backups_in};
-pub use contents::{Contents, Kind, Saved, SavedFiles, Snapshot};
+pub use backup_directory::{BackupDirectory, PruneReport, backups_in};
+pub use contents::{Contents, Kind, SavedFiles, SavedShard, Snapshot};
 pub use cut::consistent_cut;
 pub use file_pool::{FileList, FileListWriter, FilePool};
-pub(crate) use restore_state::{RestoreState, Written};
-pub use restoring::{Restore, Target};
-pub use saving::{Loss, Stopped, save};
+pub use offline_archive::{Loss, OfflineArchive, save};
+pub use restore::{Restore, Target};
+pub(crate) use restore_state::{RestoreState, RestoredCluster};
 pub use shard_copy::ShardCopy;
 pub use verification::{verify_files, verify_parts};
 

@@ -1,4 +1,4 @@
-//! Saving: writes the state of each shard as its replicas would agree on it after a start.
+//! Offline archive: writes the state of each shard as its replicas would agree on it after a start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::pair_file::{CHUNK_BYTES, PairWriter, shard_file};
 use super::replay::{self, wait};
 use super::{
-    ArchiveError, Contents, Kind, Progress, RestoreState, Saved, Snapshot, check_owner,
+    ArchiveError, Contents, Kind, Progress, RestoreState, SavedShard, Snapshot, check_owner,
     create_directory, failed, names_in, options,
 };
 use crate::clock;
@@ -30,7 +30,7 @@ pub enum Loss {
 }
 
 /// Saved shards of a stopped cluster. The caller adds the files, and finishes the snapshot.
-pub struct Stopped {
+pub struct OfflineArchive {
     /// The unfinished archive.
     pub snapshot: Snapshot,
     /// Shards of which no directory has a replica. They are empty in the archive.
@@ -78,8 +78,9 @@ pub fn save(
     to: &Path,
     accepted: Loss,
     disk: DiskTrust,
-    (on_read, on_written): (Progress<'_>, Progress<'_>),
-) -> Result<Stopped, ArchiveError> {
+    on_read: Progress<'_>,
+    on_written: Progress<'_>,
+) -> Result<OfflineArchive, ArchiveError> {
     let sources = open_all(dirs, to, &options(disk))?;
     let Some(first) = sources.first() else { return Err(ArchiveError::NoData(to.to_owned())) };
     let is = first.store.identity.is.clone();
@@ -95,7 +96,7 @@ pub fn save(
     }
     let mut marks = Vec::new();
     for shard in all() {
-        marks.push(state_of(best(&sources, shard), (shard, is.shards))?.marks());
+        marks.push(state_of(best(&sources, shard), shard, is.shards)?.marks());
         on_read(marks.len() as u64, is.shards.into());
     }
     lacking = all().filter(|shard| lacking.contains(shard) || is_behind(&marks, *shard)).collect();
@@ -109,12 +110,13 @@ pub fn save(
     let mut saved = Vec::new();
     for shard in all() {
         let best = best(&sources, shard);
-        let mut state = state_of(best, (shard, is.shards))?;
+        let mut state = state_of(best, shard, is.shards)?;
         for (other, marks) in all().zip(&marks).filter(|(other, _)| *other != shard) {
             let Mark { received, first, .. } = marks[usize::from(shard.0)];
             state.mend(other, received, first);
         }
-        saved.push(Saved { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
+        saved
+            .push(SavedShard { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
         on_written(saved.len() as u64, is.shards.into());
     }
     let incarnations = sources.iter().filter_map(|source| source.store.incarnations.highest());
@@ -130,7 +132,11 @@ pub fn save(
     };
     let has_all_nodes = has_all_nodes(dirs, &sources)?;
     sources.iter().for_each(|source| source.store.close());
-    Ok(Stopped { snapshot: Snapshot { dir: to.to_owned(), contents }, absent, has_all_nodes })
+    Ok(OfflineArchive {
+        snapshot: Snapshot { dir: to.to_owned(), contents },
+        absent,
+        has_all_nodes,
+    })
 }
 
 /// Opens the data directories of one cluster. Refuses one that contains the archive `to`.
@@ -217,10 +223,7 @@ fn is_behind(marks: &[Vec<Mark>], shard: ShardId) -> bool {
 }
 
 /// Returns the last state of a shard. Without a source, it is empty.
-fn state_of(
-    source: Option<&Source>,
-    (shard, shards): (ShardId, u16),
-) -> Result<State, ArchiveError> {
+fn state_of(source: Option<&Source>, shard: ShardId, shards: u16) -> Result<State, ArchiveError> {
     let mut state = State::new(shard, shards);
     if let Some(Source { disks, recovery, .. }) = source {
         state = restore_state(shard, shards, disks)?;
@@ -234,7 +237,7 @@ fn state_of(
 }
 
 /// Writes the file of one shard: its state, with the parts that only its source has.
-fn write(mut state: State, source: Option<&Source>, to: &Path) -> Result<Saved, ArchiveError> {
+fn write(mut state: State, source: Option<&Source>, to: &Path) -> Result<SavedShard, ArchiveError> {
     let (shard, (index, term)) = (state.shard(), state.applied());
     let mailboxes = state.users().count();
     let (head, changes, _) = state.checkpoint();
@@ -265,7 +268,7 @@ fn write(mut state: State, source: Option<&Source>, to: &Path) -> Result<Saved, 
         }
     }
     let (at, checksum) = (LogStart { index, term }, file.finish()?);
-    Ok(Saved { shard, at, mailboxes, is_complete: true, checksum, log: None })
+    Ok(SavedShard { shard, at, mailboxes, is_complete: true, checksum, log: None })
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Restoring: writes the data directory of one node from an archive or a backup.
+//! Restore: writes the data directory of one node from an archive or a backup.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use raft::eraftpb::{ConfState, HardState};
 
 use super::pair_file::{CHUNK_BYTES, PairReader, log_file, shard_file};
 use super::replay::{self, wait};
-use super::restore_state::{FILE, RestoreState, Written};
+use super::restore_state::{FILE, RestoreState, RestoredCluster};
 use super::{
-    ArchiveError, Progress, Saved, Snapshot, check_owner, create_directory, failed, names_in,
+    ArchiveError, Progress, SavedShard, Snapshot, check_owner, create_directory, failed, names_in,
     options, remove, shard_copy,
 };
 use crate::ids::{NodeId, ReplicaId, ShardId};
@@ -19,8 +19,8 @@ use crate::placement::place;
 use crate::shard::state::State;
 use crate::shard::worker::{Disks, Storage, restore_state, split_head};
 use crate::store::{
-    self, Checkpoint, DiskTrust, LogStart, Record, Replicas, ShardImage, Store, StoreError,
-    StoreId, Wanted,
+    self, Checkpoint, DiskTrust, ExpectedIdentity, LogStart, Record, Replicas, ShardImage, Store,
+    StoreError, StoreId,
 };
 
 /// Size of the changed mailboxes from which a replay writes a checkpoint, in bytes.
@@ -32,7 +32,7 @@ const KEPT: [&str; 4] = ["media", "LOCK", FILE, "restore.new"];
 #[derive(Debug, Clone)]
 pub struct Restore {
     /// Names and numbers from the configuration.
-    pub node: Wanted,
+    pub node: ExpectedIdentity,
     /// Number of nodes that keep each shard.
     pub replicas: u16,
     /// Random number for all nodes, if one command restores them. Without it, the nodes agree on one
@@ -96,7 +96,7 @@ impl Target {
 
     /// Returns the names and numbers of the node.
     #[must_use]
-    pub const fn node(&self) -> &Wanted {
+    pub const fn node(&self) -> &ExpectedIdentity {
         &self.to.node
     }
 
@@ -130,8 +130,8 @@ impl Target {
         drop(lock);
         let nodes: Vec<NodeId> = (1..).map(NodeId).take(to.node.members.len()).collect();
         let placement = place(contents.shards, &nodes, to.replicas);
-        let keeps = |saved: &&Saved| placement[&saved.shard].contains(&to.node.node_id);
-        let own: Vec<&Saved> = contents.saved.iter().filter(keeps).collect();
+        let keeps = |saved: &&SavedShard| placement[&saved.shard].contains(&to.node.node_id);
+        let own: Vec<&SavedShard> = contents.saved.iter().filter(keeps).collect();
         let mut options = options(to.disk);
         options.checkpoints.flush_every = Duration::from_millis(1);
         let (store, _) = Store::open(dir, &to.node, options)?;
@@ -154,9 +154,9 @@ impl Target {
         Ok(RestoreState::Written(self.written(from)).write(&self.dir)?)
     }
 
-    fn written(&self, from: &Snapshot) -> Written {
+    fn written(&self, from: &Snapshot) -> RestoredCluster {
         let Restore { node, replicas, seed, keeps_epochs, .. } = &self.to;
-        Written {
+        RestoredCluster {
             snapshot: from.contents.id(),
             seed: *seed,
             node: node.node_id,
@@ -172,10 +172,10 @@ impl Target {
 fn write_shard(
     disks: &Disks,
     from: &Snapshot,
-    saved: &Saved,
+    saved: &SavedShard,
     replicas: &Replicas,
 ) -> Result<(), ArchiveError> {
-    let Saved { shard, mut at, .. } = *saved;
+    let SavedShard { shard, mut at, .. } = *saved;
     if at.index > 0 {
         import(disks, &from.dir, saved, replicas)?;
     }
@@ -191,10 +191,10 @@ fn write_shard(
 fn import(
     disks: &Disks,
     from: &Path,
-    saved: &Saved,
+    saved: &SavedShard,
     replicas: &Replicas,
 ) -> Result<(), ArchiveError> {
-    let Saved { shard, at, checksum, .. } = *saved;
+    let SavedShard { shard, at, checksum, .. } = *saved;
     let mut file = PairReader::open(shard_file(from, shard), checksum)?;
     wait(|reply| disks.import_begin(shard, reply))?;
     let mut head = Vec::new();

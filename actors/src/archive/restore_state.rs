@@ -23,7 +23,9 @@ use crate::level;
 use crate::mailbox::checkpoint::{self, head_of};
 use crate::map::lookup::Origin;
 use crate::shard::worker::{Disks, Storage, newer_log};
-use crate::store::{self, Checkpoint, Incarnations, Known, ShardImage, StoreError, StoreId};
+use crate::store::{
+    self, Checkpoint, Incarnations, KnownDirectory, ShardImage, StoreError, StoreId,
+};
 
 /// Name of the file in the data directory.
 pub(super) const FILE: &str = "restore";
@@ -39,14 +41,14 @@ pub(crate) enum RestoreState {
     /// The data is incomplete. No node may start.
     Unfinished,
     /// The data is complete, and no node has used it.
-    Written(Written),
+    Written(RestoredCluster),
     /// A node has taken part in a cluster with this data.
     Started(Origin),
 }
 
 /// Description of complete data that waits for the first start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Written {
+pub(crate) struct RestoredCluster {
     /// Id of the archive or backup.
     pub(crate) snapshot: u128,
     /// Seed of the restored cluster, if it is known.
@@ -85,12 +87,14 @@ impl RestoreState {
     }
 }
 
-impl Written {
+impl RestoredCluster {
     /// Gives the closed directory its id and its incarnation. Can be repeated.
     pub(crate) fn adopt(&self, dir: &Path, seed: u128) -> Result<(), StoreError> {
         let directory = |node: NodeId| StoreId(derived(seed, &format!("directory {node}")));
-        let known =
-            |node| Known { incarnation: self.incarnation, directory: Some(directory(node)) };
+        let known = |node| KnownDirectory {
+            incarnation: self.incarnation,
+            directory: Some(directory(node)),
+        };
         let others = (1..).map(NodeId).take(self.nodes).filter(|node| *node != self.node);
         let incarnations = Incarnations {
             directory: directory(self.node),

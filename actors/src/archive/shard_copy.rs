@@ -11,7 +11,7 @@ use bytes::Bytes;
 use raft::eraftpb::Entry;
 
 use super::pair_file::{PairWriter, log_file, shard_file};
-use super::{ArchiveError, Saved};
+use super::{ArchiveError, SavedShard};
 use crate::ids::ShardId;
 use crate::packet::backup::{LogEntry, PinnedCheckpoint};
 use crate::store::LogStart;
@@ -69,10 +69,10 @@ impl ShardCopy {
     }
 
     /// Ends both files, and waits until they are on disk.
-    pub fn finish(self) -> Result<Saved, ArchiveError> {
+    pub fn finish(self) -> Result<SavedShard, ArchiveError> {
         let Self { shard, at, mailboxes, pairs, log, .. } = self;
         let (checksum, log) = (pairs.finish()?, Some(log.finish()?));
-        Ok(Saved { shard, at, mailboxes, is_complete: true, checksum, log })
+        Ok(SavedShard { shard, at, mailboxes, is_complete: true, checksum, log })
     }
 }
 

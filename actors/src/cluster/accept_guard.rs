@@ -16,11 +16,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
 use super::connection::{
-    EARLY_BYTES_MAX, Early, OtherCookie, Reading, Receive, Wire, Writing, split,
+    EARLY_BYTES_MAX, FrameHandler, HandshakeLimits, OtherCookie, ReadHalf, Wire, WriteHalf, split,
 };
 use super::encryption::Tls;
 use super::lookup;
-use super::shared::Shared;
+use super::shared_state::Shared;
 
 /// Maximum number of incoming connections that wait for authentication.
 pub(super) const WAITING_MAX: usize = 16;
@@ -31,10 +31,10 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Connections whose sessions are not ready yet.
 #[derive(Default)]
 pub(super) struct AcceptGuard {
-    waiting: Mutex<VecDeque<Waiting>>,
+    waiting: Mutex<VecDeque<PendingConnection>>,
 }
 
-struct Waiting {
+struct PendingConnection {
     label: String,
     incoming: bool,
     pass: oneshot::Sender<()>,
@@ -42,7 +42,7 @@ struct Waiting {
 }
 
 /// Completes when the session of a dialed connection is ready or gone. Its value tells a reason.
-pub(super) type Fate = oneshot::Receiver<OtherCookie>;
+pub(super) type HandshakeOutcome = oneshot::Receiver<OtherCookie>;
 
 impl AcceptGuard {
     /// Adds the limits to a connection, whose frames go to `receive`. `label` must be unique, because
@@ -52,17 +52,21 @@ impl AcceptGuard {
         (stream, tls): (TcpStream, Option<Tls>),
         (label, incoming): (String, bool),
         ready: Duration,
-        receive: Receive,
-    ) -> (Guarded, Fate) {
+        receive: FrameHandler,
+    ) -> (GuardedConnection, HandshakeOutcome) {
         let (early, fate) = self.enter((label.clone(), incoming), ready);
         (self.attach((stream, tls), label, early, receive), fate)
     }
 
     /// Counts a connection as waiting, and starts its deadline.
-    fn enter(&self, (label, incoming): (String, bool), ready: Duration) -> (Early, Fate) {
+    fn enter(
+        &self,
+        (label, incoming): (String, bool),
+        ready: Duration,
+    ) -> (HandshakeLimits, HandshakeOutcome) {
         let (pass, passed) = oneshot::channel();
         let (settle, fate) = oneshot::channel();
-        let early = Early {
+        let early = HandshakeLimits {
             passed,
             deadline: Box::pin(tokio::time::sleep(ready)),
             bytes_left: EARLY_BYTES_MAX,
@@ -76,7 +80,7 @@ impl AcceptGuard {
             let oldest = waiting.iter().position(|stream| stream.incoming);
             oldest.map(|at| waiting.remove(at));
         }
-        waiting.push_back(Waiting { label, incoming, pass, wire: Weak::new() });
+        waiting.push_back(PendingConnection { label, incoming, pass, wire: Weak::new() });
         (early, fate)
     }
 
@@ -85,15 +89,15 @@ impl AcceptGuard {
         &self,
         (stream, tls): (TcpStream, Option<Tls>),
         label: String,
-        early: Early,
-        receive: Receive,
-    ) -> Guarded {
+        early: HandshakeLimits,
+        receive: FrameHandler,
+    ) -> GuardedConnection {
         let (reading, writing, wire) = split(stream, tls, early, receive);
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(stream) = waiting.iter_mut().find(|stream| stream.label == label) {
             stream.wire = wire;
         }
-        Guarded { label, reading, writing }
+        GuardedConnection { label, reading, writing }
     }
 
     /// Lifts the limits of a connection whose session is ready. Returns its sending side.
@@ -115,13 +119,13 @@ impl AcceptGuard {
 }
 
 /// Connection with limits, as passed to the node server.
-pub(super) struct Guarded {
+pub(super) struct GuardedConnection {
     label: String,
-    reading: Reading,
-    writing: Writing,
+    reading: ReadHalf,
+    writing: WriteHalf,
 }
 
-impl ClusterBidiStream for Guarded {
+impl ClusterBidiStream for GuardedConnection {
     fn split(self: Box<Self>) -> (BoxRead, BoxWrite) {
         (Box::new(self.reading), Box::new(self.writing))
     }
@@ -192,7 +196,7 @@ impl State {
 }
 
 /// Answers a lookup, or passes a link to the node server. The first byte tells which one it is.
-async fn serve(shared: Arc<Shared>, stream: TcpStream, label: String, mut early: Early) {
+async fn serve(shared: Arc<Shared>, stream: TcpStream, label: String, mut early: HandshakeLimits) {
     let mut first = [0];
     let Some(Ok(1)) = in_time(&mut early, stream.peek(&mut first)).await else { return };
     if first == [lookup::MARK] {
@@ -204,7 +208,7 @@ async fn serve(shared: Arc<Shared>, stream: TcpStream, label: String, mut early:
 }
 
 /// Returns `None` if the deadline of a waiting connection passes first, or if newer ones displace it.
-async fn in_time<T>(early: &mut Early, work: impl Future<Output = T>) -> Option<T> {
+async fn in_time<T>(early: &mut HandshakeLimits, work: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         done = work => Some(done),
         _displaced = &mut early.passed => None,
@@ -214,7 +218,7 @@ async fn in_time<T>(early: &mut Early, work: impl Future<Output = T>) -> Option<
 
 impl Shared {
     /// Passes a connection to the node server.
-    pub(super) fn hand_over(&self, stream: Guarded, is_server: bool) {
+    pub(super) fn hand_over(&self, stream: GuardedConnection, is_server: bool) {
         let stream = Box::new(stream);
         if let Some(server) = self.server() {
             // If the node server has just failed, the connection is dropped. The peer then dials
@@ -244,11 +248,11 @@ mod tests {
     }
 
     /// Returns a receiver that drops all frames.
-    fn ignore() -> Receive {
+    fn ignore() -> FrameHandler {
         Arc::new(|_: Bytes| ())
     }
 
-    fn split(stream: Guarded) -> (BoxRead, BoxWrite) {
+    fn split(stream: GuardedConnection) -> (BoxRead, BoxWrite) {
         Box::new(stream).split()
     }
 

@@ -1,7 +1,7 @@
 //! Connection to another node: shared by `ractor_cluster`, which authenticates it, and the link,
 //! which exchanges frames.
 //!
-//! Frames do not pass through the library: `Reading` removes them from its input, and the link adds
+//! Frames do not pass through the library: `ReadHalf` removes them from its input, and the link adds
 //! them between its messages. See `cast` for the format.
 
 use std::io;
@@ -35,10 +35,10 @@ const TLS_RECORDS: RangeInclusive<u8> = 0x14..=0x17;
 const NOT_ENCRYPTED: [u8; 8] = [0; 8];
 
 /// Function that receives the frames of a connection, in order.
-pub(super) type Receive = Arc<dyn Fn(Bytes) + Send + Sync>;
+pub(super) type FrameHandler = Arc<dyn Fn(Bytes) + Send + Sync>;
 
-/// Limits of a connection until its session is ready. Dropping them completes its `Fate`.
-pub(super) struct Early {
+/// Limits of a connection until its session is ready. Dropping them completes its `HandshakeOutcome`.
+pub(super) struct HandshakeLimits {
     pub(super) passed: oneshot::Receiver<()>,
     pub(super) deadline: Pin<Box<Sleep>>,
     pub(super) bytes_left: usize,
@@ -49,7 +49,7 @@ pub(super) struct Early {
 #[derive(Debug)]
 pub(super) struct OtherCookie;
 
-impl Early {
+impl HandshakeLimits {
     /// Completes when the limits are lifted. Fails if one of them is exceeded.
     fn poll_over(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match Pin::new(&mut self.passed).poll(context) {
@@ -74,15 +74,15 @@ impl Early {
 pub(super) fn split(
     stream: TcpStream,
     tls: Option<Tls>,
-    early: Early,
-    receive: Receive,
-) -> (Reading, Writing, Weak<Wire>) {
+    early: HandshakeLimits,
+    receive: FrameHandler,
+) -> (ReadHalf, WriteHalf, Weak<Wire>) {
     let (read, write) = stream.into_split();
     let tls = tls.map(Arc::new);
     let unsent = Mutex::default();
     let wire = Arc::new(Wire { write, tls: tls.clone(), unsent, closed: Notify::new() });
     let sender = Arc::downgrade(&wire);
-    let reading = Reading {
+    let reading = ReadHalf {
         read,
         tls,
         wire: Weak::clone(&sender),
@@ -93,16 +93,16 @@ pub(super) fn split(
         waiting: Vec::new(),
         receive,
     };
-    (reading, Writing(wire), sender)
+    (reading, WriteHalf(wire), sender)
 }
 
 /// Reading half. Passes frames to the link, and all other messages to `ractor_cluster`.
-pub(super) struct Reading {
+pub(super) struct ReadHalf {
     read: OwnedReadHalf,
     tls: Option<Arc<Tls>>,
     /// Way for the answers of the encryption.
     wire: Weak<Wire>,
-    early: Option<Early>,
+    early: Option<HandshakeLimits>,
     /// Received bytes before their decryption.
     sealed: BytesMut,
     buffer: BytesMut,
@@ -110,10 +110,10 @@ pub(super) struct Reading {
     foreign: usize,
     /// Frames that arrived before the session was ready.
     waiting: Vec<Bytes>,
-    receive: Receive,
+    receive: FrameHandler,
 }
 
-impl Reading {
+impl ReadHalf {
     /// Removes the frames at the beginning of the buffer.
     fn take_frames(&mut self) {
         while self.foreign == 0 {
@@ -190,7 +190,7 @@ impl Reading {
     }
 }
 
-impl AsyncRead for Reading {
+impl AsyncRead for ReadHalf {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -216,12 +216,12 @@ impl AsyncRead for Reading {
 pub(super) struct Wire {
     write: OwnedWriteHalf,
     tls: Option<Arc<Tls>>,
-    unsent: Mutex<Unsent>,
+    unsent: Mutex<UnsentBytes>,
     closed: Notify,
 }
 
 #[derive(Default)]
-struct Unsent {
+struct UnsentBytes {
     bytes: Vec<u8>,
     /// Messages before their encryption. Empty between two calls.
     plain: Vec<u8>,
@@ -233,7 +233,7 @@ impl Wire {
     /// Sends the complete messages that `add` appends.
     pub(super) fn send(self: &Arc<Self>, add: impl FnOnce(&mut Vec<u8>)) -> io::Result<()> {
         let mut unsent = self.lock();
-        let Unsent { bytes, plain, .. } = &mut *unsent;
+        let UnsentBytes { bytes, plain, .. } = &mut *unsent;
         match &self.tls {
             None => add(bytes),
             Some(tls) => {
@@ -289,7 +289,7 @@ impl Wire {
         Ok(true)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Unsent> {
+    fn lock(&self) -> MutexGuard<'_, UnsentBytes> {
         // A panic while the lock is held leaves at worst an incomplete message. The peer then ends
         // the session.
         self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
@@ -309,9 +309,9 @@ fn clear(bytes: &mut Vec<u8>) {
 /// The library writes only complete messages, each batch with one call. So the link can add frames
 /// between the calls. Each call accepts all bytes, so a peer that does not read cannot block the
 /// library's task, which would then keep the connection open.
-pub(super) struct Writing(Arc<Wire>);
+pub(super) struct WriteHalf(Arc<Wire>);
 
-impl AsyncWrite for Writing {
+impl AsyncWrite for WriteHalf {
     fn poll_write(
         self: Pin<&mut Self>,
         _context: &mut Context<'_>,
@@ -329,7 +329,7 @@ impl AsyncWrite for Writing {
     }
 }
 
-impl Drop for Writing {
+impl Drop for WriteHalf {
     fn drop(&mut self) {
         self.0.closed.notify_one();
     }
@@ -350,9 +350,9 @@ mod tests {
     /// A message of the library: the length 2, and a field that is not for links.
     const PING: [u8; 10] = [0, 0, 0, 0, 0, 0, 0, 2, 0x1a, 0];
 
-    struct Near {
-        reading: Reading,
-        writing: Writing,
+    struct LocalEnd {
+        reading: ReadHalf,
+        writing: WriteHalf,
         wire: Weak<Wire>,
         pass: oneshot::Sender<()>,
         frames: mpsc::UnboundedReceiver<Bytes>,
@@ -367,18 +367,18 @@ mod tests {
     }
 
     /// Begins a connection. Also returns the receiver of its fate.
-    fn begin(stream: TcpStream, tls: Option<Tls>) -> (Near, oneshot::Receiver<OtherCookie>) {
+    fn begin(stream: TcpStream, tls: Option<Tls>) -> (LocalEnd, oneshot::Receiver<OtherCookie>) {
         let (pass, passed) = oneshot::channel();
         let (settle, fate) = oneshot::channel();
         let deadline = Box::pin(tokio::time::sleep(LONG));
-        let early = Early { passed, deadline, bytes_left: EARLY_BYTES_MAX, settle };
+        let early = HandshakeLimits { passed, deadline, bytes_left: EARLY_BYTES_MAX, settle };
         let (received, frames) = mpsc::unbounded_channel();
         let receive = Arc::new(move |frame| drop(received.send(frame)));
         let (reading, writing, wire) = split(stream, tls, early, receive);
-        (Near { reading, writing, wire, pass, frames }, fate)
+        (LocalEnd { reading, writing, wire, pass, frames }, fate)
     }
 
-    async fn pair() -> (Near, TcpStream) {
+    async fn pair() -> (LocalEnd, TcpStream) {
         let (near, far) = streams().await;
         (begin(near, None).0, far)
     }

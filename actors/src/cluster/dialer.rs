@@ -1,4 +1,4 @@
-//! Dialing: opens one connection to a peer, within a timeout.
+//! Dialer: opens one connection to a peer, within a timeout.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::connection::OtherCookie;
-use super::shared::Shared;
+use super::shared_state::Shared;
 use crate::ids::NodeId;
 
 /// Name lookups that can run at the same time. Each one needs a thread, and it may hang.

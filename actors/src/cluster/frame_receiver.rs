@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 
-use super::shared::Shared;
+use super::shared_state::Shared;
 use crate::ids::BootId;
 
 /// Returns the name under which other nodes find the frame receiver of this boot id. Nodes of

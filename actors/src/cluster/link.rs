@@ -16,13 +16,13 @@ use ractor_cluster::{NodeSessionMessage, RactorMessage};
 
 use super::cast;
 use super::connection::Wire;
-use super::dial::dial;
+use super::dialer::dial;
 use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
 use super::frame_receiver;
-use super::pulse::Pulse;
 use super::rules::{Class, Confirmations, Detector, Handshake, Health, Redial};
 use super::send_buffer::SendBuffer;
-use super::shared::Shared;
+use super::shared_state::Shared;
+use super::substitute_heartbeat::SubstituteHeartbeat;
 use crate::ids::BootId;
 use crate::packet::Packet;
 
@@ -177,7 +177,7 @@ impl State {
         self.cast(frames.iter().map(|(_, frame)| &**frame));
         if let (Some(head), Some(session)) = (last, self.sessions.last()) {
             let (wire, to) = (session.wire.clone(), session.router.get_id().pid());
-            self.buffer.sent(frames, self.shared.now(), Pulse { wire, to, head });
+            self.buffer.sent(frames, self.shared.now(), SubstituteHeartbeat { wire, to, head });
         }
     }
 

@@ -20,7 +20,7 @@ use super::frame::FRAME_BYTES_MAX;
 use super::frame_receiver::{self, FrameReceiver};
 use super::link::{self, Link};
 use super::rules::CookieCheck;
-use super::shared::Shared;
+use super::shared_state::Shared;
 use crate::ids::NodeId;
 use crate::restart::{Restarts, Verdict};
 

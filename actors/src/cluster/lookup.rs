@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::encryption::Encryption;
-use super::{Inbound, LinksError, dial};
+use super::{Inbound, LinksError, dialer};
 
 /// First byte of a lookup.
 pub(super) const MARK: u8 = b'?';
@@ -33,7 +33,7 @@ impl Lookup {
 
     /// Sends a request to the node at `host:port`, and returns its answer. The caller limits the time.
     pub async fn ask(&self, address: &str, request: &[u8]) -> io::Result<Vec<u8>> {
-        let mut stream = dial::connect(address).await?;
+        let mut stream = dialer::connect(address).await?;
         stream.write_u8(MARK).await?;
         let mut stream = self.0.connect(stream).await?;
         write(&mut stream, request).await?;

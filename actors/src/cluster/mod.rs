@@ -20,17 +20,17 @@
 mod accept_guard;
 mod cast;
 mod connection;
-mod dial;
+mod dialer;
 mod encryption;
 pub mod frame;
 mod frame_receiver;
 mod link;
 mod links;
 mod lookup;
-mod pulse;
 pub mod rules;
 mod send_buffer;
-mod shared;
+mod shared_state;
+mod substitute_heartbeat;
 #[cfg(test)]
 mod tests;
 
@@ -178,7 +178,7 @@ pub struct PeerStatus {
 /// Links of this node to all others. Cheap to clone, and usable from any thread.
 #[derive(Clone)]
 pub struct Links {
-    shared: Arc<shared::Shared>,
+    shared: Arc<shared_state::Shared>,
     supervisor: ActorRef<links::Msg>,
     ended: watch::Receiver<()>,
 }
@@ -207,7 +207,7 @@ impl Links {
                 .map_err(LinksError::Thread)?;
         }
         let links = started.await.unwrap_or(Err(LinksError::Ended))?;
-        tokio::spawn(pulse::run(Arc::downgrade(&links.shared)));
+        tokio::spawn(substitute_heartbeat::run(Arc::downgrade(&links.shared)));
         Ok(links)
     }
 
@@ -316,7 +316,7 @@ async fn run(
     let me = config.me;
     let others = config.peers.into_iter().filter(|(node, _)| *node != me);
     let addresses: BTreeMap<_, _> = others.collect();
-    let shared = Arc::new(shared::Shared::new(
+    let shared = Arc::new(shared_state::Shared::new(
         (me, config.boot),
         config.cluster,
         (lookup, config.encrypts),

@@ -390,7 +390,7 @@ impl Confirmations {
 
 /// Result of a hello frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Heard {
+pub struct HelloOutcome {
     /// The peer has a new generation. Data from its last one is incomplete and must be dropped.
     pub new_generation: bool,
     /// At least one end does not know the other's generation yet. Send a hello frame.
@@ -423,11 +423,14 @@ impl Handshake {
     }
 
     /// Handles a hello frame from the peer.
-    pub fn hello(&mut self, boot: BootId, generation: u32, echo: u32) -> Heard {
+    pub fn hello(&mut self, boot: BootId, generation: u32, echo: u32) -> HelloOutcome {
         let new_generation = self.theirs != Some((boot, generation));
         self.theirs = Some((boot, generation));
         self.known = self.ours == Some(echo);
-        Heard { new_generation, answer: self.ours.is_some() && (new_generation || !self.known) }
+        HelloOutcome {
+            new_generation,
+            answer: self.ours.is_some() && (new_generation || !self.known),
+        }
     }
 
     /// Returns whether a frame belongs to the peer's present generation.

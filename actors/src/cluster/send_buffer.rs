@@ -14,8 +14,8 @@ use ractor::ActorRef;
 
 use super::frame::Packer;
 use super::link;
-use super::pulse::Pulse;
 use super::rules::{Class, Credit};
+use super::substitute_heartbeat::SubstituteHeartbeat;
 use super::{PeerStatus, Refused};
 use crate::ids::{BootId, NodeId};
 use crate::packet::Packet;
@@ -44,7 +44,7 @@ struct Inner {
     generation: u32,
     link: Option<ActorRef<link::Msg>>,
     /// Time of the last frame, and the means to send another one.
-    pulse: Option<(Duration, Pulse)>,
+    pulse: Option<(Duration, SubstituteHeartbeat)>,
     counts: Counts,
 }
 
@@ -138,7 +138,12 @@ impl SendBuffer {
     }
 
     /// Takes sent frames back, so that the next ones need no new memory.
-    pub(super) fn sent(&self, frames: Vec<(Class, Vec<u8>)>, now: Duration, pulse: Pulse) {
+    pub(super) fn sent(
+        &self,
+        frames: Vec<(Class, Vec<u8>)>,
+        now: Duration,
+        pulse: SubstituteHeartbeat,
+    ) {
         let mut inner = self.lock();
         for (class, frame) in frames {
             inner.packers[class.index()].reuse(frame);
@@ -147,7 +152,7 @@ impl SendBuffer {
     }
 
     /// Returns the way to the peer if no frame was sent for the time `late`.
-    pub(super) fn late_pulse(&self, now: Duration, late: Duration) -> Option<Pulse> {
+    pub(super) fn late_pulse(&self, now: Duration, late: Duration) -> Option<SubstituteHeartbeat> {
         let inner = self.lock();
         let (sent, pulse) = inner.pulse.as_ref()?;
         (now.saturating_sub(*sent) >= late).then(|| pulse.clone())

@@ -11,7 +11,7 @@ use ractor_cluster::NodeServerMessage;
 use ractor_cluster::node::NodeServerSessionInformation;
 
 use super::accept_guard::AcceptGuard;
-use super::connection::Receive;
+use super::connection::FrameHandler;
 use super::encryption::Tls;
 use super::links::Msg;
 use super::rules::Timing;
@@ -122,7 +122,7 @@ impl Shared {
     }
 
     /// Returns the function that handles the frames of a connection.
-    pub(super) fn receiver(self: &Arc<Self>) -> Receive {
+    pub(super) fn receiver(self: &Arc<Self>) -> FrameHandler {
         let shared = Arc::clone(self);
         Arc::new(move |bytes| shared.receive(bytes))
     }

@@ -9,11 +9,11 @@ use super::cast;
 use super::connection::Wire;
 use super::frame::{self, Head, Kind, Rest};
 use super::link::clock;
-use super::shared::Shared;
+use super::shared_state::Shared;
 
 /// Way to the peer, and the header of the last frame.
 #[derive(Clone)]
-pub(super) struct Pulse {
+pub(super) struct SubstituteHeartbeat {
     pub(super) wire: Weak<Wire>,
     /// Id of the peer's frame receiver.
     pub(super) to: u64,
@@ -33,7 +33,7 @@ pub(super) async fn run(links: Weak<Shared>) {
 fn beat(shared: &Arc<Shared>) {
     let (now, late) = (shared.now(), shared.timing.probe * 5 / 4);
     for buffer in shared.buffers() {
-        let Some(Pulse { wire, to, head }) = buffer.late_pulse(now, late) else {
+        let Some(SubstituteHeartbeat { wire, to, head }) = buffer.late_pulse(now, late) else {
             continue;
         };
         if let Some(wire) = wire.upgrade() {

@@ -186,10 +186,10 @@ impl Kind {
     }
 }
 
-/// Returns the differences between the facts of two nodes. `names` are the names of this node and
-/// of the other one. Ignores settings that only one of them reports.
+/// Returns the differences between the facts of two nodes. `me` and `node` are their names.
+/// Ignores settings that only one of them reports.
 #[must_use]
-pub fn compare(own: &Facts, theirs: &Facts, (me, node): (&str, &str)) -> Vec<Problem> {
+pub fn compare(own: &Facts, theirs: &Facts, me: &str, node: &str) -> Vec<Problem> {
     let differs = |setting: &Setting| {
         let (mine, other) = (own.0.get(&setting.field)?, theirs.0.get(&setting.field)?);
         // After its first change, the map has the number of replicas.
@@ -207,11 +207,11 @@ pub fn compare(own: &Facts, theirs: &Facts, (me, node): (&str, &str)) -> Vec<Pro
         };
         Some(Problem { subject: setting.name, separates: setting.separates, text })
     };
-    SETTINGS.iter().filter_map(differs).chain(levels(own, theirs, (me, node))).collect()
+    SETTINGS.iter().filter_map(differs).chain(levels(own, theirs, me, node)).collect()
 }
 
 /// Returns a problem if no level is known to both programs.
-fn levels(own: &Facts, theirs: &Facts, (me, node): (&str, &str)) -> Option<Problem> {
+fn levels(own: &Facts, theirs: &Facts, me: &str, node: &str) -> Option<Problem> {
     let range =
         |facts: &Facts| Some((facts.get(super::OLDEST_LEVEL)?, facts.get(super::NEWEST_LEVEL)?));
     let (mine, other) = (range(own)?, range(theirs)?);

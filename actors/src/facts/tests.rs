@@ -26,7 +26,7 @@ fn facts() -> Facts {
 }
 
 fn problems(theirs: &Facts) -> Vec<Problem> {
-    compare(&facts(), theirs, ("a", "c"))
+    compare(&facts(), theirs, "a", "c")
 }
 
 /// Expects exactly one problem, and returns its text.

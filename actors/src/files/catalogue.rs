@@ -1,7 +1,7 @@
 //! Catalogue: descriptions of all files of the cluster, so that a node notices the loss of a last copy.
 //!
 //! ```text
-//! catalogue/<ab>     version 1, checksum, list of FileId and Known
+//! catalogue/<ab>     version 1, checksum, list of FileId and CatalogueEntry
 //! ```
 //! The catalogue is beside the directory `media`, which can be on a disk of its own. Writes are not
 //! flushed: the census fills a damaged part again from the copies and from the other catalogues.
@@ -22,7 +22,7 @@ use crate::ids::Timestamp;
 
 /// Entry of the catalogue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Known {
+pub struct CatalogueEntry {
     /// Description of the file.
     pub stored: Stored,
     /// Whether an operator has accepted the loss of the file. A later upload ends this.
@@ -30,7 +30,7 @@ pub struct Known {
 }
 
 /// Entries of one directory, in the order of their ids.
-pub type Entries = Vec<(FileId, Known)>;
+pub type Entries = Vec<(FileId, CatalogueEntry)>;
 
 /// Catalogue of one node.
 pub(super) struct Catalogue {
@@ -39,13 +39,13 @@ pub(super) struct Catalogue {
     digests: Vec<Mutex<Option<u64>>>,
 }
 
-impl From<Stored> for Known {
+impl From<Stored> for CatalogueEntry {
     fn from(stored: Stored) -> Self {
         Self { stored, is_forgotten: false }
     }
 }
 
-impl Known {
+impl CatalogueEntry {
     /// Combines two entries of one file. The result is the same in any order.
     pub(super) fn merged(self, other: Self) -> Self {
         let stored = self.stored.merged(other.stored);
@@ -116,7 +116,7 @@ impl Catalogue {
     fn update(&self, prefix: u16, entries: Entries, now: Timestamp) -> Result<(), FilesError> {
         let mut known = self.lock(prefix);
         let before = self.read(prefix)?;
-        let mut all: BTreeMap<FileId, Known> = before.iter().copied().collect();
+        let mut all: BTreeMap<FileId, CatalogueEntry> = before.iter().copied().collect();
         for (id, new) in entries {
             all.entry(id).and_modify(|old| *old = old.merged(new)).or_insert(new);
         }
@@ -138,8 +138,9 @@ impl Catalogue {
 }
 
 /// Returns the digest of entries. A directory with copies of exactly these files has the same one.
-pub(super) fn digest(entries: &[(FileId, Known)]) -> u64 {
-    let one =
-        |(id, known): &(FileId, Known)| hash(id, &known.stored) ^ u64::from(known.is_forgotten);
+pub(super) fn digest(entries: &[(FileId, CatalogueEntry)]) -> u64 {
+    let one = |(id, known): &(FileId, CatalogueEntry)| {
+        hash(id, &known.stored) ^ u64::from(known.is_forgotten)
+    };
     entries.iter().map(one).fold(0, u64::wrapping_add)
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::catalogue::{self, Entries};
 use super::repair::{NoAnswer, Peers, Summary};
-use super::{DIRECTORIES, Disk, FileId, FilesError, Known, Stored, Tally};
+use super::{CatalogueEntry, DIRECTORIES, Disk, FileId, FilesError, Stored, Tally};
 use crate::ids::{NodeId, Timestamp};
 
 /// Time before missing copies are counted a second time. The storage nodes of a new file complete
@@ -23,7 +23,7 @@ pub struct Census<P> {
     disk: Disk,
     peers: P,
     /// Last result of each directory.
-    counted: Vec<Counted>,
+    counted: Vec<DirectoryCount>,
 }
 
 /// Result of a census.
@@ -37,7 +37,7 @@ pub struct Count {
 
 /// Reason why a census has no result.
 #[derive(Debug, thiserror::Error)]
-pub enum NotCounted {
+pub enum CensusError {
     /// The files of this node cannot be read.
     #[error(transparent)]
     Disk(#[from] FilesError),
@@ -48,7 +48,7 @@ pub enum NotCounted {
 
 /// Result of one directory.
 #[derive(Debug, Clone, Default)]
-struct Counted {
+struct DirectoryCount {
     digests: Vec<Digests>,
     /// Earliest expiry date of the files.
     earliest: Option<Timestamp>,
@@ -65,16 +65,16 @@ struct Digests {
 }
 
 /// Description of each file, and the nodes that have a copy.
-type Files = BTreeMap<FileId, (Known, Vec<NodeId>)>;
+type Files = BTreeMap<FileId, (CatalogueEntry, Vec<NodeId>)>;
 
 impl<P: Peers> Census<P> {
     /// Prepares the census of node `me`.
     pub fn new(me: NodeId, disk: Disk, peers: P) -> Self {
-        Self { me, disk, peers, counted: vec![Counted::default(); usize::from(DIRECTORIES)] }
+        Self { me, disk, peers, counted: vec![DirectoryCount::default(); usize::from(DIRECTORIES)] }
     }
 
     /// Counts the copies on this node, and on those of `others` that answer.
-    pub async fn count(&mut self, others: &[NodeId]) -> Result<Count, NotCounted> {
+    pub async fn count(&mut self, others: &[NodeId]) -> Result<Count, CensusError> {
         let (summaries, copies) = (self.summaries(others).await?, self.peers.copies());
         let mut doubtful = Vec::new();
         for prefix in 0..DIRECTORIES {
@@ -108,7 +108,7 @@ impl<P: Peers> Census<P> {
     /// next count.
     pub async fn forget(&self) -> Result<(), FilesError> {
         let forgotten =
-            |&(id, stored): &(FileId, Stored)| (id, Known { stored, is_forgotten: true });
+            |&(id, stored): &(FileId, Stored)| (id, CatalogueEntry { stored, is_forgotten: true });
         for (prefix, counted) in (0..).zip(&self.counted) {
             let entries: Entries = counted.without_copy.iter().map(forgotten).collect();
             if !entries.is_empty() {
@@ -133,7 +133,7 @@ impl<P: Peers> Census<P> {
         &mut self,
         prefix: u16,
         summaries: &BTreeMap<NodeId, Summary>,
-    ) -> Result<bool, NotCounted> {
+    ) -> Result<bool, CensusError> {
         let at = usize::from(prefix);
         let of_node = |(node, summary): (&NodeId, &Summary)| Digests {
             node: *node,
@@ -154,12 +154,12 @@ impl<P: Peers> Census<P> {
             // The count is right without the catalogue.
             tracing::warn!(%error, "catalogue of the files not updated");
         }
-        self.counted[at] = Counted::of(files, digests);
+        self.counted[at] = DirectoryCount::of(files, digests);
         Ok(true)
     }
 
     /// Returns the files of a directory that any node has or knows.
-    async fn files(&self, prefix: u16, digests: &[Digests]) -> Result<Files, NotCounted> {
+    async fn files(&self, prefix: u16, digests: &[Digests]) -> Result<Files, CensusError> {
         let own = self.disk.known(prefix).await?;
         let mut lists = BTreeMap::from([(0, Vec::new()), (catalogue::digest(&own), own)]);
         let mut holders: BTreeMap<FileId, Vec<NodeId>> = BTreeMap::new();
@@ -183,7 +183,7 @@ impl<P: Peers> Census<P> {
         Ok(files)
     }
 
-    async fn copies_on(&self, node: NodeId, prefix: u16) -> Result<Entries, NotCounted> {
+    async fn copies_on(&self, node: NodeId, prefix: u16) -> Result<Entries, CensusError> {
         let list = match node == self.me {
             true => self.disk.list(prefix).await?,
             false => self.peers.list(node, prefix).await?,
@@ -192,10 +192,10 @@ impl<P: Peers> Census<P> {
     }
 }
 
-impl Counted {
+impl DirectoryCount {
     fn of(files: Files, digests: Vec<Digests>) -> Self {
         let mut counted = Self { digests, ..Self::default() };
-        for (id, (Known { stored, is_forgotten }, holders)) in files {
+        for (id, (CatalogueEntry { stored, is_forgotten }, holders)) in files {
             if stored.blocked {
                 continue;
             }

@@ -14,12 +14,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
-use super::cleaning::is_abandoned;
 use super::directory::Directory;
 use super::error::io;
+use super::fault_injection::{Faults, Step};
+use super::gc::is_abandoned;
 use super::id::{DIRECTORIES, FileId, directory_name};
 use super::record::{self, Read, Record, Stored, delete, flush_directory};
-use super::steps::{Faults, Step};
 use super::{FilesError, Totals};
 use crate::ids::Timestamp;
 

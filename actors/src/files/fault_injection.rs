@@ -1,4 +1,4 @@
-//! Steps of the disk writes, at which tests stop a node.
+//! Fault injection: steps of the disk writes, at which tests stop a node.
 //!
 //! Each flush and each rename has a step directly before it. A test names one, and the node fails
 //! there. In production no step is set.

@@ -1,4 +1,4 @@
-//! Cleaning: deletes abandoned uploads, unfinished copies, and damaged copies that have expired.
+//! Garbage collection: deletes abandoned uploads, unfinished copies, and damaged copies that have expired.
 
 use std::collections::BTreeSet;
 use std::path::Path;

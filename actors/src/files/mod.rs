@@ -11,12 +11,12 @@
 
 mod catalogue;
 pub mod census;
-mod checking;
-mod cleaning;
 mod copies;
 mod directory;
 mod disk;
 mod error;
+mod fault_injection;
+mod gc;
 mod hashes;
 mod id;
 mod inventory;
@@ -25,7 +25,7 @@ mod reader;
 mod record;
 pub mod repair;
 pub mod rules;
-mod steps;
+mod scrub;
 mod tally;
 #[cfg(test)]
 mod tests;
@@ -34,14 +34,14 @@ mod uploads;
 
 use serde::{Deserialize, Serialize};
 
-pub use catalogue::{Entries, Known};
+pub use catalogue::{CatalogueEntry, Entries};
 pub use copies::has_stored;
 pub use disk::{Disk, DiskOptions, Reader};
 pub use error::FilesError;
+pub use fault_injection::{Fault, Step};
 pub use hashes::BLOCK_BYTES;
 pub use id::{DIRECTORIES, FileId, MediaKey, Purpose, UploadName, directory_name};
 pub use record::{Plan, Stored};
-pub use steps::{Fault, Step};
 pub use tally::Tally;
 
 /// Progress of an upload.

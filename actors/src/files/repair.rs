@@ -12,9 +12,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use super::checking::Checks;
 use super::pace::Pace;
 use super::rules::{Action, Member, View};
+use super::scrub::Scrubber;
 use super::{
     BLOCK_BYTES, DIRECTORIES, Disk, Entries, FileId, FilesError, Plan, Stored, UploadName,
 };
@@ -197,7 +197,7 @@ impl<P: Peers> Repair<P> {
     pub async fn run(mut self) {
         let (disk, peers, pause) = (self.disk.clone(), Arc::clone(&self.peers), self.options.pause);
         let mut checks =
-            Checks::new(disk.clone(), Arc::clone(&self.pace), self.options.check_period);
+            Scrubber::new(disk.clone(), Arc::clone(&self.pace), self.options.check_period);
         let compare = async {
             loop {
                 report(self.round(clock::monotonic()).await);

@@ -1,4 +1,4 @@
-//! Checks: reads all files of this node once in a period, so that damage is found in time.
+//! Scrub: reads all files of this node once in a period, so that damage is found in time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::clock;
 
 /// Regular checks of all files. Each directory has its own part of the period, given by the clock.
 /// So the checks continue after a restart without a stored position.
-pub(super) struct Checks {
+pub(super) struct Scrubber {
     disk: Disk,
     pace: Arc<Pace>,
     /// Time for one directory.
@@ -18,7 +18,7 @@ pub(super) struct Checks {
     last: u64,
 }
 
-impl Checks {
+impl Scrubber {
     pub(super) fn new(disk: Disk, pace: Arc<Pace>, period: Duration) -> Self {
         let part = (period / u32::from(DIRECTORIES)).max(Duration::from_millis(1));
         Self { disk, pace, part, last: 0 }

@@ -20,14 +20,14 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use super::cleaning::is_abandoned;
 use super::copies::{Copies, record_path};
 use super::disk::free_space;
 use super::error::io;
+use super::fault_injection::{Faults, Step};
+use super::gc::is_abandoned;
 use super::hashes::Hashes;
 use super::id::{FileId, UploadName};
 use super::record::{self, Plan, Read, Record, Stored, delete, flush_directory};
-use super::steps::{Faults, Step};
 use super::threads::Job;
 use super::{FilesError, Progress};
 use crate::clock;
@@ -60,7 +60,7 @@ struct Upload {
     /// End of the bytes on disk.
     flushed: u64,
     /// Flush on another thread, while more bytes arrive.
-    flushing: Option<Flushing>,
+    flushing: Option<RunningFlush>,
     /// Whether the plan and the names of the files are on disk.
     is_listed: bool,
     /// Hashes of the received bytes. After a restart, they are computed again, a part at each call.
@@ -69,7 +69,7 @@ struct Upload {
 }
 
 /// Running flush.
-struct Flushing {
+struct RunningFlush {
     /// End of the flushed bytes.
     end: u64,
     result: Receiver<std::io::Result<()>>,
@@ -305,7 +305,7 @@ impl Upload {
         let ((done, result), file) = (channel(), Arc::clone(&self.file));
         let flush = move |(): &mut ()| drop(done.send(file.sync_data()));
         flushers.send(Box::new(flush)).map_err(|_| FilesError::Stopped)?;
-        self.flushing = Some(Flushing { end: self.end, result });
+        self.flushing = Some(RunningFlush { end: self.end, result });
         Ok(())
     }
 

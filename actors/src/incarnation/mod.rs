@@ -26,7 +26,7 @@ use crate::codec;
 use crate::ids::{BootId, Incarnation, NodeId};
 use crate::map::ClusterMap;
 use crate::store::{IncarnationStore, Incarnations};
-use rules::{Effect, Note, Rules, Waiting};
+use rules::{Effect, Note, Rules, WaitReason};
 
 /// Time between repetitions of notes that may have been lost.
 const TICK: Duration = Duration::from_millis(500);
@@ -218,13 +218,13 @@ impl State {
             names.collect::<Vec<_>>().join(", ")
         };
         match self.rules.waiting() {
-            Waiting::ForNothing => {}
-            Waiting::FirstIncarnation(nodes) => tracing::warn!(
+            WaitReason::ForNothing => {}
+            WaitReason::FirstIncarnation(nodes) => tracing::warn!(
                 missing = names(nodes),
                 "new data directory: waiting for all other nodes to confirm \
                  that this node had no earlier one"
             ),
-            Waiting::NextIncarnation(nodes) => tracing::warn!(
+            WaitReason::NextIncarnation(nodes) => tracing::warn!(
                 missing = names(nodes),
                 "this node lost its data: waiting for a majority of the other nodes \
                  to accept its new data directory. They accept it while enough nodes \
@@ -232,7 +232,7 @@ impl State {
                  shard has a leader. If the disk is only not mounted, stop this node and \
                  start it again with the right disk"
             ),
-            Waiting::Majority(nodes) => tracing::warn!(
+            WaitReason::Majority(nodes) => tracing::warn!(
                 missing = names(nodes),
                 "this node takes part as soon as a majority of the nodes is connected and has the \
                  same settings"

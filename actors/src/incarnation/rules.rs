@@ -41,7 +41,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{BootId, Incarnation, NodeId};
 use crate::map::{self, ClusterMap};
-use crate::store::{Incarnations, Known, StoreId};
+use crate::store::{Incarnations, KnownDirectory, StoreId};
 
 pub use claims::{claim, majority, quorum};
 
@@ -58,7 +58,7 @@ pub struct Note {
     pub claim: Option<Incarnation>,
     /// Incarnations that the sender has recorded on disk. Its own entry is from an earlier data
     /// directory.
-    pub known: BTreeMap<NodeId, Known>,
+    pub known: BTreeMap<NodeId, KnownDirectory>,
     /// Whether the sender has a note from the receiver.
     pub heard: bool,
 }
@@ -75,14 +75,14 @@ pub enum Effect {
     /// Start this node's replicas under this incarnation.
     Settled(Incarnation),
     /// Report a node whose data directory does not match its recorded incarnation.
-    Refused(NodeId, Known),
+    Refused(NodeId, KnownDirectory),
     /// Stop this node, because a newer data directory has replaced this one.
-    Superseded(Known),
+    Superseded(KnownDirectory),
 }
 
 /// Reason why this node has no incarnation yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Waiting {
+pub enum WaitReason {
     /// The node has an incarnation.
     ForNothing,
     /// First start of the node. These nodes have not recorded it yet, and all of them must.
@@ -228,13 +228,13 @@ impl Rules {
 
     /// Returns the nodes for which this node waits before it takes part.
     #[must_use]
-    pub fn waiting(&self) -> Waiting {
+    pub fn waiting(&self) -> WaitReason {
         if self.takes_part || self.superseded {
-            return Waiting::ForNothing;
+            return WaitReason::ForNothing;
         }
         if self.incarnations.incarnation.is_some() {
             let missing = self.others.iter().filter(|node| !self.heard.contains_key(node));
-            return Waiting::Majority(missing.copied().collect());
+            return WaitReason::Majority(missing.copied().collect());
         }
         let (earlier, own) = self.known_of_me();
         // The incarnation that would be claimed if all nodes had answered.
@@ -242,8 +242,8 @@ impl Rules {
         let claim = claim(all, all, earlier, own).unwrap_or(Incarnation::FIRST);
         let missing = self.others.iter().copied().filter(|node| !self.witness(*node, claim));
         match claim {
-            Incarnation::FIRST => Waiting::FirstIncarnation(missing.collect()),
-            _ => Waiting::NextIncarnation(missing.collect()),
+            Incarnation::FIRST => WaitReason::FirstIncarnation(missing.collect()),
+            _ => WaitReason::NextIncarnation(missing.collect()),
         }
     }
 
@@ -300,7 +300,7 @@ impl Rules {
             let note = self.heard.get(node).filter(|_| self.up.contains_key(node));
             let shown = note.and_then(|note| {
                 let incarnation = note.incarnation?;
-                Some((note.boot, Known { incarnation, directory: Some(note.directory) }))
+                Some((note.boot, KnownDirectory { incarnation, directory: Some(note.directory) }))
             });
             let good = shown.filter(|(_, shown)| self.incarnations.known.get(node) == Some(shown));
             let incarnation = good.map(|(_, shown)| shown.incarnation);
@@ -323,7 +323,8 @@ impl Rules {
 
     fn look_for_successor(&mut self, out: &mut Vec<Effect>) {
         let Some(mine) = self.incarnations.incarnation else { return };
-        let own = Known { incarnation: mine, directory: Some(self.incarnations.directory) };
+        let own =
+            KnownDirectory { incarnation: mine, directory: Some(self.incarnations.directory) };
         let of_me = self.heard.values().filter_map(|note| note.known.get(&self.me));
         let successor = of_me.copied().find(|known| {
             let same = known.directory.is_none() || *known == own;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use proptest::prelude::*;
 
-use super::rules::{Effect, Note, Rules, Waiting, claim, majority, quorum};
+use super::rules::{Effect, Note, Rules, WaitReason, claim, majority, quorum};
 use crate::ids::{BootId, Incarnation, NodeId};
-use crate::store::{Incarnations, Known, StoreId};
+use crate::store::{Incarnations, KnownDirectory, StoreId};
 
 /// Simulated nodes, their disks, and notes in transit.
 struct Cluster {
@@ -229,7 +229,7 @@ fn a_first_incarnation_waits_for_the_last_node() {
     while cluster.deliver(A, B) || cluster.deliver(B, A) {}
     assert_eq!((cluster.granted(A), cluster.granted(B)), (None, None));
     // B waits, too: no node claims an incarnation before all others have answered.
-    assert_eq!(cluster.nodes[&A].waiting(), Waiting::FirstIncarnation(vec![B, C]));
+    assert_eq!(cluster.nodes[&A].waiting(), WaitReason::FirstIncarnation(vec![B, C]));
     cluster.heal();
     assert!(cluster.all_take_part());
 }
@@ -240,13 +240,13 @@ fn a_node_with_its_data_takes_part_with_a_majority() {
     ids(3).into_iter().for_each(|node| cluster.crash(node));
     cluster.took_part.clear();
     cluster.start(A);
-    assert_eq!(cluster.nodes[&A].waiting(), Waiting::Majority(vec![B, C]));
+    assert_eq!(cluster.nodes[&A].waiting(), WaitReason::Majority(vec![B, C]));
     assert!(cluster.took_part.is_empty(), "its settings may be wrong");
     cluster.start(B);
     cluster.link(A, B);
     while cluster.deliver(A, B) || cluster.deliver(B, A) {}
     assert!(cluster.took_part.contains_key(&(A, Incarnation::FIRST)));
-    assert_eq!(cluster.nodes[&A].waiting(), Waiting::ForNothing);
+    assert_eq!(cluster.nodes[&A].waiting(), WaitReason::ForNothing);
 }
 
 #[test]
@@ -336,7 +336,7 @@ fn two_empty_nodes_change_no_record_and_old_disks_stay_valid() {
     cluster.empty(C);
     cluster.heal();
     assert_eq!((cluster.granted(B), cluster.granted(C)), (None, None));
-    assert_eq!(cluster.nodes[&B].waiting(), Waiting::NextIncarnation(vec![A, C]));
+    assert_eq!(cluster.nodes[&B].waiting(), WaitReason::NextIncarnation(vec![A, C]));
     assert!(cluster.nodes.values().all(|rules| rules.emptied() == [B, C].into()));
     for (node, disk) in [(B, old_b), (C, old_c)] {
         cluster.crash(node);
@@ -370,7 +370,7 @@ fn a_replaced_disk_is_refused_with_a_reason() {
 #[test]
 fn an_upgraded_node_is_accepted_after_its_first_note() {
     let mut cluster = grown(3);
-    let unknown = Known { incarnation: Incarnation::FIRST, directory: None };
+    let unknown = KnownDirectory { incarnation: Incarnation::FIRST, directory: None };
     for node in ids(3) {
         for known in cluster.disks.get_mut(&node).unwrap().known.values_mut() {
             *known = unknown;
@@ -495,7 +495,7 @@ proptest! {
     ) {
         let known = |(incarnation, directory): &(u32, Option<u128>)| {
             let incarnation = if last { u32::MAX } else { *incarnation };
-            crate::store::Known { incarnation: Incarnation(incarnation), directory: directory.map(StoreId) }
+            crate::store::KnownDirectory { incarnation: Incarnation(incarnation), directory: directory.map(StoreId) }
         };
         let known = (0..).map(NodeId).zip(note.iter().map(known)).collect();
         let own = own.map(Incarnation);

@@ -34,12 +34,12 @@ pub struct Request {
     /// Founders of the asking node's cluster, if its map has changed.
     pub grown_from: Option<Vec<String>>,
     /// Description of the asking node, if it waits to be added.
-    pub waiting: Option<Waiting>,
+    pub waiting: Option<Candidate>,
 }
 
 /// Node that waits to be added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Waiting {
+pub struct Candidate {
     /// Name and addresses of the node.
     pub contact: Contact,
     /// Id of its empty data directory.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::lookup::Waiting;
+use super::lookup::Candidate;
 use super::{ClusterMap, Contact, LEVEL, Member, Moves, Role};
 use crate::ids::NodeId;
 use crate::mutant::{Mutant, is_planted};
@@ -38,7 +38,7 @@ pub struct Situation {
     /// Reachable nodes.
     pub up: BTreeSet<NodeId>,
     /// Nodes that wait to be added.
-    pub waiting: Vec<Waiting>,
+    pub waiting: Vec<Candidate>,
     /// Number of shards without a leader.
     pub leaderless: usize,
     /// Estimated size of one shard on disk, in bytes.

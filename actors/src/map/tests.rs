@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::lookup::Waiting;
+use super::lookup::Candidate;
 use super::rules::{Refused, Request, Situation, finished, plan};
 use super::*;
 
@@ -30,7 +30,7 @@ fn nodes(add: &str, remove: &str) -> Request {
 /// Returns a situation in which all nodes but `down` are up, and all other letters wait.
 fn situation(map: &ClusterMap, down: &str) -> Situation {
     let up = map.nodes.iter().filter(|(_, member)| !down.contains(&member.name));
-    let waits = |name: &String| Waiting {
+    let waits = |name: &String| Candidate {
         contact: contact(name),
         directory: 7,
         free_bytes: Some(100 << 20),

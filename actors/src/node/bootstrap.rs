@@ -12,7 +12,7 @@ use crate::ids::{Incarnation, NodeId, ShardId};
 use crate::incarnation;
 use crate::packet::Packet;
 use crate::router::Router;
-use crate::shard::worker::{self, Disks, Hosted, Settings};
+use crate::shard::worker::{self, Disks, HostedShard, Settings};
 use crate::store::{Incarnations, ShardRecovery, StoreError};
 
 /// Connection of the incarnation service to the rest of the node.
@@ -83,15 +83,19 @@ impl Replicas {
     }
 
     /// Returns an empty list of replicas for each shard worker.
-    pub(super) fn none(&self) -> Vec<Vec<Hosted>> {
+    pub(super) fn none(&self) -> Vec<Vec<HostedShard>> {
         (0..self.workers).map(|_| Vec::new()).collect()
     }
 
     /// Builds the replicas and returns those of each shard worker. Blocks while it reads the disk.
-    pub(super) fn open(self, incarnations: &Incarnations) -> Result<Vec<Vec<Hosted>>, StoreError> {
-        let (map, me) = (self.router.map(), (self.router.me(), incarnations));
+    pub(super) fn open(
+        self,
+        incarnations: &Incarnations,
+    ) -> Result<Vec<Vec<HostedShard>>, StoreError> {
+        let (map, me) = (self.router.map(), self.router.me());
         let mut hosted = self.none();
-        for opened in worker::open(&map, me, self.found, &self.disks, &self.settings)? {
+        for opened in worker::open(&map, me, incarnations, self.found, &self.disks, &self.settings)?
+        {
             hosted[usize::from(opened.shard().0) % self.workers].push(opened);
         }
         Ok(hosted)
@@ -99,14 +103,14 @@ impl Replicas {
 }
 
 /// Replicas of this node before it takes part in the cluster.
-pub(super) enum Waiting {
+pub(super) enum PendingReplicas {
     /// The replicas of a node that has an incarnation.
-    Opened(Vec<Vec<Hosted>>),
+    Opened(Vec<Vec<HostedShard>>),
     /// The replicas of a node without an incarnation. Their ids are unknown.
     Closed(Box<Replicas>),
 }
 
-impl Waiting {
+impl PendingReplicas {
     /// Waits until the node takes part, then passes the replicas to the shard workers.
     pub(super) async fn follow(
         self,

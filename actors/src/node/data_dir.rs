@@ -1,4 +1,4 @@
-//! Locating: opens the data directory, and finds the number of this node and the cluster map.
+//! Data directory: opens it, and finds the number of this node and the cluster map.
 //!
 //! | data directory | number and map |
 //! |---|---|
@@ -18,10 +18,10 @@ use super::{Options, StartError, text};
 use crate::cluster::Lookup;
 use crate::codec;
 use crate::ids::NodeId;
-use crate::map::lookup::{self, Answer, Request, Waiting};
+use crate::map::lookup::{self, Answer, Candidate, Request};
 use crate::map::{ClusterMap, Member};
 use crate::store::{
-    self, Identity, LostJournal, MapStore, REPLICAS_TO_SPARE_ONE, Recovery, Store, Wanted,
+    self, ExpectedIdentity, Identity, LostJournal, MapStore, REPLICAS_TO_SPARE_ONE, Recovery, Store,
 };
 
 /// Time for the first answer. Short, because the nodes of a new cluster all wait for it in vain.
@@ -34,7 +34,7 @@ pub(super) const LOOK_UP_EVERY: Duration = Duration::from_secs(1);
 pub(super) const LOG_EVERY: u64 = 300;
 
 /// Open data directory, with the place of its node in the cluster.
-pub(super) struct Located {
+pub(super) struct DataDir {
     pub(super) me: NodeId,
     pub(super) map: ClusterMap,
     pub(super) store: Store,
@@ -42,7 +42,7 @@ pub(super) struct Located {
 }
 
 /// Opens the data directory. Waits until the node is added, if the cluster runs without it.
-pub(super) async fn locate(options: &Options) -> Result<Located, StartError> {
+pub(super) async fn locate(options: &Options) -> Result<DataDir, StartError> {
     let identity = Identity::read(&options.data)?;
     if let Some((identity, map)) = identity.clone().zip(MapStore::of(&options.data).read()?) {
         return reopen(options, identity, map).await;
@@ -50,7 +50,7 @@ pub(super) async fn locate(options: &Options) -> Result<Located, StartError> {
     let used = identity.filter(|_| !store::is_unused(&options.data));
     let map = first_map(options, used.as_ref().map_or(&[], |identity| &identity.is.members));
     let (store, recovery) = open(options, wanted(options, options.me, &map), &map).await?;
-    let mut located = Located { me: options.me, map, store, recovery };
+    let mut located = DataDir { me: options.me, map, store, recovery };
     if located.store.incarnations.is_unused()
         && let Some((me, map)) = wait(options, &located).await?
     {
@@ -83,11 +83,15 @@ async fn reopen(
     options: &Options,
     identity: Identity,
     map: ClusterMap,
-) -> Result<Located, StartError> {
+) -> Result<DataDir, StartError> {
     let (me, name) = (identity.is.node_id, &options.contact().name);
     let member = map.nodes.get(&me).ok_or(StartError::Removed)?;
     let node = if member.is_called(name) { identity.is.node.clone() } else { name.clone() };
-    let wanted = Wanted { node, members: identity.is.members.clone(), ..wanted(options, me, &map) };
+    let wanted = ExpectedIdentity {
+        node,
+        members: identity.is.members.clone(),
+        ..wanted(options, me, &map)
+    };
     identity.check(&options.data, &wanted)?;
     let is_listed = |member: &&Member| options.members.iter().any(|it| member.is_called(&it.name));
     let missing = map.nodes.values().filter(|member| member.role.stays() && !is_listed(member));
@@ -100,11 +104,11 @@ async fn reopen(
         );
     }
     let (store, recovery) = open(options, wanted, &map).await?;
-    Ok(Located { me, map, store, recovery })
+    Ok(DataDir { me, map, store, recovery })
 }
 
-fn wanted(options: &Options, me: NodeId, map: &ClusterMap) -> Wanted {
-    Wanted {
+fn wanted(options: &Options, me: NodeId, map: &ClusterMap) -> ExpectedIdentity {
+    ExpectedIdentity {
         cluster: options.cluster.clone(),
         node: options.contact().name.clone(),
         node_id: me,
@@ -116,7 +120,7 @@ fn wanted(options: &Options, me: NodeId, map: &ClusterMap) -> Wanted {
 /// Opens the data directory. A lost journal is an error only if the other nodes cannot restore it.
 async fn open(
     options: &Options,
-    wanted: Wanted,
+    wanted: ExpectedIdentity,
     map: &ClusterMap,
 ) -> Result<(Store, Recovery), StartError> {
     let is_new = !options.data.join("node.id").exists();
@@ -140,7 +144,7 @@ async fn open(
 /// Asks the other nodes until their map has this node. Returns `None` if none answers.
 async fn wait(
     options: &Options,
-    located: &Located,
+    located: &DataDir,
 ) -> Result<Option<(NodeId, ClusterMap)>, StartError> {
     let mut addresses = dials(&located.map, options.me);
     if addresses.is_empty() {
@@ -175,7 +179,7 @@ async fn wait(
                 "the cluster runs without this node: add it with `rookery nodes add {name}`"
             );
         }
-        let waiting = Waiting {
+        let waiting = Candidate {
             contact: contact.clone(),
             directory: located.store.incarnations.directory.0,
             free_bytes: store::free_bytes(&options.data),

@@ -1,4 +1,4 @@
-//! Following: stores each newer cluster map, and looks for one while links are missing.
+//! Map sync: stores each newer cluster map, and looks for one while links are missing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::Health;
-use super::locating::{ANSWER_WITHIN, LOOK_UP_EVERY, ask_all};
+use super::data_dir::{ANSWER_WITHIN, LOOK_UP_EVERY, ask_all};
 use crate::cluster::Lookup;
 use crate::map::lookup::{Answer, Request};
 use crate::map::{ClusterMap, Contact, Role};
@@ -19,7 +19,7 @@ use crate::store::{IncarnationStore, Incarnations, MapStore, StoreError};
 const REMOVED_FOR: Duration = Duration::from_secs(1);
 
 /// Parts of a node that follow the map.
-pub(super) struct Following {
+pub(super) struct MapSync {
     pub(super) router: Router,
     pub(super) maps: MapStore,
     pub(super) incarnations: IncarnationStore,
@@ -32,7 +32,7 @@ pub(super) struct Following {
     pub(super) health: Arc<watch::Sender<Health>>,
 }
 
-impl Following {
+impl MapSync {
     /// Runs until the node must stop, and reports the reason.
     pub(super) async fn run(self) {
         let ended = tokio::select! {

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 
 use tokio::time::sleep;
 
-use super::locating::{self, ANSWER_WITHIN, LOG_EVERY, LOOK_UP_EVERY, Located};
+use super::data_dir::{self, ANSWER_WITHIN, DataDir, LOG_EVERY, LOOK_UP_EVERY};
 use super::{Options, StartError};
-use crate::archive::{ArchiveError, RestoreState, Written};
+use crate::archive::{ArchiveError, RestoreState, RestoredCluster};
 use crate::cluster::Lookup;
 use crate::ids::NodeId;
 use crate::map::lookup::{self, Origin};
@@ -19,12 +19,12 @@ use crate::store::{self, StoreId};
 
 /// Opens the data directory, and refuses an unfinished restore. Also returns the restore from which
 /// the data comes.
-pub(super) async fn open(options: &Options) -> Result<(Located, Option<Origin>), StartError> {
+pub(super) async fn open(options: &Options) -> Result<(DataDir, Option<Origin>), StartError> {
     let data = &options.data;
     let mut written = match RestoreState::read(data)? {
-        None => return Ok((locating::locate(options).await?, None)),
+        None => return Ok((data_dir::locate(options).await?, None)),
         Some(RestoreState::Started(origin)) => {
-            return Ok((locating::locate(options).await?, Some(origin)));
+            return Ok((data_dir::locate(options).await?, Some(origin)));
         }
         Some(RestoreState::Reserved | RestoreState::Unfinished) => {
             return Err(ArchiveError::Unfinished(data.clone()).into());
@@ -40,7 +40,7 @@ pub(super) async fn open(options: &Options) -> Result<(Located, Option<Origin>),
     RestoreState::Written(written.clone()).write(data)?;
     written.adopt(data, seed)?;
     drop(lock);
-    let located = locating::locate(options).await?;
+    let located = data_dir::locate(options).await?;
     written.renew(&Disks::of(&located.store), options.shards, seed)?;
     let origin = Origin { snapshot: written.snapshot, seed };
     RestoreState::Started(origin).write(data)?;
@@ -49,7 +49,7 @@ pub(super) async fn open(options: &Options) -> Result<(Located, Option<Origin>),
 }
 
 /// Returns the seed of the restored cluster. Waits for the first node, if necessary.
-async fn agree(options: &Options, written: &Written) -> Result<u128, StartError> {
+async fn agree(options: &Options, written: &RestoredCluster) -> Result<u128, StartError> {
     let own = options.contact();
     let others = options.members.iter().filter(|member| member.name != own.name);
     let addresses: BTreeSet<String> = others.map(|member| member.dial.clone()).collect();
@@ -57,7 +57,7 @@ async fn agree(options: &Options, written: &Written) -> Result<u128, StartError>
     let (mut round, mut was_silent) = (0, true);
     loop {
         let answers: Vec<Option<Origin>> =
-            locating::ask_for(&lookup, &addresses, lookup::ORIGIN, &(), ANSWER_WITHIN).await;
+            data_dir::ask_for(&lookup, &addresses, lookup::ORIGIN, &(), ANSWER_WITHIN).await;
         if let Some(same) = answers.iter().flatten().find(|it| it.snapshot == written.snapshot) {
             return Ok(same.seed);
         }

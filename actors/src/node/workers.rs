@@ -6,7 +6,7 @@ use std::time::Duration;
 use ractor::ActorRef;
 
 use crate::router::Router;
-use crate::shard::worker::{Hosted, Msg, ShardStatus};
+use crate::shard::worker::{HostedShard, Msg, ShardStatus};
 
 /// Shard workers of a running node. Messages to a stopping worker are lost.
 #[derive(Clone)]
@@ -63,7 +63,7 @@ impl Workers {
     }
 
     /// Adds shards, given for each worker.
-    pub(super) fn host(&self, hosted: Vec<Vec<Hosted>>) {
+    pub(super) fn host(&self, hosted: Vec<Vec<HostedShard>>) {
         for (worker, shards) in self.0.iter().zip(hosted) {
             let _stopping = worker.cast(Msg::Host(shards));
         }

@@ -95,7 +95,7 @@ impl Admission {
     /// Compares the settings of a node with those of this one.
     fn problems(&self, me: NodeId, node: NodeId, theirs: &Facts) -> Vec<Problem> {
         let other = theirs.name(node).unwrap_or_else(|| self.name(node));
-        rules::compare(&self.own.settings, theirs, (&self.name(me), &other))
+        rules::compare(&self.own.settings, theirs, &self.name(me), &other)
     }
 
     /// Returns a problem if a node has started with an older copy of its data directory.

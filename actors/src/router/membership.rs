@@ -17,7 +17,7 @@ use crate::codec;
 use crate::facts::{self, Facts};
 use crate::ids::{Incarnation, NodeId, ReplicaId, ShardId};
 use crate::incarnation;
-use crate::map::lookup::{self, Answer, Request, Waiting};
+use crate::map::lookup::{self, Answer, Candidate, Request};
 use crate::map::rules::{self, Situation};
 use crate::map::{self, ClusterMap, Contact, Moves};
 use crate::message::Refusal;
@@ -58,7 +58,7 @@ struct State {
     /// Whether this node has created a new cluster in the place of a founder of an existing one.
     is_duplicate: bool,
     /// Waiting nodes by name, with the time of their last request.
-    waiting: BTreeMap<String, (Waiting, Duration)>,
+    waiting: BTreeMap<String, (Candidate, Duration)>,
 }
 
 impl Membership {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::codec::{self, BadBytes};
 use crate::group::Roster;
 use crate::ids::{ShardId, Timestamp, UserId, millis};
-use crate::level::{self, Version, Written};
+use crate::level::{self, Payload, Version};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::{Effect, Policy};
 use crate::map::ClusterMap;
@@ -45,7 +45,7 @@ impl Batch {
     /// Decodes a batch. Refuses it if it needs a level that this program does not know. The size
     /// limit is higher than that of a packet, because log entries must always stay readable.
     pub fn decode(bytes: &[u8]) -> Result<Self, BadBytes> {
-        let Written { level, bytes } = level::read(bytes)?;
+        let Payload { level, bytes } = level::read(bytes)?;
         let batch = if level < 2 {
             let (wall, commands) = codec::decode_whole(bytes)?;
             Self { wall, elapsed: Duration::ZERO, commands }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::expiry_clock::ExpiryClock;
 use super::outbox::{AppliedEnvelopes, Outbox};
 use crate::codec::{self, BadBytes};
-use crate::level::{self, Written};
+use crate::level::{self, Payload};
 use crate::mailbox::rules::Policy;
 use crate::map::ClusterMap;
 
@@ -55,7 +55,7 @@ impl Head {
 
     /// Decodes a head of any known level.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, BadBytes> {
-        let Written { level, bytes } = level::read(bytes)?;
+        let Payload { level, bytes } = level::read(bytes)?;
         if level < 2 {
             let (wall, cautious, policy, outbox, applied) = codec::decode_whole(bytes)?;
             let clock = ExpiryClock::first(wall, cautious);

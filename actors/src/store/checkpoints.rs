@@ -23,17 +23,17 @@ use super::error::{self, io};
 use super::{Fatal, LogStart, StoreError};
 use crate::ids::ShardId;
 
-mod collecting;
+mod gc;
 mod key_list;
 pub(super) mod layout;
-mod opening;
-mod readable;
+mod read_check;
 mod reader;
+mod recovery;
 pub(super) mod value_log;
 mod writer;
 
 pub use layout::VALUE_BYTES_MAX;
-pub(super) use opening::{Opened, open};
+pub(super) use recovery::{OpenDatabase, open};
 
 const READERS: usize = 2;
 
@@ -115,7 +115,7 @@ pub struct Checkpoints(Arc<Shared>);
 
 struct Shared {
     disk: Disk,
-    orders: Sender<writer::Order>,
+    orders: Sender<writer::WriteJob>,
     reads: Mutex<Option<Sender<reader::Read>>>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -159,7 +159,7 @@ impl Checkpoints {
     fn start(
         disk: Disk,
         log: value_log::ValueLog,
-        found: opening::Found,
+        found: recovery::Contents,
         options: CheckpointOptions,
     ) -> Result<Self, StoreError> {
         let (orders, orders_in) = channel();
@@ -183,7 +183,7 @@ impl Checkpoints {
     /// Writes the changes of some shards with the next flush, atomically for each shard. If the
     /// store has failed or is closed, `done` is never called.
     pub fn write(&self, checkpoints: Vec<Checkpoint>, done: Stored) {
-        self.order(writer::Order::Write(checkpoints, done));
+        self.order(writer::WriteJob::Write(checkpoints, done));
     }
 
     /// Reads values. The answer is `None` for missing keys.
@@ -220,7 +220,7 @@ impl Checkpoints {
             Some(list) => list.keys,
             None => disk.find_listed(shard, checkpoint.0)?,
         };
-        self.order(writer::Order::List { shard, checkpoint, keys: keys.clone() });
+        self.order(writer::WriteJob::List { shard, checkpoint, keys: keys.clone() });
         Ok(keys)
     }
 
@@ -232,28 +232,28 @@ impl Checkpoints {
     /// Starts to receive a snapshot beside the valid checkpoint. Discards an earlier unfinished
     /// one.
     pub fn import_begin(&self, shard: ShardId, reply: Reply<()>) {
-        self.order(writer::Order::ImportBegin { shard, reply });
+        self.order(writer::WriteJob::ImportBegin { shard, reply });
     }
 
     /// Stores one part of the snapshot.
     pub fn import_chunk(&self, shard: ShardId, pairs: Pairs, reply: Reply<()>) {
-        self.order(writer::Order::ImportChunk { shard, pairs, reply });
+        self.order(writer::WriteJob::ImportChunk { shard, pairs, reply });
     }
 
     /// Replaces the shard's checkpoint with the received snapshot, durably and atomically. Ignores
     /// `image.generation`.
     pub fn import_finish(&self, shard: ShardId, image: ShardImage, reply: Reply<()>) {
-        self.order(writer::Order::ImportFinish { shard, image, reply });
+        self.order(writer::WriteJob::ImportFinish { shard, image, reply });
     }
 
     /// Discards the unfinished snapshot.
     pub fn import_abort(&self, shard: ShardId) {
-        self.order(writer::Order::ImportAbort { shard });
+        self.order(writer::WriteJob::ImportAbort { shard });
     }
 
     /// Deletes a shard's checkpoint. Answers when no start can find it any more.
     pub fn discard(&self, shard: ShardId, reply: Reply<()>) {
-        self.order(writer::Order::Discard { shard, reply });
+        self.order(writer::WriteJob::Discard { shard, reply });
     }
 
     /// Writes all pending data and ends the threads.
@@ -261,7 +261,7 @@ impl Checkpoints {
         self.0.close();
     }
 
-    fn order(&self, order: writer::Order) {
+    fn order(&self, order: writer::WriteJob) {
         if let Err(refused) = self.0.orders.send(order) {
             refused.0.refuse();
         }
@@ -298,7 +298,7 @@ impl Disk {
 
 impl Shared {
     fn close(&self) {
-        let _ = self.orders.send(writer::Order::Close);
+        let _ = self.orders.send(writer::WriteJob::Close);
         self.reads.lock().unwrap_or_else(PoisonError::into_inner).take();
         let mut held = self.threads.lock().unwrap_or_else(PoisonError::into_inner);
         let threads = std::mem::take(&mut *held);

@@ -1,4 +1,4 @@
-//! Set-aside data: damaged data is renamed, never deleted, and can be put back.
+//! Damaged data: set aside under another name, never deleted, and can be put back.
 //!
 //! ```text
 //! journal.damaged-<n>    the directory `journal`
@@ -16,8 +16,8 @@ use std::time::SystemTime;
 use super::StoreError;
 use super::error::{io, sync_dir};
 use super::identity::{self, Identity};
-use super::incarnations::{self, IncarnationStore, Incarnations, Known, marked_directory};
-use super::private::create_private_files;
+use super::incarnations::{self, IncarnationStore, Incarnations, KnownDirectory, marked_directory};
+use super::permissions::create_private_files;
 use super::size::size;
 
 const JOURNAL: &str = "journal.damaged-";
@@ -25,7 +25,7 @@ const STATE: &str = "state.damaged-";
 
 /// Data that was set aside together.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Aside {
+pub struct DamagedData {
     /// Names of the directories in the data directory. The first one names the whole.
     pub parts: Vec<String>,
     /// Size of all files, in bytes.
@@ -36,9 +36,9 @@ pub struct Aside {
 
 /// Result of `restore_data`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Restored {
+pub struct RestoreOutcome {
     /// Data that is in use again.
-    pub data: Aside,
+    pub data: DamagedData,
     /// Directories that were in use before, and are set aside now.
     pub replaced: Vec<PathBuf>,
 }
@@ -81,7 +81,7 @@ pub(super) fn set_all_aside(data: &Path) -> Result<Vec<PathBuf>, StoreError> {
 }
 
 /// Returns all data that was set aside. The data with the last change comes last.
-pub fn data_set_aside(data: &Path) -> Result<Vec<Aside>, StoreError> {
+pub fn data_set_aside(data: &Path) -> Result<Vec<DamagedData>, StoreError> {
     let names = names(data)?;
     let numbers = |prefix: &str| -> BTreeSet<u64> {
         let numbers = names.iter().filter_map(|name| name.strip_prefix(prefix));
@@ -97,16 +97,16 @@ pub fn data_set_aside(data: &Path) -> Result<Vec<Aside>, StoreError> {
         let state = states.range(*journal..).copied().find(belongs);
         states.retain(|other| Some(*other) != state);
         let parts = [Some(format!("{JOURNAL}{journal}")), state.map(|n| format!("{STATE}{n}"))];
-        all.push(Aside::measured(data, parts.into_iter().flatten().collect())?);
+        all.push(DamagedData::measured(data, parts.into_iter().flatten().collect())?);
     }
     for state in states {
-        all.push(Aside::measured(data, vec![format!("{STATE}{state}")])?);
+        all.push(DamagedData::measured(data, vec![format!("{STATE}{state}")])?);
     }
     all.sort_by_key(|aside| aside.written);
     Ok(all)
 }
 
-impl Aside {
+impl DamagedData {
     fn measured(data: &Path, parts: Vec<String>) -> Result<Self, StoreError> {
         let (mut bytes, mut written) = (0, SystemTime::UNIX_EPOCH);
         for path in parts.iter().map(|part| data.join(part)) {
@@ -120,7 +120,7 @@ impl Aside {
 
 /// Puts data back that was set aside: the data with the last change, or with this name. Sets the
 /// present data aside instead. The node must not run.
-pub fn restore_data(data: &Path, name: Option<&str>) -> Result<Restored, StoreError> {
+pub fn restore_data(data: &Path, name: Option<&str>) -> Result<RestoreOutcome, StoreError> {
     create_private_files();
     let _lock = identity::lock(data)?;
     let mut outdated = None;
@@ -152,7 +152,7 @@ pub fn restore_data(data: &Path, name: Option<&str>) -> Result<Restored, StoreEr
     })
 }
 
-fn put_back(data: &Path, aside: Aside) -> Result<Restored, StoreError> {
+fn put_back(data: &Path, aside: DamagedData) -> Result<RestoreOutcome, StoreError> {
     let mut replaced = Vec::new();
     for part in &aside.parts {
         let (from, state) = (data.join(part), data.join("state"));
@@ -167,7 +167,7 @@ fn put_back(data: &Path, aside: Aside) -> Result<Restored, StoreError> {
         restore_state(data, &from, &state)?;
     }
     sync_dir(data)?;
-    Ok(Restored { data: aside, replaced })
+    Ok(RestoreOutcome { data: aside, replaced })
 }
 
 /// Returns the incarnation record with which the node continues a journal that was set aside.
@@ -181,7 +181,8 @@ fn incarnations_of(data: &Path, journal: &Path) -> Result<Option<Incarnations>, 
         return Ok(Some(present));
     }
     let (me, mut known) = (identity.is.node_id, present.known);
-    let is_last = |lost: &Known| present.incarnation.is_none() && lost.directory == directory;
+    let is_last =
+        |lost: &KnownDirectory| present.incarnation.is_none() && lost.directory == directory;
     let lost = known.remove(&me).filter(is_last).zip(directory);
     Ok(lost.map(|(lost, directory)| {
         let incarnation = Some(lost.incarnation);

@@ -40,7 +40,7 @@ pub struct StoreId(pub u128);
 
 /// Identity that the configuration requires.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted {
+pub struct ExpectedIdentity {
     /// Name of the cluster.
     pub cluster: String,
     /// Name of this node.
@@ -57,7 +57,7 @@ pub struct Wanted {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     /// Names and numbers from the configuration that created the directory.
-    pub is: Wanted,
+    pub is: ExpectedIdentity,
     /// Id of the cluster.
     pub cluster_id: ClusterId,
     /// First id of this data directory. `Incarnations::directory` has the current one.
@@ -95,7 +95,7 @@ impl Identity {
     }
 
     /// Refuses the directory of another cluster or node. The error names the line that differs.
-    pub fn check(&self, dir: &Path, wanted: &Wanted) -> Result<(), StoreError> {
+    pub fn check(&self, dir: &Path, wanted: &ExpectedIdentity) -> Result<(), StoreError> {
         let (is, file) = (&self.is, dir.join(FILE));
         let lines = [
             ("cluster", is.cluster.clone(), wanted.cluster.clone()),
@@ -113,7 +113,7 @@ impl Identity {
     }
 
     /// Creates an identity with a new random id. Writes nothing.
-    pub fn draw(wanted: &Wanted) -> Result<Self, StoreError> {
+    pub fn draw(wanted: &ExpectedIdentity) -> Result<Self, StoreError> {
         let named = [("cluster", &wanted.cluster), ("node", &wanted.node)];
         for (what, name) in named.into_iter().chain(wanted.members.iter().map(|m| ("member", m))) {
             let fits = !name.is_empty() && name.len() <= NAME_BYTES_MAX && name.trim() == *name;
@@ -130,7 +130,11 @@ impl Identity {
     }
 
     /// Adopts the configuration for a directory without data.
-    pub(super) fn replace(&mut self, dir: &Path, wanted: &Wanted) -> Result<(), StoreError> {
+    pub(super) fn replace(
+        &mut self,
+        dir: &Path,
+        wanted: &ExpectedIdentity,
+    ) -> Result<(), StoreError> {
         *self = Self { store_id: self.store_id, format: self.format, ..Self::draw(wanted)? };
         self.write(dir)
     }
@@ -204,7 +208,7 @@ pub(super) fn fuzz(bytes: &[u8]) -> bool {
 pub(super) fn seed() -> Vec<u8> {
     let members = ["north", "south", "west"].map(str::to_owned).to_vec();
     let (cluster, node) = ("chat".to_owned(), "north".to_owned());
-    let is = Wanted { cluster, node, node_id: NodeId(1), shards: 8, members };
+    let is = ExpectedIdentity { cluster, node, node_id: NodeId(1), shards: 8, members };
     let (cluster_id, store_id) = (ClusterId::of("chat"), StoreId(7));
     Identity { is, cluster_id, store_id, format: FORMAT }.text().into_bytes()
 }
@@ -220,7 +224,7 @@ fn fields(body: &str) -> Option<Identity> {
     let members: Option<Vec<String>> =
         lines.map(|line| value(line, "member").map(str::to_owned)).collect();
     Some(Identity {
-        is: Wanted { cluster, node, node_id, shards, members: members? },
+        is: ExpectedIdentity { cluster, node, node_id, shards, members: members? },
         cluster_id: ClusterId(cluster_id.0),
         store_id: StoreId(store_id.0),
         format: FORMAT,

@@ -18,9 +18,9 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
-use super::aside::exists;
+use super::damaged_data::exists;
 use super::error::{io, replace};
-use super::identity::{Identity, StoreId, Wanted};
+use super::identity::{ExpectedIdentity, Identity, StoreId};
 use crate::codec::{self, BadBytes};
 use crate::ids::{Incarnation, NodeId};
 
@@ -32,7 +32,7 @@ const MARK_VERSION: u8 = 1;
 
 /// Newest known data directory of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Known {
+pub struct KnownDirectory {
     /// Incarnation of the node with this data directory.
     pub incarnation: Incarnation,
     /// Id of the data directory. `None` after an upgrade from format 1, until the node reports it.
@@ -49,7 +49,7 @@ pub struct Incarnations {
     pub incarnation: Option<Incarnation>,
     /// Newest known data directories of the other nodes. The entry of this node is its directory
     /// before a loss of data.
-    pub known: BTreeMap<NodeId, Known>,
+    pub known: BTreeMap<NodeId, KnownDirectory>,
     /// Number of replicas of each shard when the cluster was created, the same on all nodes. `None`
     /// if an older program has created the directory.
     pub first_replicas: Option<u16>,
@@ -60,7 +60,7 @@ pub struct Incarnations {
 struct Version1 {
     directory: StoreId,
     incarnation: Option<Incarnation>,
-    known: BTreeMap<NodeId, Known>,
+    known: BTreeMap<NodeId, KnownDirectory>,
 }
 
 /// Storage of the incarnation record.
@@ -90,8 +90,8 @@ impl Incarnations {
 
     /// Returns the record of a data directory of format 1. All nodes of its cluster have their
     /// first incarnation.
-    fn before_incarnations(identity: &Identity, wanted: &Wanted) -> Self {
-        let unknown = Known { incarnation: Incarnation::FIRST, directory: None };
+    fn before_incarnations(identity: &Identity, wanted: &ExpectedIdentity) -> Self {
+        let unknown = KnownDirectory { incarnation: Incarnation::FIRST, directory: None };
         let nodes = (1..).map(NodeId).take(wanted.members.len());
         Self {
             directory: identity.store_id,
@@ -105,7 +105,7 @@ impl Incarnations {
     /// id.
     pub(super) fn begin_next(&mut self, me: NodeId) {
         if let Some(incarnation) = self.incarnation.take() {
-            self.known.insert(me, Known { incarnation, directory: Some(self.directory) });
+            self.known.insert(me, KnownDirectory { incarnation, directory: Some(self.directory) });
         }
         self.directory = StoreId::draw();
     }
@@ -131,7 +131,7 @@ impl IncarnationStore {
     pub(super) fn open(
         &self,
         identity: &mut Identity,
-        wanted: &Wanted,
+        wanted: &ExpectedIdentity,
         journal: &Path,
     ) -> Result<Incarnations, StoreError> {
         let incarnations = if identity.format > 1 {
@@ -192,8 +192,9 @@ pub(super) fn fuzz(bytes: &[u8]) -> bool {
 
 /// For fuzzing: returns a valid incarnation record.
 pub(super) fn seed() -> Vec<u8> {
-    let known = Known { incarnation: Incarnation::FIRST, directory: Some(StoreId(9)) };
-    let known = [(NodeId(2), known), (NodeId(3), Known { directory: None, ..known })].into();
+    let known = KnownDirectory { incarnation: Incarnation::FIRST, directory: Some(StoreId(9)) };
+    let known =
+        [(NodeId(2), known), (NodeId(3), KnownDirectory { directory: None, ..known })].into();
     let first_replicas = Some(3);
     let incarnations = Incarnations { known, first_replicas, ..Incarnations::new(StoreId(7)) };
     codec::seal(VERSION, &incarnations)

@@ -25,20 +25,20 @@ use raft_engine::{Config, ReadableSize, RecoveryMode};
 
 use super::StoreError;
 use super::error::io;
-use super::reports::{self, Panic, panic_text};
+use super::start_progress::{self, Panic, panic_text};
 use crate::codec;
 use crate::ids::ShardId;
 
-mod ahead;
 mod anchor;
 mod file;
-mod pulse;
-mod recover;
+mod preallocation;
+mod recovery;
 mod scan;
+mod stats;
 mod writer;
 
-pub use pulse::JournalStats;
-use pulse::Pulse;
+pub use stats::JournalStats;
+use stats::StatsRecorder;
 
 /// Callback for records that are on disk. Receives their tickets in order.
 pub type Written = Arc<dyn Fn(Vec<(ShardId, u64)>) + Send + Sync>;
@@ -127,19 +127,19 @@ pub struct JournalOptions {
 pub struct Journal(Arc<Shared>);
 
 struct Shared {
-    orders: Sender<Order>,
-    pulse: Arc<Pulse>,
+    orders: Sender<Job>,
+    pulse: Arc<StatsRecorder>,
     pinned: Arc<Mutex<BTreeSet<ShardId>>>,
     stopped: Arc<AtomicBool>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-enum Order {
+enum Job {
     Write(Vec<Record>, Written),
     Close,
 }
 
-type Engine = raft_engine::Engine<ahead::Ahead>;
+type Engine = raft_engine::Engine<preallocation::PreallocatedFiles>;
 
 /// Adapter through which raft-engine reads the index of an entry.
 struct Entries;
@@ -179,20 +179,20 @@ impl Journal {
         std::fs::create_dir_all(dir).map_err(io("create directory", dir))?;
         let (place, config, durability) =
             (dir.to_owned(), config(dir, &options), options.durability);
-        let opened = reports::reported(
+        let opened = start_progress::reported(
             "journal-open",
             dir,
             || Ok(()),
             move |bytes_read| {
                 scan::check(&place, durability, bytes_read)?;
-                recover::open(config, &place)
+                recovery::open(config, &place)
             },
         )?;
-        let panicked = |panic: Panic| Err(recover::unexplained(dir, panic_text(panic.as_ref())));
+        let panicked = |panic: Panic| Err(recovery::unexplained(dir, panic_text(panic.as_ref())));
         let (engine, recovered) = opened.unwrap_or_else(panicked)?;
         super::error::sync_dir(dir)?;
         let (orders, orders_in) = channel();
-        let (pulse, pinned) = (Arc::new(Pulse::default()), Arc::default());
+        let (pulse, pinned) = (Arc::new(StatsRecorder::default()), Arc::default());
         let stopped = Arc::new(AtomicBool::new(false));
         let writer = writer::Writer::new(
             dir,
@@ -221,7 +221,7 @@ impl Journal {
             return;
         }
         self.0.pulse.submitted(&records);
-        let _ = self.0.orders.send(Order::Write(records, done));
+        let _ = self.0.orders.send(Job::Write(records, done));
     }
 
     /// Returns the size of submitted entries that are not on disk yet, in bytes.
@@ -251,7 +251,7 @@ impl Journal {
 
 impl Shared {
     fn close(&self) {
-        let _ = self.orders.send(Order::Close);
+        let _ = self.orders.send(Job::Close);
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
         // A callback on the journal's own thread can drop the last handle. A thread cannot join
         // itself.
@@ -293,11 +293,11 @@ fn config(dir: &Path, options: &JournalOptions) -> Config {
 /// For fuzzing: parses bytes as a journal file and as the start of a log. Returns whether either
 /// was valid.
 pub(super) fn fuzz(bytes: &[u8]) -> bool {
-    let start = codec::open_anyway::<LogStart>(recover::START_VERSION, bytes).is_some();
+    let start = codec::open_anyway::<LogStart>(recovery::START_VERSION, bytes).is_some();
     scan::fuzz(bytes) || start
 }
 
 /// For fuzzing: returns a valid file and a valid start of a log.
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    vec![scan::seed(), codec::seal(recover::START_VERSION, &LogStart { index: 5, term: 2 })]
+    vec![scan::seed(), codec::seal(recovery::START_VERSION, &LogStart { index: 5, term: 2 })]
 }

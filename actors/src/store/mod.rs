@@ -30,39 +30,39 @@ use raft::eraftpb::{ConfState, HardState};
 
 use crate::ids::ShardId;
 
-mod aside;
 mod checkpoints;
+mod damaged_data;
 mod error;
 mod fsync;
 mod identity;
 mod incarnations;
 mod journal;
 mod map;
-mod private;
+mod permissions;
 mod progress;
-mod reports;
-mod resources;
+mod resource_check;
 mod size;
+mod start_progress;
 #[cfg(test)]
 mod tests;
 
-pub use aside::{Aside, Restored, data_set_aside, restore_data};
-use checkpoints::Opened;
+use checkpoints::OpenDatabase;
 pub use checkpoints::{
     Checkpoint, CheckpointOptions, Checkpoints, Chunk, Last, Pairs, Replicas, Reply, ShardImage,
     Stored, VALUE_BYTES_MAX,
 };
+pub use damaged_data::{DamagedData, RestoreOutcome, data_set_aside, restore_data};
 pub use error::{StoreError, SystemError, replace};
 pub use fsync::{install_real_fsync, real_fsync_installed};
 pub(crate) use identity::lock;
-pub use identity::{ClusterId, FORMAT, Identity, StoreId, Wanted};
-pub use incarnations::{IncarnationStore, Incarnations, Known};
+pub use identity::{ClusterId, ExpectedIdentity, FORMAT, Identity, StoreId};
+pub use incarnations::{IncarnationStore, Incarnations, KnownDirectory};
 pub use journal::{
     Durability, Fatal, Journal, JournalOptions, JournalStats, LogStart, Record, Recovered, Written,
 };
 pub use map::MapStore;
 pub use progress::ProgressStore;
-pub use resources::check_resources;
+pub use resource_check::check_resources;
 
 /// Minimum number of replicas with which a shard can restore a lost one.
 pub const REPLICAS_TO_SPARE_ONE: u16 = 3;
@@ -165,14 +165,14 @@ impl Store {
     /// Locks the directory, checks its identity, and opens journal and checkpoints.
     pub fn open(
         dir: &Path,
-        wanted: &Wanted,
+        wanted: &ExpectedIdentity,
         options: StoreOptions,
     ) -> Result<(Self, Recovery), StoreError> {
         if options.disk == DiskTrust::Proven && !real_fsync_installed() {
             return Err(StoreError::FlushNotReal);
         }
         check_resources(dir)?;
-        private::create_private_files();
+        permissions::create_private_files();
         std::fs::create_dir_all(dir).map_err(error::io("create directory", dir))?;
         let lock = identity::lock(dir)?;
         let incarnation_store = IncarnationStore::of(dir);
@@ -184,7 +184,7 @@ impl Store {
                     Err(_) if incarnation_store.is_unused() => identity.replace(dir, wanted)?,
                     checked => checked?,
                 }
-                private::correct(dir);
+                permissions::correct(dir);
                 let mut incarnations =
                     incarnation_store.open(&mut identity, wanted, &journal_dir)?;
                 let mut options = options;
@@ -230,7 +230,7 @@ impl Store {
     }
 
     /// Gives an unused directory the number that the cluster has for its node.
-    pub fn renumber(&mut self, dir: &Path, wanted: &Wanted) -> Result<(), StoreError> {
+    pub fn renumber(&mut self, dir: &Path, wanted: &ExpectedIdentity) -> Result<(), StoreError> {
         self.identity.replace(dir, wanted)
     }
 
@@ -245,7 +245,7 @@ impl Store {
 struct Data {
     journal: Journal,
     logs: BTreeMap<ShardId, Recovered>,
-    checkpoints: Opened,
+    checkpoints: OpenDatabase,
 }
 
 impl Data {
@@ -304,7 +304,7 @@ impl Data {
             incarnations.begin_next(me);
             incarnation_store.keep(incarnations)?;
         }
-        let aside = aside::set_all_aside(dir)?;
+        let aside = damaged_data::set_all_aside(dir)?;
         tracing::error!(
             ?aside,
             "old data set aside: this node starts as a new replica and is refilled by the others. \

@@ -1,4 +1,4 @@
-//! Private files: keep other users of the machine from reading messages and passwords.
+//! File permissions: keep other users of the machine from reading messages and passwords.
 
 use std::fs;
 use std::io;
@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rustix::fs::Mode;
 
-use super::aside;
+use super::damaged_data;
 
 /// Permissions of the group and of all other users.
 const OTHERS: u32 = 0o077;
@@ -23,7 +23,7 @@ pub(super) fn create_private_files() {
 /// Corrects the permissions of the data directory and of all files that a node writes in it. Earlier
 /// versions have created them with the permissions of the system. A failure is only logged.
 pub(super) fn correct(data: &Path) {
-    let mut done = Corrected::default();
+    let mut done = Corrections::default();
     done.visit(data);
     for item in fs::read_dir(data).into_iter().flatten().flatten() {
         if is_own(&item.file_name().to_string_lossy()) {
@@ -45,17 +45,17 @@ pub(super) fn correct(data: &Path) {
 /// Returns whether a node writes this file or directory in its data directory.
 fn is_own(name: &str) -> bool {
     let known = ["node.id", "births", "progress", "LOCK", "journal", "state"];
-    known.contains(&name.trim_end_matches(".new")) || aside::number(name).is_some()
+    known.contains(&name.trim_end_matches(".new")) || damaged_data::number(name).is_some()
 }
 
 #[derive(Default)]
-struct Corrected {
+struct Corrections {
     files: usize,
     /// First failure.
     error: Option<String>,
 }
 
-impl Corrected {
+impl Corrections {
     fn visit_all(&mut self, path: &Path) {
         self.visit(path);
         for item in fs::read_dir(path).into_iter().flatten().flatten() {

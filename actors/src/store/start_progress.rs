@@ -1,4 +1,4 @@
-//! Progress reports: log how far a slow start is.
+//! Start progress: logs how far a slow start is.
 
 use std::any::Any;
 use std::convert::Infallible;

@@ -11,15 +11,15 @@ use raft::eraftpb::{Entry, HardState};
 use super::*;
 use crate::ids::NodeId;
 
-mod aside;
 mod checkpoints;
 mod damage;
+mod damaged_data;
 mod directory;
 mod failures;
 mod incarnations;
 mod journal;
 mod key_list;
-mod private;
+mod permissions;
 
 const WAIT: Duration = Duration::from_secs(120);
 
@@ -67,8 +67,8 @@ fn voted(term: u64, vote: u64, commit: u64) -> HardState {
     HardState { term, vote, commit, ..HardState::default() }
 }
 
-fn wanted() -> Wanted {
-    Wanted {
+fn wanted() -> ExpectedIdentity {
+    ExpectedIdentity {
         cluster: "chat".to_owned(),
         node: "north".to_owned(),
         node_id: NodeId(1),

@@ -26,9 +26,9 @@ const DAY: Duration = Duration::from_secs(86_400);
 const NAMES: [&str; 7] = ["ann", "bob", "cat", "dan", "eve", "fay", "gus"];
 
 /// SplitMix64 generator (Steele, Lea and Flood, 2014).
-struct Chance(u64, Vec<(UserId, UserId, MessageId)>);
+struct SplitMix64(u64, Vec<(UserId, UserId, MessageId)>);
 
-impl Chance {
+impl SplitMix64 {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let n = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -90,7 +90,7 @@ fn content(text: &str, rich: bool) -> Arc<Content> {
     })
 }
 
-fn group_call(chance: &mut Chance, level: u8) -> Call {
+fn group_call(chance: &mut SplitMix64, level: u8) -> Call {
     if level > 1 && chance.one_in(3) {
         return match chance.below(6) {
             0 => access_calls()[chance.below(2) as usize].clone(),
@@ -140,7 +140,7 @@ fn key_changes(level: u8) -> Vec<Change> {
 }
 
 /// Returns a message. Some are repeated, and some reuse the id of another one.
-fn message(chance: &mut Chance, wall: Timestamp, sent: &mut u64) -> (UserId, Change) {
+fn message(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64) -> (UserId, Change) {
     let to = chance.user();
     let to = chance.conversation(to);
     *sent += 1;
@@ -154,7 +154,7 @@ fn message(chance: &mut Chance, wall: Timestamp, sent: &mut u64) -> (UserId, Cha
     (to.owner(), Change::Append { mid, send })
 }
 
-fn change(chance: &mut Chance, wall: Timestamp, sent: &mut u64, level: u8) -> (UserId, Change) {
+fn change(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64, level: u8) -> (UserId, Change) {
     let epoch = Epoch::new(wall, chance.wide());
     let owner = chance.user();
     let change = match chance.below(63) {
@@ -213,7 +213,7 @@ impl Shard {
 
 /// Runs two shards that send each other envelopes, with this number of entries each.
 fn run(level: u8, entries: usize) -> Vec<Shard> {
-    let (mut chance, mut wall, mut sent) = (Chance(7, Vec::new()), BEGIN, 0);
+    let (mut chance, mut wall, mut sent) = (SplitMix64(7, Vec::new()), BEGIN, 0);
     let shards = (0..SHARDS).map(|shard| Shard { state: new_state(shard), log: Log::default() });
     let mut shards: Vec<Shard> = shards.collect();
     let policy = Policy { expiry: 3 * DAY, history: 2 * DAY };
@@ -260,7 +260,7 @@ fn run(level: u8, entries: usize) -> Vec<Shard> {
 }
 
 /// Adds envelopes between the shards, and their confirmations.
-fn exchange(chance: &mut Chance, shards: &[Shard], batches: &mut [Vec<Command>]) {
+fn exchange(chance: &mut SplitMix64, shards: &[Shard], batches: &mut [Vec<Command>]) {
     for (from, sender) in (0..).zip(shards) {
         for (to, receiver) in (0..).zip(shards) {
             let (from_id, to_id) = (ShardId(from), ShardId(to));

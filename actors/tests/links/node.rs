@@ -22,7 +22,7 @@ fn say(line: &str) {
 }
 
 #[derive(Default)]
-struct Seen {
+struct Observations {
     next: u64,
     count: u64,
     out_of_order: u64,
@@ -31,11 +31,11 @@ struct Seen {
 struct Recorder {
     me: NodeId,
     boot: BootId,
-    seen: Mutex<BTreeMap<(NodeId, ShardId), Seen>>,
+    seen: Mutex<BTreeMap<(NodeId, ShardId), Observations>>,
 }
 
 impl Recorder {
-    fn seen(&self) -> MutexGuard<'_, BTreeMap<(NodeId, ShardId), Seen>> {
+    fn seen(&self) -> MutexGuard<'_, BTreeMap<(NodeId, ShardId), Observations>> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

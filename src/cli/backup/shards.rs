@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use actors::archive::{Saved, ShardCopy, consistent_cut};
+use actors::archive::{SavedShard, ShardCopy, consistent_cut};
 use actors::clock;
 use actors::ids::ShardId;
 use actors::packet::backup::{Reply, Step};
@@ -36,7 +36,7 @@ pub(super) async fn copy(
     cluster: &mut Cluster,
     dir: &Path,
     shards: u16,
-) -> Result<Vec<Saved>, Failure> {
+) -> Result<Vec<SavedShard>, Failure> {
     let mut copies = Copies { cluster, dir, whole: BTreeMap::new(), followed: clock::monotonic() };
     let (mut show, mut reads, mut searches) = (progress::line("saving", "shards"), 0, 0);
     loop {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use actors::clock;
-use actors::files::census::{Census, Count, NotCounted};
+use actors::files::census::{Census, CensusError, Count};
 use actors::files::{FileId, Stored};
 use actors::ids::{BootId, NodeId};
 use futures_util::future::join_all;
@@ -121,8 +121,8 @@ impl Media {
         let counted = self.count(&mut *self.counter.census.lock().await).await;
         let pause = match counted {
             Ok(it) if it.is_complete && it.count.tally.short_of(self.copies()) == 0 => EVERY,
-            Ok(_) | Err(NotCounted::Node(_)) => EVERY_WHILE_INCOMPLETE,
-            Err(NotCounted::Disk(error)) => {
+            Ok(_) | Err(CensusError::Node(_)) => EVERY_WHILE_INCOMPLETE,
+            Err(CensusError::Disk(error)) => {
                 tracing::warn!(%error, "files not counted");
                 EVERY
             }
@@ -134,7 +134,7 @@ impl Media {
     pub(in crate::media) async fn count(
         &self,
         census: &mut Census<RemoteNodes>,
-    ) -> Result<Arc<CensusResult>, NotCounted> {
+    ) -> Result<Arc<CensusResult>, CensusError> {
         let (roster, began) = (self.counter.roster.borrow().clone(), clock::monotonic());
         let peers = self.peers.all();
         let connected = peers.values().filter(|peer| roster.up.contains_key(&peer.id));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Rules;
 use crate::ids::{Incarnation, NodeId};
-use crate::store::{Incarnations, Known};
+use crate::store::{Incarnations, KnownDirectory};
 
 /// Returns how many of `others` nodes are a majority.
 #[must_use]
@@ -63,7 +63,8 @@ impl Rules {
             if *node == self.me && *directory == incarnations.directory {
                 incarnations.incarnation.get_or_insert(Incarnation::FIRST);
             } else if *node != self.me || incarnations.incarnation.is_none() {
-                let first = Known { incarnation: Incarnation::FIRST, directory: Some(*directory) };
+                let first =
+                    KnownDirectory { incarnation: Incarnation::FIRST, directory: Some(*directory) };
                 record(incarnations, *node, first);
             }
         }
@@ -90,8 +91,10 @@ impl Rules {
     pub(super) fn take_claims(&mut self) {
         for (node, note) in &self.heard {
             let claimed = |incarnation: Option<Incarnation>| {
-                incarnation
-                    .map(|incarnation| Known { incarnation, directory: Some(note.directory) })
+                incarnation.map(|incarnation| KnownDirectory {
+                    incarnation,
+                    directory: Some(note.directory),
+                })
             };
             if let Some(had) = claimed(note.incarnation) {
                 record(&mut self.incarnations, *node, had);
@@ -104,7 +107,7 @@ impl Rules {
     }
 
     /// Returns whether a claim can be recorded.
-    fn admits(&self, node: NodeId, claim: Known) -> bool {
+    fn admits(&self, node: NodeId, claim: KnownDirectory) -> bool {
         match self.incarnations.known.get(&node) {
             None if claim.incarnation == Incarnation::FIRST => true,
             // A claim must be higher than the recorded incarnation, even if the data directory of
@@ -141,7 +144,7 @@ impl Rules {
     /// the current one.
     pub(super) fn known_of_me(&self) -> (Option<Incarnation>, Option<Incarnation>) {
         let of_me = self.heard.values().filter_map(|note| note.known.get(&self.me));
-        let (own, others): (Vec<&Known>, Vec<&Known>) =
+        let (own, others): (Vec<&KnownDirectory>, Vec<&KnownDirectory>) =
             of_me.partition(|known| known.directory == Some(self.incarnations.directory));
         let earlier = others.into_iter().chain(self.incarnations.known.get(&self.me));
         let earlier = earlier.map(|known| known.incarnation).max();
@@ -155,7 +158,7 @@ impl Rules {
 
     /// Returns whether a node has recorded this data directory under this incarnation.
     pub(super) fn witness(&self, node: NodeId, incarnation: Incarnation) -> bool {
-        let claim = Known { incarnation, directory: Some(self.incarnations.directory) };
+        let claim = KnownDirectory { incarnation, directory: Some(self.incarnations.directory) };
         self.heard.get(&node).is_some_and(|note| note.known.get(&self.me) == Some(&claim))
     }
 
@@ -176,7 +179,7 @@ impl Rules {
 }
 
 /// Records a higher incarnation, or the missing data directory id of the recorded one.
-fn record(incarnations: &mut Incarnations, node: NodeId, new: Known) {
+fn record(incarnations: &mut Incarnations, node: NodeId, new: KnownDirectory) {
     let known = incarnations.known.entry(node).or_insert(new);
     let same_and_named = known.incarnation == new.incarnation && known.directory.is_none();
     if known.incarnation < new.incarnation || same_and_named {

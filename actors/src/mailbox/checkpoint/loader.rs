@@ -12,7 +12,7 @@ use super::{
 use crate::codec::{self, BadBytes};
 use crate::group::AccessRules;
 use crate::ids::{Number, Seq, UserId};
-use crate::level::{self, Written};
+use crate::level::{self, Payload};
 use crate::mailbox::cids::{self, Cids};
 use crate::mailbox::conversation_index::ConversationIndex;
 use crate::mailbox::erasure::ErasedIds;
@@ -78,7 +78,7 @@ impl OptionalParts {
 /// message ids, and the size of undelivered entries. Missing parts are empty. Undelivered entries
 /// from before the last change then count as 0 bytes, but their number is still limited.
 pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
-    let Written { level, bytes } = level::read(bytes)?;
+    let Payload { level, bytes } = level::read(bytes)?;
     if level >= 2 {
         let (parts, rest) = codec::decode_start(bytes)?;
         let (head, tail, groups, index, referred, settings, newer) = parts;

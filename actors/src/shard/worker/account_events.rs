@@ -1,20 +1,20 @@
 //! Account events: tells the connected sessions of a user about changes of the account.
 
-use super::Core;
+use super::WorkerCore;
 use crate::ids::{DeviceId, UserId};
 use crate::message::DeviceInfo;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
 use crate::packet::{Answer, Requester, ShardEvent};
 
-impl Core {
+impl WorkerCore {
     /// Tells the sessions of a user, except on the device `by`, that a part of the account has
     /// changed.
     pub(super) fn tell_changed(&mut self, user: &UserId, part: AccountPart, by: Option<&DeviceId>) {
         for session in self.children.sessions_at(user) {
             let device = self.children.device_of(user, session);
             if device.as_ref() != by {
-                self.outlet.tell(session, ShardEvent::Changed(part));
+                self.outgoing.tell(session, ShardEvent::Changed(part));
             }
         }
     }
@@ -22,7 +22,7 @@ impl Core {
     /// Tells the sessions of a user which tokens were revoked.
     pub(super) fn tell_revoked(&mut self, user: &UserId, access: &Access) {
         for session in self.children.sessions_at(user) {
-            self.outlet.tell(session, ShardEvent::Revoked(Box::new(access.clone())));
+            self.outgoing.tell(session, ShardEvent::Revoked(Box::new(access.clone())));
         }
     }
 
@@ -38,6 +38,6 @@ impl Core {
             info.connected = connected.iter().any(|(_, device)| *device == info.device);
         }
         let answer = Ok(Answer::Devices(devices));
-        self.outlet.tell(session, ShardEvent::Answer { request, answer });
+        self.outgoing.tell(session, ShardEvent::Answer { request, answer });
     }
 }

@@ -8,9 +8,9 @@ use std::time::Duration;
 use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use rand::Rng;
 
-use super::children::Kind;
+use super::child_actors::Kind;
 use super::ticker::{Phase, Ticker};
-use super::{Child, Core, Disks, Host, Hosted, Msg, Settings};
+use super::{Child, Disks, Host, HostedShard, Msg, Settings, WorkerCore};
 use crate::clock;
 use crate::mailbox::{self, Mailbox};
 use crate::restart::{Restarts, Verdict};
@@ -30,7 +30,7 @@ pub struct Worker;
 /// Start arguments of a shard worker.
 pub struct Arguments {
     /// The worker's shards, restored from disk.
-    pub shards: Vec<Hosted>,
+    pub shards: Vec<HostedShard>,
     /// Storage for all its shards.
     pub disks: Disks,
     /// Connections to sessions, other workers and other nodes.
@@ -43,7 +43,7 @@ pub struct Arguments {
 
 /// State of the actor.
 pub struct State {
-    core: Core,
+    core: WorkerCore,
     actors: Arc<Actors>,
     ticker: Ticker,
     failures: Restarts,
@@ -63,7 +63,7 @@ impl Actor for Worker {
         let actors = Arc::new(Actors::start(&myself).await?);
         let ticker = Ticker::start(settings.tick, move || drop(myself.cast(Msg::Tick)));
         let host = Arc::clone(&actors);
-        let mut core = Core::new(host, Arc::new(disks), router, settings, workers);
+        let mut core = WorkerCore::new(host, Arc::new(disks), router, settings, workers);
         core.handle(Msg::Host(shards))?;
         let failures = Restarts::new(SUPERVISOR_FAILURES_MAX, FAILURES_WINDOW);
         Ok(State { core, actors, ticker, failures })
@@ -218,7 +218,7 @@ async fn supervise(worker: &ActorRef<Msg>, kind: Kind) -> Result<ActorRef<()>, A
 /// The supervisor of all actors of one kind.
 struct Supervisor;
 
-struct Watching {
+struct SupervisorState {
     kind: Kind,
     worker: ActorRef<Msg>,
     failures: Restarts,
@@ -227,23 +227,23 @@ struct Watching {
 
 impl Actor for Supervisor {
     type Msg = ();
-    type State = Watching;
+    type State = SupervisorState;
     type Arguments = (Kind, ActorRef<Msg>);
 
     async fn pre_start(
         &self,
         _myself: ActorRef<()>,
         (kind, worker): (Kind, ActorRef<Msg>),
-    ) -> Result<Watching, ActorProcessingErr> {
+    ) -> Result<SupervisorState, ActorProcessingErr> {
         let failures = Restarts::new(FAILURES_MAX, FAILURES_WINDOW);
-        Ok(Watching { kind, worker, failures, started: clock::monotonic() })
+        Ok(SupervisorState { kind, worker, failures, started: clock::monotonic() })
     }
 
     async fn handle_supervisor_evt(
         &self,
         _myself: ActorRef<()>,
         event: SupervisionEvent,
-        state: &mut Watching,
+        state: &mut SupervisorState,
     ) -> Result<(), ActorProcessingErr> {
         match event {
             SupervisionEvent::ActorFailed(who, error) => {

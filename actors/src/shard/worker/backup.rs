@@ -11,7 +11,7 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType};
 use raft::{GetEntriesContext, Storage as _};
 
-use super::{Core, Hosted, Msg};
+use super::{HostedShard, Msg, WorkerCore};
 use crate::ids::{SessionId, ShardId};
 use crate::packet::backup::{LogEntry, PinnedCheckpoint, Reply, Request, Step, Trace};
 use crate::packet::{Answer, ShardEvent};
@@ -125,15 +125,15 @@ impl Lease {
     }
 }
 
-impl Core {
+impl WorkerCore {
     /// Carries out one step of a backup.
     pub(super) fn backup_step(&mut self, shard: ShardId, asker: Asker, request: Request) {
         let (Request { backup, step }, now) = (request, self.now());
         let Some(hosted) = self.shards.get_mut(&shard).filter(|hosted| hosted.role.serves) else {
-            self.outlet.tell(asker.0, ShardEvent::NotLeader { shard });
+            self.outgoing.tell(asker.0, ShardEvent::NotLeader { shard });
             return self.schedule();
         };
-        let Hosted { backups, replica, storing, .. } = hosted;
+        let HostedShard { backups, replica, storing, .. } = hosted;
         let lease = backups.renew(backup, now);
         let reply = match step {
             Step::Begin => {
@@ -186,7 +186,7 @@ impl Core {
 
     fn answer_backup(&mut self, shard: ShardId, (session, request): Asker, reply: Reply) {
         let answer = Ok(Answer::Backup(Box::new(reply)));
-        self.outlet.tell(session, ShardEvent::Answer { request, answer });
+        self.outgoing.tell(session, ShardEvent::Answer { request, answer });
         self.touch_if_due(shard);
     }
 }

@@ -1,4 +1,4 @@
-//! Shard storage: writes checkpoints, and loads mailboxes and old log entries from disk.
+//! Checkpoints: writes checkpoints, and loads mailboxes and old log entries from disk.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use raft::eraftpb::ConfState;
 
-use super::children::Children;
-use super::cleaning;
-use super::hosted::Hosted;
-use super::runs::Entries;
-use super::{Core, Host, Msg, Storage};
+use super::child_actors::ChildActors;
+use super::hosted_shard::HostedShard;
+use super::purge;
+use super::run_cache::Entries;
+use super::{Host, Msg, Storage, WorkerCore};
 use crate::codec::BadBytes;
 use crate::ids::{Number, ShardId, UserId};
 use crate::level::UnknownLevel;
@@ -42,16 +42,16 @@ pub(crate) const HEAD_PREFIX: u8 = b'o';
 
 /// Checkpoint progress of one shard.
 #[derive(Debug, Default)]
-pub(super) struct Storing {
+pub(super) struct CheckpointProgress {
     /// The index of the newest checkpoint on disk.
     durable: u64,
     /// The checkpoint that is being written.
-    running: Option<Running>,
+    running: Option<RunningCheckpoint>,
     wanted: bool,
 }
 
 #[derive(Debug)]
-struct Running {
+struct RunningCheckpoint {
     at: LogPosition,
     members: ConfState,
     /// The mailboxes in this checkpoint. Their log entries up to the given number can leave memory
@@ -59,7 +59,7 @@ struct Running {
     saved: Vec<(UserId, Number)>,
 }
 
-impl Storing {
+impl CheckpointProgress {
     pub(super) const fn new(durable: u64) -> Self {
         Self { durable, running: None, wanted: false }
     }
@@ -80,7 +80,7 @@ impl Storing {
     }
 }
 
-impl Core {
+impl WorkerCore {
     /// Writes checkpoints of the shards whose turn it is. Each shard has one turn per
     /// `checkpoint_every`. The turns are spread evenly, because taking many checkpoints at once
     /// would delay all waiting messages.
@@ -100,7 +100,7 @@ impl Core {
                 evict(hosted, excess, children);
             }
             if due {
-                to_clean.extend(cleaning::runs(hosted, wall));
+                to_clean.extend(purge::runs(hosted, wall));
             }
             if due || hosted.storing.wanted {
                 checkpoints.extend(checkpoint(hosted));
@@ -133,7 +133,8 @@ impl Core {
         let mut records = Vec::new();
         for (shard, index) in stored {
             let Some(hosted) = self.shards.get_mut(shard) else { continue };
-            let Some(Running { at, members, saved }) = hosted.storing.running.take() else {
+            let Some(RunningCheckpoint { at, members, saved }) = hosted.storing.running.take()
+            else {
                 continue;
             };
             // A checkpoint from another replica is being installed, and the log restarts after it.
@@ -279,7 +280,7 @@ impl Core {
 }
 
 /// Evicts unused mailboxes of a shard from memory.
-fn evict(hosted: &mut Hosted, bytes: usize, children: &Children) {
+fn evict(hosted: &mut HostedShard, bytes: usize, children: &ChildActors) {
     // The data of a running checkpoint is not on disk yet. A mailbox evicted at this moment would
     // be read back in its previous state.
     if hosted.storing.is_running() && !is_planted(Mutant::CoolsEarly) {
@@ -293,7 +294,7 @@ fn evict(hosted: &mut Hosted, bytes: usize, children: &Children) {
 }
 
 /// Returns the checkpoint to write for this shard, if it needs one and none is being written.
-fn checkpoint(hosted: &mut Hosted) -> Option<Checkpoint> {
+fn checkpoint(hosted: &mut HostedShard) -> Option<Checkpoint> {
     let state = hosted.replica.state();
     let (index, term) = state.applied();
     let quiet = index < hosted.storing.durable + QUIET_ENTRIES && !hosted.storing.wanted;
@@ -311,7 +312,8 @@ fn checkpoint(hosted: &mut Hosted) -> Option<Checkpoint> {
     let (head, mut changes, saved) = hosted.replica.state_mut().checkpoint();
     let (head, more) = split(head);
     changes.puts.extend(more);
-    hosted.storing.running = Some(Running { at: LogPosition { index, term }, members, saved });
+    hosted.storing.running =
+        Some(RunningCheckpoint { at: LogPosition { index, term }, members, saved });
     Some(Checkpoint {
         shard: hosted.shard(),
         at: LogStart { index, term },

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use ractor::ActorId;
 
-use super::connected::Connected;
-use super::{Child, Core, Host, Msg};
+use super::connected_users::ConnectedUser;
+use super::{Child, Host, Msg, WorkerCore};
 use crate::ids::{SessionId, ShardId, UserId, shard_of};
 use crate::mailbox::{self, send_queue};
 use crate::packet::{DetachReason, ShardEvent};
@@ -22,18 +22,18 @@ pub enum Kind {
 }
 
 /// A running mailbox actor.
-struct Active {
+struct MailboxActor {
     actor: Box<dyn Child<mailbox::Msg>>,
     /// Number of inputs sent to the actor.
     sent: u64,
 }
 
 /// The child actors of a shard worker.
-pub(super) struct Children {
+pub(super) struct ChildActors {
     pub(super) host: Arc<dyn Host>,
     pub(super) limits: user_rules::Limits,
-    by_mailbox: HashMap<UserId, Active>,
-    pub(super) by_user: HashMap<UserId, Connected>,
+    by_mailbox: HashMap<UserId, MailboxActor>,
+    pub(super) by_user: HashMap<UserId, ConnectedUser>,
     /// The owner of each actor.
     pub(super) owners: HashMap<ActorId, UserId>,
     loading: HashSet<UserId>,
@@ -44,19 +44,19 @@ pub(super) struct Children {
 }
 
 /// Sends the outputs of an actor to the worker, with the term in which the actor was started.
-pub(super) struct Carrier {
+pub(super) struct WorkerPort {
     pub(super) worker: Arc<dyn Host>,
     pub(super) shard: ShardId,
     pub(super) term: u64,
 }
 
-impl mailbox::Port for Carrier {
+impl mailbox::Port for WorkerPort {
     fn carry_out(&self, user: &UserId, outputs: Vec<send_queue::Output>) {
         self.worker.send(Msg::SendQueue(self.shard, self.term, user.clone(), outputs));
     }
 }
 
-impl user::Port for Carrier {
+impl user::Port for WorkerPort {
     fn carry_out(&self, user: &UserId, outputs: Vec<user_rules::Output>) {
         self.worker.send(Msg::User(self.shard, self.term, user.clone(), outputs));
     }
@@ -66,7 +66,7 @@ impl user::Port for Carrier {
     }
 }
 
-impl Children {
+impl ChildActors {
     pub(super) fn new(host: Arc<dyn Host>, limits: user_rules::Limits) -> Self {
         Self {
             host,
@@ -89,7 +89,7 @@ impl Children {
         input: send_queue::Input,
     ) {
         if !self.by_mailbox.contains_key(&user) {
-            let port = Arc::new(Carrier { worker: Arc::clone(&self.host), shard, term });
+            let port = Arc::new(WorkerPort { worker: Arc::clone(&self.host), shard, term });
             // Each actor gets its own range of tickets. So the outcome of a failed actor's proposal
             // cannot be mistaken for one of its successor's.
             self.started += 1;
@@ -97,7 +97,7 @@ impl Children {
             let arguments = mailbox::Arguments { owner: user.clone(), tickets, port };
             let Some(actor) = self.host.start_mailbox(arguments) else { return };
             self.owners.insert(actor.id(), user.clone());
-            self.by_mailbox.insert(user.clone(), Active { actor, sent: 0 });
+            self.by_mailbox.insert(user.clone(), MailboxActor { actor, sent: 0 });
         }
         self.tell_mailbox(&user, input);
     }
@@ -145,7 +145,7 @@ impl Children {
                 Vec::new()
             }
             Kind::Users => {
-                let lost = self.by_user.remove(&user).map(Connected::lost).unwrap_or_default();
+                let lost = self.by_user.remove(&user).map(ConnectedUser::lost).unwrap_or_default();
                 self.moved.push(user);
                 lost
             }
@@ -189,7 +189,7 @@ impl Children {
     }
 }
 
-impl Core {
+impl WorkerCore {
     /// Handles the failure of the supervisor of all actors of one kind. The sessions attach again.
     pub(super) fn all_gone(&mut self, kind: Kind) {
         let children = &mut self.children;
@@ -216,7 +216,7 @@ impl Core {
     fn tell_lost(&mut self, lost: Vec<(SessionId, u32)>) {
         let attachments: BTreeSet<(SessionId, u32)> = lost.into_iter().collect();
         for (session, generation) in attachments {
-            self.outlet.tell(session, ShardEvent::Closed { generation, why: DetachReason::Lost });
+            self.outgoing.tell(session, ShardEvent::Closed { generation, why: DetachReason::Lost });
             self.schedule();
         }
     }

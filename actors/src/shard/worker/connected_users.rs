@@ -6,7 +6,7 @@ use std::time::Duration;
 use ractor::ActorId;
 
 use super::Child;
-use super::children::{Carrier, Children};
+use super::child_actors::{ChildActors, WorkerPort};
 use crate::ids::{DeviceId, NodeId, SessionId, ShardId, UserId};
 use crate::packet::{DetachReason, ShardEvent};
 use crate::user::{self, rules};
@@ -17,7 +17,7 @@ const STOP_AFTER: Duration = Duration::from_secs(5);
 const STOP_AT_ONCE: usize = 400;
 
 /// An attached session.
-struct Attached {
+struct Attachment {
     session: SessionId,
     generation: u32,
     device: DeviceId,
@@ -32,9 +32,9 @@ enum ActorState {
 }
 
 /// A connected user with all attached sessions.
-pub(super) struct Connected {
+pub(super) struct ConnectedUser {
     state: ActorState,
-    sessions: Vec<Attached>,
+    sessions: Vec<Attachment>,
     /// Number of inputs sent to the actor.
     sent: u64,
     /// The value of `sent` at the last check for activity, and the time since which it has been the
@@ -42,7 +42,7 @@ pub(super) struct Connected {
     looked: (u64, Duration),
 }
 
-impl Connected {
+impl ConnectedUser {
     fn new(limits: rules::Limits) -> Self {
         let state = ActorState::Stopped(rules::User::new(limits));
         Self { state, sessions: Vec::new(), sent: 0, looked: (0, Duration::ZERO) }
@@ -62,17 +62,23 @@ impl Connected {
     }
 }
 
-impl Children {
+impl ChildActors {
     /// Sends an input to a user's actor and starts the actor if necessary.
     pub(super) fn user(&mut self, shard: ShardId, term: u64, user: UserId, input: rules::Input) {
         let limits = self.limits;
-        let connected = self.by_user.entry(user.clone()).or_insert_with(|| Connected::new(limits));
+        let connected =
+            self.by_user.entry(user.clone()).or_insert_with(|| ConnectedUser::new(limits));
         if let rules::Input::Attach { session, generation, device, .. } = &input {
             let (session, generation, device) = (*session, *generation, device.clone());
             connected.sessions.retain(|known| known.session != session);
             // Space for a single session is reserved, because most users have one device.
             connected.sessions.reserve_exact(1);
-            connected.sessions.push(Attached { session, generation, device, heard: Duration::MAX });
+            connected.sessions.push(Attachment {
+                session,
+                generation,
+                device,
+                heard: Duration::MAX,
+            });
             self.moved.push(user.clone());
         }
         self.hand(shard, term, &user, input);
@@ -130,7 +136,7 @@ impl Children {
     fn hand(&mut self, shard: ShardId, term: u64, user: &UserId, input: rules::Input) {
         let Some(connected) = self.by_user.get_mut(user) else { return };
         if let ActorState::Stopped(known) = &connected.state {
-            let port = Arc::new(Carrier { worker: Arc::clone(&self.host), shard, term });
+            let port = Arc::new(WorkerPort { worker: Arc::clone(&self.host), shard, term });
             let (known, name) = (known.clone(), user.clone());
             let arguments = user::Arguments { user: name, known, port };
             // Without a supervisor no actor can start. All sessions are about to be told to attach
@@ -316,17 +322,17 @@ mod tests {
         }
     }
 
-    struct Stage {
-        children: Children,
+    struct Fixture {
+        children: ChildActors,
         heard: UnboundedReceiver<Msg>,
     }
 
-    impl Stage {
+    impl Fixture {
         async fn new() -> Self {
             let (sender, receiver) = unbounded_channel();
             let (worker, _) = Actor::spawn(None, Probe, sender).await.expect("the probe starts");
             let actors = Actors::start(&worker).await.expect("the supervisors start");
-            let children = Children::new(Arc::new(actors), rules::Limits::default());
+            let children = ChildActors::new(Arc::new(actors), rules::Limits::default());
             Self { children, heard: receiver }
         }
 
@@ -393,7 +399,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_idle_users_actor_stops_and_its_state_is_kept() {
-        let mut stage = Stage::new().await;
+        let mut stage = Fixture::new().await;
         stage.attach().await;
         assert!(!stage.rests());
         let (actor, known) = stage.asked_to_rest().await;
@@ -416,7 +422,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_input_during_the_stop_request_keeps_the_actor() {
-        let mut stage = Stage::new().await;
+        let mut stage = Fixture::new().await;
         stage.attach().await;
         let (actor, known) = stage.asked_to_rest().await;
         stage.children.connected(ShardId(0), 1, &ann(), acknowledge(3));
@@ -427,7 +433,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_idle_user_without_sessions_is_removed() {
-        let mut stage = Stage::new().await;
+        let mut stage = Fixture::new().await;
         stage.attach().await;
         let detach = rules::Input::Detach { session: session(), generation: 1 };
         let device = DeviceId::parse("phone").expect("a name");

@@ -22,7 +22,8 @@ use crate::store::{Incarnations, Record, Replicas, ShardRecovery};
 /// the journal, and completes `found`.
 pub(super) fn record_first_members(
     map: &ClusterMap,
-    (me, incarnations): (NodeId, &Incarnations),
+    me: NodeId,
+    incarnations: &Incarnations,
     found: &mut BTreeMap<ShardId, ShardRecovery>,
 ) -> Vec<Record> {
     // The first incarnation of all founders creates the cluster. A node alone has no other source.
@@ -89,14 +90,15 @@ mod tests {
     /// Returns the recorded voters after a start of this replica.
     fn start(
         map: &ClusterMap,
-        (node, incarnation): (u16, u32),
+        node: u16,
+        incarnation: u32,
         found: &mut BTreeMap<ShardId, ShardRecovery>,
     ) -> Vec<u64> {
         let incarnations = Incarnations {
             incarnation: Some(Incarnation(incarnation)),
             ..Incarnations::new(StoreId(1))
         };
-        let records = record_first_members(map, (NodeId(node), &incarnations), found);
+        let records = record_first_members(map, NodeId(node), &incarnations, found);
         let log = found[&SHARD].journal.clone().unwrap();
         let mut members = log.first_members.unwrap();
         assert!(records.iter().all(|record| record.first_members.as_ref() == Some(&members)));
@@ -107,16 +109,16 @@ mod tests {
     #[test]
     fn an_edited_number_of_replicas_changes_no_members() {
         let mut found = BTreeMap::new();
-        let created = start(&map(1, 1), (1, 1), &mut found);
+        let created = start(&map(1, 1), 1, 1, &mut found);
         assert_eq!(created.len(), 1);
-        assert_eq!(start(&map(1, 3), (1, 1), &mut found), created);
+        assert_eq!(start(&map(1, 3), 1, 1, &mut found), created);
     }
 
     #[test]
     fn an_added_node_is_no_first_member() {
         let grown = ClusterMap { version: 2, founders: vec![String::new()], ..map(1, 3) };
-        assert_eq!(start(&grown, (2, 1), &mut BTreeMap::new()), []);
-        let after_loss = start(&grown, (1, 2), &mut BTreeMap::new());
+        assert_eq!(start(&grown, 2, 1, &mut BTreeMap::new()), []);
+        let after_loss = start(&grown, 1, 2, &mut BTreeMap::new());
         assert_eq!(after_loss, [], "the only founder is not alone any more");
     }
 
@@ -129,7 +131,7 @@ mod tests {
                 first_replicas: Some(first_replicas),
                 ..Incarnations::new(StoreId(1))
             };
-            record_first_members(&edited, (NodeId(1), &incarnations), &mut found);
+            record_first_members(&edited, NodeId(1), &incarnations, &mut found);
             let members = |found: &ShardRecovery| found.journal.clone()?.first_members;
             found.values().map(|shard| members(shard).unwrap().voters).collect::<Vec<_>>()
         };
@@ -147,8 +149,8 @@ mod tests {
     #[test]
     fn a_new_disk_of_an_old_node_is_no_member() {
         let mut found = BTreeMap::new();
-        assert_eq!(start(&map(1, 3), (1, 2), &mut found), []);
-        assert_eq!(start(&map(1, 3), (1, 2), &mut found), [], "the same after a restart");
+        assert_eq!(start(&map(1, 3), 1, 2, &mut found), []);
+        assert_eq!(start(&map(1, 3), 1, 2, &mut found), [], "the same after a restart");
     }
 
     #[test]
@@ -156,6 +158,6 @@ mod tests {
         let shard =
             ShardRecovery { journal: Some(Recovered::default()), ..ShardRecovery::default() };
         let mut found = [(SHARD, shard), (ShardId(1), ShardRecovery::default())].into();
-        assert_eq!(start(&map(1, 3), (1, 1), &mut found), [1, 2, 3]);
+        assert_eq!(start(&map(1, 3), 1, 1, &mut found), [1, 2, 3]);
     }
 }

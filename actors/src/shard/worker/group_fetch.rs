@@ -1,12 +1,12 @@
-//! Group messages: requests between the leaders of members' shards and the replicas of a group's
+//! Group fetch: requests between the leaders of members' shards and the replicas of a group's
 //! shard.
 
-use super::Core;
+use super::WorkerCore;
 use crate::ids::{NodeId, UserId};
 use crate::packet::{Fetch, FetchReply, Packet};
 use crate::shard::leader::Source;
 
-impl Core {
+impl WorkerCore {
     /// Handles a request for group messages from the leader of a member's shard. If this node asks
     /// itself but has no replica of the group's shard, the request goes to that shard's leader.
     pub(super) fn fetch(&mut self, from: NodeId, fetch: Fetch) {
@@ -15,7 +15,7 @@ impl Core {
         let hosted = self.shards.get_mut(&shard).filter(|hosted| is_kept || hosted.role.leads);
         let Some(hosted) = hosted else {
             if from == self.router.me() {
-                self.outlet.leader(shard, Packet::Fetch(Box::new(fetch)));
+                self.outgoing.leader(shard, Packet::Fetch(Box::new(fetch)));
                 self.schedule();
             }
             return;
@@ -28,7 +28,7 @@ impl Core {
     /// Returns group messages to the node that requested them.
     pub(super) fn give(&mut self, node: NodeId, fetched: FetchReply) {
         let to = fetched.to;
-        self.outlet.replica(node, to, Packet::Fetched(Box::new(fetched)));
+        self.outgoing.replica(node, to, Packet::Fetched(Box::new(fetched)));
     }
 
     /// Requests messages of a large group.
@@ -36,8 +36,8 @@ impl Core {
         let of = self.router.shard_of(&UserId::of_group(&fetch.group));
         let packet = Packet::Fetch(Box::new(fetch));
         match source {
-            Source::Nearest => self.outlet.replica(self.router.me(), of, packet),
-            Source::Leader => self.outlet.leader(of, packet),
+            Source::Nearest => self.outgoing.replica(self.router.me(), of, packet),
+            Source::Leader => self.outgoing.leader(of, packet),
         }
     }
 }

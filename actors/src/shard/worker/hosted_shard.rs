@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::backup::Backups;
-use super::storing::{self, Storing};
-use super::transfer::{Arrival, Transfer};
-use super::{Core, ShardStatus};
+use super::checkpoint::{self, CheckpointProgress};
+use super::transfer::{IncomingTransfer, OutgoingTransfer};
+use super::{ShardStatus, WorkerCore};
 use crate::ids::{Conversation, DeviceId, NodeId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::send_queue;
@@ -21,13 +21,13 @@ use crate::user::presence::Watchers;
 use crate::user::rules as user;
 
 /// A shard on this node.
-pub struct Hosted {
+pub struct HostedShard {
     pub(super) replica: Replica,
     pub(super) leader: ShardLeader,
     pub(super) role: Role,
-    pub(super) storing: Storing,
-    pub(super) transfers: BTreeMap<NodeId, Transfer>,
-    pub(super) arrival: Option<Arrival>,
+    pub(super) storing: CheckpointProgress,
+    pub(super) transfers: BTreeMap<NodeId, OutgoingTransfer>,
+    pub(super) arrival: Option<IncomingTransfer>,
     pub(super) backups: Backups,
     /// Presence subscriptions for the shard's users. They last as long as this node's leadership.
     pub(super) watchers: Watchers,
@@ -40,13 +40,13 @@ pub struct Hosted {
     pub(super) held: Vec<Record>,
 }
 
-impl Hosted {
+impl HostedShard {
     /// Creates a shard from its restored replica.
     #[must_use]
     pub fn new(replica: Replica, leader: ShardLeader) -> Self {
         Self {
             role: replica.role(),
-            storing: Storing::new(replica.state().applied().0),
+            storing: CheckpointProgress::new(replica.state().applied().0),
             replica,
             leader,
             transfers: BTreeMap::new(),
@@ -85,11 +85,11 @@ impl Hosted {
     }
 }
 
-impl Core {
+impl WorkerCore {
     pub(super) fn ask(&mut self, ask: LeaderRequest) {
         let (shard, now, wall) = (ask.shard, self.now(), self.wall());
         let Some(hosted) = self.shards.get_mut(&shard) else {
-            self.outlet.tell(ask.session, ShardEvent::NotLeader { shard });
+            self.outgoing.tell(ask.session, ShardEvent::NotLeader { shard });
             self.schedule();
             return;
         };
@@ -100,7 +100,7 @@ impl Core {
             && hosted.role.serves
         {
             let answer = Ok(Answer::Sessions(self.children.sessions_of(&ask.user)));
-            self.outlet.tell(ask.session, ShardEvent::Answer { request, answer });
+            self.outgoing.tell(ask.session, ShardEvent::Answer { request, answer });
             self.schedule();
             return;
         }
@@ -187,14 +187,16 @@ impl Core {
         hosted.replica.advance(now, wall, &mut done);
         hosted.backups.observe(hosted.replica.state());
         if let Some(unknown) = done.unknown_level {
-            self.refused = Some(storing::newer_log(shard, unknown));
+            self.refused = Some(checkpoint::newer_log(shard, unknown));
             return;
         }
         let hold = hosted.replica.awaits_image();
         if !hold {
             records.append(&mut hosted.held);
         }
-        if done.install.is_none() && hosted.arrival.as_ref().is_some_and(Arrival::is_handed) {
+        if done.install.is_none()
+            && hosted.arrival.as_ref().is_some_and(IncomingTransfer::is_handed)
+        {
             self.drop_arrival(shard);
         }
         if done.is_empty() {
@@ -232,7 +234,7 @@ impl Core {
             records.extend(writes);
         }
         let (images, messages) = done.messages.into_iter().partition(carries_image);
-        self.outlet.raft(shard, messages);
+        self.outgoing.raft(shard, messages);
         self.start_transfers(shard, images);
         if let Some(snapshot) = done.install {
             self.install(shard, &snapshot);
@@ -287,7 +289,7 @@ impl Core {
                     let who = (&user, session);
                     let lost = self.children.attached(shard, term, who, input);
                     if let Some(tell) = lost {
-                        self.outlet.tell(session, tell);
+                        self.outgoing.tell(session, tell);
                     }
                 }
                 Output::Alive(user, session) => {
@@ -309,13 +311,13 @@ impl Core {
                     }
                 }
                 Output::Logged(user, entries) => self.logged(shard, term, &user, entries),
-                Output::Show(roster, post) => self.outlet.show(&roster, &post),
+                Output::Show(roster, post) => self.outgoing.show(&roster, &post),
                 Output::Erase(user, asker, it) => self.propose_erasure(shard, user, asker, *it),
                 Output::Fetch(fetch, source) => self.ask_for(fetch, source),
                 Output::Fetched(node, fetched) => self.give(node, fetched),
                 Output::Used(user, by, cid) => {
                     for session in self.children.sessions_beside(&user, by) {
-                        self.outlet.tell(session, ShardEvent::Used { cid });
+                        self.outgoing.tell(session, ShardEvent::Used { cid });
                     }
                 }
                 Output::Settle(user, ticket) => self.settle(shard, &user, ticket),
@@ -325,15 +327,15 @@ impl Core {
                     self.request(shard, &user, session, request);
                 }
                 Output::IsThere(user, asker, by) => self.tell_presence(shard, &user, asker, &by),
-                Output::Tell(session, tell) => self.outlet.tell(session, tell),
+                Output::Tell(session, tell) => self.outgoing.tell(session, tell),
                 Output::Envelopes(batch) => {
                     let (to, first, envelopes) = (batch.to, batch.first, batch.envelopes);
                     let packet = Packet::Envelopes { from: shard, to, first, envelopes };
-                    self.outlet.leader(to, packet);
+                    self.outgoing.leader(to, packet);
                 }
                 Output::Taken(from, upto) => {
                     let packet = Packet::EnvelopesTaken { from, to: shard, upto };
-                    self.outlet.leader(from, packet);
+                    self.outgoing.leader(from, packet);
                 }
                 Output::Load(user, chunks) => self.load(shard, &user, chunks),
                 Output::LoadRun(user, run, read) => self.load_run(shard, user, run, read),
@@ -379,7 +381,7 @@ impl Core {
     fn settle(&mut self, shard: ShardId, user: &UserId, ticket: u64) {
         let sessions: Vec<_> = self.children.sessions_at(user).collect();
         for session in &sessions {
-            self.outlet.tell(*session, ShardEvent::Settle { ticket });
+            self.outgoing.tell(*session, ShardEvent::Settle { ticket });
         }
         let now = self.now();
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
@@ -438,7 +440,7 @@ impl Core {
                         self.children.tell_mailbox(user, input);
                     }
                 }
-                send_queue::Output::Tell(session, tell) => self.outlet.tell(session, tell),
+                send_queue::Output::Tell(session, tell) => self.outgoing.tell(session, tell),
                 send_queue::Output::FlushIn(_) => {}
                 send_queue::Output::Idle { handled } => self.children.passivate(user, handled),
             }

@@ -1,10 +1,10 @@
-//! Leader placement: transfers leadership to the preferred nodes, or away from a draining node.
+//! Leader balance: transfers leadership to the preferred nodes, or away from a draining node.
 
-use super::Core;
+use super::WorkerCore;
 use crate::ids::NodeId;
 use crate::shard::replica::members::CAUGHT_UP;
 
-impl Core {
+impl WorkerCore {
     /// Transfers leadership of some shards. Normally only a shard's preferred node receives it, but
     /// while this node drains or the shard moves away, other nodes can.
     pub(super) fn move_leaders(&mut self) {

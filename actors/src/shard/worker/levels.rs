@@ -1,11 +1,11 @@
 //! Levels of the shards: proposes the next level where this node leads.
 
-use super::Core;
+use super::WorkerCore;
 use crate::ids::ShardId;
 use crate::shard::replica::Origin;
 use crate::shard::state::Command;
 
-impl Core {
+impl WorkerCore {
     /// Raises the shards that may rise now.
     pub(super) fn raise_levels(&mut self) {
         let shards: Vec<ShardId> = self.shards.keys().copied().collect();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ractor::{ActorId, RpcReplyPort};
 
-use super::{Hosted, children, profiles, runs};
+use super::{HostedShard, child_actors, profiles, run_cache};
 use crate::clock::Clock;
 use crate::ids::{NodeId, SessionId, ShardId, Timestamp, UserId};
 use crate::level::KnownLevels;
@@ -76,7 +76,7 @@ pub enum Msg {
     /// A mailbox loaded from disk. The number tells which installed checkpoint it belongs to.
     Warmed((ShardId, u64), Box<Result<(Mailbox, CheckpointIndex), StoreError>>, UserId),
     /// A run of log entries loaded from disk.
-    RunRead(ShardId, (UserId, SealedRun), Result<runs::Entries, StoreError>, RunPurpose),
+    RunRead(ShardId, (UserId, SealedRun), Result<run_cache::Entries, StoreError>, RunPurpose),
     /// Profile summaries loaded from disk for a session. The number tells which installed
     /// checkpoint they belong to.
     ProfilesRead((ShardId, u64), SessionId, profiles::Read),
@@ -103,7 +103,7 @@ pub enum Msg {
     /// A shard, which can belong to any worker, has a new leader.
     LeaderChanged(ShardId),
     /// A mailbox or user actor failed or stopped.
-    ChildGone(children::Kind, ActorId),
+    ChildGone(child_actors::Kind, ActorId),
     /// Transfers all leaderships to other nodes, or accepts leaderships again.
     Drain(bool),
     /// Requests the status of all shards of this worker.
@@ -111,7 +111,7 @@ pub enum Msg {
     /// Writes checkpoints of all changed shards at once.
     Checkpoint,
     /// Adds shards to this worker.
-    Host(Vec<Hosted>),
+    Host(Vec<HostedShard>),
     /// Makes the actors of a user fail, to show that this loses no data.
     Crash(UserId),
     /// Makes the actors of a random user fail. The number selects the user.

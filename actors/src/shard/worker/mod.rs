@@ -9,7 +9,7 @@
 //!           start reads journal and checkpoints back. Meanwhile the other nodes elect leaders, and
 //!           sessions attach there.
 //!
-//! `Core` is the worker as a state machine. An actor with a thread of its own runs it in a node
+//! `WorkerCore` is the worker as a state machine. An actor with a thread of its own runs it in a node
 //! ([`Worker`]), and the simulation runs it with another [`Host`].
 //!
 //! **Batching.** A message only marks its shard as due. The work is done by `Flush`, a message that
@@ -20,29 +20,29 @@
 //! send per peer and several wake-ups, here and on the nodes that answer. Their answers arrive in
 //! batches and are not delayed again.
 
-mod accounts;
+mod account_events;
 mod actor;
 mod backlog;
 mod backup;
-mod children;
-mod cleaning;
-mod connected;
-mod fetching;
+mod checkpoint;
+mod child_actors;
+mod connected_users;
 mod first_members;
+mod group_fetch;
 mod host;
-mod hosted;
-mod joining;
-mod leading;
+mod hosted_shard;
+mod leader_balance;
 mod levels;
 mod messages;
-mod opening;
-mod outlet;
+mod outgoing_packets;
 mod pacer;
 mod presence;
 pub(crate) mod profiles;
-pub(crate) mod runs;
+mod purge;
+mod recovery;
+mod replica_placement;
+pub(crate) mod run_cache;
 mod signals;
-mod storing;
 mod ticker;
 pub(crate) mod transfer;
 
@@ -57,20 +57,20 @@ use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::mailbox::rules::Policy;
 use crate::router::Router;
 use crate::store::StoreError;
-use children::Children;
-use outlet::Outlet;
+use child_actors::ChildActors;
+use outgoing_packets::OutgoingPackets;
 use pacer::{Flushes, Pacer};
 
 pub use actor::{Arguments, Worker};
-pub use children::Kind;
-pub(crate) use first_members::voters;
-pub use host::{Child, Disks, Host, Storage};
-pub use hosted::Hosted;
-pub use messages::{Msg, Push, Settings, ShardStatus};
-pub use opening::open;
-pub(crate) use storing::{
+pub(crate) use checkpoint::{
     HEAD_PREFIX, bad as bad_mailbox, newer_log, restore as restore_state, split as split_head,
 };
+pub use child_actors::Kind;
+pub(crate) use first_members::voters;
+pub use host::{Child, Disks, Host, Storage};
+pub use hosted_shard::HostedShard;
+pub use messages::{Msg, Push, Settings, ShardStatus};
+pub use recovery::open;
 
 /// Time before a retry on a link whose send buffer is full.
 const BUSY_LINK_AGAIN: Duration = Duration::from_millis(2);
@@ -85,7 +85,7 @@ const DEFER: (Duration, u32) = (Duration::from_millis(40), 3);
 const DEFER_LITTLE: (Duration, u32) = (Duration::from_millis(8), 8);
 
 /// A shard worker without its thread.
-pub struct Core {
+pub struct WorkerCore {
     host: Arc<dyn Host>,
     started: Duration,
     storage: Arc<dyn Storage>,
@@ -93,7 +93,7 @@ pub struct Core {
     settings: Settings,
     /// Memory for the mailboxes of this worker, in bytes.
     memory_budget: usize,
-    shards: BTreeMap<ShardId, Hosted>,
+    shards: BTreeMap<ShardId, HostedShard>,
     due: BTreeSet<ShardId>,
     flushes: Flushes,
     /// Whether a flush is running. It also sends the packets that are added meanwhile.
@@ -112,18 +112,18 @@ pub struct Core {
     /// Number of checkpoint transfers started so far, in both directions. Each transfer gets the
     /// next number.
     transfers: u64,
-    outlet: Outlet,
-    children: Children,
-    absent: presence::Absent,
-    runs: runs::Runs,
-    signals: signals::Recent,
+    outgoing: OutgoingPackets,
+    children: ChildActors,
+    absent: presence::LostNodes,
+    runs: run_cache::RunCache,
+    signals: signals::RecentSignals,
     /// Number of disk reads of profile summaries in progress.
     profiles_reading: usize,
     /// Data that this program cannot read. The worker must stop.
     refused: Option<StoreError>,
 }
 
-impl Core {
+impl WorkerCore {
     /// Creates a worker without shards. `workers` is the number of workers of this node, which share
     /// its memory budget.
     #[must_use]
@@ -136,8 +136,8 @@ impl Core {
     ) -> Self {
         let memory_budget = settings.memory_budget / workers.max(1);
         Self {
-            outlet: Outlet::new(router.clone(), Arc::clone(&host)),
-            children: Children::new(Arc::clone(&host), settings.limits),
+            outgoing: OutgoingPackets::new(router.clone(), Arc::clone(&host)),
+            children: ChildActors::new(Arc::clone(&host), settings.limits),
             host,
             started: router.running(),
             storage,
@@ -157,9 +157,9 @@ impl Core {
             ticks: 0,
             excess: 0,
             transfers: 0,
-            absent: presence::Absent::default(),
-            runs: runs::Runs::new(memory_budget / runs::PART),
-            signals: signals::Recent::default(),
+            absent: presence::LostNodes::default(),
+            runs: run_cache::RunCache::new(memory_budget / run_cache::PART),
+            signals: signals::RecentSignals::default(),
             profiles_reading: 0,
             refused: None,
         }
@@ -244,7 +244,7 @@ impl Core {
 
     /// Like `touch`, but without a flush if the shard has no work. Most acknowledgements cause none.
     fn touch_if_due(&mut self, shard: ShardId) {
-        let Some(Hosted { replica, .. }) = self.shards.get(&shard) else { return };
+        let Some(HostedShard { replica, .. }) = self.shards.get(&shard) else { return };
         if replica.has_steps() {
             self.due.insert(shard);
         } else if replica.has_deferred() {
@@ -256,7 +256,7 @@ impl Core {
     /// Requests a flush if there is work for it. An empty flush would use up the rate limit, and so
     /// delay the next message.
     fn schedule(&mut self) {
-        if self.is_flushing || self.due.is_empty() && self.outlet.is_empty() {
+        if self.is_flushing || self.due.is_empty() && self.outgoing.is_empty() {
             return;
         }
         match self.flushes.paced(self.now()) {
@@ -292,7 +292,7 @@ impl Core {
             let done = move |written| worker.send(Msg::Written(written));
             self.storage.log(records, Arc::new(done));
         }
-        for (shard, node) in self.outlet.flush() {
+        for (shard, node) in self.outgoing.flush() {
             if let Some(hosted) = self.shards.get_mut(&shard) {
                 hosted.replica.unreachable(node);
             }
@@ -300,7 +300,7 @@ impl Core {
         if std::mem::take(&mut self.announce) {
             self.router.announce();
         }
-        if self.outlet.is_waiting() && self.flushes.later() {
+        if self.outgoing.is_waiting() && self.flushes.later() {
             self.host.send_after(BUSY_LINK_AGAIN, || Msg::FlushDue);
         }
         self.is_flushing = false;
@@ -367,7 +367,7 @@ impl Core {
             let Some(hosted) = self.shards.get_mut(shard) else { continue };
             let mut out = super::replica::Outputs::default();
             hosted.replica.persisted(*ticket, &mut out);
-            self.outlet.raft(*shard, out.messages);
+            self.outgoing.raft(*shard, out.messages);
             if hosted.replica.has_steps() {
                 self.due.insert(*shard);
             }
@@ -401,8 +401,9 @@ impl Core {
 
     fn inspect(&self, reply: RpcReplyPort<Vec<ShardStatus>>) {
         let (me, map) = (self.router.me(), self.router.map());
-        let is_here = |hosted: &&Hosted| hosted.replica.votes() || map.keeps(me, hosted.shard());
-        let status = self.shards.values().filter(is_here).map(Hosted::status).collect();
+        let is_here =
+            |hosted: &&HostedShard| hosted.replica.votes() || map.keeps(me, hosted.shard());
+        let status = self.shards.values().filter(is_here).map(HostedShard::status).collect();
         let _gone = reply.send(status);
     }
 }
@@ -415,7 +416,7 @@ fn policies(router: &Router) -> Vec<Option<Policy>> {
 
 /// Returns the number of Raft ticks for one tick of the worker. Leaders take several at once, so
 /// that all their heartbeats leave in one send per peer.
-fn raft_ticks(hosted: &Hosted, ticks: u64, pace: Pace) -> usize {
+fn raft_ticks(hosted: &HostedShard, ticks: u64, pace: Pace) -> usize {
     match (hosted.role.leads, ticks.is_multiple_of(pace.heartbeat_ticks.max(1) as u64)) {
         (true, true) => pace.heartbeat_ticks.max(1),
         (true, false) => 0,

@@ -20,7 +20,7 @@ use crate::shard::wire;
 const POSTS_BYTES: usize = 64 * 1024;
 
 #[derive(Default)]
-struct Load {
+struct NodePackets {
     control: Vec<Packet>,
     normal: Vec<Packet>,
     /// Group messages that must arrive before the packets in `normal`.
@@ -28,14 +28,14 @@ struct Load {
 }
 
 /// Packets to send at the next flush, by node.
-pub(super) struct Outlet {
+pub(super) struct OutgoingPackets {
     router: Router,
     host: Arc<dyn Host>,
-    loads: BTreeMap<NodeId, Load>,
+    loads: BTreeMap<NodeId, NodePackets>,
     backlogs: BTreeMap<NodeId, Backlog>,
 }
 
-impl Outlet {
+impl OutgoingPackets {
     pub(super) fn new(router: Router, host: Arc<dyn Host>) -> Self {
         Self { router, host, loads: BTreeMap::new(), backlogs: BTreeMap::new() }
     }
@@ -115,7 +115,7 @@ impl Outlet {
             backlog.send(|packets| self.router.send(*node, Class::Normal, packets));
         }
         for (node, load) in std::mem::take(&mut self.loads) {
-            let Load { mut control, mut normal, posts } = load;
+            let NodePackets { mut control, mut normal, posts } = load;
             if !posts.is_empty() {
                 normal.splice(0..0, packed(posts));
             }

@@ -1,4 +1,4 @@
-//! Rate limiter of a shard worker: no delay while it is idle, a steady rate while it is busy.
+//! Pacer: no delay while a shard worker is idle, a steady rate while it is busy.
 
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Core;
+use super::WorkerCore;
 use crate::ids::{Conversation, NodeId, SessionId, ShardId, UserId};
 use crate::message::Refusal;
 use crate::packet::{Answer, Packet, Presence, PresenceRequest, Requester, ShardEvent, Typing};
@@ -25,9 +25,9 @@ const SEEN_AGAIN_AFTER: Duration = Duration::from_secs(30);
 /// Nodes whose link was lost, with the time of the loss. Their sessions are kept until
 /// `OUT_OF_REACH` has passed.
 #[derive(Debug, Default)]
-pub(super) struct Absent(BTreeMap<NodeId, Duration>);
+pub(super) struct LostNodes(BTreeMap<NodeId, Duration>);
 
-impl Absent {
+impl LostNodes {
     /// Records the loss of the link to a node.
     pub(super) fn lost(&mut self, node: NodeId, now: Duration) {
         self.0.entry(node).or_insert(now);
@@ -40,7 +40,7 @@ impl Absent {
     }
 }
 
-impl Core {
+impl WorkerCore {
     /// Updates which users are online, and notifies the sessions that watch them.
     pub(super) fn update_presence(&mut self, now: Duration) {
         self.end_dead(now);
@@ -95,7 +95,7 @@ impl Core {
             let _device = self.children.connected(shard, term, &user, gone);
             // `Lost` makes the session attach again, if it is still alive after all.
             let why = crate::packet::DetachReason::Lost;
-            self.outlet.tell(session, ShardEvent::Closed { generation, why });
+            self.outgoing.tell(session, ShardEvent::Closed { generation, why });
             self.schedule();
         }
     }
@@ -157,7 +157,7 @@ impl Core {
             Ok(online) => Ok(presence_of(mailbox, &by, online)),
             Err(TooManyWatchers) => Err(Refusal::Overloaded),
         };
-        self.outlet.tell(session, ShardEvent::Presence(user.clone(), presence));
+        self.outgoing.tell(session, ShardEvent::Presence(user.clone(), presence));
         self.tell_changes(shard, changes);
     }
 
@@ -177,7 +177,7 @@ impl Core {
         let online = hosted.watchers.is_online(user, sight);
         let presence = presence_of(mailbox, by, online);
         let answer = Ok(Answer::Presence(vec![(user.clone(), presence)]));
-        self.outlet.tell(session, ShardEvent::Answer { request, answer });
+        self.outgoing.tell(session, ShardEvent::Answer { request, answer });
     }
 
     fn tell_changes(&mut self, shard: ShardId, changes: Vec<Change>) {
@@ -193,7 +193,7 @@ impl Core {
             }
         }
         for (session, tell) in events {
-            self.outlet.tell(session, tell);
+            self.outgoing.tell(session, tell);
             self.schedule();
         }
     }
@@ -215,7 +215,7 @@ impl Core {
         }
         for (node, to) in by_node {
             let (conv, from) = (Conversation::Group(group.clone()), from.clone());
-            self.outlet.node(node, Packet::Typing(Box::new(Typing { conv, from, on, to })));
+            self.outgoing.node(node, Packet::Typing(Box::new(Typing { conv, from, on, to })));
         }
         self.schedule();
     }
@@ -229,7 +229,7 @@ impl Core {
         if let Some((_, node)) = leader.filter(|_| !mailbox.blocks(&to)) {
             let (conv, from) = (Conversation::User(from.clone()), from.clone());
             let typing = Typing { conv, from, on, to: vec![to] };
-            self.outlet.node(node, Packet::Typing(Box::new(typing)));
+            self.outgoing.node(node, Packet::Typing(Box::new(typing)));
             self.schedule();
         }
     }
@@ -263,7 +263,7 @@ impl Core {
             }
         }
         for (session, tell) in events {
-            self.outlet.tell(session, tell);
+            self.outgoing.tell(session, tell);
         }
     }
 
@@ -273,7 +273,7 @@ impl Core {
         to.retain(|user| self.accepts_typing(user, &conv, &from));
         for session in to.iter().flat_map(|user| self.children.sessions_at(user)) {
             let tell = ShardEvent::Typing { conv: conv.clone(), from: from.clone(), on };
-            self.outlet.tell(session, tell);
+            self.outgoing.tell(session, tell);
         }
         self.schedule();
     }
@@ -285,7 +285,7 @@ mod tests {
 
     #[test]
     fn the_sessions_of_a_lost_node_time_out_once() {
-        let mut absent = Absent::default();
+        let mut absent = LostNodes::default();
         absent.lost(NodeId(2), Duration::from_secs(1));
         absent.lost(NodeId(3), Duration::from_secs(3));
         absent.lost(NodeId(2), Duration::from_secs(4));

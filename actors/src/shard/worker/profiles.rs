@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Core, Msg};
+use super::{Msg, WorkerCore};
 use crate::ids::{SessionId, ShardId, UserId};
 use crate::mailbox::checkpoint;
 use crate::message::people::VisibleProfile;
@@ -22,7 +22,7 @@ const BYTES: usize = 64 * 1024;
 /// Profile summaries read from one shard's checkpoint, or the users for whom the read failed.
 pub(crate) type Read = Result<Vec<(UserId, VisibleProfile)>, Vec<UserId>>;
 
-impl Core {
+impl WorkerCore {
     /// Answers a node's request for profile summaries. Users whose shard is not led here are left
     /// out. The requesting node asks for them again, at their new leader.
     pub(super) fn profiles(&mut self, wanted: ProfilesRequest) {
@@ -55,7 +55,7 @@ impl Core {
         let turned = Box::new(ProfileChanged { of: of.clone(), by: by.clone() });
         self.router.profile_changed(&turned);
         for node in self.router.peers().into_keys() {
-            self.outlet.node(node, Packet::ProfileChanged(turned.clone()));
+            self.outgoing.node(node, Packet::ProfileChanged(turned.clone()));
         }
     }
 
@@ -67,11 +67,11 @@ impl Core {
             part.push((user, shown));
             if bytes > BYTES {
                 bytes = 0;
-                self.outlet.tell(session, ShardEvent::Profiles(std::mem::take(&mut part)));
+                self.outgoing.tell(session, ShardEvent::Profiles(std::mem::take(&mut part)));
             }
         }
         if !part.is_empty() {
-            self.outlet.tell(session, ShardEvent::Profiles(part));
+            self.outgoing.tell(session, ShardEvent::Profiles(part));
         }
         self.schedule();
     }

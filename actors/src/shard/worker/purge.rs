@@ -1,8 +1,8 @@
-//! Cleaning: removes the content of erased and ended messages from the disk.
+//! Purge: removes the content of erased and ended messages from the disk.
 //!
 //! The runs are read between two checkpoints, and the next checkpoint writes them again.
 
-use super::{Core, Hosted};
+use super::{HostedShard, WorkerCore};
 use crate::ids::{ShardId, Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::log::SealedRun;
@@ -12,7 +12,7 @@ use crate::shard::leader::{RunPurpose, ShardLeader};
 
 /// Returns the runs of a shard that are on disk and may contain content to remove. Only the leader
 /// looks for messages whose time is over.
-pub(super) fn runs(hosted: &Hosted, wall: Timestamp) -> Vec<(ShardId, UserId, SealedRun)> {
+pub(super) fn runs(hosted: &HostedShard, wall: Timestamp) -> Vec<(ShardId, UserId, SealedRun)> {
     // During a checkpoint, some of the runs are not on disk yet.
     if hosted.storing.is_running() || hosted.replica.is_installing() {
         return Vec::new();
@@ -21,7 +21,7 @@ pub(super) fn runs(hosted: &Hosted, wall: Timestamp) -> Vec<(ShardId, UserId, Se
     runs.map(|(user, run)| (hosted.shard(), user, run)).collect()
 }
 
-impl Core {
+impl WorkerCore {
     /// Proposes the erasure of a message that a search has found.
     pub(super) fn propose_erasure(
         &mut self,

@@ -1,11 +1,11 @@
-//! Opening: builds the replicas of a node from its disk.
+//! Recovery: builds the replicas of a node from its disk.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::checkpoint::restore;
 use super::first_members::{members_of, record_first_members};
-use super::storing::restore;
-use super::{Hosted, Settings, Storage};
+use super::{HostedShard, Settings, Storage};
 use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::map::ClusterMap;
 use crate::shard::leader::ShardLeader;
@@ -17,14 +17,15 @@ use crate::store::{Incarnations, ShardRecovery, StoreError, Wholeness};
 /// Builds a replica of every shard. `found` is the content of the disk. Blocks while it reads more.
 pub fn open(
     map: &ClusterMap,
-    (node, incarnations): (NodeId, &Incarnations),
+    node: NodeId,
+    incarnations: &Incarnations,
     mut found: BTreeMap<ShardId, ShardRecovery>,
     storage: &dyn Storage,
     settings: &Settings,
-) -> Result<Vec<Hosted>, StoreError> {
+) -> Result<Vec<HostedShard>, StoreError> {
     let me = ReplicaId::of(node, incarnations.incarnation.unwrap_or_default());
     // Later writes to the journal, such as votes, are on disk only after these.
-    storage.log(record_first_members(map, (node, incarnations), &mut found), Arc::new(|_| ()));
+    storage.log(record_first_members(map, node, incarnations, &mut found), Arc::new(|_| ()));
     let mut all = Vec::new();
     for shard in map.placement.keys().copied() {
         let mut state = restore(shard, map.shards(), storage)?;
@@ -34,7 +35,7 @@ pub fn open(
             tracing::info!(%shard, "no record of this shard; waiting for a checkpoint from its leader");
         }
         let leader = ShardLeader::new(map.shards(), settings.quota, settings.policy);
-        all.push(Hosted::new(replica, leader));
+        all.push(HostedShard::new(replica, leader));
     }
     Ok(all)
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use raft::eraftpb::ConfState;
 
-use super::hosted::Hosted;
-use super::{Core, Msg};
+use super::hosted_shard::HostedShard;
+use super::{Msg, WorkerCore};
 use crate::ids::ShardId;
 use crate::map::{self, ClusterMap};
 use crate::shard::replica::Origin;
@@ -17,11 +17,11 @@ use crate::store::{LogStart, Record};
 /// map. Each needs a checkpoint, and writes none while it is sent.
 const FILLED_AT_ONCE: usize = 16;
 
-impl Core {
+impl WorkerCore {
     /// Adds the replicas of this node after it has joined the cluster. Each of them immediately
     /// applies its committed entries. These can change the members, and the original members may be
     /// unable to elect a leader.
-    pub(super) fn host(&mut self, shards: Vec<Hosted>) {
+    pub(super) fn host(&mut self, shards: Vec<HostedShard>) {
         for hosted in shards {
             let shard = hosted.shard();
             self.shards.insert(shard, hosted);
@@ -67,7 +67,7 @@ impl Core {
 
     /// Takes the next membership step for each shard led here.
     fn change_members(&mut self, map: &ClusterMap) {
-        let is_filling = |hosted: &Hosted| {
+        let is_filling = |hosted: &HostedShard| {
             hosted.role.serves && hosted.replica.is_filling(&WantedMembers::of(map, hosted.shard()))
         };
         let mut filling = self.shards.values().filter(|hosted| is_filling(hosted)).count();
@@ -114,12 +114,12 @@ impl Core {
     fn discard_moved(&mut self, map: &ClusterMap) {
         let me = self.router.me();
         // The sender of an unfinished checkpoint has given up.
-        let is_abandoned = |hosted: &&Hosted| {
+        let is_abandoned = |hosted: &&HostedShard| {
             let is_unfinished = hosted.arrival.as_ref().is_some_and(|arrival| !arrival.is_handed());
             is_unfinished && !hosted.replica.is_installing() && !map.keeps(me, hosted.shard())
         };
         let abandoned: Vec<ShardId> =
-            self.shards.values().filter(is_abandoned).map(Hosted::shard).collect();
+            self.shards.values().filter(is_abandoned).map(HostedShard::shard).collect();
         abandoned.into_iter().for_each(|shard| self.drop_arrival(shard));
         for (shard, hosted) in self.shards.iter_mut().filter(|(shard, _)| !map.keeps(me, **shard)) {
             let replica = &hosted.replica;

@@ -27,12 +27,12 @@ const BESIDE: usize = 96;
 pub(crate) type Entries = Arc<Vec<Entry>>;
 
 #[derive(Default)]
-struct Turn {
+struct Generation {
     runs: HashMap<(UserId, SealedRun), Entries>,
     bytes: usize,
 }
 
-impl Turn {
+impl Generation {
     fn put(&mut self, key: (UserId, SealedRun), entries: Entries) {
         let bytes = weight(&entries);
         if self.runs.insert(key, entries).is_none() {
@@ -48,18 +48,18 @@ impl Turn {
 }
 
 /// The cache.
-pub(super) struct Runs {
-    now: Turn,
-    before: Turn,
+pub(super) struct RunCache {
+    now: Generation,
+    before: Generation,
     /// Size limit of one generation, in bytes.
     bytes_max: usize,
     ends: Duration,
 }
 
-impl Runs {
+impl RunCache {
     /// Creates a cache for about `bytes_max` bytes.
     pub(super) fn new(bytes_max: usize) -> Self {
-        let (now, before) = (Turn::default(), Turn::default());
+        let (now, before) = (Generation::default(), Generation::default());
         Self { now, before, bytes_max: bytes_max / 2, ends: TURN }
     }
 
@@ -142,7 +142,7 @@ mod tests {
     #[test]
     fn an_unused_run_is_dropped_after_two_generations() {
         let ((one, entries), bob) = (run(1), user("bob"));
-        let mut runs = Runs::new(1 << 20);
+        let mut runs = RunCache::new(1 << 20);
         runs.keep(&bob, one, &entries);
         for turn in 1..=5 {
             assert!(runs.find(&bob, one).is_some());
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn the_size_of_the_cache_is_limited() {
         const MOST: usize = 100_000;
-        let (mut runs, bob) = (Runs::new(MOST), user("bob"));
+        let (mut runs, bob) = (RunCache::new(MOST), user("bob"));
         for at in 0..200 {
             let (run, entries) = run(at * 10 + 1);
             runs.keep(&bob, run, &entries);
@@ -169,7 +169,7 @@ mod tests {
     #[test]
     fn an_incomplete_run_is_not_cached() {
         let ((one, entries), bob) = (run(1), user("bob"));
-        let mut runs = Runs::new(1 << 20);
+        let mut runs = RunCache::new(1 << 20);
         for part in [&entries[..9], &entries[1..], &[]] {
             runs.keep(&bob, one, &Arc::new(part.to_vec()));
             assert!(runs.find(&bob, one).is_none());

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::Core;
+use super::WorkerCore;
 use crate::ids::{DeviceId, SessionId, ShardId, UserId};
 use crate::packet::{Answer, Requester, ShardEvent, Signal};
 
@@ -11,9 +11,9 @@ const REMEMBERED: usize = 4_096;
 
 /// Latest signals: their ids, and how many devices received them.
 #[derive(Default)]
-pub(super) struct Recent(VecDeque<(u64, u32)>);
+pub(super) struct RecentSignals(VecDeque<(u64, u32)>);
 
-impl Recent {
+impl RecentSignals {
     fn find(&self, id: u64) -> Option<u32> {
         self.0.iter().rev().find(|(known, _)| *known == id).map(|(_, told)| *told)
     }
@@ -26,7 +26,7 @@ impl Recent {
     }
 }
 
-impl Core {
+impl WorkerCore {
     /// Passes a signal to the connected devices of a user, and answers with their number.
     pub(super) fn signal(
         &mut self,
@@ -41,7 +41,7 @@ impl Core {
             told
         });
         let answer = Ok(Answer::Told(told));
-        self.outlet.tell(asker, ShardEvent::Answer { request, answer });
+        self.outgoing.tell(asker, ShardEvent::Answer { request, answer });
     }
 
     fn pass(&mut self, shard: ShardId, user: &UserId, signal: &Signal) -> u32 {
@@ -53,7 +53,7 @@ impl Core {
             connected.push(device);
             // A node of level 1 does not know signals.
             if !is_sender && self.router.levels().may_know(session.node, 2) {
-                self.outlet.tell(session, ShardEvent::Signal(Box::new(signal.clone())));
+                self.outgoing.tell(session, ShardEvent::Signal(Box::new(signal.clone())));
                 told += 1;
             }
         }
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_repeated_request_is_recognised() {
-        let mut recent = Recent::default();
+        let mut recent = RecentSignals::default();
         for id in 0..=REMEMBERED as u64 {
             assert_eq!(recent.find(id), None);
             recent.add(id, 3);

@@ -17,8 +17,8 @@ use ractor::ActorProcessingErr;
 use raft::eraftpb::{Message, Snapshot};
 use serde::{Deserialize, Serialize};
 
-use super::storing;
-use super::{Core, Msg};
+use super::checkpoint;
+use super::{Msg, WorkerCore};
 use crate::cluster::Class;
 use crate::codec;
 use crate::ids::{NodeId, ReplicaId, ShardId};
@@ -28,7 +28,7 @@ use crate::shard::wire;
 use crate::store::LogStart;
 use crate::store::StoreError;
 use crate::store::{Chunk, Last, Pairs, Replicas, ShardImage, VALUE_BYTES_MAX};
-use rules::{Answer, Piece, Receiving, Sending, Which};
+use rules::{Answer, Piece, ReceiveRules, SendRules, TransferId};
 
 /// Approximate size of the keys and values in one piece, in bytes. A single value has at most 64
 /// KiB.
@@ -37,8 +37,8 @@ const PIECE_BYTES: usize = 64 * 1024;
 const VERSION: u8 = 1;
 
 /// An outgoing checkpoint.
-pub(super) struct Transfer {
-    rules: Sending,
+pub(super) struct OutgoingTransfer {
+    rules: SendRules,
     /// The number of this transfer, unique within the worker.
     number: u64,
     message: Message,
@@ -49,8 +49,8 @@ pub(super) struct Transfer {
 }
 
 /// An incoming checkpoint.
-pub(super) struct Arrival {
-    rules: Receiving,
+pub(super) struct IncomingTransfer {
+    rules: ReceiveRules,
     /// Raft's snapshot message and the shard's head, both from the last piece.
     last: Option<(Message, Vec<u8>)>,
 }
@@ -60,21 +60,21 @@ pub(super) struct Arrival {
 enum Note {
     /// From the sender: the next keys and values.
     Piece {
-        which: Which,
+        which: TransferId,
         number: u32,
         pairs: Pairs,
         /// The shard's head and Raft's snapshot message. Present only in the last piece.
         end: Option<(Vec<u8>, Vec<u8>)>,
     },
     /// From the receiver: the number of pieces on its disk.
-    Taken { which: Which, pieces: u32 },
+    Taken { which: TransferId, pieces: u32 },
     /// From the receiver: the transfer is over, and the checkpoint was either installed or refused.
-    Over { which: Which, taken: bool },
+    Over { which: TransferId, taken: bool },
 }
 
 /// Whether Raft's snapshot message belongs to the received checkpoint. For any other one, Raft
 /// would install a state whose data is missing.
-fn is_about(message: &Message, which: Which) -> bool {
+fn is_about(message: &Message, which: TransferId) -> bool {
     let metadata = message.get_snapshot().get_metadata();
     carries_image(message) && (metadata.index, metadata.term) == (which.index, which.term)
 }
@@ -83,7 +83,7 @@ fn is_about(message: &Message, which: Which) -> bool {
 /// never exceeds them.
 fn can_be_kept(pairs: &Pairs, head: Option<&Vec<u8>>) -> bool {
     let fits = |(key, value): &(Vec<u8>, Vec<u8>)| key.len().max(value.len()) <= VALUE_BYTES_MAX;
-    pairs.iter().all(fits) && head.is_none_or(|head| head.len() <= storing::IMAGE_HEAD_BYTES_MAX)
+    pairs.iter().all(fits) && head.is_none_or(|head| head.len() <= checkpoint::IMAGE_HEAD_BYTES_MAX)
 }
 
 /// For fuzzing: decodes a note and its contents. Returns whether it was valid.
@@ -109,7 +109,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let metadata = message.mut_snapshot().mut_metadata();
     (metadata.index, metadata.term) = (12, 4);
     metadata.mut_conf_state().voters = vec![1, 2, 3];
-    let which = Which { leadership: 4, index: 12, term: 4 };
+    let which = TransferId { leadership: 4, index: 12, term: 4 };
     let pairs = crate::mailbox::checkpoint::seeds();
     let end = Some((vec![0, 0], wire::encode(&message).to_vec()));
     let notes = [
@@ -120,14 +120,14 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     notes.iter().map(|note| codec::seal(VERSION, note)).collect()
 }
 
-impl Arrival {
+impl IncomingTransfer {
     /// Whether Raft has received the snapshot message but not accepted the checkpoint yet.
     pub(super) fn is_handed(&self) -> bool {
         self.rules.is_handed()
     }
 }
 
-impl Core {
+impl WorkerCore {
     /// Starts sending the checkpoints that Raft has requested.
     pub(super) fn start_transfers(&mut self, shard: ShardId, messages: Vec<Message>) {
         for message in messages {
@@ -142,8 +142,8 @@ impl Core {
             }
             tracing::info!(%shard, %node, index, "sending a checkpoint");
             self.transfers += 1;
-            let transfer = Transfer {
-                rules: Sending::new(Which { leadership: message.term, index, term }, now),
+            let transfer = OutgoingTransfer {
+                rules: SendRules::new(TransferId { leadership: message.term, index, term }, now),
                 number: self.transfers,
                 message,
                 after: None,
@@ -293,7 +293,7 @@ impl Core {
         &mut self,
         from: NodeId,
         shard: ShardId,
-        (which, number): (Which, u32),
+        (which, number): (TransferId, u32),
         pairs: Pairs,
         end: Option<(Vec<u8>, Vec<u8>)>,
     ) {
@@ -310,8 +310,8 @@ impl Core {
         match (rules::judge(known, from, which, number), known) {
             (Piece::Begins, _) => {
                 self.transfers += 1;
-                let rules = Receiving::new(from, which, self.transfers);
-                hosted.arrival = Some(Arrival { rules, last: None });
+                let rules = ReceiveRules::new(from, which, self.transfers);
+                hosted.arrival = Some(IncomingTransfer { rules, last: None });
                 self.storage.import_begin(shard, Box::new(|_| ()));
             }
             (Piece::Next, _) => {}
@@ -380,7 +380,7 @@ impl Core {
     /// Discards an incoming checkpoint and tells its sender. Raft then requests what is needed.
     pub(super) fn drop_arrival(&mut self, shard: ShardId) {
         let arrival = self.shards.get_mut(&shard).and_then(|hosted| hosted.arrival.take());
-        let Some(Arrival { rules, .. }) = arrival else { return };
+        let Some(IncomingTransfer { rules, .. }) = arrival else { return };
         self.storage.import_abort(shard);
         self.answer(rules.from, shard, &Note::Over { which: rules.which, taken: false });
     }
@@ -391,7 +391,7 @@ impl Core {
         let metadata = snapshot.get_metadata();
         let at = LogStart { index: metadata.index, term: metadata.term };
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
-        let here = |which: Which| (which.index, which.term) == (at.index, at.term);
+        let here = |which: TransferId| (which.index, which.term) == (at.index, at.term);
         let Some(arrival) = hosted.arrival.as_mut().filter(|arrival| here(arrival.rules.which))
         else {
             // Invariant: Raft receives the snapshot message only after all pieces are on disk.
@@ -410,14 +410,14 @@ impl Core {
     }
 
     fn finish_install(&mut self, shard: ShardId) -> Result<(), ActorProcessingErr> {
-        let mut state = storing::restore(shard, self.router.shards(), &*self.storage)?;
+        let mut state = checkpoint::restore(shard, self.router.shards(), &*self.storage)?;
         state.set_large(self.settings.large_group);
         let Some(hosted) = self.shards.get_mut(&shard) else { return Ok(()) };
         tracing::info!(%shard, index = state.applied().0, "checkpoint installed");
         hosted.storing.restart_at(state.applied().0);
         hosted.replica.installed(state);
         hosted.images += 1;
-        if let Some(Arrival { rules, .. }) = hosted.arrival.take() {
+        if let Some(IncomingTransfer { rules, .. }) = hosted.arrival.take() {
             self.answer(rules.from, shard, &Note::Over { which: rules.which, taken: true });
         }
         self.touch(shard);
@@ -441,8 +441,8 @@ mod tests {
         };
         let message = wire::decode(&message).unwrap();
         assert!(is_about(&message, which));
-        assert!(!is_about(&message, Which { index: which.index + 1, ..which }));
-        assert!(!is_about(&message, Which { term: which.term - 1, ..which }));
+        assert!(!is_about(&message, TransferId { index: which.index + 1, ..which }));
+        assert!(!is_about(&message, TransferId { term: which.term - 1, ..which }));
         let mut other = message;
         other.set_msg_type(raft::eraftpb::MessageType::MsgAppend);
         assert!(!is_about(&other, which));
@@ -455,7 +455,7 @@ mod tests {
         assert!(!can_be_kept(&pairs(70, VALUE_BYTES_MAX + 1), None));
         assert!(!can_be_kept(&pairs(VALUE_BYTES_MAX + 1, 0), None));
         let head = |bytes: usize| vec![0; bytes];
-        assert!(can_be_kept(&Vec::new(), Some(&head(storing::IMAGE_HEAD_BYTES_MAX))));
+        assert!(can_be_kept(&Vec::new(), Some(&head(checkpoint::IMAGE_HEAD_BYTES_MAX))));
         assert!(!can_be_kept(&Vec::new(), Some(&head(VALUE_BYTES_MAX))));
     }
 

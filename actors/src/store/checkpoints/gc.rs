@@ -22,13 +22,13 @@ const MOVED_BYTES: u64 = 16 << 20;
 
 /// Progress of counting and freeing.
 pub(super) struct Collector {
-    counted: Counted,
+    counted: UsageCount,
     walk: Option<Walk>,
     /// Files with unreadable records or a wrong count. They stay until the next start.
     stuck: BTreeSet<u64>,
 }
 
-enum Counted {
+enum UsageCount {
     /// All keys before this one are counted.
     Before(Vec<u8>),
     All,
@@ -43,20 +43,20 @@ pub(super) struct Move {
 
 /// Records copied with a flush, and the file that has no live records left after it.
 #[derive(Default)]
-pub(super) struct Moved {
+pub(super) struct FinishedMove {
     pub(super) moves: Vec<Move>,
     pub(super) emptied: Option<u64>,
 }
 
 impl Collector {
     pub(super) const fn new() -> Self {
-        Self { counted: Counted::Before(Vec::new()), walk: None, stuck: BTreeSet::new() }
+        Self { counted: UsageCount::Before(Vec::new()), walk: None, stuck: BTreeSet::new() }
     }
 
     fn is_counted(&self, key: &[u8]) -> bool {
         match &self.counted {
-            Counted::Before(next) => key < next.as_slice(),
-            Counted::All => true,
+            UsageCount::Before(next) => key < next.as_slice(),
+            UsageCount::All => true,
         }
     }
 }
@@ -88,7 +88,7 @@ impl Writer {
 
     /// Counts the next keys, unless all are counted.
     pub(super) fn count_some(&mut self) -> Result<(), StoreError> {
-        let Counted::Before(from) = &self.collector.counted else { return Ok(()) };
+        let UsageCount::Before(from) = &self.collector.counted else { return Ok(()) };
         let mut next = None;
         for item in self.disk.db.range(from.clone()..).take(COUNTED_KEYS) {
             let (key, value) = item.map_err(self.disk.failed())?;
@@ -99,14 +99,14 @@ impl Writer {
         }
         // The smallest key after another one is that key with a zero byte appended.
         self.collector.counted =
-            next.map_or(Counted::All, |last| Counted::Before([last.as_ref(), &[0]].concat()));
+            next.map_or(UsageCount::All, |last| UsageCount::Before([last.as_ref(), &[0]].concat()));
         Ok(())
     }
 
     /// Copies some live records of a file with little live data. Must run before the flush adds
     /// other records: no key points to those yet, so they would look dead.
-    pub(super) fn move_some(&mut self) -> Result<Moved, StoreError> {
-        let mut moved = Moved::default();
+    pub(super) fn move_some(&mut self) -> Result<FinishedMove, StoreError> {
+        let mut moved = FinishedMove::default();
         let Some(mut walk) = self.next_walk() else { return Ok(moved) };
         let (number, dir) = (walk.number, value_log::dir_of(&self.disk.dir));
         let mut bytes = 0;
@@ -159,15 +159,15 @@ impl Writer {
     /// Returns the next file to free. Returns `None` until all keys are counted, and while
     /// leftovers exist: these can point to records that never reached the disk.
     fn worth_freeing(&self) -> Option<u64> {
-        let is_counted = matches!(self.collector.counted, Counted::All) && !self.has_trash();
+        let is_counted = matches!(self.collector.counted, UsageCount::All) && !self.has_trash();
         let stuck = &self.collector.stuck;
         is_counted.then(|| self.log.emptiest(|number| stuck.contains(&number))).flatten()
     }
 
     /// Returns whether there are keys to count or files to free.
     pub(super) fn can_collect(&self) -> bool {
-        let is_under_way =
-            self.collector.walk.is_some() || matches!(self.collector.counted, Counted::Before(_));
+        let is_under_way = self.collector.walk.is_some()
+            || matches!(self.collector.counted, UsageCount::Before(_));
         is_under_way || self.worth_freeing().is_some()
     }
 

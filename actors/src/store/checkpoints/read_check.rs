@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use super::StoreError;
 use crate::store::error;
-use crate::store::reports::BytesRead;
+use crate::store::start_progress::BytesRead;
 
 const SNAPSHOT: &str = "snap.";
 /// Size of the head of a segment, in bytes.

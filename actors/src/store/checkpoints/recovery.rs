@@ -1,4 +1,4 @@
-//! Checkpoint opening: opens the sled database, or sets a damaged one aside and creates an empty
+//! Checkpoint recovery: opens the sled database, or sets a damaged one aside and creates an empty
 //! one.
 
 use std::cell::Cell;
@@ -11,13 +11,13 @@ use rustix::io::Errno;
 
 use super::layout::{self, IMAGE, LIST};
 use super::value_log::{self, ValueLog};
-use super::{CheckpointOptions, Checkpoints, Disk, ShardImage, StoreError, readable};
+use super::{CheckpointOptions, Checkpoints, Disk, ShardImage, StoreError, read_check};
 use crate::codec::BadBytes;
 use crate::ids::ShardId;
 use crate::store::error::{self, io, sync_dir};
-use crate::store::reports::{self, panic_text};
-use crate::store::resources::sled_has_threads;
-use crate::store::{LostJournal, aside};
+use crate::store::resource_check::sled_has_threads;
+use crate::store::start_progress::{self, panic_text};
+use crate::store::{LostJournal, damaged_data};
 
 /// Size of sled's segments, in bytes. sled keeps buffers of this size in memory.
 ///
@@ -29,7 +29,7 @@ use crate::store::{LostJournal, aside};
 const SEGMENT_BYTES: usize = 4 * 1024 * 1024;
 
 /// Opened checkpoints.
-pub(in crate::store) struct Opened {
+pub(in crate::store) struct OpenDatabase {
     pub(in crate::store) checkpoints: Checkpoints,
     pub(in crate::store) images: BTreeMap<ShardId, ShardImage>,
     /// New path of a damaged database. The opened one is then empty.
@@ -38,7 +38,7 @@ pub(in crate::store) struct Opened {
 
 /// Contents of the database.
 #[derive(Default)]
-pub(super) struct Found {
+pub(super) struct Contents {
     pub(super) images: BTreeMap<ShardId, ShardImage>,
     /// Leftover generations, from unfinished snapshots and replaced checkpoints.
     pub(super) trash: Vec<(ShardId, u32)>,
@@ -50,13 +50,13 @@ pub(in crate::store) fn open(
     data: &Path,
     options: CheckpointOptions,
     lost: LostJournal,
-) -> Result<Opened, StoreError> {
+) -> Result<OpenDatabase, StoreError> {
     let state = data.join("state");
     std::fs::create_dir_all(&state).map_err(io("create directory", &state))?;
     let newest = numbers(&state)?.into_iter().max();
     let dir = match newest {
         Some(newest) => state.join(newest.to_string()),
-        None => state.join((1 + aside::highest(data)?).to_string()),
+        None => state.join((1 + damaged_data::highest(data)?).to_string()),
     };
     let (mut set_aside, mut opened) = (None, attempt(&dir, &options));
     if let Err(error) = &opened
@@ -65,14 +65,14 @@ pub(in crate::store) fn open(
         if lost == LostJournal::Refuse {
             return Err(StoreError::CheckpointsDamaged { dir, why: error.to_string() });
         }
-        let moved = aside::set_state_aside(data, &dir)?;
+        let moved = damaged_data::set_state_aside(data, &dir)?;
         tracing::error!(
             %error,
             aside = %moved.display(),
             "damaged checkpoints set aside: the other nodes send them again. \
              The command `restore-data` puts the old ones back"
         );
-        let next = 1 + aside::highest(data)?.max(newest.unwrap_or(0));
+        let next = 1 + damaged_data::highest(data)?.max(newest.unwrap_or(0));
         (set_aside, opened) = (Some(moved), attempt(&state.join(next.to_string()), &options));
     }
     let (disk, found) = opened?;
@@ -82,7 +82,7 @@ pub(in crate::store) fn open(
     let log = ValueLog::open(value_log::dir_of(&disk.dir), options.value_file_bytes)?;
     sync_dir(&disk.dir)?;
     let checkpoints = Checkpoints::start(disk, log, found, options)?;
-    Ok(Opened { checkpoints, images, set_aside })
+    Ok(OpenDatabase { checkpoints, images, set_aside })
 }
 
 /// Returns whether a checksum or sled's scan of its files has proved damage. Errors of the operating
@@ -103,7 +103,7 @@ fn is_damage(error: &StoreError) -> Result<bool, StoreError> {
     })
 }
 
-fn attempt(dir: &Path, options: &CheckpointOptions) -> Result<(Disk, Found), StoreError> {
+fn attempt(dir: &Path, options: &CheckpointOptions) -> Result<(Disk, Contents), StoreError> {
     let db = open_database(dir, options.cache_bytes)?;
     let disk = Disk { db, dir: dir.to_owned(), images: Arc::default() };
     let found = look(&disk)?;
@@ -125,10 +125,10 @@ fn open_database(dir: &Path, cache_bytes: u64) -> Result<sled::Db, StoreError> {
         }
         Err(io("start the threads of sled for", dir)(Errno::AGAIN.into()))
     };
-    let opened = reports::reported("checkpoints-open", dir, is_stuck, move |bytes_read| {
+    let opened = start_progress::reported("checkpoints-open", dir, is_stuck, move |bytes_read| {
         super::writer::yield_to_others();
         wait_for_lock(&place.join("db"))?;
-        readable::check(&place, segment_bytes as u64, bytes_read)?;
+        read_check::check(&place, segment_bytes as u64, bytes_read)?;
         sled_runs.store(true, Ordering::Release);
         config.open().map_err(|source| error::from_sled(&place, source))
     })?;
@@ -179,8 +179,8 @@ fn wait_for_lock(file: &Path) -> Result<(), StoreError> {
 }
 
 /// Finds the image of each shard and the leftover generations, with one read for each.
-fn look(disk: &Disk) -> Result<Found, StoreError> {
-    let (mut found, mut from) = (Found::default(), Vec::new());
+fn look(disk: &Disk) -> Result<Contents, StoreError> {
+    let (mut found, mut from) = (Contents::default(), Vec::new());
     let mut generations = Vec::new();
     while let Some(item) = disk.db.range(from..).next() {
         let (key, value) = item.map_err(disk.failed())?;

@@ -7,9 +7,9 @@ use std::sync::PoisonError;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use super::collecting::{Collector, Moved};
+use super::gc::{Collector, FinishedMove};
 use super::layout::{self, IMAGE, LIST, VALUE_BYTES_MAX};
-use super::opening::Found;
+use super::recovery::Contents;
 use super::value_log::{self, ValueLog};
 use super::{
     Checkpoint, CheckpointOptions, Disk, LogStart, Pairs, Reply, ShardImage, StoreError, Stored,
@@ -25,7 +25,7 @@ const TRASH_KEYS: usize = 256;
 /// thread still gets a quarter of a core that another thread could use fully.
 const NICENESS: i32 = 5;
 
-pub(super) enum Order {
+pub(super) enum WriteJob {
     Write(Vec<Checkpoint>, Stored),
     ImportBegin { shard: ShardId, reply: Reply<()> },
     ImportChunk { shard: ShardId, pairs: Pairs, reply: Reply<()> },
@@ -36,7 +36,7 @@ pub(super) enum Order {
     Close,
 }
 
-impl Order {
+impl WriteJob {
     pub(super) fn refuse(self) {
         match self {
             Self::ImportBegin { reply, .. }
@@ -85,7 +85,12 @@ enum Next {
 }
 
 impl Writer {
-    pub(super) fn new(disk: Disk, log: ValueLog, found: Found, options: CheckpointOptions) -> Self {
+    pub(super) fn new(
+        disk: Disk,
+        log: ValueLog,
+        found: Contents,
+        options: CheckpointOptions,
+    ) -> Self {
         let images = found.images.iter().map(|(shard, image)| (*shard, image.generation));
         let generations: BTreeMap<_, _> = images.collect();
         let mut highest = generations.clone();
@@ -108,7 +113,7 @@ impl Writer {
         }
     }
 
-    pub(super) fn run(mut self, orders_in: &Receiver<Order>) {
+    pub(super) fn run(mut self, orders_in: &Receiver<WriteJob>) {
         yield_to_others();
         // sled panics on some disk failures. A panic counts as a failed write.
         let served = catch_unwind(AssertUnwindSafe(|| self.serve(orders_in)));
@@ -119,7 +124,7 @@ impl Writer {
         }
     }
 
-    fn serve(&mut self, orders_in: &Receiver<Order>) -> Result<(), StoreError> {
+    fn serve(&mut self, orders_in: &Receiver<WriteJob>) -> Result<(), StoreError> {
         loop {
             let Some(order) = self.next(orders_in)? else { continue };
             if let Next::End = self.perform(order)? {
@@ -129,7 +134,7 @@ impl Writer {
     }
 
     /// Returns the next request, or `None` after other work.
-    fn next(&mut self, orders_in: &Receiver<Order>) -> Result<Option<Order>, StoreError> {
+    fn next(&mut self, orders_in: &Receiver<WriteJob>) -> Result<Option<WriteJob>, StoreError> {
         let due = self.flushed + self.flush_every;
         let left = due.saturating_duration_since(clock::monotonic());
         if !self.waiting.is_empty() && left.is_zero() {
@@ -143,7 +148,7 @@ impl Writer {
         };
         match next {
             Ok(order) => return Ok(Some(order)),
-            Err(RecvTimeoutError::Disconnected) => return Ok(Some(Order::Close)),
+            Err(RecvTimeoutError::Disconnected) => return Ok(Some(WriteJob::Close)),
             Err(RecvTimeoutError::Timeout) if self.has_trash() => self.remove_some()?,
             Err(RecvTimeoutError::Timeout) if self.waiting.is_empty() => self.flush()?,
             Err(RecvTimeoutError::Timeout) => {}
@@ -156,29 +161,31 @@ impl Writer {
         !self.trash.is_empty()
     }
 
-    fn perform(&mut self, order: Order) -> Result<Next, StoreError> {
+    fn perform(&mut self, order: WriteJob) -> Result<Next, StoreError> {
         match order {
-            Order::Write(checkpoints, done) => self.waiting.push((checkpoints, done)),
-            Order::ImportBegin { shard, reply } => {
+            WriteJob::Write(checkpoints, done) => self.waiting.push((checkpoints, done)),
+            WriteJob::ImportBegin { shard, reply } => {
                 self.begin(shard);
                 reply(Ok(()));
             }
-            Order::ImportChunk { shard, pairs, reply } => reply(self.chunk(shard, &pairs)?),
-            Order::ImportFinish { shard, image, reply } => reply(self.finish(shard, image)?),
-            Order::ImportAbort { shard } => self.abort(shard),
-            Order::Discard { shard, reply } => {
+            WriteJob::ImportChunk { shard, pairs, reply } => reply(self.chunk(shard, &pairs)?),
+            WriteJob::ImportFinish { shard, image, reply } => reply(self.finish(shard, image)?),
+            WriteJob::ImportAbort { shard } => self.abort(shard),
+            WriteJob::Discard { shard, reply } => {
                 self.discard(shard)?;
                 reply(Ok(()));
             }
-            Order::List { shard, checkpoint, keys } => self.store_list(shard, checkpoint, &keys)?,
-            Order::Close => return Ok(Next::End),
+            WriteJob::List { shard, checkpoint, keys } => {
+                self.store_list(shard, checkpoint, &keys)?
+            }
+            WriteJob::Close => return Ok(Next::End),
         }
         Ok(Next::Go)
     }
 
     /// Writes and flushes the waiting checkpoints, and then calls their callbacks.
     fn flush(&mut self) -> Result<(), StoreError> {
-        let Moved { moves, emptied } = self.move_some()?;
+        let FinishedMove { moves, emptied } = self.move_some()?;
         let (mut changes, mut answers) = (Vec::new(), Vec::new());
         for (checkpoints, done) in std::mem::take(&mut self.waiting) {
             let stored: Vec<_> = checkpoints.iter().map(|one| (one.shard, one.at.index)).collect();

@@ -16,7 +16,7 @@ const STEP: usize = 256 * 1024;
 
 /// File system for the journal.
 #[derive(Debug, Default)]
-pub(super) struct Ahead {
+pub(super) struct PreallocatedFiles {
     pub(super) events: Arc<Events>,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct Writer {
     written: usize,
 }
 
-impl FileSystem for Ahead {
+impl FileSystem for PreallocatedFiles {
     type Handle = LogFile;
     type Reader = Reader;
     type Writer = Writer;
@@ -110,7 +110,7 @@ mod tests {
         const RESERVED: usize = 3 * STEP;
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
-        let files = Ahead::default();
+        let files = PreallocatedFiles::default();
         let mut writer = files.new_writer(Arc::new(files.create(&path).unwrap())).unwrap();
         writer.allocate(0, RESERVED).unwrap();
         let mut expected = Vec::new();

@@ -9,12 +9,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use raft_engine::Config;
 
-use super::ahead::Ahead;
+use super::preallocation::PreallocatedFiles;
 use super::{Engine, Entries, LogStart, Recovered, StoreError};
 use crate::codec;
 use crate::ids::ShardId;
 use crate::store::error::io;
-use crate::store::reports::panic_text;
+use crate::store::start_progress::panic_text;
 
 /// Key of the sealed `LogStart` of a region.
 pub(super) const START: &[u8] = b"start";
@@ -27,16 +27,16 @@ pub(super) const FIRST: &[u8] = b"first";
 /// Version of the sealed `LogStart`.
 pub(super) const START_VERSION: u8 = 1;
 
-type Opened = (Engine, BTreeMap<ShardId, Recovered>);
+type OpenEngine = (Engine, BTreeMap<ShardId, Recovered>);
 
 /// Opens the engine, and reads the logs and states of all shards.
-pub(super) fn open(config: Config, dir: &Path) -> Result<Opened, StoreError> {
-    let files = Arc::new(Ahead::default());
+pub(super) fn open(config: Config, dir: &Path) -> Result<OpenEngine, StoreError> {
+    let files = Arc::new(PreallocatedFiles::default());
     let events = Arc::clone(&files.events);
     let failed = match catch_unwind(AssertUnwindSafe(|| attempt(config, files))) {
         Ok(Ok(opened)) => return Ok(opened),
         Ok(Err(failed)) => failed,
-        Err(panic) => Failed::Panic(panic_text(panic.as_ref())),
+        Err(panic) => EngineFailure::Panic(panic_text(panic.as_ref())),
     };
     // A failed file operation explains every later error.
     Err(match events.failure() {
@@ -45,20 +45,20 @@ pub(super) fn open(config: Config, dir: &Path) -> Result<Opened, StoreError> {
     })
 }
 
-fn attempt(config: Config, files: Arc<Ahead>) -> Result<Opened, Failed> {
-    let engine = Engine::open_with_file_system(config, files).map_err(Failed::Open)?;
-    let logs = read(&engine).map_err(Failed::Read)?;
+fn attempt(config: Config, files: Arc<PreallocatedFiles>) -> Result<OpenEngine, EngineFailure> {
+    let engine = Engine::open_with_file_system(config, files).map_err(EngineFailure::Open)?;
+    let logs = read(&engine).map_err(EngineFailure::Read)?;
     Ok((engine, logs))
 }
 
 /// Failure of raft-engine while all file operations succeeded.
-enum Failed {
+enum EngineFailure {
     Open(raft_engine::Error),
     Read(String),
     Panic(String),
 }
 
-impl Failed {
+impl EngineFailure {
     /// Separates damage from other failures. `scan` has found all checksums correct, but the records
     /// can still contradict each other, for example in a log with gaps.
     fn judged(self, dir: &Path, has_read: bool) -> StoreError {

@@ -1,4 +1,4 @@
-//! Journal check: separates an incomplete last write from damage, before raft-engine cuts anything.
+//! Journal scan: separates an incomplete last write from damage, before raft-engine cuts anything.
 //!
 //! raft-engine cuts the newest file at its first invalid batch, even if valid ones follow. It also
 //! drops files before a gap in their numbering. This check refuses such a journal first.
@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use super::anchor::Anchor;
 use super::{Durability, StoreError};
 use crate::store::error::io;
-use crate::store::reports::BytesRead;
+use crate::store::start_progress::BytesRead;
 
 const MAGIC: &[u8] = b"RAFT-LOG-FILE-HEADER-9986AB3E47F320B394C8E84916EB0ED5";
 /// Bytes after the magic text in every file of this program: format version 2, no alignment.

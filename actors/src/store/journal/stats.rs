@@ -35,7 +35,7 @@ pub struct JournalStats {
 }
 
 #[derive(Default)]
-pub(super) struct Pulse {
+pub(super) struct StatsRecorder {
     batches: AtomicU64,
     records: AtomicU64,
     entries: AtomicU64,
@@ -57,7 +57,7 @@ impl Default for Windows {
     }
 }
 
-impl Pulse {
+impl StatsRecorder {
     pub(super) fn submitted(&self, records: &[Record]) {
         self.waiting.fetch_add(weight(records), Ordering::Relaxed);
     }
@@ -158,6 +158,6 @@ mod tests {
 
     #[test]
     fn quantiles_of_nothing_are_zero() {
-        assert_eq!(Pulse::default().stats(), JournalStats::default());
+        assert_eq!(StatsRecorder::default().stats(), JournalStats::default());
     }
 }

@@ -13,15 +13,15 @@ use raft::eraftpb::{ConfState, Entry, HardState};
 use raft_engine::{Command, LogBatch};
 
 use super::anchor::Anchor;
-use super::pulse::{Pulse, weight};
-use super::recover::{CONF, FIRST, HARD, START, START_VERSION};
+use super::recovery::{CONF, FIRST, HARD, START, START_VERSION};
+use super::stats::{StatsRecorder, weight};
 use super::{
-    Durability, Engine, Entries, Fatal, JournalOptions, LogStart, Order, Record, Recovered,
+    Durability, Engine, Entries, Fatal, Job, JournalOptions, LogStart, Record, Recovered,
     StoreError, Written,
 };
 use crate::ids::ShardId;
 use crate::store::error::io;
-use crate::store::reports::panic_text;
+use crate::store::start_progress::panic_text;
 use crate::{clock, codec};
 
 /// Size of entries after which a batch takes no more submissions, in bytes. Limits the duration of
@@ -30,7 +30,7 @@ const BATCH_BYTES_MAX: u64 = 8 << 20;
 
 /// State that the writer shares with the handles.
 pub(super) struct SharedState {
-    pub(super) pulse: Arc<Pulse>,
+    pub(super) pulse: Arc<StatsRecorder>,
     pub(super) pinned: Arc<Mutex<BTreeSet<ShardId>>>,
     pub(super) stopped: Arc<AtomicBool>,
 }
@@ -38,7 +38,7 @@ pub(super) struct SharedState {
 pub(super) struct Writer {
     dir: PathBuf,
     engine: Arc<Engine>,
-    shards: BTreeMap<ShardId, Known>,
+    shards: BTreeMap<ShardId, LogState>,
     sync: bool,
     fatal: Fatal,
     shared: SharedState,
@@ -56,7 +56,7 @@ pub(super) struct Writer {
 
 /// State of a shard's log. Needed to check records, and to write the states again after a reset.
 #[derive(Default)]
-struct Known {
+struct LogState {
     start: LogStart,
     last: u64,
     hard_state: HardState,
@@ -94,7 +94,7 @@ impl Writer {
         Ok(Self {
             dir: dir.to_owned(),
             engine,
-            shards: recovered.iter().map(|(shard, log)| (*shard, Known::of(log))).collect(),
+            shards: recovered.iter().map(|(shard, log)| (*shard, LogState::of(log))).collect(),
             sync: options.durability == Durability::Disk,
             fatal: options.fatal,
             shared,
@@ -108,7 +108,7 @@ impl Writer {
         })
     }
 
-    pub(super) fn run(mut self, orders_in: &Receiver<Order>) {
+    pub(super) fn run(mut self, orders_in: &Receiver<Job>) {
         let ended = self.serve(orders_in);
         self.shared.stopped.store(true, Ordering::Release);
         if let Err(error) = ended {
@@ -125,7 +125,7 @@ impl Writer {
         }
     }
 
-    fn serve(&mut self, orders_in: &Receiver<Order>) -> Result<(), StoreError> {
+    fn serve(&mut self, orders_in: &Receiver<Job>) -> Result<(), StoreError> {
         let mut batch = LogBatch::default();
         while let Ok(order) = orders_in.recv() {
             let (submissions, open) = gather(order, orders_in);
@@ -225,7 +225,7 @@ impl Writer {
     }
 }
 
-impl Known {
+impl LogState {
     fn of(log: &Recovered) -> Self {
         Self {
             start: log.start,
@@ -358,10 +358,10 @@ impl Purger {
 }
 
 /// Collects waiting submissions up to the size limit. Returns `false` if the journal must close.
-fn gather(first: Order, orders_in: &Receiver<Order>) -> (Vec<Submission>, bool) {
+fn gather(first: Job, orders_in: &Receiver<Job>) -> (Vec<Submission>, bool) {
     let (mut submissions, mut bytes, mut next) = (Vec::new(), 0, Some(first));
     while let Some(order) = next {
-        let Order::Write(records, done) = order else { return (submissions, false) };
+        let Job::Write(records, done) = order else { return (submissions, false) };
         bytes += weight(&records);
         submissions.push((records, done));
         next = if bytes < BATCH_BYTES_MAX { orders_in.try_recv().ok() } else { None };

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn refused(dir: &Path, wanted: &Wanted) -> StoreError {
+fn refused(dir: &Path, wanted: &ExpectedIdentity) -> StoreError {
     match Store::open(dir, wanted, options()) {
         Err(error) => error,
         Ok(_) => panic!("the directory was accepted"),
@@ -35,11 +35,11 @@ fn an_identity_is_drawn_once_and_found_again() {
 fn the_directory_of_another_node_is_refused() {
     let dir = born();
     let mut others = BTreeMap::new();
-    others.insert("cluster", Wanted { cluster: "other".to_owned(), ..wanted() });
-    others.insert("node", Wanted { node: "south".to_owned(), ..wanted() });
-    others.insert("node_id", Wanted { node_id: NodeId(2), ..wanted() });
-    others.insert("shards", Wanted { shards: 64, ..wanted() });
-    others.insert("members", Wanted { members: vec!["north".to_owned()], ..wanted() });
+    others.insert("cluster", ExpectedIdentity { cluster: "other".to_owned(), ..wanted() });
+    others.insert("node", ExpectedIdentity { node: "south".to_owned(), ..wanted() });
+    others.insert("node_id", ExpectedIdentity { node_id: NodeId(2), ..wanted() });
+    others.insert("shards", ExpectedIdentity { shards: 64, ..wanted() });
+    others.insert("members", ExpectedIdentity { members: vec!["north".to_owned()], ..wanted() });
     for (line, other) in others {
         match refused(dir.path(), &other) {
             StoreError::Foreign { what, found, wanted, file } => {
@@ -56,7 +56,7 @@ fn the_directory_of_another_node_is_refused() {
 #[test]
 fn a_directory_that_never_took_part_adopts_a_corrected_configuration() {
     let dir = tempfile::tempdir().unwrap();
-    let wrong = Wanted { shards: 64, ..wanted() };
+    let wrong = ExpectedIdentity { shards: 64, ..wanted() };
     Store::open(dir.path(), &wrong, options()).unwrap().0.close();
     let (corrected, _) = store(dir.path());
     assert_eq!(corrected.identity.is, wanted());
@@ -122,7 +122,7 @@ fn a_lost_journal_is_not_an_empty_one() {
 #[test]
 fn a_name_that_would_break_the_file_is_refused() {
     let dir = tempfile::tempdir().unwrap();
-    let error = refused(dir.path(), &Wanted { cluster: "a\nb".to_owned(), ..wanted() });
+    let error = refused(dir.path(), &ExpectedIdentity { cluster: "a\nb".to_owned(), ..wanted() });
     assert!(matches!(error, StoreError::Unwritable { .. }), "{error}");
 }
 

@@ -24,8 +24,10 @@ pub(super) fn begins_anew(dir: &Path, before: &Incarnations) -> Incarnations {
     let incarnations = store.incarnations.clone();
     assert_eq!(incarnations.incarnation, None, "the node must not choose an incarnation alone");
     assert_ne!(incarnations.directory, before.directory);
-    let over =
-        Known { incarnation: before.incarnation.unwrap(), directory: Some(before.directory) };
+    let over = KnownDirectory {
+        incarnation: before.incarnation.unwrap(),
+        directory: Some(before.directory),
+    };
     assert_eq!(
         incarnations.known[&NodeId(1)],
         over,
@@ -78,7 +80,7 @@ fn a_format_1_directory_gets_the_first_incarnation() {
         let (store, recovery) = open(dir.path());
         assert_eq!(store.incarnations.directory, identity.store_id);
         assert_eq!(store.incarnations.incarnation, Some(Incarnation::FIRST));
-        let unknown = Known { incarnation: Incarnation::FIRST, directory: None };
+        let unknown = KnownDirectory { incarnation: Incarnation::FIRST, directory: None };
         let others = [(NodeId(2), unknown), (NodeId(3), unknown)];
         assert_eq!(store.incarnations.known, BTreeMap::from(others));
         assert_eq!(recovery.shards.len(), 1);

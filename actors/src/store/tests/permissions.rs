@@ -57,7 +57,7 @@ fn the_permissions_of_a_foreign_directory_do_not_change() {
     fill(dir.path());
     let identity = dir.path().join("node.id");
     allow(&identity, 0o644);
-    let foreign = Wanted { node: "south".to_owned(), ..wanted() };
+    let foreign = ExpectedIdentity { node: "south".to_owned(), ..wanted() };
     assert!(Store::open(dir.path(), &foreign, options()).is_err());
     assert_eq!(mode(&identity), 0o644);
 }

@@ -25,7 +25,7 @@ use actors::router::{Introduction, Router};
 use actors::session::{Identity, Limits};
 use actors::shard::leader::{Notice, Quota};
 use actors::shard::replica::{Pace, Replica};
-use actors::shard::worker::{self, Core, Host as _, Msg, Push, Settings};
+use actors::shard::worker::{self, Host as _, Msg, Push, Settings, WorkerCore};
 use actors::store;
 use actors::user::{self, rules as user_rules};
 
@@ -72,7 +72,7 @@ pub(crate) struct Node {
     pub(crate) wall: Clock,
     clock: Arc<NodeClock>,
     pub(crate) router: Router,
-    worker: Core,
+    worker: WorkerCore,
     actors: Actors,
     links: Links,
     drive: Drive,
@@ -147,7 +147,7 @@ impl Node {
         let levels = KnownLevels::new(program, []).steady_after(STEADY);
         let (drive, settings) =
             (env.disks[index].clone(), settings(env, (clock.clone(), levels.clone()), push));
-        let worker = Core::new(
+        let worker = WorkerCore::new(
             Arc::new(actors.clone()),
             Arc::new(drive.clone()),
             router.clone(),
@@ -253,7 +253,7 @@ impl Node {
         }
         let found = self.drive.recover();
         let opened =
-            worker::open(&map, (me, incarnations), found, &self.drive, &self.settings).unwrap();
+            worker::open(&map, me, incarnations, found, &self.drive, &self.settings).unwrap();
         self.actors.send(Msg::Host(opened));
     }
 

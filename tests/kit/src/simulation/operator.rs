@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::{NodeId, SessionId, UserId};
-use actors::map::lookup::Waiting;
+use actors::map::lookup::Candidate;
 use actors::map::rules::{Request, Situation, plan};
 use actors::map::{self, ClusterMap, Contact};
 #[cfg(debug_assertions)]
@@ -100,7 +100,7 @@ impl World {
         let router = self.nodes[*index].as_ref().unwrap().router.clone();
         let map = router.map();
         let spare = (usize::from(map.last.0)..MACHINES).take(2);
-        let waiting = spare.map(|index| Waiting {
+        let waiting = spare.map(|index| Candidate {
             contact: contact(node_id(index)),
             directory: self.env.incarnations[index].directory.0,
             free_bytes: None,

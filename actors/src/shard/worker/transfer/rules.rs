@@ -23,7 +23,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 /// Identifies a checkpoint and the leadership in which it is sent. A leader always divides the same
 /// checkpoint into the same pieces, and never sends an older one after a newer one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Which {
+pub(super) struct TransferId {
     /// The term of the sending leader.
     pub(super) leadership: u64,
     /// The index of the last entry in the checkpoint.
@@ -34,16 +34,16 @@ pub(super) struct Which {
 
 /// State of an outgoing checkpoint.
 #[derive(Debug)]
-pub(super) struct Sending {
-    pub(super) which: Which,
+pub(super) struct SendRules {
+    pub(super) which: TransferId,
     sent: u32,
     taken: u32,
     complete: bool,
     progress: Duration,
 }
 
-impl Sending {
-    pub(super) const fn new(which: Which, now: Duration) -> Self {
+impl SendRules {
+    pub(super) const fn new(which: TransferId, now: Duration) -> Self {
         Self { which, sent: 0, taken: 0, complete: false, progress: now }
     }
 
@@ -85,9 +85,9 @@ enum Stage {
 
 /// State of an incoming checkpoint.
 #[derive(Debug)]
-pub(super) struct Receiving {
+pub(super) struct ReceiveRules {
     pub(super) from: NodeId,
-    pub(super) which: Which,
+    pub(super) which: TransferId,
     /// The number of this transfer. Results of disk operations carry it, too.
     number: u64,
     next: u32,
@@ -125,9 +125,9 @@ pub(super) enum Answer {
 
 /// Classifies a received piece, given the current incoming checkpoint.
 pub(super) fn judge(
-    receiving: Option<&Receiving>,
+    receiving: Option<&ReceiveRules>,
     from: NodeId,
-    which: Which,
+    which: TransferId,
     piece: u32,
 ) -> Piece {
     let fresh = if piece == 0 { Piece::Begins } else { Piece::Unexpected };
@@ -147,8 +147,8 @@ pub(super) fn judge(
     }
 }
 
-impl Receiving {
-    pub(super) const fn new(from: NodeId, which: Which, number: u64) -> Self {
+impl ReceiveRules {
+    pub(super) const fn new(from: NodeId, which: TransferId, number: u64) -> Self {
         let stage = Stage::Receiving;
         Self { from, which, number, next: 0, taken: 0, complete: false, stage }
     }
@@ -211,8 +211,8 @@ mod tests {
 
     const FROM: NodeId = NodeId(1);
 
-    fn which(leadership: u64, index: u64) -> Which {
-        Which { leadership, index, term: 1 }
+    fn which(leadership: u64, index: u64) -> TransferId {
+        TransferId { leadership, index, term: 1 }
     }
 
     fn at(seconds: u64) -> Duration {
@@ -220,8 +220,8 @@ mod tests {
     }
 
     /// Returns a transfer with `came` received pieces, of which `on_disk` are on disk.
-    fn receiving(came: u32, on_disk: u32) -> Receiving {
-        let mut receiving = Receiving::new(FROM, which(3, 70), 1);
+    fn receiving(came: u32, on_disk: u32) -> ReceiveRules {
+        let mut receiving = ReceiveRules::new(FROM, which(3, 70), 1);
         (0..came).for_each(|_| receiving.goes_on(false));
         for taken in 1..=on_disk {
             assert_eq!(receiving.done(1), Answer::Taken(taken));
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn a_sender_waits_for_the_disk_of_the_receiver() {
-        let mut sending = Sending::new(which(3, 70), at(0));
+        let mut sending = SendRules::new(which(3, 70), at(0));
         for piece in 0..PIECES_UNDER_WAY_MAX {
             assert_eq!(sending.next(), Some(piece));
             sending.sent(false, at(0));
@@ -246,7 +246,7 @@ mod tests {
 
     #[test]
     fn only_a_transfer_without_progress_is_given_up() {
-        let mut sending = Sending::new(which(3, 70), at(0));
+        let mut sending = SendRules::new(which(3, 70), at(0));
         sending.sent(false, at(20));
         sending.taken(1, at(40));
         assert!(!sending.is_stuck(at(60)));
@@ -284,7 +284,7 @@ mod tests {
 
     #[test]
     fn results_of_a_replaced_transfer_are_ignored() {
-        let mut receiving = Receiving::new(FROM, which(4, 80), 2);
+        let mut receiving = ReceiveRules::new(FROM, which(4, 80), 2);
         receiving.goes_on(true);
         assert_eq!(receiving.done(1), Answer::Stale);
         assert_eq!(receiving.taken(), 0);
@@ -295,9 +295,9 @@ mod tests {
     }
 
     /// A simulated transfer: both ends, the link, and the receiver's disk.
-    struct Way {
-        sending: Sending,
-        receiving: Option<Receiving>,
+    struct SimulatedTransfer {
+        sending: SendRules,
+        receiving: Option<ReceiveRules>,
         pieces: VecDeque<u32>,
         words: VecDeque<u32>,
         disk: VecDeque<u32>,
@@ -307,7 +307,7 @@ mod tests {
     /// Number of pieces of the checkpoint.
     const ALL: u32 = 9;
 
-    impl Way {
+    impl SimulatedTransfer {
         fn send(&mut self) {
             if let Some(piece) = self.sending.next() {
                 self.pieces.push_back(piece);
@@ -318,10 +318,10 @@ mod tests {
         fn receive(&mut self) {
             let Some(piece) = self.pieces.pop_front() else { return };
             match judge(self.receiving.as_ref(), FROM, which(3, 70), piece) {
-                Piece::Begins => self.receiving = Some(Receiving::new(FROM, which(3, 70), 1)),
+                Piece::Begins => self.receiving = Some(ReceiveRules::new(FROM, which(3, 70), 1)),
                 Piece::Next => {}
                 Piece::Repeats => {
-                    self.words.extend(self.receiving.as_ref().map(Receiving::taken));
+                    self.words.extend(self.receiving.as_ref().map(ReceiveRules::taken));
                     return;
                 }
                 Piece::Unexpected => return,
@@ -348,8 +348,8 @@ mod tests {
         fn a_slow_disk_gets_every_piece_once_however_often_the_sender_begins_again(
             steps in prop::collection::vec(0_u8..12, 0..300),
         ) {
-            let mut way = Way {
-                sending: Sending::new(which(3, 70), at(0)),
+            let mut way = SimulatedTransfer {
+                sending: SendRules::new(which(3, 70), at(0)),
                 receiving: None,
                 pieces: VecDeque::new(),
                 words: VecDeque::new(),
@@ -367,11 +367,11 @@ mod tests {
                     9 => way.write(),
                     // The sender gives up and starts again. Pieces in flight still arrive, except
                     // in the last case, where they are lost with the link.
-                    10 => way.sending = Sending::new(which(3, 70), at(0)),
+                    10 => way.sending = SendRules::new(which(3, 70), at(0)),
                     _ => {
                         way.pieces.clear();
                         way.words.clear();
-                        way.sending = Sending::new(which(3, 70), at(0));
+                        way.sending = SendRules::new(which(3, 70), at(0));
                     }
                 }
                 prop_assert!(way.disk.len() <= PIECES_UNDER_WAY_MAX as usize);
