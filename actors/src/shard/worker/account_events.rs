@@ -11,8 +11,8 @@ impl WorkerCore {
     /// Tells the sessions of a user, except on the device `by`, that a part of the account has
     /// changed.
     pub(super) fn tell_changed(&mut self, user: &UserId, part: AccountPart, by: Option<&DeviceId>) {
-        for session in self.children.sessions_at(user) {
-            let device = self.children.device_of(user, session);
+        for session in self.users.sessions_at(user) {
+            let device = self.users.device_of(user, session);
             if device.as_ref() != by {
                 self.outgoing.tell(session, ShardEvent::Changed(part));
             }
@@ -21,7 +21,7 @@ impl WorkerCore {
 
     /// Tells the sessions of a user which tokens were revoked.
     pub(super) fn tell_revoked(&mut self, user: &UserId, access: &Access) {
-        for session in self.children.sessions_at(user) {
+        for session in self.users.sessions_at(user) {
             self.outgoing.tell(session, ShardEvent::Revoked(Box::new(access.clone())));
         }
     }
@@ -33,7 +33,7 @@ impl WorkerCore {
         Requester { session, request }: Requester,
         mut devices: Vec<DeviceInfo>,
     ) {
-        let connected = self.children.sessions_of(user);
+        let connected = self.users.sessions_of(user);
         for info in &mut devices {
             info.connected = connected.iter().any(|(_, device)| *device == info.device);
         }

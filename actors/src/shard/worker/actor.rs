@@ -1,5 +1,7 @@
 //! Shard worker actor: runs a worker in a node, with its child actors and their supervisors.
 
+mod ticker;
+
 use std::pin::pin;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::task::{Context, Poll, Waker};
@@ -9,13 +11,13 @@ use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, Supervisio
 use rand::Rng;
 
 use super::child_actors::Kind;
-use super::ticker::{Phase, Ticker};
 use super::{Child, Disks, Host, HostedShard, Msg, Settings, WorkerCore};
 use crate::clock;
 use crate::mailbox::{self, Mailbox};
 use crate::restart::{Restarts, Verdict};
 use crate::router::Router;
 use crate::user::{self, User};
+use ticker::{Phase, Ticker};
 
 /// Number of failures of one kind of actor within `FAILURES_WINDOW` after which their supervisor
 /// fails as well. All actors of this kind then start again.
@@ -209,9 +211,10 @@ fn start<A: Actor>(
 
 /// Starts the supervisor of one kind of actor.
 async fn supervise(worker: &ActorRef<Msg>, kind: Kind) -> Result<ActorRef<()>, ActorProcessingErr> {
-    let arguments = (kind, worker.clone());
-    let (supervisor, _) =
-        Actor::spawn_linked(None, Supervisor, arguments, worker.get_cell()).await?;
+    let failures = Restarts::new(FAILURES_MAX, FAILURES_WINDOW);
+    let state =
+        SupervisorState { kind, worker: worker.clone(), failures, started: clock::monotonic() };
+    let (supervisor, _) = Actor::spawn_linked(None, Supervisor, state, worker.get_cell()).await?;
     Ok(supervisor)
 }
 
@@ -228,15 +231,14 @@ struct SupervisorState {
 impl Actor for Supervisor {
     type Msg = ();
     type State = SupervisorState;
-    type Arguments = (Kind, ActorRef<Msg>);
+    type Arguments = SupervisorState;
 
     async fn pre_start(
         &self,
         _myself: ActorRef<()>,
-        (kind, worker): (Kind, ActorRef<Msg>),
+        state: SupervisorState,
     ) -> Result<SupervisorState, ActorProcessingErr> {
-        let failures = Restarts::new(FAILURES_MAX, FAILURES_WINDOW);
-        Ok(SupervisorState { kind, worker, failures, started: clock::monotonic() })
+        Ok(state)
     }
 
     async fn handle_supervisor_evt(

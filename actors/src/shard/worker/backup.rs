@@ -12,9 +12,9 @@ use raft::eraftpb::{Entry, EntryType};
 use raft::{GetEntriesContext, Storage as _};
 
 use super::{HostedShard, Msg, WorkerCore};
-use crate::ids::{SessionId, ShardId};
+use crate::ids::ShardId;
 use crate::packet::backup::{LogEntry, PinnedCheckpoint, Reply, Request, Step, Trace};
-use crate::packet::{Answer, ShardEvent};
+use crate::packet::{Answer, Requester, ShardEvent};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::{Command, State};
 use crate::store::{Chunk, Last, REPLICAS_TO_SPARE_ONE, ShardImage, StoreError};
@@ -27,9 +27,6 @@ const LEASE: Duration = Duration::from_secs(60);
 const BACKUPS_MAX: usize = 4;
 /// Maximum number of changed marks in one reply.
 const CHANGES_MAX: usize = 4_096;
-
-/// Session and number of a request.
-type Asker = (SessionId, u32);
 
 /// Backups that read a shard from this leader, by their numbers.
 #[derive(Default)]
@@ -75,6 +72,10 @@ impl Backups {
                 shorten(trace);
             }
         }
+    }
+
+    fn end(&mut self, backup: u64) {
+        self.0.remove(&backup);
     }
 
     fn renew(&mut self, backup: u64, now: Duration) -> &mut Lease {
@@ -127,19 +128,19 @@ impl Lease {
 
 impl WorkerCore {
     /// Carries out one step of a backup.
-    pub(super) fn backup_step(&mut self, shard: ShardId, asker: Asker, request: Request) {
+    pub(super) fn backup_step(&mut self, shard: ShardId, asker: Requester, request: Request) {
         let (Request { backup, step }, now) = (request, self.now());
         let Some(hosted) = self.shards.get_mut(&shard).filter(|hosted| hosted.role.serves) else {
-            self.outgoing.tell(asker.0, ShardEvent::NotLeader { shard });
+            self.outgoing.tell(asker.session, ShardEvent::NotLeader { shard });
             return self.schedule();
         };
-        let HostedShard { backups, replica, storing, .. } = hosted;
+        let HostedShard { backups, replica, checkpoints, .. } = hosted;
         let lease = backups.renew(backup, now);
         let reply = match step {
             Step::Begin => {
                 // The pin also keeps the next checkpoint from starting before the repeated step.
                 let begun = lease.begin(replica, self.storage.image(shard).unwrap_or_default());
-                if storing.is_running() { Reply::Later } else { begun }
+                if checkpoints.is_running() { Reply::Later } else { begun }
             }
             Step::Part { of, after } if lease.pinned == Some(of) => {
                 let worker = Arc::clone(&self.host);
@@ -151,7 +152,7 @@ impl WorkerCore {
             Step::Log { after, upto } => lease.log(replica, after, upto),
             Step::Marks => lease.marks(replica),
             Step::End => {
-                backups.0.remove(&backup);
+                backups.end(backup);
                 Reply::Ended
             }
         };
@@ -162,7 +163,7 @@ impl WorkerCore {
     pub(super) fn backup_part(
         &mut self,
         shard: ShardId,
-        asker: Asker,
+        asker: Requester,
         of: PinnedCheckpoint,
         chunk: Result<Chunk, StoreError>,
     ) {
@@ -184,7 +185,12 @@ impl WorkerCore {
         self.answer_backup(shard, asker, reply);
     }
 
-    fn answer_backup(&mut self, shard: ShardId, (session, request): Asker, reply: Reply) {
+    fn answer_backup(
+        &mut self,
+        shard: ShardId,
+        Requester { session, request }: Requester,
+        reply: Reply,
+    ) {
         let answer = Ok(Answer::Backup(Box::new(reply)));
         self.outgoing.tell(session, ShardEvent::Answer { request, answer });
         self.touch_if_due(shard);

@@ -1,12 +1,13 @@
 //! Connected users: attached sessions, and the `User` actors, which stop while their user is idle.
 
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorId;
 
-use super::Child;
-use super::child_actors::{ChildActors, WorkerPort};
+use super::child_actors::WorkerPort;
+use super::{Child, Host};
 use crate::ids::{DeviceId, NodeId, SessionId, ShardId, UserId};
 use crate::packet::{DetachReason, ShardEvent};
 use crate::user::{self, rules};
@@ -15,6 +16,16 @@ use crate::user::{self, rules};
 const STOP_AFTER: Duration = Duration::from_secs(5);
 /// Maximum number of actors asked to stop in one round.
 const STOP_AT_ONCE: usize = 400;
+
+/// The users with a session at the shards that a worker leads.
+pub(super) struct ConnectedUsers {
+    host: Arc<dyn Host>,
+    limits: rules::Limits,
+    by_user: HashMap<UserId, ConnectedUser>,
+    owner_of: HashMap<ActorId, UserId>,
+    /// Users with sessions attached or detached since the last `take_changed`.
+    changed: Vec<UserId>,
+}
 
 /// An attached session.
 struct Attachment {
@@ -32,39 +43,43 @@ enum ActorState {
 }
 
 /// A connected user with all attached sessions.
-pub(super) struct ConnectedUser {
+struct ConnectedUser {
     state: ActorState,
     sessions: Vec<Attachment>,
     /// Number of inputs sent to the actor.
     sent: u64,
-    /// The value of `sent` at the last check for activity, and the time since which it has been the
-    /// same.
-    looked: (u64, Duration),
+    /// Value of `sent` at the last check for activity.
+    sent_at_check: u64,
+    /// Time since which `sent` has had that value.
+    idle_since: Duration,
 }
 
 impl ConnectedUser {
     fn new(limits: rules::Limits) -> Self {
         let state = ActorState::Stopped(rules::User::new(limits));
-        Self { state, sessions: Vec::new(), sent: 0, looked: (0, Duration::ZERO) }
+        Self { state, sessions: Vec::new(), sent: 0, sent_at_check: 0, idle_since: Duration::ZERO }
     }
 
     /// Returns the sessions and their generations, which must be told that their attachment is
     /// lost.
-    pub(super) fn lost(self) -> Vec<(SessionId, u32)> {
+    fn lost(self) -> Vec<(SessionId, u32)> {
         self.sessions.into_iter().map(|attached| (attached.session, attached.generation)).collect()
-    }
-
-    /// Makes the actor fail, if it is running.
-    pub(super) fn crash(&self) {
-        if let ActorState::Active(actor) = &self.state {
-            actor.send(user::Msg::Crash);
-        }
     }
 }
 
-impl ChildActors {
+impl ConnectedUsers {
+    pub(super) fn new(host: Arc<dyn Host>, limits: rules::Limits) -> Self {
+        Self {
+            host,
+            limits,
+            by_user: HashMap::new(),
+            owner_of: HashMap::new(),
+            changed: Vec::new(),
+        }
+    }
+
     /// Sends an input to a user's actor and starts the actor if necessary.
-    pub(super) fn user(&mut self, shard: ShardId, term: u64, user: UserId, input: rules::Input) {
+    pub(super) fn send(&mut self, shard: ShardId, term: u64, user: UserId, input: rules::Input) {
         let limits = self.limits;
         let connected =
             self.by_user.entry(user.clone()).or_insert_with(|| ConnectedUser::new(limits));
@@ -79,18 +94,19 @@ impl ChildActors {
                 device,
                 heard: Duration::MAX,
             });
-            self.moved.push(user.clone());
+            self.changed.push(user.clone());
         }
-        self.hand(shard, term, &user, input);
+        self.deliver(shard, term, &user, input);
     }
 
     /// Passes an input from a session to the user's actor. If the session is not attached, returns
     /// the `Closed` message for it.
-    pub(super) fn attached(
+    pub(super) fn send_from_session(
         &mut self,
         shard: ShardId,
         term: u64,
-        (user, session): (&UserId, SessionId),
+        user: &UserId,
+        session: SessionId,
         input: rules::Input,
     ) -> Option<ShardEvent> {
         let generation = match &input {
@@ -99,7 +115,7 @@ impl ChildActors {
             _ => return None,
         };
         if self.device_of(user, session).is_some() {
-            self.hand(shard, term, user, input);
+            self.deliver(shard, term, user, input);
             return None;
         }
         Some(ShardEvent::Closed { generation, why: DetachReason::Lost })
@@ -107,7 +123,7 @@ impl ChildActors {
 
     /// Sends an input to a user's actor if the user is connected. Returns the device if this input
     /// detaches the last session.
-    pub(super) fn connected(
+    pub(super) fn send_if_connected(
         &mut self,
         shard: ShardId,
         term: u64,
@@ -122,27 +138,27 @@ impl ChildActors {
             let gone = at.map(|at| connected.sessions.remove(at));
             if connected.sessions.is_empty() {
                 last = gone.map(|gone| gone.device);
-                self.moved.push(user.clone());
+                self.changed.push(user.clone());
                 if matches!(connected.state, ActorState::Stopped(_)) {
                     self.by_user.remove(user);
                     return last;
                 }
             }
         }
-        self.hand(shard, term, user, input);
+        self.deliver(shard, term, user, input);
         last
     }
 
-    fn hand(&mut self, shard: ShardId, term: u64, user: &UserId, input: rules::Input) {
+    fn deliver(&mut self, shard: ShardId, term: u64, user: &UserId, input: rules::Input) {
         let Some(connected) = self.by_user.get_mut(user) else { return };
         if let ActorState::Stopped(known) = &connected.state {
-            let port = Arc::new(WorkerPort { worker: Arc::clone(&self.host), shard, term });
+            let port = Arc::new(WorkerPort::new(&self.host, shard, term));
             let (known, name) = (known.clone(), user.clone());
             let arguments = user::Arguments { user: name, known, port };
             // Without a supervisor no actor can start. All sessions are about to be told to attach
             // again.
             let Some(actor) = self.host.start_user(arguments) else { return };
-            self.owners.insert(actor.id(), user.clone());
+            self.owner_of.insert(actor.id(), user.clone());
             connected.state = ActorState::Active(actor);
         }
         if let ActorState::Active(actor) = &connected.state {
@@ -157,11 +173,10 @@ impl ChildActors {
         let mut idle = Vec::new();
         for (user, connected) in &mut self.by_user {
             let ActorState::Active(actor) = &connected.state else { continue };
-            let (sent, since) = connected.looked;
-            if sent != connected.sent {
-                connected.looked = (connected.sent, now);
-            } else if now >= since + STOP_AFTER && idle.len() < STOP_AT_ONCE {
-                connected.looked = (sent, now);
+            if connected.sent_at_check != connected.sent {
+                (connected.sent_at_check, connected.idle_since) = (connected.sent, now);
+            } else if now >= connected.idle_since + STOP_AFTER && idle.len() < STOP_AT_ONCE {
+                connected.idle_since = now;
                 idle.push((user, actor));
             }
         }
@@ -177,7 +192,7 @@ impl ChildActors {
             && active.id() == actor
             && connected.sent == known.handled()
         {
-            self.owners.remove(&actor);
+            self.owner_of.remove(&actor);
             active.stop();
             connected.state = ActorState::Stopped(known);
             // An input arrived just after the last session had detached.
@@ -189,32 +204,68 @@ impl ChildActors {
 
     /// Stops the actor of a user without sessions, unless it was sent another input in the
     /// meantime.
-    pub(super) fn left(&mut self, user: &UserId, handled: u64) {
+    pub(super) fn remove_if_idle(&mut self, user: &UserId, handled: u64) {
         if self.by_user.get(user).is_some_and(|connected| connected.sent == handled) {
-            self.end_user(user);
+            self.remove(user);
         }
     }
 
-    pub(super) fn end_user(&mut self, user: &UserId) {
-        self.moved.push(user.clone());
+    /// Removes the selected users and stops their actors, in the order of their names.
+    pub(super) fn remove_where(&mut self, is_selected: impl Fn(&UserId) -> bool) {
+        let users: BTreeSet<UserId> =
+            self.names().filter(|user| is_selected(user)).cloned().collect();
+        users.iter().for_each(|user| self.remove(user));
+    }
+
+    fn remove(&mut self, user: &UserId) {
+        self.changed.push(user.clone());
         if let Some(ActorState::Active(actor)) = self.by_user.remove(user).map(|c| c.state) {
-            self.owners.remove(&actor.id());
+            self.owner_of.remove(&actor.id());
             actor.stop();
         }
     }
 
+    /// Removes the user of an actor that has ended. Returns the lost attachments.
+    pub(super) fn actor_gone(&mut self, id: ActorId) -> Vec<(SessionId, u32)> {
+        let Some(user) = self.owner_of.remove(&id) else { return Vec::new() };
+        let lost = self.by_user.remove(&user).map(ConnectedUser::lost).unwrap_or_default();
+        self.changed.push(user);
+        lost
+    }
+
     /// Removes all users. Returns the sessions and their generations, which must be told that their
     /// attachment is lost.
-    pub(super) fn all_lost(&mut self) -> Vec<(SessionId, u32)> {
+    pub(super) fn all_gone(&mut self) -> Vec<(SessionId, u32)> {
         let mut lost = Vec::new();
         for (user, connected) in self.by_user.drain() {
-            self.moved.push(user);
+            self.changed.push(user);
             if let ActorState::Active(actor) = &connected.state {
-                self.owners.remove(&actor.id());
+                self.owner_of.remove(&actor.id());
             }
             lost.extend(connected.lost());
         }
         lost
+    }
+
+    /// Makes the actor of a user fail, if it is running.
+    pub(super) fn crash(&self, user: &UserId) {
+        if let Some(ActorState::Active(actor)) = self.by_user.get(user).map(|it| &it.state) {
+            actor.send(user::Msg::Crash);
+        }
+    }
+
+    /// Returns the users whose sessions have changed since the last call, in the order of their
+    /// names.
+    pub(super) fn take_changed(&mut self) -> Vec<UserId> {
+        let mut changed = std::mem::take(&mut self.changed);
+        changed.sort_unstable();
+        changed.dedup();
+        changed
+    }
+
+    /// Returns all connected users, in any order.
+    pub(super) fn names(&self) -> impl Iterator<Item = &UserId> {
+        self.by_user.keys()
     }
 
     /// Returns the gateway node and the device of each session of a user.
@@ -241,7 +292,7 @@ impl ChildActors {
     }
 
     /// Records a sign of life of a session.
-    pub(super) fn heard(&mut self, user: &UserId, session: SessionId, now: Duration) {
+    pub(super) fn mark_alive(&mut self, user: &UserId, session: SessionId, now: Duration) {
         let connected = self.by_user.get_mut(user).into_iter();
         let mut sessions = connected.flat_map(|connected| &mut connected.sessions);
         if let Some(attached) = sessions.find(|attached| attached.session == session) {
@@ -251,14 +302,14 @@ impl ChildActors {
 
     /// Returns the attachments for which `wanted` is true, given their session and the time of the
     /// last sign of life.
-    pub(super) fn those(
+    pub(super) fn attachments_where(
         &self,
         wanted: impl Fn(SessionId, Duration) -> bool,
     ) -> Vec<(UserId, SessionId, u32)> {
         let mut found = Vec::new();
         for (user, connected) in &self.by_user {
-            let those = connected.sessions.iter().filter(|a| wanted(a.session, a.heard));
-            found.extend(those.map(|a| (user.clone(), a.session, a.generation)));
+            let selected = connected.sessions.iter().filter(|a| wanted(a.session, a.heard));
+            found.extend(selected.map(|a| (user.clone(), a.session, a.generation)));
         }
         found.sort_unstable();
         found
@@ -323,7 +374,7 @@ mod tests {
     }
 
     struct Fixture {
-        children: ChildActors,
+        users: ConnectedUsers,
         heard: UnboundedReceiver<Msg>,
     }
 
@@ -332,8 +383,8 @@ mod tests {
             let (sender, receiver) = unbounded_channel();
             let (worker, _) = Actor::spawn(None, Probe, sender).await.expect("the probe starts");
             let actors = Actors::start(&worker).await.expect("the supervisors start");
-            let children = ChildActors::new(Arc::new(actors), rules::Limits::default());
-            Self { children, heard: receiver }
+            let users = ConnectedUsers::new(Arc::new(actors), rules::Limits::default());
+            Self { users, heard: receiver }
         }
 
         async fn hears(&mut self) -> Msg {
@@ -363,14 +414,14 @@ mod tests {
                 position,
                 acked: Number(0),
             };
-            self.children.user(ShardId(0), 1, ann(), attach);
+            self.users.send(ShardId(0), 1, ann(), attach);
             self.outputs().await;
         }
 
         /// Simulates an idle time. Returns the answer of the actor to the request to stop.
         async fn asked_to_rest(&mut self) -> (ActorId, rules::User) {
-            self.children.stop_idle(Duration::from_secs(1));
-            self.children.stop_idle(Duration::from_secs(1) + STOP_AFTER);
+            self.users.stop_idle(Duration::from_secs(1));
+            self.users.stop_idle(Duration::from_secs(1) + STOP_AFTER);
             loop {
                 if let Msg::UserIdle(actor, _, known) = self.hears().await {
                     return (actor, known);
@@ -379,7 +430,7 @@ mod tests {
         }
 
         fn rests(&self) -> bool {
-            matches!(self.children.by_user[&ann()].state, ActorState::Stopped(_))
+            matches!(self.users.by_user[&ann()].state, ActorState::Stopped(_))
         }
     }
 
@@ -403,14 +454,13 @@ mod tests {
         stage.attach().await;
         assert!(!stage.rests());
         let (actor, known) = stage.asked_to_rest().await;
-        stage.children.user_idle(actor, &ann(), known);
+        stage.users.user_idle(actor, &ann(), known);
         assert!(stage.rests());
         assert!(
-            stage.children.device_of(&ann(), session()).is_some(),
+            stage.users.device_of(&ann(), session()).is_some(),
             "the session must stay attached"
         );
-        let who = (&ann(), session());
-        let lost = stage.children.attached(ShardId(0), 1, who, acknowledge(3));
+        let lost = stage.users.send_from_session(ShardId(0), 1, &ann(), session(), acknowledge(3));
         assert_eq!(lost, None);
         assert!(!stage.rests());
         // The acknowledgement is valid only if the actor still knows that it has sent three
@@ -425,8 +475,8 @@ mod tests {
         let mut stage = Fixture::new().await;
         stage.attach().await;
         let (actor, known) = stage.asked_to_rest().await;
-        stage.children.connected(ShardId(0), 1, &ann(), acknowledge(3));
-        stage.children.user_idle(actor, &ann(), known);
+        stage.users.send_if_connected(ShardId(0), 1, &ann(), acknowledge(3));
+        stage.users.user_idle(actor, &ann(), known);
         assert!(!stage.rests(), "the actor was sent another input");
         assert_eq!(stage.outputs().await.len(), 1);
     }
@@ -437,11 +487,11 @@ mod tests {
         stage.attach().await;
         let detach = rules::Input::Detach { session: session(), generation: 1 };
         let device = DeviceId::parse("phone").expect("a name");
-        assert_eq!(stage.children.connected(ShardId(0), 1, &ann(), detach), Some(device));
+        assert_eq!(stage.users.send_if_connected(ShardId(0), 1, &ann(), detach), Some(device));
         // The actor's request to end after the detach is ignored, because this input arrives first.
-        stage.children.connected(ShardId(0), 1, &ann(), acknowledge(3));
+        stage.users.send_if_connected(ShardId(0), 1, &ann(), acknowledge(3));
         let (actor, known) = stage.asked_to_rest().await;
-        stage.children.user_idle(actor, &ann(), known);
-        assert!(!stage.children.has(&ann()));
+        stage.users.user_idle(actor, &ann(), known);
+        assert!(!stage.users.is_connected(&ann()));
     }
 }

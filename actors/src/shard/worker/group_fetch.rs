@@ -26,13 +26,13 @@ impl WorkerCore {
     }
 
     /// Returns group messages to the node that requested them.
-    pub(super) fn give(&mut self, node: NodeId, fetched: FetchReply) {
+    pub(super) fn send_fetch_reply(&mut self, node: NodeId, fetched: FetchReply) {
         let to = fetched.to;
         self.outgoing.replica(node, to, Packet::Fetched(Box::new(fetched)));
     }
 
     /// Requests messages of a large group.
-    pub(super) fn ask_for(&mut self, fetch: Fetch, source: Source) {
+    pub(super) fn send_fetch(&mut self, fetch: Fetch, source: Source) {
         let of = self.router.shard_of(&UserId::of_group(&fetch.group));
         let packet = Packet::Fetch(Box::new(fetch));
         match source {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ractor::{ActorId, RpcReplyPort};
 
-use super::{HostedShard, child_actors, profiles, run_cache};
+use super::{HostedShard, StateVersion, child_actors, profiles, run_cache};
 use crate::clock::Clock;
 use crate::ids::{NodeId, SessionId, ShardId, Timestamp, UserId};
 use crate::level::KnownLevels;
@@ -14,7 +14,7 @@ use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::{Mailbox, Policy};
 use crate::mailbox::send_queue;
 use crate::packet::backup::PinnedCheckpoint;
-use crate::packet::{LeaderRequest, Packet};
+use crate::packet::{LeaderRequest, Packet, Requester};
 use crate::router;
 use crate::shard::leader::{Notice, Quota, RunPurpose};
 use crate::shard::replica::{Pace, Role};
@@ -73,17 +73,16 @@ pub enum Msg {
     User(ShardId, u64, UserId, Vec<user::rules::Output>),
     /// State of an idle user's actor, so that the actor can stop.
     UserIdle(ActorId, UserId, user::rules::User),
-    /// A mailbox loaded from disk. The number tells which installed checkpoint it belongs to.
-    Warmed((ShardId, u64), Box<Result<(Mailbox, CheckpointIndex), StoreError>>, UserId),
+    /// A mailbox loaded from disk.
+    Warmed(StateVersion, Box<Result<(Mailbox, CheckpointIndex), StoreError>>, UserId),
     /// A run of log entries loaded from disk.
-    RunRead(ShardId, (UserId, SealedRun), Result<run_cache::Entries, StoreError>, RunPurpose),
-    /// Profile summaries loaded from disk for a session. The number tells which installed
-    /// checkpoint they belong to.
-    ProfilesRead((ShardId, u64), SessionId, profiles::Read),
+    RunRead(ShardId, UserId, SealedRun, Result<run_cache::Entries, StoreError>, RunPurpose),
+    /// Profile summaries loaded from disk for a session.
+    ProfilesRead(StateVersion, SessionId, profiles::ReadOutcome),
     /// A piece of a checkpoint read for a node, with the number of the transfer.
     Exported(ShardId, NodeId, u64, Result<Chunk, StoreError>),
-    /// A part of a checkpoint read for a backup, with session and number of the request.
-    BackupPart(ShardId, (SessionId, u32), PinnedCheckpoint, Result<Chunk, StoreError>),
+    /// A part of a checkpoint read for a backup.
+    BackupPart(ShardId, Requester, PinnedCheckpoint, Result<Chunk, StoreError>),
     /// The result of one step of receiving a checkpoint, with the number of the transfer.
     Imported(ShardId, u64, Result<(), StoreError>),
     /// The checkpoint of a shard that has moved away is deleted.

@@ -12,6 +12,15 @@
 //! `WorkerCore` is the worker as a state machine. An actor with a thread of its own runs it in a node
 //! ([`Worker`]), and the simulation runs it with another [`Host`].
 //!
+//! | part | modules |
+//! |---|---|
+//! | from a request to its answer | `inputs`, `hosted_shard`, `outputs`, `outgoing_packets` |
+//! | batches | `flush_schedule`, `deferred_proposals`, `pacer` |
+//! | child actors | `child_actors`, `mailbox_actors`, `connected_users` |
+//! | disk | `recovery`, `checkpoint`, `disk_reads`, `run_cache`, `purge`, `backup` |
+//! | replicas | `replica_placement`, `leader_balance`, `transfer`, `levels` |
+//! | data outside the log | `presence`, `signals`, `profiles`, `account_events`, `group_fetch` |
+//!
 //! **Batching.** A message only marks its shard as due. The work is done by `Flush`, a message that
 //! the worker sends to itself. It queues behind all waiting messages, so batches grow with the
 //! load, and an idle worker adds no delay.
@@ -22,19 +31,23 @@
 
 mod account_events;
 mod actor;
-mod backlog;
 mod backup;
 mod checkpoint;
 mod child_actors;
 mod connected_users;
-mod first_members;
+mod deferred_proposals;
+mod disk_reads;
+mod flush_schedule;
 mod group_fetch;
 mod host;
 mod hosted_shard;
+mod inputs;
 mod leader_balance;
 mod levels;
+mod mailbox_actors;
 mod messages;
 mod outgoing_packets;
+mod outputs;
 mod pacer;
 mod presence;
 pub(crate) mod profiles;
@@ -43,10 +56,9 @@ mod recovery;
 mod replica_placement;
 pub(crate) mod run_cache;
 mod signals;
-mod ticker;
 pub(crate) mod transfer;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,32 +69,29 @@ use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::mailbox::rules::Policy;
 use crate::router::Router;
 use crate::store::StoreError;
-use child_actors::ChildActors;
+use checkpoint::MemoryBudget;
+use connected_users::ConnectedUsers;
+use deferred_proposals::DeferredProposals;
+use disk_reads::DiskReads;
+use flush_schedule::FlushSchedule;
+use mailbox_actors::MailboxActors;
 use outgoing_packets::OutgoingPackets;
-use pacer::{Flushes, Pacer};
+use presence::LostNodes;
+use run_cache::RunCache;
+use signals::RecentSignals;
 
 pub use actor::{Arguments, Worker};
-pub(crate) use checkpoint::{
-    HEAD_PREFIX, bad as bad_mailbox, newer_log, restore as restore_state, split as split_head,
-};
+pub(crate) use checkpoint::head::{HEAD_PREFIX, restore as restore_state, split as split_head};
+pub(crate) use checkpoint::{bad_mailbox, newer_log};
 pub use child_actors::Kind;
-pub(crate) use first_members::voters;
 pub use host::{Child, Disks, Host, Storage};
-pub use hosted_shard::HostedShard;
+pub use hosted_shard::{HostedShard, StateVersion};
 pub use messages::{Msg, Push, Settings, ShardStatus};
 pub use recovery::open;
+pub(crate) use recovery::voters;
 
 /// Time before a retry on a link whose send buffer is full.
 const BUSY_LINK_AGAIN: Duration = Duration::from_millis(2);
-/// Rate limit for flushes: the time between two flushes under load, and the burst after an idle
-/// time. The burst is large enough to serve a message or two without delay.
-const FLUSH: (Duration, u32) = (Duration::from_millis(2), 8);
-/// Rate limit for proposing commands whose outcome no client waits for (interval and burst). On a
-/// busy worker they share an entry with the next urgent command, or are proposed after this time.
-const DEFER: (Duration, u32) = (Duration::from_millis(40), 3);
-/// Rate limit for proposing deferred commands whose effects clients wait for, such as group
-/// messages (interval and burst).
-const DEFER_LITTLE: (Duration, u32) = (Duration::from_millis(8), 8);
 
 /// A shard worker without its thread.
 pub struct WorkerCore {
@@ -91,34 +100,23 @@ pub struct WorkerCore {
     storage: Arc<dyn Storage>,
     router: Router,
     settings: Settings,
-    /// Memory for the mailboxes of this worker, in bytes.
-    memory_budget: usize,
     shards: BTreeMap<ShardId, HostedShard>,
-    due: BTreeSet<ShardId>,
-    flushes: Flushes,
-    /// Whether a flush is running. It also sends the packets that are added meanwhile.
-    is_flushing: bool,
-    /// Shards with deferred commands, and the rate limit for proposing those.
-    deferred: BTreeSet<ShardId>,
-    defer_long: Pacer,
-    /// Whether some deferred commands should be proposed soon, and the rate limit for those.
-    is_urgent: bool,
-    defer_little: Pacer,
+    flushes: FlushSchedule,
+    deferred: DeferredProposals,
+    outgoing: OutgoingPackets,
+    mailboxes: MailboxActors,
+    users: ConnectedUsers,
+    memory: MemoryBudget,
+    reads: DiskReads,
+    runs: RunCache,
+    lost_nodes: LostNodes,
+    signals: RecentSignals,
+    /// Whether the next flush tells the other nodes of a new leadership.
     announce: bool,
     draining: bool,
     ticks: u64,
-    /// Number of bytes that each shard should evict in the current round of checkpoints.
-    excess: usize,
-    /// Number of checkpoint transfers started so far, in both directions. Each transfer gets the
-    /// next number.
-    transfers: u64,
-    outgoing: OutgoingPackets,
-    children: ChildActors,
-    absent: presence::LostNodes,
-    runs: run_cache::RunCache,
-    signals: signals::RecentSignals,
-    /// Number of disk reads of profile summaries in progress.
-    profiles_reading: usize,
+    /// Number of the newest checkpoint transfer, in either direction.
+    last_transfer: u64,
     /// Data that this program cannot read. The worker must stop.
     refused: Option<StoreError>,
 }
@@ -137,30 +135,25 @@ impl WorkerCore {
         let memory_budget = settings.memory_budget / workers.max(1);
         Self {
             outgoing: OutgoingPackets::new(router.clone(), Arc::clone(&host)),
-            children: ChildActors::new(Arc::clone(&host), settings.limits),
+            mailboxes: MailboxActors::new(Arc::clone(&host)),
+            users: ConnectedUsers::new(Arc::clone(&host), settings.limits),
             host,
             started: router.running(),
             storage,
             router,
             settings,
-            memory_budget,
             shards: BTreeMap::new(),
-            due: BTreeSet::new(),
-            flushes: Flushes::new(Pacer::new(FLUSH.0, FLUSH.1)),
-            is_flushing: false,
-            deferred: BTreeSet::new(),
-            defer_long: Pacer::new(DEFER.0, DEFER.1),
-            is_urgent: false,
-            defer_little: Pacer::new(DEFER_LITTLE.0, DEFER_LITTLE.1),
+            flushes: FlushSchedule::default(),
+            deferred: DeferredProposals::default(),
+            memory: MemoryBudget::new(memory_budget),
+            reads: DiskReads::default(),
+            runs: RunCache::new(memory_budget / run_cache::PART),
+            lost_nodes: LostNodes::default(),
+            signals: RecentSignals::default(),
             announce: false,
             draining: false,
             ticks: 0,
-            excess: 0,
-            transfers: 0,
-            absent: presence::LostNodes::default(),
-            runs: run_cache::RunCache::new(memory_budget / run_cache::PART),
-            signals: signals::RecentSignals::default(),
-            profiles_reading: 0,
+            last_transfer: 0,
             refused: None,
         }
     }
@@ -178,9 +171,11 @@ impl WorkerCore {
             Msg::User(shard, term, user, outputs) => {
                 self.user(shard, term, &user, outputs);
             }
-            Msg::UserIdle(actor, user, known) => self.children.user_idle(actor, &user, known),
+            Msg::UserIdle(actor, user, known) => self.users.user_idle(actor, &user, known),
             Msg::Warmed(from, read, user) => self.warmed(from, *read, user),
-            Msg::RunRead(shard, run, entries, read) => self.run_read(shard, &run, entries, read),
+            Msg::RunRead(shard, user, run, entries, purpose) => {
+                self.run_read(shard, &user, run, entries, purpose)
+            }
             Msg::ProfilesRead(from, session, read) => self.profiles_read(from, session, read),
             Msg::Exported(shard, node, number, chunk) => self.exported(shard, node, number, chunk),
             Msg::BackupPart(shard, asker, of, chunk) => self.backup_part(shard, asker, of, chunk),
@@ -188,11 +183,11 @@ impl WorkerCore {
             Msg::Discarded(shard) => self.discarded(shard),
             Msg::Tick => self.tick(),
             Msg::Flush => {
-                self.flushes.came();
+                self.flushes.message_arrived();
                 self.flush();
             }
             Msg::FlushDue => {
-                self.flushes.came_in_time();
+                self.flushes.timer_expired();
                 self.flush();
             }
             Msg::Release => self.release(),
@@ -204,8 +199,8 @@ impl WorkerCore {
             Msg::Inspect(reply) => self.inspect(reply),
             Msg::Checkpoint => self.checkpoint_all(),
             Msg::Host(shards) => self.host(shards),
-            Msg::Crash(user) => self.children.crash(&user),
-            Msg::CrashOne(chance) => self.children.crash_one(chance),
+            Msg::Crash(user) => self.crash(&user),
+            Msg::CrashOne(chance) => self.crash_one(chance),
         }
         self.refused.take().map_or(Ok(()), |error| Err(error.into()))
     }
@@ -238,7 +233,7 @@ impl WorkerCore {
 
     /// Marks a shard as due. The next flush handles it, after the messages already queued.
     fn touch(&mut self, shard: ShardId) {
-        self.due.insert(shard);
+        self.flushes.mark_due(shard);
         self.schedule();
     }
 
@@ -246,20 +241,19 @@ impl WorkerCore {
     fn touch_if_due(&mut self, shard: ShardId) {
         let Some(HostedShard { replica, .. }) = self.shards.get(&shard) else { return };
         if replica.has_steps() {
-            self.due.insert(shard);
+            self.flushes.mark_due(shard);
         } else if replica.has_deferred() {
             self.defer_proposal(shard, replica.is_urgent());
         }
         self.schedule();
     }
 
-    /// Requests a flush if there is work for it. An empty flush would use up the rate limit, and so
-    /// delay the next message.
+    /// Requests a flush if there is work for it.
     fn schedule(&mut self) {
-        if self.is_flushing || self.due.is_empty() && self.outgoing.is_empty() {
+        if !self.flushes.has_work(!self.outgoing.is_empty()) {
             return;
         }
-        match self.flushes.paced(self.now()) {
+        match self.flushes.request_paced(self.now()) {
             Some(Duration::ZERO) => {
                 self.host.send(Msg::Flush);
             }
@@ -271,15 +265,14 @@ impl WorkerCore {
     }
 
     fn flush_at_once(&mut self) {
-        if self.flushes.at_once() {
+        if self.flushes.request_at_once() {
             self.host.send(Msg::Flush);
         }
     }
 
     fn flush(&mut self) {
-        self.is_flushing = true;
         let mut records = Vec::new();
-        for shard in std::mem::take(&mut self.due) {
+        for shard in self.flushes.begin() {
             self.advance(shard, &mut records);
             if let Some(hosted) = self.shards.get(&shard)
                 && hosted.replica.has_deferred()
@@ -300,27 +293,22 @@ impl WorkerCore {
         if std::mem::take(&mut self.announce) {
             self.router.announce();
         }
-        if self.outgoing.is_waiting() && self.flushes.later() {
+        if self.outgoing.is_waiting() && self.flushes.request_retry() {
             self.host.send_after(BUSY_LINK_AGAIN, || Msg::FlushDue);
         }
-        self.is_flushing = false;
+        self.flushes.end();
         self.schedule();
     }
 
     fn defer_proposal(&mut self, shard: ShardId, is_urgent: bool) {
         let now = self.now();
-        if is_urgent && !self.is_urgent {
-            self.is_urgent = true;
-            self.host.send_after(self.defer_little.next(now), || Msg::Release);
-        } else if self.deferred.is_empty() {
-            self.host.send_after(self.defer_long.next(now), || Msg::Release);
+        if let Some(wait) = self.deferred.add(shard, is_urgent, now) {
+            self.host.send_after(wait, || Msg::Release);
         }
-        self.deferred.insert(shard);
     }
 
     fn release(&mut self) {
-        self.is_urgent = false;
-        for shard in std::mem::take(&mut self.deferred) {
+        for shard in self.deferred.release() {
             if let Some(hosted) = self.shards.get_mut(&shard) {
                 hosted.replica.release();
                 self.touch(shard);
@@ -347,7 +335,7 @@ impl WorkerCore {
             self.carry_out(shard, out);
         }
         if self.ticks.is_multiple_of(5) {
-            self.children.stop_idle(now);
+            self.users.stop_idle(now);
         }
         self.runs.tick(now);
         self.update_presence(now);
@@ -369,7 +357,7 @@ impl WorkerCore {
             hosted.replica.persisted(*ticket, &mut out);
             self.outgoing.raft(*shard, out.messages);
             if hosted.replica.has_steps() {
-                self.due.insert(*shard);
+                self.flushes.mark_due(*shard);
             }
         }
         self.flush_at_once();
@@ -377,10 +365,10 @@ impl WorkerCore {
 
     fn link_lost(&mut self, node: NodeId) {
         self.end_transfers_to(node);
-        self.absent.lost(node, self.now());
+        self.lost_nodes.lost(node, self.now());
         for (shard, hosted) in &mut self.shards {
             hosted.replica.link_lost(node, |other| self.router.is_up(other));
-            self.due.insert(*shard);
+            self.flushes.mark_due(*shard);
         }
         self.schedule();
     }
@@ -388,7 +376,7 @@ impl WorkerCore {
     fn link_found(&mut self) {
         for (shard, hosted) in &mut self.shards {
             hosted.replica.link_found(|other| self.router.is_up(other));
-            self.due.insert(*shard);
+            self.flushes.mark_due(*shard);
         }
         self.schedule();
     }

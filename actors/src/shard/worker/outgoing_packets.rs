@@ -1,12 +1,13 @@
 //! Outgoing packets: collects a worker's packets to other nodes and sessions, and sends them
 //! together.
 
+mod backlog;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use raft::eraftpb::{Message, MessageType};
 
-use super::backlog::Backlog;
 use super::{Host, Msg};
 use crate::cluster::{Class, Refused};
 use crate::group::Roster;
@@ -15,6 +16,7 @@ use crate::message::Entry;
 use crate::packet::{Packet, Push, ShardEvent, ToSession};
 use crate::router::Router;
 use crate::shard::wire;
+use backlog::Backlog;
 
 /// Approximate size limit for the group messages in one packet, in bytes.
 const POSTS_BYTES: usize = 64 * 1024;

@@ -43,14 +43,11 @@ impl LostNodes {
 impl WorkerCore {
     /// Updates which users are online, and notifies the sessions that watch them.
     pub(super) fn update_presence(&mut self, now: Duration) {
-        self.end_dead(now);
-        let mut moved = std::mem::take(&mut self.children.moved);
-        moved.sort_unstable();
-        moved.dedup();
+        self.detach_dead_sessions(now);
         let mut changes: BTreeMap<ShardId, Vec<Change>> = BTreeMap::new();
-        for user in moved {
+        for user in self.users.take_changed() {
             let shard = self.router.shard_of(&user);
-            let attached = self.children.is_attached(&user);
+            let attached = self.users.is_attached(&user);
             if let Some(hosted) = self.shards.get_mut(&shard) {
                 hosted.watchers.look(&user, attached, now, changes.entry(shard).or_default());
             }
@@ -67,8 +64,8 @@ impl WorkerCore {
 
     /// Detaches sessions that ended without a message: their node has stopped, or the message was
     /// lost.
-    fn end_dead(&mut self, now: Duration) {
-        let due = self.absent.due(now);
+    fn detach_dead_sessions(&mut self, now: Duration) {
+        let due = self.lost_nodes.due(now);
         let mut dead = Vec::new();
         if !due.is_empty() {
             let peers = self.router.peers();
@@ -76,12 +73,14 @@ impl WorkerCore {
                 let peer = peers.get(&node).filter(|peer| peer.up)?;
                 peer.beat.as_ref().map(|beat| beat.boot)
             };
-            dead.extend(self.children.those(|session, _| {
+            dead.extend(self.users.attachments_where(|session, _| {
                 due.contains(&session.node) && boot(session.node) != Some(session.boot)
             }));
         }
         if self.ticks.is_multiple_of(SILENT_TICKS) {
-            dead.extend(self.children.those(|_, heard| now.saturating_sub(heard) >= SILENT));
+            dead.extend(
+                self.users.attachments_where(|_, heard| now.saturating_sub(heard) >= SILENT),
+            );
         }
         for (user, session, generation) in dead {
             let shard = self.router.shard_of(&user);
@@ -92,7 +91,7 @@ impl WorkerCore {
             let gone = user::Input::Detach { session, generation };
             // The last-seen time needs no update, because the last sign of life was recorded long
             // ago.
-            let _device = self.children.connected(shard, term, &user, gone);
+            let _device = self.users.send_if_connected(shard, term, &user, gone);
             // `Lost` makes the session attach again, if it is still alive after all.
             let why = crate::packet::DetachReason::Lost;
             self.outgoing.tell(session, ShardEvent::Closed { generation, why });
@@ -102,13 +101,19 @@ impl WorkerCore {
 
     /// Sends an input to a user's actor. An `Attach` input also counts as a sign of life of the
     /// device.
-    pub(super) fn for_user(&mut self, shard: ShardId, term: u64, user: UserId, input: user::Input) {
+    pub(super) fn send_to_user(
+        &mut self,
+        shard: ShardId,
+        term: u64,
+        user: UserId,
+        input: user::Input,
+    ) {
         let user::Input::Attach { session, device, .. } = &input else {
-            return self.children.user(shard, term, user, input);
+            return self.users.send(shard, term, user, input);
         };
         let (session, device, wall) = (*session, device.clone(), self.wall());
-        self.children.user(shard, term, user.clone(), input);
-        self.children.heard(&user, session, self.now());
+        self.users.send(shard, term, user.clone(), input);
+        self.users.mark_alive(&user, session, self.now());
         let mailbox = self.shards.get(&shard).and_then(|h| h.replica.state().mailbox(&user));
         let known = mailbox.and_then(|mailbox| mailbox.device(&device));
         if known.is_some_and(|device| wall.since(device.seen) >= SEEN_AGAIN_AFTER) {
@@ -117,7 +122,7 @@ impl WorkerCore {
     }
 
     /// Handles a session's request about presence or typing.
-    pub(super) fn request(
+    pub(super) fn presence_request(
         &mut self,
         shard: ShardId,
         user: &UserId,
@@ -125,7 +130,7 @@ impl WorkerCore {
         request: PresenceRequest,
     ) {
         match request {
-            PresenceRequest::Watch { by, knows } => self.watch(shard, user, (session, by), knows),
+            PresenceRequest::Watch { by, knows } => self.watch(shard, user, session, by, knows),
             PresenceRequest::Unwatch => {
                 if let Some(hosted) = self.shards.get_mut(&shard) {
                     hosted.watchers.unwatch(user, session);
@@ -140,11 +145,12 @@ impl WorkerCore {
         &mut self,
         shard: ShardId,
         user: &UserId,
-        (session, by): (SessionId, UserId),
+        session: SessionId,
+        by: UserId,
         knows: Option<bool>,
     ) {
         let (wall, now) = (self.wall(), self.now());
-        let attached = self.children.is_attached(user);
+        let attached = self.users.is_attached(user);
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let Some(mailbox) = hosted.replica.state().mailbox(user) else { return };
         // `knows` is the state that the session saw last. It counts only if the viewer is allowed
@@ -173,7 +179,7 @@ impl WorkerCore {
         let Some(hosted) = self.shards.get(&shard) else { return };
         let Some(mailbox) = hosted.replica.state().mailbox(user) else { return };
         let lately = was_there_lately(mailbox, wall);
-        let sight = Observation { attached: self.children.is_attached(user), lately, now };
+        let sight = Observation { attached: self.users.is_attached(user), lately, now };
         let online = hosted.watchers.is_online(user, sight);
         let presence = presence_of(mailbox, by, online);
         let answer = Ok(Answer::Presence(vec![(user.clone(), presence)]));
@@ -254,7 +260,7 @@ impl WorkerCore {
         let mut events = Vec::new();
         if whom.is_none() {
             let hides = ShardEvent::Hides(mailbox.hides());
-            events.extend(self.children.sessions_at(user).map(|session| (session, hides.clone())));
+            events.extend(self.users.sessions_at(user).map(|session| (session, hides.clone())));
         }
         if let Some(Change { online, to, .. }) = hosted.watchers.watching(user, now) {
             for (session, by) in to.into_iter().filter(|(_, by)| whom.is_none_or(|it| it == by)) {
@@ -271,7 +277,7 @@ impl WorkerCore {
     pub(super) fn forward_typing(&mut self, typing: Typing) {
         let Typing { conv, from, on, mut to } = typing;
         to.retain(|user| self.accepts_typing(user, &conv, &from));
-        for session in to.iter().flat_map(|user| self.children.sessions_at(user)) {
+        for session in to.iter().flat_map(|user| self.users.sessions_at(user)) {
             let tell = ShardEvent::Typing { conv: conv.clone(), from: from.clone(), on };
             self.outgoing.tell(session, tell);
         }
@@ -285,13 +291,13 @@ mod tests {
 
     #[test]
     fn the_sessions_of_a_lost_node_time_out_once() {
-        let mut absent = LostNodes::default();
-        absent.lost(NodeId(2), Duration::from_secs(1));
-        absent.lost(NodeId(3), Duration::from_secs(3));
-        absent.lost(NodeId(2), Duration::from_secs(4));
-        assert_eq!(absent.due(Duration::from_millis(5_999)), []);
-        assert_eq!(absent.due(Duration::from_secs(6)), [NodeId(2)]);
-        assert_eq!(absent.due(Duration::from_secs(7)), []);
-        assert_eq!(absent.due(Duration::from_secs(8)), [NodeId(3)]);
+        let mut lost_nodes = LostNodes::default();
+        lost_nodes.lost(NodeId(2), Duration::from_secs(1));
+        lost_nodes.lost(NodeId(3), Duration::from_secs(3));
+        lost_nodes.lost(NodeId(2), Duration::from_secs(4));
+        assert_eq!(lost_nodes.due(Duration::from_millis(5_999)), []);
+        assert_eq!(lost_nodes.due(Duration::from_secs(6)), [NodeId(2)]);
+        assert_eq!(lost_nodes.due(Duration::from_secs(7)), []);
+        assert_eq!(lost_nodes.due(Duration::from_secs(8)), [NodeId(3)]);
     }
 }

@@ -6,21 +6,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Msg, WorkerCore};
+use super::{HostedShard, Msg, StateVersion, WorkerCore};
 use crate::ids::{SessionId, ShardId, UserId};
 use crate::mailbox::checkpoint;
 use crate::message::people::VisibleProfile;
 use crate::packet::{Packet, ProfileChanged, ProfilesRequest, ShardEvent};
 use crate::store::StoreError;
 
-/// Maximum number of disk reads at the same time. Further requests are dropped, and the requesting
-/// node repeats them.
-const READING_MAX: usize = 1_000;
 /// Approximate size limit of one answer, in bytes.
 const BYTES: usize = 64 * 1024;
 
 /// Profile summaries read from one shard's checkpoint, or the users for whom the read failed.
-pub(crate) type Read = Result<Vec<(UserId, VisibleProfile)>, Vec<UserId>>;
+pub(crate) type ReadOutcome = Result<Vec<(UserId, VisibleProfile)>, Vec<UserId>>;
 
 impl WorkerCore {
     /// Answers a node's request for profile summaries. Users whose shard is not led here are left
@@ -83,36 +80,35 @@ impl WorkerCore {
         session: SessionId,
         by: UserId,
     ) {
-        let Some(image) = self.shards.get(&shard).map(|hosted| hosted.images) else { return };
-        if self.profiles_reading >= READING_MAX {
+        let Some(version) = self.shards.get(&shard).map(HostedShard::version) else { return };
+        if !self.reads.begin_profiles() {
             return;
         }
-        self.profiles_reading += 1;
         let keys = users.iter().flat_map(|(user, chunks)| checkpoint::head_keys(user, *chunks));
         let (worker, keys) = (Arc::clone(&self.host), keys.collect());
         let reply = Box::new(move |heads: Result<Vec<Option<Vec<u8>>>, StoreError>| {
             let read = heads.ok().and_then(|heads| profiles_of(&users, heads, &by));
             let read = read.ok_or_else(|| users.into_iter().map(|(user, _)| user).collect());
-            worker.send(Msg::ProfilesRead((shard, image), session, read));
+            worker.send(Msg::ProfilesRead(version, session, read));
         });
         self.storage.load(shard, keys, reply);
     }
 
-    /// Handles profile summaries that were read from disk. The number tells which installed
-    /// checkpoint they belong to.
+    /// Handles profile summaries that were read from disk.
     pub(super) fn profiles_read(
         &mut self,
-        (shard, image): (ShardId, u64),
+        version: StateVersion,
         session: SessionId,
-        read: Read,
+        read: ReadOutcome,
     ) {
-        self.profiles_reading -= 1;
+        self.reads.end_profiles();
+        let shard = version.shard;
         let Some(hosted) = self.shards.get(&shard) else { return };
         match read {
             Ok(profiles) => {
                 // Summaries from a replaced checkpoint are dropped. The requesting node repeats its
                 // request.
-                if hosted.images == image && hosted.replica.role().serves {
+                if hosted.version() == version && hosted.replica.role().serves {
                     self.tell_profiles(session, profiles);
                 }
             }

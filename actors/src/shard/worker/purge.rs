@@ -14,7 +14,7 @@ use crate::shard::leader::{RunPurpose, ShardLeader};
 /// looks for messages whose time is over.
 pub(super) fn runs(hosted: &HostedShard, wall: Timestamp) -> Vec<(ShardId, UserId, SealedRun)> {
     // During a checkpoint, some of the runs are not on disk yet.
-    if hosted.storing.is_running() || hosted.replica.is_installing() {
+    if hosted.checkpoints.is_running() || hosted.replica.is_installing() {
         return Vec::new();
     }
     let runs = hosted.replica.state().runs_to_clean(hosted.role.serves.then_some(wall)).into_iter();
@@ -41,7 +41,8 @@ impl WorkerCore {
     pub(super) fn clean_run(
         &mut self,
         shard: ShardId,
-        (user, run): (&UserId, SealedRun),
+        user: &UserId,
+        run: SealedRun,
         entries: &[Entry],
     ) {
         self.runs.forget(user, run);

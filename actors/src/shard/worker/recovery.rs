@@ -1,10 +1,11 @@
 //! Recovery: builds the replicas of a node from its disk.
 
+mod first_members;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::checkpoint::restore;
-use super::first_members::{members_of, record_first_members};
+use super::checkpoint::head::restore;
 use super::{HostedShard, Settings, Storage};
 use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::map::ClusterMap;
@@ -13,6 +14,9 @@ use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::replica::Replica;
 use crate::shard::state::State;
 use crate::store::{Incarnations, ShardRecovery, StoreError, Wholeness};
+use first_members::{members_of, record_first_members};
+
+pub(crate) use first_members::voters;
 
 /// Builds a replica of every shard. `found` is the content of the disk. Blocks while it reads more.
 pub fn open(

@@ -104,7 +104,7 @@ impl WorkerCore {
         for (shard, hosted) in &mut self.shards {
             let present = |node| self.router.replica(node);
             let is_settled = hosted.replica.is_settled(&WantedMembers::of(map, *shard), present)
-                && hosted.storing.require(hosted.replica.log().removed_at());
+                && hosted.checkpoints.require(hosted.replica.log().removed_at());
             self.router.set_settled(*shard, is_settled.then_some(map.version));
         }
     }
@@ -123,7 +123,7 @@ impl WorkerCore {
         abandoned.into_iter().for_each(|shard| self.drop_arrival(shard));
         for (shard, hosted) in self.shards.iter_mut().filter(|(shard, _)| !map.keeps(me, **shard)) {
             let replica = &hosted.replica;
-            let is_busy = hosted.storing.is_running()
+            let is_busy = hosted.checkpoints.is_running()
                 || hosted.arrival.is_some()
                 || hosted.role.leads
                 || replica.is_installing();
@@ -132,8 +132,8 @@ impl WorkerCore {
             }
             tracing::info!(%shard, "deleting the state of a moved shard");
             hosted.replica.discard(State::new(*shard, map.shards()));
-            hosted.storing.restart_at(0);
-            (hosted.images, hosted.bytes) = (hosted.images + 1, 0);
+            hosted.state_replaced(0);
+            hosted.bytes = 0;
             let (worker, shard) = (Arc::clone(&self.host), *shard);
             self.storage.discard(shard, Box::new(move |_| worker.send(Msg::Discarded(shard))));
         }

@@ -45,10 +45,10 @@ impl WorkerCore {
     }
 
     fn pass(&mut self, shard: ShardId, user: &UserId, signal: &Signal) -> u32 {
-        let sessions: Vec<SessionId> = self.children.sessions_at(user).collect();
+        let sessions: Vec<SessionId> = self.users.sessions_at(user).collect();
         let (mut connected, mut told) = (Vec::<DeviceId>::new(), 0);
         for session in sessions {
-            let Some(device) = self.children.device_of(user, session) else { continue };
+            let Some(device) = self.users.device_of(user, session) else { continue };
             let is_sender = *user == signal.from && device == signal.device;
             connected.push(device);
             // A node of level 1 does not know signals.

@@ -8,116 +8,38 @@
 //! checkpoint. If it reported success earlier, Raft would continue at once, find the checkpoint
 //! missing and start the transfer again.
 
+mod note;
+mod outgoing;
 mod rules;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use ractor::ActorProcessingErr;
 use raft::eraftpb::{Message, Snapshot};
-use serde::{Deserialize, Serialize};
 
-use super::checkpoint;
+use super::checkpoint::head::restore;
 use super::{Msg, WorkerCore};
 use crate::cluster::Class;
 use crate::codec;
 use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::packet::Packet;
-use crate::shard::replica::carries_image;
 use crate::shard::wire;
-use crate::store::LogStart;
-use crate::store::StoreError;
-use crate::store::{Chunk, Last, Pairs, Replicas, ShardImage, VALUE_BYTES_MAX};
-use rules::{Answer, Piece, ReceiveRules, SendRules, TransferId};
+use crate::store::{Chunk, LogStart, Pairs, Replicas, ShardImage, StoreError};
+use note::{Note, VERSION, can_be_kept, is_about};
+use rules::{Answer, Piece, ReceiveRules, TransferId};
+
+pub(crate) use note::{fuzz, seeds};
+pub(super) use outgoing::OutgoingTransfer;
 
 /// Approximate size of the keys and values in one piece, in bytes. A single value has at most 64
 /// KiB.
 const PIECE_BYTES: usize = 64 * 1024;
-/// Format version of `Note`.
-const VERSION: u8 = 1;
-
-/// An outgoing checkpoint.
-pub(super) struct OutgoingTransfer {
-    rules: SendRules,
-    /// The number of this transfer, unique within the worker.
-    number: u64,
-    message: Message,
-    after: Option<Vec<u8>>,
-    reading: bool,
-    /// The next piece, encoded and waiting for credit on the link.
-    ready: Option<(Bytes, Last)>,
-}
 
 /// An incoming checkpoint.
 pub(super) struct IncomingTransfer {
     rules: ReceiveRules,
     /// Raft's snapshot message and the shard's head, both from the last piece.
     last: Option<(Message, Vec<u8>)>,
-}
-
-/// Messages between sender and receiver of a checkpoint.
-#[derive(Serialize, Deserialize)]
-enum Note {
-    /// From the sender: the next keys and values.
-    Piece {
-        which: TransferId,
-        number: u32,
-        pairs: Pairs,
-        /// The shard's head and Raft's snapshot message. Present only in the last piece.
-        end: Option<(Vec<u8>, Vec<u8>)>,
-    },
-    /// From the receiver: the number of pieces on its disk.
-    Taken { which: TransferId, pieces: u32 },
-    /// From the receiver: the transfer is over, and the checkpoint was either installed or refused.
-    Over { which: TransferId, taken: bool },
-}
-
-/// Whether Raft's snapshot message belongs to the received checkpoint. For any other one, Raft
-/// would install a state whose data is missing.
-fn is_about(message: &Message, which: TransferId) -> bool {
-    let metadata = message.get_snapshot().get_metadata();
-    carries_image(message) && (metadata.index, metadata.term) == (which.index, which.term)
-}
-
-/// Whether the sizes in a piece are within the limits of the checkpoint store. A correct sender
-/// never exceeds them.
-fn can_be_kept(pairs: &Pairs, head: Option<&Vec<u8>>) -> bool {
-    let fits = |(key, value): &(Vec<u8>, Vec<u8>)| key.len().max(value.len()) <= VALUE_BYTES_MAX;
-    pairs.iter().all(fits) && head.is_none_or(|head| head.len() <= checkpoint::IMAGE_HEAD_BYTES_MAX)
-}
-
-/// For fuzzing: decodes a note and its contents. Returns whether it was valid.
-pub(crate) fn fuzz(bytes: &[u8]) -> bool {
-    let Some(note) = codec::open_anyway::<Note>(VERSION, bytes) else { return false };
-    if let Note::Piece { pairs, end: Some((head, message)), .. } = note {
-        let _any =
-            wire::decode(&message).map(|message| crate::shard::replica::raft_input::fuzz(&message));
-        let _state = crate::shard::state::fuzz(head.get(2..).unwrap_or_default());
-        for (key, value) in pairs {
-            let _any =
-                crate::mailbox::checkpoint::fuzz(&key) || crate::mailbox::checkpoint::fuzz(&value);
-        }
-    }
-    true
-}
-
-/// For fuzzing: one valid note of each type.
-pub(crate) fn seeds() -> Vec<Vec<u8>> {
-    let mut message = Message::default();
-    message.set_msg_type(raft::eraftpb::MessageType::MsgSnapshot);
-    (message.to, message.from, message.term) = (1, 2, 4);
-    let metadata = message.mut_snapshot().mut_metadata();
-    (metadata.index, metadata.term) = (12, 4);
-    metadata.mut_conf_state().voters = vec![1, 2, 3];
-    let which = TransferId { leadership: 4, index: 12, term: 4 };
-    let pairs = crate::mailbox::checkpoint::seeds();
-    let end = Some((vec![0, 0], wire::encode(&message).to_vec()));
-    let notes = [
-        Note::Piece { which, number: 0, pairs, end },
-        Note::Taken { which, pieces: 3 },
-        Note::Over { which, taken: true },
-    ];
-    notes.iter().map(|note| codec::seal(VERSION, note)).collect()
 }
 
 impl IncomingTransfer {
@@ -132,8 +54,7 @@ impl WorkerCore {
     pub(super) fn start_transfers(&mut self, shard: ShardId, messages: Vec<Message>) {
         for message in messages {
             let (node, now) = (ReplicaId(message.to).node(), self.now());
-            let metadata = message.get_snapshot().get_metadata();
-            let (index, term) = (metadata.index, metadata.term);
+            let index = message.get_snapshot().get_metadata().index;
             let Some(hosted) = self.shards.get_mut(&shard) else { return };
             if !self.router.is_up(node) {
                 // A restarted node would drop the first piece. Raft asks again when it answers.
@@ -141,15 +62,8 @@ impl WorkerCore {
                 continue;
             }
             tracing::info!(%shard, %node, index, "sending a checkpoint");
-            self.transfers += 1;
-            let transfer = OutgoingTransfer {
-                rules: SendRules::new(TransferId { leadership: message.term, index, term }, now),
-                number: self.transfers,
-                message,
-                after: None,
-                reading: false,
-                ready: None,
-            };
+            self.last_transfer += 1;
+            let transfer = OutgoingTransfer::new(message, self.last_transfer, now);
             hosted.transfers.insert(node, transfer);
             self.export(shard, node);
         }
@@ -159,15 +73,14 @@ impl WorkerCore {
     fn export(&mut self, shard: ShardId, node: NodeId) {
         let hosted = self.shards.get_mut(&shard);
         let Some(transfer) = hosted.and_then(|h| h.transfers.get_mut(&node)) else { return };
-        if transfer.reading || transfer.ready.is_some() || transfer.rules.next().is_none() {
+        if !transfer.begin_read() {
             return;
         }
-        transfer.reading = true;
-        let (worker, number) = (Arc::clone(&self.host), transfer.number);
+        let (worker, number) = (Arc::clone(&self.host), transfer.number());
         let reply = Box::new(move |chunk| {
             worker.send(Msg::Exported(shard, node, number, chunk));
         });
-        self.storage.export(shard, transfer.after.clone(), PIECE_BYTES, reply);
+        self.storage.export(shard, transfer.last_key(), PIECE_BYTES, reply);
     }
 
     /// Encodes a piece that was read from disk, and sends it as soon as the link accepts it.
@@ -181,40 +94,25 @@ impl WorkerCore {
         let image = self.storage.image(shard);
         let hosted = self.shards.get_mut(&shard);
         let Some(transfer) = hosted.and_then(|h| h.transfers.get_mut(&node)) else { return };
-        if transfer.number != number {
+        if transfer.number() != number {
             return;
         }
-        transfer.reading = false;
-        let (which, piece) = (transfer.rules.which, transfer.rules.next());
-        let at = LogStart { index: which.index, term: which.term };
-        let chunk = chunk.ok().filter(|chunk| chunk.at == at);
-        // The checkpoint may have been replaced since the piece was read, by one whose write began
-        // before this transfer.
-        let head = image.filter(|image| image.at == at).map(|image| image.head);
-        let (Some(chunk), Some(head), Some(number)) = (chunk, head, piece) else {
+        if transfer.end_read(chunk.ok(), image) {
+            self.send_piece(shard, node);
+        } else {
             self.end_transfer(shard, node, false);
-            return;
-        };
-        transfer.after = chunk.pairs.last().map(|(key, _)| key.clone());
-        let end =
-            (chunk.last == Last::Yes).then(|| (head, wire::encode(&transfer.message).to_vec()));
-        let piece = Note::Piece { which, number, pairs: chunk.pairs, end };
-        transfer.ready = Some((codec::seal(VERSION, &piece).into(), chunk.last));
-        self.send_piece(shard, node);
+        }
     }
 
     fn send_piece(&mut self, shard: ShardId, node: NodeId) {
         let now = self.now();
         let hosted = self.shards.get_mut(&shard);
         let Some(transfer) = hosted.and_then(|h| h.transfers.get_mut(&node)) else { return };
-        let Some((bytes, last)) = transfer.ready.take() else { return };
-        let packets = [Packet::Snapshot(shard, bytes.clone())];
-        if self.router.send(node, Class::Bulk, &packets).is_err() {
-            transfer.ready = Some((bytes, last));
-            return;
+        let Some(piece) = transfer.ready_piece() else { return };
+        if self.router.send(node, Class::Bulk, &[Packet::Snapshot(shard, piece)]).is_ok() {
+            transfer.piece_sent(now);
+            self.export(shard, node);
         }
-        transfer.rules.sent(last == Last::Yes, now);
-        self.export(shard, node);
     }
 
     fn end_transfer(&mut self, shard: ShardId, node: NodeId, arrived: bool) {
@@ -241,7 +139,7 @@ impl WorkerCore {
         let mut all = Vec::new();
         for (shard, hosted) in &self.shards {
             for (node, transfer) in &hosted.transfers {
-                all.push((*shard, *node, transfer.rules.is_stuck(now)));
+                all.push((*shard, *node, transfer.is_stuck(now)));
             }
         }
         for (shard, node, stuck) in all {
@@ -265,17 +163,17 @@ impl WorkerCore {
         let now = self.now();
         let (about, pieces, over) = match note {
             Note::Piece { which, number, pairs, end } => {
-                return self.piece(from, shard, (which, number), pairs, end);
+                return self.piece(from, shard, which, number, pairs, end);
             }
             Note::Taken { which, pieces } => (which, pieces, None),
             Note::Over { which, taken } => (which, 0, Some(taken)),
         };
         let hosted = self.shards.get_mut(&shard);
         let transfer = hosted.and_then(|hosted| hosted.transfers.get_mut(&from));
-        let Some(transfer) = transfer.filter(|transfer| transfer.rules.which == about) else {
+        let Some(transfer) = transfer.filter(|transfer| transfer.id() == about) else {
             return;
         };
-        transfer.rules.taken(pieces, now);
+        transfer.pieces_taken(pieces, now);
         match over {
             Some(taken) => self.end_transfer(shard, from, taken),
             None => self.export(shard, from),
@@ -293,7 +191,8 @@ impl WorkerCore {
         &mut self,
         from: NodeId,
         shard: ShardId,
-        (which, number): (TransferId, u32),
+        which: TransferId,
+        number: u32,
         pairs: Pairs,
         end: Option<(Vec<u8>, Vec<u8>)>,
     ) {
@@ -309,8 +208,8 @@ impl WorkerCore {
         }
         match (rules::judge(known, from, which, number), known) {
             (Piece::Begins, _) => {
-                self.transfers += 1;
-                let rules = ReceiveRules::new(from, which, self.transfers);
+                self.last_transfer += 1;
+                let rules = ReceiveRules::new(from, which, self.last_transfer);
                 hosted.arrival = Some(IncomingTransfer { rules, last: None });
                 self.storage.import_begin(shard, Box::new(|_| ()));
             }
@@ -410,66 +309,16 @@ impl WorkerCore {
     }
 
     fn finish_install(&mut self, shard: ShardId) -> Result<(), ActorProcessingErr> {
-        let mut state = checkpoint::restore(shard, self.router.shards(), &*self.storage)?;
+        let mut state = restore(shard, self.router.shards(), &*self.storage)?;
         state.set_large(self.settings.large_group);
         let Some(hosted) = self.shards.get_mut(&shard) else { return Ok(()) };
         tracing::info!(%shard, index = state.applied().0, "checkpoint installed");
-        hosted.storing.restart_at(state.applied().0);
+        hosted.state_replaced(state.applied().0);
         hosted.replica.installed(state);
-        hosted.images += 1;
         if let Some(IncomingTransfer { rules, .. }) = hosted.arrival.take() {
             self.answer(rules.from, shard, &Note::Over { which: rules.which, taken: true });
         }
         self.touch(shard);
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    #[test]
-    fn raft_gets_only_the_message_of_the_received_checkpoint() {
-        let seeds = seeds();
-        let Note::Piece { which, end: Some((_, message)), .. } =
-            codec::open(VERSION, &seeds[0]).unwrap()
-        else {
-            panic!("not a piece");
-        };
-        let message = wire::decode(&message).unwrap();
-        assert!(is_about(&message, which));
-        assert!(!is_about(&message, TransferId { index: which.index + 1, ..which }));
-        assert!(!is_about(&message, TransferId { term: which.term - 1, ..which }));
-        let mut other = message;
-        other.set_msg_type(raft::eraftpb::MessageType::MsgAppend);
-        assert!(!is_about(&other, which));
-    }
-
-    #[test]
-    fn too_large_pieces_are_refused() {
-        let pairs = |key: usize, value: usize| vec![(vec![1; key], vec![1; value])];
-        assert!(can_be_kept(&pairs(70, VALUE_BYTES_MAX), None));
-        assert!(!can_be_kept(&pairs(70, VALUE_BYTES_MAX + 1), None));
-        assert!(!can_be_kept(&pairs(VALUE_BYTES_MAX + 1, 0), None));
-        let head = |bytes: usize| vec![0; bytes];
-        assert!(can_be_kept(&Vec::new(), Some(&head(checkpoint::IMAGE_HEAD_BYTES_MAX))));
-        assert!(!can_be_kept(&Vec::new(), Some(&head(VALUE_BYTES_MAX))));
-    }
-
-    proptest! {
-        #[test]
-        fn no_bytes_make_a_note_panic(
-            seed in prop::sample::select(seeds()),
-            hits in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..6),
-            cut in any::<prop::sample::Index>(),
-        ) {
-            let mut bytes = seed;
-            hits.iter().for_each(|(at, value)| *at.get_mut(&mut bytes) ^= value);
-            let _note = fuzz(&bytes);
-            let _cut = fuzz(&bytes[..cut.index(bytes.len())]);
-        }
     }
 }

@@ -1,0 +1,189 @@
+//! Disk reads: loads evicted mailboxes and old log entries from the checkpoints.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::checkpoint::bad_mailbox;
+use super::run_cache::Entries;
+use super::{Host, HostedShard, Msg, StateVersion, Storage, WorkerCore};
+use crate::codec::BadBytes;
+use crate::ids::{ShardId, UserId};
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use crate::mailbox::log::SealedRun;
+use crate::mailbox::rules::Mailbox;
+use crate::mutant::{Mutant, is_planted};
+use crate::shard::leader::RunPurpose;
+use crate::store::StoreError;
+
+/// Maximum number of reads of profile summaries at the same time. Further requests are dropped, and
+/// the requesting node repeats them.
+const PROFILE_READS_MAX: usize = 1_000;
+
+/// The disk reads that a worker waits for.
+#[derive(Debug, Default)]
+pub(super) struct DiskReads {
+    mailboxes: HashSet<UserId>,
+    profiles: usize,
+}
+
+impl DiskReads {
+    /// Counts a read of profile summaries. Returns false if too many are running.
+    pub(super) fn begin_profiles(&mut self) -> bool {
+        let has_room = self.profiles < PROFILE_READS_MAX;
+        self.profiles += usize::from(has_room);
+        has_room
+    }
+
+    pub(super) const fn end_profiles(&mut self) {
+        self.profiles -= 1;
+    }
+
+    /// Marks a mailbox as being loaded. Returns false if it was already marked.
+    fn begin_mailbox(&mut self, user: &UserId) -> bool {
+        self.mailboxes.insert(user.clone())
+    }
+
+    fn end_mailbox(&mut self, user: &UserId) {
+        self.mailboxes.remove(user);
+    }
+}
+
+impl WorkerCore {
+    /// Starts loading a mailbox that is only on disk.
+    pub(super) fn load(&mut self, shard: ShardId, user: &UserId, chunks: u16) {
+        if !self.reads.begin_mailbox(user) {
+            return;
+        }
+        let (worker, storage) = (Arc::clone(&self.host), Arc::clone(&self.storage));
+        let user = user.clone();
+        let Some(version) = self.shards.get(&shard).map(HostedShard::version) else { return };
+        let keys = checkpoint::head_keys(&user, chunks);
+        let reply = Box::new(move |head| load_rest(worker, &*storage, version, user, head));
+        self.storage.load(shard, keys, reply);
+    }
+
+    /// Puts a loaded mailbox into memory and continues the requests that wait for it.
+    pub(super) fn warmed(
+        &mut self,
+        version: StateVersion,
+        read: Result<(Mailbox, CheckpointIndex), StoreError>,
+        user: UserId,
+    ) {
+        self.reads.end_mailbox(&user);
+        let shard = version.shard;
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        // During the installation of a checkpoint, the disk is ahead of the state.
+        let is_current = hosted.version() == version && !hosted.replica.is_installing();
+        if is_current || is_planted(Mutant::WarmsLate) {
+            match read {
+                Ok((mailbox, stored)) => {
+                    hosted.replica.state_mut().warm(user.clone(), mailbox, stored);
+                }
+                Err(StoreError::Replaced { .. }) => {}
+                Err(error) => {
+                    hosted.leader.fetch_lost(&user);
+                    return self.damaged(shard, &error);
+                }
+            }
+        }
+        // If another checkpoint was installed during the read, the loaded data is discarded. The
+        // waiting requests then start another read.
+        let mut out = Vec::new();
+        hosted.leader.fetch_warmed(&hosted.replica, &user, &mut out);
+        let waited = hosted.leader.warmed(&user);
+        self.carry_out(shard, out);
+        waited.into_iter().for_each(|ask| self.ask(ask));
+        self.touch(shard);
+    }
+
+    /// Returns a run of log entries from the cache, or starts reading it from disk.
+    pub(super) fn load_run(
+        &mut self,
+        shard: ShardId,
+        user: UserId,
+        run: SealedRun,
+        purpose: RunPurpose,
+    ) {
+        let worker = Arc::clone(&self.host);
+        if let Some(entries) = self.runs.find(&user, run) {
+            worker.send(Msg::RunRead(shard, user, run, Ok(entries), purpose));
+            return;
+        }
+        let keys = vec![checkpoint::log_key(&user, run)];
+        let reply = Box::new(move |values: Result<Vec<Option<Vec<u8>>>, StoreError>| {
+            let entries = values.and_then(|values| match values.into_iter().next().flatten() {
+                Some(bytes) => {
+                    checkpoint::entries(&bytes).map_err(|why| bad_mailbox(shard, &user, why))
+                }
+                // The run was deleted with old history after the page was requested.
+                None => Ok(Vec::new()),
+            });
+            let entries = entries.map(Arc::new);
+            worker.send(Msg::RunRead(shard, user, run, entries, purpose));
+        });
+        self.storage.load(shard, keys, reply);
+    }
+
+    /// Passes a run of log entries to the request or the purge that waits for it.
+    pub(super) fn run_read(
+        &mut self,
+        shard: ShardId,
+        user: &UserId,
+        run: SealedRun,
+        entries: Result<Entries, StoreError>,
+        purpose: RunPurpose,
+    ) {
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        let entries = match entries {
+            Ok(entries) => entries,
+            Err(error) => {
+                hosted.leader.run_lost(purpose);
+                let is_current = !hosted.replica.is_installing();
+                if is_current && !matches!(error, StoreError::Replaced { .. }) {
+                    self.damaged(shard, &error);
+                }
+                return;
+            }
+        };
+        if purpose == RunPurpose::Cleaning {
+            return self.clean_run(shard, user, run, &entries);
+        }
+        self.runs.keep(user, run, &entries);
+        let mut out = Vec::new();
+        hosted.leader.run_loaded(&hosted.replica, user, &entries, purpose, &mut out);
+        self.carry_out(shard, out);
+    }
+}
+
+/// Reads the rest of a mailbox after its head, and sends the whole mailbox to the worker.
+fn load_rest(
+    worker: Arc<dyn Host>,
+    storage: &dyn Storage,
+    version: StateVersion,
+    user: UserId,
+    head: Result<Vec<Option<Vec<u8>>>, StoreError>,
+) {
+    let shard = version.shard;
+    let loader = head.and_then(|chunks| {
+        let chunks: Option<Vec<Vec<u8>>> = chunks.into_iter().collect();
+        let chunks = chunks.ok_or_else(|| bad_mailbox(shard, &user, BadBytes::Malformed))?;
+        Loader::new(user.clone(), &chunks).map_err(|why| bad_mailbox(shard, &user, why))
+    });
+    let loader = match loader {
+        Ok(loader) => loader,
+        Err(error) => {
+            worker.send(Msg::Warmed(version, Box::new(Err(error)), user));
+            return;
+        }
+    };
+    let keys = loader.keys();
+    let reply = Box::new(move |values: Result<Vec<Option<Vec<u8>>>, StoreError>| {
+        let read = values.and_then(|values| {
+            let values: Option<Vec<Vec<u8>>> = values.into_iter().collect();
+            let values = values.ok_or_else(|| bad_mailbox(shard, &user, BadBytes::Malformed))?;
+            loader.finish(&values).map_err(|why| bad_mailbox(shard, &user, why))
+        });
+        worker.send(Msg::Warmed(version, Box::new(read), user));
+    });
+    storage.load(shard, keys, reply);
+}

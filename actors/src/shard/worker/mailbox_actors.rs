@@ -1,0 +1,114 @@
+//! Mailbox actors: the running `Mailbox` actors of a shard worker, started on demand.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use ractor::ActorId;
+
+use super::child_actors::WorkerPort;
+use super::{Child, Host};
+use crate::ids::{ShardId, UserId};
+use crate::mailbox::{self, send_queue};
+
+/// The running mailbox actors of a worker.
+pub(super) struct MailboxActors {
+    host: Arc<dyn Host>,
+    by_owner: HashMap<UserId, MailboxActor>,
+    owner_of: HashMap<ActorId, UserId>,
+    /// Number of actors started so far.
+    started: u64,
+}
+
+/// A running mailbox actor.
+struct MailboxActor {
+    actor: Box<dyn Child<mailbox::Msg>>,
+    /// Number of inputs sent to the actor.
+    sent: u64,
+}
+
+impl MailboxActors {
+    pub(super) fn new(host: Arc<dyn Host>) -> Self {
+        Self { host, by_owner: HashMap::new(), owner_of: HashMap::new(), started: 0 }
+    }
+
+    /// Whether the actor of a mailbox is running.
+    pub(super) fn is_running(&self, user: &UserId) -> bool {
+        self.by_owner.contains_key(user)
+    }
+
+    /// Returns the owners of all running actors, in any order.
+    pub(super) fn owners(&self) -> impl Iterator<Item = &UserId> {
+        self.by_owner.keys()
+    }
+
+    /// Sends an input to a mailbox actor and starts the actor if necessary.
+    pub(super) fn send(
+        &mut self,
+        shard: ShardId,
+        term: u64,
+        user: UserId,
+        input: send_queue::Input,
+    ) {
+        if !self.by_owner.contains_key(&user) {
+            let port = Arc::new(WorkerPort::new(&self.host, shard, term));
+            // Each actor gets its own range of tickets. So the outcome of a failed actor's proposal
+            // cannot be mistaken for one of its successor's.
+            self.started += 1;
+            let tickets = self.started << 32;
+            let arguments = mailbox::Arguments { owner: user.clone(), tickets, port };
+            let Some(actor) = self.host.start_mailbox(arguments) else { return };
+            self.owner_of.insert(actor.id(), user.clone());
+            self.by_owner.insert(user.clone(), MailboxActor { actor, sent: 0 });
+        }
+        self.send_if_running(&user, input);
+    }
+
+    /// Sends an input to a mailbox actor, if it is running.
+    pub(super) fn send_if_running(&mut self, user: &UserId, input: send_queue::Input) {
+        if let Some(active) = self.by_owner.get_mut(user) {
+            active.sent += 1;
+            active.actor.send(mailbox::Msg::Input(input));
+        }
+    }
+
+    /// Stops an idle mailbox actor, unless it was sent another input after the `handled` ones.
+    pub(super) fn passivate(&mut self, user: &UserId, handled: u64) {
+        if self.by_owner.get(user).is_some_and(|active| active.sent == handled) {
+            self.stop(user);
+        }
+    }
+
+    /// Stops the actors of the selected owners, in the order of their names.
+    pub(super) fn stop_where(&mut self, is_selected: impl Fn(&UserId) -> bool) {
+        let owners: BTreeSet<UserId> =
+            self.owners().filter(|user| is_selected(user)).cloned().collect();
+        owners.iter().for_each(|user| self.stop(user));
+    }
+
+    /// Removes an actor that has ended.
+    pub(super) fn actor_gone(&mut self, id: ActorId) {
+        if let Some(user) = self.owner_of.remove(&id) {
+            self.by_owner.remove(&user);
+        }
+    }
+
+    /// Removes all actors after the failure of their supervisor.
+    pub(super) fn all_gone(&mut self) {
+        self.by_owner.clear();
+        self.owner_of.clear();
+    }
+
+    /// Makes the actor of a mailbox fail, if it is running.
+    pub(super) fn crash(&self, user: &UserId) {
+        if let Some(active) = self.by_owner.get(user) {
+            active.actor.send(mailbox::Msg::Crash);
+        }
+    }
+
+    fn stop(&mut self, user: &UserId) {
+        if let Some(active) = self.by_owner.remove(user) {
+            self.owner_of.remove(&active.actor.id());
+            active.actor.stop();
+        }
+    }
+}
