@@ -7,17 +7,67 @@
 //! Never     decides what a command does by the program that runs. Rules read `Now::level`.
 //! Fails by  staying at the old level: new features do not work, existing ones do.
 //!
-//! | level | rules and formats |
-//! |---|---|
-//! | 1 | Data without a level: the rules and formats of release 0.1.0, commit 786f994 |
-//! | 2 | The expiry clock counts elapsed time (`shard::expiry_clock`). Accepted times follow a clock that is set back. A full outbox refuses changes of a group's members. Large groups send silent messages as copies. Reading on one device is in the log for the others. A user without a password can get one. Erased users of an issuer keep their mark. Groups have links, and can let only admins post. Messages can be erased, and disappear. Devices have push subscriptions, receive signals, and have keys for encryption. The cluster map can change. Batches, shard heads and mailbox heads begin with their level |
-//! | 3 | Devices have a long-lived key package |
+//! Levels let the nodes of a cluster be upgraded one by one. Replicas of a shard must reach the same
+//! state from the same log, also while they run different programs. So each shard has a level in
+//! its replicated state, and a newer program follows the old rules until the shard rises.
 //!
-//! Rules for a new level:
+//! # From a new program to a new level
 //!
+//! 1. **Each node reports its range.** It reaches from [`OLDEST`] to [`NEWEST`], or to
+//!    `cluster.level_max` if that is lower. The range is among the facts of a node
+//!    (`router/admission.rs`). Nodes without a common level do not work together (`facts/rules.rs`).
+//! 2. **Each node records the reports** in [`KnownLevels`]. An unreachable node has no report.
+//!    `router/peers.rs` keeps the list of nodes equal to the cluster map.
+//! 3. **The leader of each shard proposes the rise** (`shard/worker/levels.rs`), once all nodes have
+//!    known the level for [`STEADY`]. A shard without any command rises at once.
+//! 4. **All replicas apply `Command::Level`** (`shard/state.rs`), and keep the level in the shard's
+//!    head (`shard/head.rs`). Later commands get it as `Now::level` (`mailbox/rules.rs`).
+//! 5. **New data has the new format**: log entries (`shard/command.rs`), shard heads, and mailbox
+//!    heads (`mailbox/checkpoint.rs`). Old data stays readable and is not converted in advance.
+//!
+//! `rookery status` shows the level, and the nodes for which the next one waits. The server crate
+//! collects both in `src/node/status.rs`.
+//!
+//! # While levels differ
+//!
+//! - A leader proposes only commands that the level of its shard knows. It converts a request to an
+//!   older form or refuses it (`mailbox/change.rs`, `message/content.rs`).
+//! - Shards rise one by one. A shard that receives an envelope of a higher level rises first
+//!   (`shard/leader/mod.rs`).
+//! - A node that has reported an older level gets no packet of a newer one
+//!   ([`KnownLevels::may_know`], `router/leader_requests.rs`, `shard/worker/signals.rs`).
+//! - A program that finds data of an unknown level stops with [`UnknownLevel`], which names the
+//!   version to install. Such data does not count as damaged (`store/error.rs`,
+//!   `shard/worker/checkpoint.rs`). So a return to the older program is possible only before the rise.
+//!
+//! # The levels
+//!
+//! **Level 1** has the rules and formats of release 0.1.0, commit 786f994. Its data names no level.
+//!
+//! **Level 2** changes these rules and formats:
+//!
+//! - The expiry clock counts elapsed time (`shard/expiry_clock.rs`). Accepted times follow a clock
+//!   that is set back.
+//! - A full outbox refuses changes of a group's members. Large groups send silent messages as
+//!   copies. Groups have links, and can let only admins post.
+//! - Reading on one device is in the log for the others. Messages can be erased, and disappear.
+//! - A user without a password can get one. Erased users of an issuer keep their mark.
+//! - Devices have push subscriptions, receive signals, and have keys for encryption.
+//! - The cluster map can change.
+//! - Batches, shard heads and mailbox heads begin with their level.
+//!
+//! **Level 3** gives each device a long-lived key package.
+//!
+//! # Adding a level
+//!
+//! - Raise [`NEWEST`], and describe the level above.
 //! - Read every known format. Write the format of the shard's level.
 //! - Enums grow at their end. A stored struct never changes: its successor is a new struct.
 //! - A changed rule or limit is a branch on `now.level`.
+//! - Record the samples of the level at its release. `actors/tests/levels` replays those of all
+//!   released levels, and `tests/cluster/operations/upgrade.rs` upgrades a running cluster.
+//!
+//! # Format
 //!
 //! ```text
 //! data of level 2 and higher:   level u8 | version of the writing program, 3 × u8 | bincode
