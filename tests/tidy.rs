@@ -45,6 +45,7 @@ const SHARED: &[&str] = &[
     "codec",
     "clock",
     "ids",
+    "file_system",
     "inbox",
     "mutant",
     "rate_limit",

@@ -201,6 +201,19 @@ pub(crate) fn open_anyway<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Opt
     opened.or_else(|_| decode(bytes.get(HEAD..).unwrap_or_default())).ok()
 }
 
+/// Start of the last line of a sealed text.
+const CHECKSUM_KEY: &str = "crc = ";
+
+/// Appends a line with the CRC-32 of a text, in 8 hexadecimal digits.
+pub(crate) fn seal_text(body: &str) -> String {
+    format!("{body}{CHECKSUM_KEY}{:08x}\n", crc32fast::hash(body.as_bytes()))
+}
+
+/// Returns a sealed text without its checksum. The text is intact if `seal_text` reproduces it.
+pub(crate) fn text_body(text: &str) -> Option<&str> {
+    text.rsplit_once(CHECKSUM_KEY).map(|(body, _)| body)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

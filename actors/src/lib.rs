@@ -64,7 +64,7 @@
 //! | [`store`] | data directory: journal in raft-engine, checkpoints in sled and a value log |
 //! | [`archive`] | a stopped cluster saved as plain files, and data directories made from it |
 //! | [`files`] | photos, films and other files: disk storage, choice of nodes, repair |
-//! | [`cluster`] | links between nodes, over ractor_cluster |
+//! | [`cluster`] | links between nodes: own frames on connections that `ractor_cluster` authenticates |
 //! | [`restart`] | limit for the restarts of failed actors |
 //! | `fuzzing` | decoders of untrusted bytes, for `fuzz/` and `tests/fuzzing.rs` |
 //! | [`mutant`] | planted bugs that the simulation must detect, not in release builds |
@@ -74,6 +74,7 @@
 //! | [`level`] | versions of replicated rules and stored formats |
 //! | [`codec`], [`clock`] | binary encoding, and the system's clocks |
 //! | [`ids`], [`inbox`] | identifiers, and channels from any thread to a session |
+//! | `file_system` | creation and flush of directories, free space |
 //! | [`rate_limit`] | the algorithm of all rate limits |
 //!
 //! # Design limits
@@ -91,6 +92,7 @@ pub mod clock;
 pub mod cluster;
 pub mod codec;
 pub mod facts;
+mod file_system;
 pub mod files;
 #[doc(hidden)]
 pub mod fuzzing;

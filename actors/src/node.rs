@@ -192,7 +192,7 @@ impl Node {
         let clock = Arc::clone(&options.settings.clock);
         let router = Router::new(me, boot, options.shards, std::iter::empty(), clock);
         let (progress, records) = Progress::start(&router, &options.data)?;
-        router.introduce(introduction::of(&options, &map, (&store, &recovery), records));
+        router.introduce(introduction::of(&options, &map, &store, &recovery, records));
         router.set_contact(options.cluster.clone(), options.contact().clone());
         router.adopt(Arc::clone(&map));
         origin.into_iter().for_each(|origin| router.set_origin(origin));

@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 
 use super::file_pool::{FileList, FilePool};
 use super::{ArchiveError, create_file, damaged, failed, flush_directory, open_part};
+use crate::codec;
 use crate::ids::{Incarnation, ShardId, Timestamp};
 use crate::store::LogStart;
 
@@ -104,9 +105,8 @@ impl Snapshot {
     pub fn open(dir: &Path) -> Result<Self, ArchiveError> {
         let file = dir.join(CONTENTS);
         let text = String::from_utf8(read(&file)?).map_err(|_| damaged(&file, "no text"))?;
-        let (body, seal) =
-            text.rsplit_once("crc = ").ok_or_else(|| damaged(&file, "no checksum"))?;
-        if seal != seal_of(body) {
+        let body = codec::text_body(&text).ok_or_else(|| damaged(&file, "no checksum"))?;
+        if codec::seal_text(body) != text {
             return Err(damaged(&file, "checksum mismatch"));
         }
         let format = body.lines().next().and_then(|line| line.strip_prefix("format = "));
@@ -121,7 +121,7 @@ impl Snapshot {
     pub fn finish(&self) -> Result<(), ArchiveError> {
         flush_directory(&self.dir)?;
         let body = self.contents.text();
-        write(&self.dir.join(CONTENTS), format!("{body}crc = {}", seal_of(&body)).as_bytes())?;
+        write(&self.dir.join(CONTENTS), codec::seal_text(&body).as_bytes())?;
         flush_directory(&self.dir)
     }
 
@@ -279,10 +279,6 @@ impl Contents {
     }
 }
 
-fn seal_of(body: &str) -> String {
-    format!("{:08x}\n", crc32fast::hash(body.as_bytes()))
-}
-
 fn read(file: &Path) -> Result<Vec<u8>, ArchiveError> {
     let mut bytes = Vec::new();
     open_part(file)?.read_to_end(&mut bytes).map_err(failed(file))?;
@@ -343,7 +339,7 @@ pub(super) mod tests {
             let body = format!(
                 "format = {format}\ncluster = nest\nshards = 1\nincarnation = 4\nshard = 0 9 2 3 1 7\n"
             );
-            let text = format!("{body}crc = {}", seal_of(&body));
+            let text = format!("{body}crc = {:08x}\n", crc32fast::hash(body.as_bytes()));
             std::fs::write(dir.path().join(CONTENTS), text).unwrap();
             Snapshot::open(dir.path())
         };

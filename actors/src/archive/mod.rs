@@ -42,12 +42,13 @@ mod shard_copy;
 mod verification;
 
 use std::fs::{self, File};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::process::geteuid;
 
+use crate::file_system;
 use crate::ids::ShardId;
 use crate::store::{DiskTrust, StoreError, StoreOptions};
 
@@ -194,12 +195,12 @@ fn create_file(file: &Path) -> Result<File, ArchiveError> {
 
 /// Creates a directory that only its owner can read, if it does not exist.
 fn create_directory(dir: &Path) -> Result<(), ArchiveError> {
-    fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(failed(dir))
+    file_system::create_private_directory(dir).map_err(failed(dir))
 }
 
 /// Flushes the entries of a directory to disk.
 fn flush_directory(dir: &Path) -> Result<(), ArchiveError> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(failed(dir))
+    file_system::flush_directory(dir).map_err(failed(dir))
 }
 
 /// Returns the names in a directory, sorted. A new file system has `lost+found`, which is left out.

@@ -49,19 +49,22 @@ impl AcceptGuard {
     /// `pass` finds the connection by it.
     pub(super) fn guard(
         &self,
-        (stream, tls): (TcpStream, Option<Tls>),
-        (label, incoming): (String, bool),
+        stream: TcpStream,
+        tls: Option<Tls>,
+        label: String,
+        incoming: bool,
         ready: Duration,
         receive: FrameHandler,
     ) -> (GuardedConnection, HandshakeOutcome) {
-        let (early, fate) = self.enter((label.clone(), incoming), ready);
-        (self.attach((stream, tls), label, early, receive), fate)
+        let (early, fate) = self.enter(label.clone(), incoming, ready);
+        (self.attach(stream, tls, label, early, receive), fate)
     }
 
     /// Counts a connection as waiting, and starts its deadline.
     fn enter(
         &self,
-        (label, incoming): (String, bool),
+        label: String,
+        incoming: bool,
         ready: Duration,
     ) -> (HandshakeLimits, HandshakeOutcome) {
         let (pass, passed) = oneshot::channel();
@@ -87,7 +90,8 @@ impl AcceptGuard {
     /// Prepares a waiting connection for the node server.
     fn attach(
         &self,
-        (stream, tls): (TcpStream, Option<Tls>),
+        stream: TcpStream,
+        tls: Option<Tls>,
         label: String,
         early: HandshakeLimits,
         receive: FrameHandler,
@@ -190,7 +194,7 @@ impl State {
         if stream.set_nodelay(true).is_err() {
             return;
         }
-        let (early, _) = self.shared.guard.enter((label.clone(), true), self.shared.timing.ready);
+        let (early, _) = self.shared.guard.enter(label.clone(), true, self.shared.timing.ready);
         tokio::spawn(serve(Arc::clone(&self.shared), stream, label, early));
     }
 }
@@ -203,7 +207,7 @@ async fn serve(shared: Arc<Shared>, stream: TcpStream, label: String, mut early:
         let _asked_again =
             in_time(&mut early, shared.lookup.answer(stream, &*shared.inbound)).await;
     } else if let Ok(tls) = shared.begin(false) {
-        shared.hand_over(shared.guard.attach((stream, tls), label, early, shared.receiver()), true);
+        shared.hand_over(shared.guard.attach(stream, tls, label, early, shared.receiver()), true);
     }
 }
 
@@ -267,7 +271,7 @@ mod tests {
         let guard = AcceptGuard::default();
         let (near, _far) = pair().await;
         let (stream, fate) =
-            guard.guard((near, None), ("a".into(), true), Duration::from_millis(50), ignore());
+            guard.guard(near, None, "a".into(), true, Duration::from_millis(50), ignore());
         let (mut read, _write) = split(stream);
         assert_eq!(refused(&mut read).await, io::ErrorKind::TimedOut);
         drop(read);
@@ -279,7 +283,7 @@ mod tests {
     async fn input_before_authentication_is_limited() {
         let guard = AcceptGuard::default();
         let (near, mut far) = pair().await;
-        let (stream, _fate) = guard.guard((near, None), ("a".into(), true), LONG, ignore());
+        let (stream, _fate) = guard.guard(near, None, "a".into(), true, LONG, ignore());
         let (mut read, _write) = split(stream);
         far.write_all(&vec![7; 4 * EARLY_BYTES_MAX]).await.unwrap();
         assert_eq!(refused(&mut read).await, io::ErrorKind::InvalidData);
@@ -289,7 +293,7 @@ mod tests {
     async fn a_ready_stream_has_no_limits() {
         let guard = AcceptGuard::default();
         let (near, mut far) = pair().await;
-        let (stream, fate) = guard.guard((near, None), ("a".into(), false), LONG, ignore());
+        let (stream, fate) = guard.guard(near, None, "a".into(), false, LONG, ignore());
         let (mut read, _write) = split(stream);
         guard.pass("a");
         far.write_all(&vec![7; 4 * EARLY_BYTES_MAX]).await.unwrap();
@@ -304,8 +308,7 @@ mod tests {
         let mut streams = Vec::new();
         for count in 0..=WAITING_MAX {
             let (near, far) = pair().await;
-            let (stream, _fate) =
-                guard.guard((near, None), (count.to_string(), true), LONG, ignore());
+            let (stream, _fate) = guard.guard(near, None, count.to_string(), true, LONG, ignore());
             streams.push((split(stream), far));
         }
         assert_eq!(guard.waiting(), WAITING_MAX);

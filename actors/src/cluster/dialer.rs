@@ -24,8 +24,8 @@ pub(super) async fn dial(shared: Arc<Shared>, node: NodeId, address: String) {
         Ok(Ok(stream)) => {
             let Ok(tls) = shared.begin(true) else { return };
             let (ready, receive) = (shared.timing.ready, shared.receiver());
-            let label = (shared.label(node), false);
-            let (stream, fate) = shared.guard.guard((stream, tls), label, ready, receive);
+            let label = shared.label(node);
+            let (stream, fate) = shared.guard.guard(stream, tls, label, false, ready, receive);
             shared.hand_over(stream, false);
             // Completes when the session is ready and when it has failed. The node server reports
             // which of the two has happened, but does not know nodes with another cookie.

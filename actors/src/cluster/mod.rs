@@ -317,9 +317,11 @@ async fn run(
     let others = config.peers.into_iter().filter(|(node, _)| *node != me);
     let addresses: BTreeMap<_, _> = others.collect();
     let shared = Arc::new(shared_state::Shared::new(
-        (me, config.boot),
+        me,
+        config.boot,
         config.cluster,
-        (lookup, config.encrypts),
+        lookup,
+        config.encrypts,
         config.timing,
         inbound,
     ));

@@ -43,13 +43,14 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn new(
-        me: (NodeId, BootId),
+        me: NodeId,
+        boot: BootId,
         cluster: String,
-        (lookup, encrypts): (Lookup, bool),
+        lookup: Lookup,
+        encrypts: bool,
         timing: Timing,
         inbound: Arc<dyn Inbound>,
     ) -> Self {
-        let (me, boot) = me;
         Self {
             me,
             boot,

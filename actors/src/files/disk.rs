@@ -1,7 +1,5 @@
 //! Disk: the files and uploads of this node, for asynchronous callers.
 
-use std::fs;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,6 +15,7 @@ use super::repair::Summary;
 use super::threads::{Areas, Threads};
 use super::uploads::Uploads;
 use super::{FileId, FilesError, Plan, Progress, Stored, Totals, UploadName};
+use crate::file_system;
 use crate::ids::Timestamp;
 
 /// Directory of the cache, in the directory `media`.
@@ -63,13 +62,15 @@ impl Disk {
         let cached = Arc::new(Copies::new(&cache, Faults::default()));
         let areas = |flushers: &_| Areas {
             own: Uploads::new(
-                (media.as_path(), options.free_min),
+                &media,
+                options.free_min,
                 Arc::clone(&copies),
                 Sender::clone(flushers),
                 faults.clone(),
             ),
             cached: Uploads::new(
-                (cache.as_path(), options.free_min),
+                &cache,
+                options.free_min,
                 Arc::clone(&cached),
                 Sender::clone(flushers),
                 Faults::default(),
@@ -308,7 +309,7 @@ impl Reader {
 
 /// Returns the free space of the disk with this directory, in bytes, or 0 if it is unknown.
 pub(super) fn free_space(dir: &Path) -> u64 {
-    rustix::fs::statvfs(dir).map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    file_system::free_bytes(dir).unwrap_or(0)
 }
 
 fn create_directories(media: &Path) -> Result<(), FilesError> {
@@ -320,6 +321,5 @@ fn create_directories(media: &Path) -> Result<(), FilesError> {
 
 /// Creates a directory that other users of the machine cannot read.
 pub(super) fn create_directory(dir: &Path) -> Result<(), FilesError> {
-    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
-    created.map_err(io("create directory", dir))
+    file_system::create_private_directory(dir).map_err(io("create directory", dir))
 }

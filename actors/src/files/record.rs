@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::FilesError;
 use super::error::io;
 use crate::codec::{self, BadBytes};
+use crate::file_system;
 use crate::ids::Timestamp;
 
 const VERSION: u8 = 1;
@@ -94,7 +95,7 @@ pub(super) fn write<T: Serialize>(file: &Path, record: &T) -> Result<File, Files
 
 /// Flushes the entries of a directory to disk.
 pub(super) fn flush_directory(dir: &Path) -> Result<(), FilesError> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(io("flush directory", dir))
+    file_system::flush_directory(dir).map_err(io("flush directory", dir))
 }
 
 /// Deletes a file, if it exists.

@@ -78,7 +78,8 @@ struct RunningFlush {
 impl Uploads {
     /// `free_min` is the free disk space below which no uploads start.
     pub(super) fn new(
-        (media, free_min): (&Path, u64),
+        media: &Path,
+        free_min: u64,
         copies: Arc<Copies>,
         flushers: Sender<Job<()>>,
         faults: Faults,

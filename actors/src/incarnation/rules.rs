@@ -109,8 +109,10 @@ pub struct Rules {
     replicas: usize,
     /// Number of replicas with which the cluster was created, according to the other nodes.
     first_replicas: Option<u16>,
-    /// Nodes without which every shard has a leader, at the last tick and at the one before.
-    spared: (BTreeSet<NodeId>, BTreeSet<NodeId>),
+    /// Nodes without which every shard has a leader, at the last tick.
+    spared: BTreeSet<NodeId>,
+    /// The same nodes at the tick before.
+    spared_before: BTreeSet<NodeId>,
     incarnations: Incarnations,
     /// Nodes with a link that is up, and their boot ids.
     up: BTreeMap<NodeId, BootId>,
@@ -136,7 +138,8 @@ impl Rules {
             added: BTreeMap::new(),
             replicas: others.len() + 1,
             first_replicas: None,
-            spared: (BTreeSet::new(), BTreeSet::new()),
+            spared: BTreeSet::new(),
+            spared_before: BTreeSet::new(),
             others,
             incarnations,
             up: BTreeMap::new(),
@@ -220,7 +223,7 @@ impl Rules {
     pub fn tick(&mut self, spared: impl Fn(NodeId) -> bool, out: &mut Vec<Effect>) {
         // Two ticks in a row, because the news of a lost leader may arrive after the claim.
         let spared = self.others.iter().copied().filter(|node| spared(*node)).collect();
-        self.spared = (spared, std::mem::take(&mut self.spared.0));
+        self.spared_before = std::mem::replace(&mut self.spared, spared);
         let (granted, accepted) = (self.incarnations.incarnation.is_some(), &self.accepted);
         self.told.retain(|node, _| granted && accepted.contains_key(node));
         self.review(out);

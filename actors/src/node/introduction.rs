@@ -11,7 +11,8 @@ use crate::store::{self, Durability, Recovery, Store};
 pub(super) fn of(
     options: &Options,
     map: &ClusterMap,
-    (opened, recovery): (&Store, &Recovery),
+    opened: &Store,
+    recovery: &Recovery,
     records: Records,
 ) -> Introduction {
     let policy = options.settings.policy;

@@ -80,6 +80,19 @@ pub struct ShardImage {
     pub head: Vec<u8>,
 }
 
+impl ShardImage {
+    const fn id(&self) -> CheckpointId {
+        CheckpointId { generation: self.generation, at: self.at }
+    }
+}
+
+/// Identity of one checkpoint of a shard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct CheckpointId {
+    generation: u32,
+    at: LogStart,
+}
+
 /// Part of a shard's checkpoint, for a transfer to another node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chunk {
@@ -218,7 +231,7 @@ impl Checkpoints {
         let keys = match disk.list(shard, checkpoint)? {
             Some(list) if !list.is_wasteful => return Ok(list.keys),
             Some(list) => list.keys,
-            None => disk.find_listed(shard, checkpoint.0)?,
+            None => disk.find_listed(shard, checkpoint.generation)?,
         };
         self.order(writer::WriteJob::List { shard, checkpoint, keys: keys.clone() });
         Ok(keys)
@@ -285,9 +298,9 @@ impl Disk {
         self.images.read().unwrap_or_else(PoisonError::into_inner).get(&shard).cloned()
     }
 
-    fn generation(&self, shard: ShardId) -> Option<(u32, LogStart)> {
+    fn generation(&self, shard: ShardId) -> Option<CheckpointId> {
         let images = self.images.read().unwrap_or_else(PoisonError::into_inner);
-        images.get(&shard).map(|image| (image.generation, image.at))
+        images.get(&shard).map(ShardImage::id)
     }
 
     fn failed(&self) -> impl Fn(sled::Error) -> StoreError + use<> {

@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use super::StoreError;
-use super::error::{io, sync_dir};
+use super::durable_file::flush_directory;
+use super::error::io;
 use super::identity::{self, Identity};
 use super::incarnations::{self, IncarnationStore, Incarnations, KnownDirectory, marked_directory};
 use super::permissions::create_private_files;
@@ -76,7 +77,7 @@ pub(super) fn set_all_aside(data: &Path) -> Result<Vec<PathBuf>, StoreError> {
             moved.push(to);
         }
     }
-    sync_dir(data)?;
+    flush_directory(data)?;
     Ok(moved)
 }
 
@@ -166,7 +167,7 @@ fn put_back(data: &Path, aside: DamagedData) -> Result<RestoreOutcome, StoreErro
         }
         restore_state(data, &from, &state)?;
     }
-    sync_dir(data)?;
+    flush_directory(data)?;
     Ok(RestoreOutcome { data: aside, replaced })
 }
 
@@ -198,7 +199,7 @@ fn restore_state(data: &Path, from: &Path, state: &Path) -> Result<(), StoreErro
     fs::create_dir(state).map_err(io("create directory", state))?;
     give_to_node(data, state)?;
     rename(from, &state.join((highest(data)? + 1).to_string()))?;
-    sync_dir(state)
+    flush_directory(state)
 }
 
 /// Gives a new file to the owner of the data directory, because root may run the command.

@@ -367,20 +367,3 @@ pub(super) fn from_sled(dir: &Path, source: sled::Error) -> StoreError {
         source => StoreError::Checkpoints { dir: dir.to_owned(), source },
     }
 }
-
-/// Flushes the entries of a directory to disk.
-pub(super) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
-    std::fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(io("sync directory", dir))
-}
-
-/// Replaces the contents of a file durably and atomically. After a power cut, the file has either
-/// the old or the new contents.
-pub fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
-    use std::io::Write as _;
-    let (file, fresh) = (dir.join(name), dir.join(format!("{name}.new")));
-    std::fs::File::create(&fresh)
-        .and_then(|mut out| out.write_all(bytes).and_then(|()| out.sync_all()))
-        .map_err(io("write", &fresh))?;
-    std::fs::rename(&fresh, &file).map_err(io("rename", &fresh))?;
-    sync_dir(dir)
-}

@@ -18,8 +18,10 @@ use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
 use super::StoreError;
-use super::error::{io, replace};
+use super::durable_file::replace;
+use super::error::io;
 use crate::clock;
+use crate::codec;
 use crate::ids::NodeId;
 
 /// Newest format of a data directory that this program reads, and the only one that it writes.
@@ -154,9 +156,7 @@ impl Identity {
         for member in &is.members {
             let _ = writeln!(text, "member = {member}");
         }
-        let crc = crc32fast::hash(text.as_bytes());
-        let _ = writeln!(text, "crc = {crc:08x}");
-        text
+        codec::seal_text(&text)
     }
 }
 
@@ -185,9 +185,8 @@ fn parse(file: &Path, bytes: &[u8]) -> Result<Identity, StoreError> {
     if found > FORMAT {
         return Err(StoreError::Newer { file: file.to_owned(), found, newest: FORMAT });
     }
-    let end = text.rfind("crc = ").ok_or_else(|| damaged("the checksum is missing"))?;
-    let (body, seal) = text.split_at(end);
-    if seal != format!("crc = {:08x}\n", crc32fast::hash(body.as_bytes())) {
+    let body = codec::text_body(text).ok_or_else(|| damaged("the checksum is missing"))?;
+    if codec::seal_text(body) != text {
         return Err(damaged("checksum mismatch"));
     }
     let identity = fields(body).map(|identity| Identity { format: found, ..identity });
@@ -198,8 +197,7 @@ fn parse(file: &Path, bytes: &[u8]) -> Result<Identity, StoreError> {
 /// it was valid.
 pub(super) fn fuzz(bytes: &[u8]) -> bool {
     let text = String::from_utf8_lossy(bytes);
-    let body = text.rfind("crc = ").map_or(&*text, |end| &text[..end]);
-    let mended = format!("{body}crc = {:08x}\n", crc32fast::hash(body.as_bytes()));
+    let mended = codec::seal_text(codec::text_body(&text).unwrap_or(&text));
     let file = Path::new(FILE);
     parse(file, bytes).is_ok() || parse(file, mended.as_bytes()).is_ok()
 }

@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 
 use super::StoreError;
 use super::damaged_data::exists;
-use super::error::{io, replace};
+use super::durable_file::{read_if_present, replace};
+use super::error::io;
 use super::identity::{ExpectedIdentity, Identity, StoreId};
 use crate::codec::{self, BadBytes};
 use crate::ids::{Incarnation, NodeId};
@@ -157,12 +158,8 @@ impl IncarnationStore {
     pub fn read(&self) -> Result<Incarnations, StoreError> {
         let file = self.dir.join(FILE);
         let damaged = |why| StoreError::IdentityDamaged { file: file.clone(), why };
-        let bytes = match std::fs::read(&file) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                return Err(damaged("the file is missing"));
-            }
-            Err(error) => return Err(io("read", &file)(error)),
+        let Some(bytes) = read_if_present(&file)? else {
+            return Err(damaged("the file is missing"));
         };
         decode(&bytes).map_err(|error| match error {
             BadBytes::Version { found, newest } if found > newest => {

@@ -190,7 +190,7 @@ impl Journal {
         )?;
         let panicked = |panic: Panic| Err(recovery::unexplained(dir, panic_text(panic.as_ref())));
         let (engine, recovered) = opened.unwrap_or_else(panicked)?;
-        super::error::sync_dir(dir)?;
+        super::durable_file::flush_directory(dir)?;
         let (orders, orders_in) = channel();
         let (pulse, pinned) = (Arc::new(StatsRecorder::default()), Arc::default());
         let stopped = Arc::new(AtomicBool::new(false));

@@ -8,7 +8,7 @@
 use std::path::{Path, PathBuf};
 
 use super::StoreError;
-use super::error::{io, replace};
+use super::durable_file::{read_if_present, replace};
 use crate::codec::{self, BadBytes};
 use crate::map::{ClusterMap, Contact};
 
@@ -36,11 +36,7 @@ impl MapStore {
     /// Reads the map. Returns `None` if the nodes of the cluster have never changed.
     pub fn read(&self) -> Result<Option<ClusterMap>, StoreError> {
         let file = self.dir.join(FILE);
-        let bytes = match std::fs::read(&file) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(io("read", &file)(error)),
-        };
+        let Some(bytes) = read_if_present(&file)? else { return Ok(None) };
         codec::open(VERSION, &bytes).map(Some).map_err(|error| match error {
             BadBytes::Version { found, newest } if found > newest => {
                 StoreError::Newer { file, found: found.into(), newest: newest.into() }

@@ -32,6 +32,7 @@ use crate::ids::ShardId;
 
 mod checkpoints;
 mod damaged_data;
+mod durable_file;
 mod error;
 mod fsync;
 mod identity;
@@ -46,13 +47,15 @@ mod start_progress;
 #[cfg(test)]
 mod tests;
 
+pub use crate::file_system::free_bytes;
 use checkpoints::OpenDatabase;
 pub use checkpoints::{
     Checkpoint, CheckpointOptions, Checkpoints, Chunk, Last, Pairs, Replicas, Reply, ShardImage,
     Stored, VALUE_BYTES_MAX,
 };
 pub use damaged_data::{DamagedData, RestoreOutcome, data_set_aside, restore_data};
-pub use error::{StoreError, SystemError, replace};
+pub use durable_file::replace;
+pub use error::{StoreError, SystemError};
 pub use fsync::{install_real_fsync, real_fsync_installed};
 pub(crate) use identity::lock;
 pub use identity::{ClusterId, ExpectedIdentity, FORMAT, Identity, StoreId};
@@ -361,13 +364,6 @@ pub fn is_unused(dir: &Path) -> bool {
 /// Returns the size of all checkpoints in a data directory, in bytes. Blocks.
 pub fn checkpoint_bytes(dir: &Path) -> std::io::Result<u64> {
     size::size(&dir.join("state")).map(|size| size.bytes)
-}
-
-/// Returns the free space on the disk of a data directory, in bytes.
-#[must_use]
-pub fn free_bytes(dir: &Path) -> Option<u64> {
-    let disk = rustix::fs::statvfs(dir).ok()?;
-    Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// Returns the sum of the last log positions of all shards. No restart makes it lower than the sum of

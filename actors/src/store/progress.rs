@@ -9,7 +9,7 @@
 use std::path::{Path, PathBuf};
 
 use super::StoreError;
-use super::error::{io, replace};
+use super::durable_file::{read_if_present, replace};
 use crate::codec;
 use crate::facts::{Record, Records};
 use crate::ids::NodeId;
@@ -39,13 +39,7 @@ impl ProgressStore {
     /// each node restores them.
     pub fn read(&self) -> Result<Records, StoreError> {
         let file = self.dir.join(FILE);
-        let bytes = match std::fs::read(&file) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                return Ok(Records::default());
-            }
-            Err(error) => return Err(io("read", &file)(error)),
-        };
+        let Some(bytes) = read_if_present(&file)? else { return Ok(Records::default()) };
         Ok(codec::open(VERSION, &bytes).unwrap_or_else(|error| {
             tracing::error!(file = %file.display(), %error, "progress file ignored");
             Records::default()

@@ -136,7 +136,7 @@ fn obey(
         "send" => {
             let (count, bytes) = (number(2), usize::try_from(number(3)).unwrap());
             let class = usize::try_from(number(4)).unwrap();
-            let pump = pump(links, numbers, node(1), (count, bytes, class));
+            let pump = pump(links, numbers, node(1), count, bytes, class);
             let (sent, refused) = runtime.block_on(pump);
             let next = numbers[&(node(1), class)];
             format!("sent {sent} {refused} {next}")
@@ -182,7 +182,9 @@ async fn pump(
     links: &Links,
     numbers: &mut Numbers,
     to: NodeId,
-    (count, bytes, class): (u64, usize, usize),
+    count: u64,
+    bytes: usize,
+    class: usize,
 ) -> (u64, u64) {
     let number = numbers.entry((to, class)).or_default();
     let mut refused = 0;

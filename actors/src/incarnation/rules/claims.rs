@@ -118,12 +118,12 @@ impl Rules {
     }
 
     fn is_spared(&self, node: NodeId) -> bool {
-        self.spared.0.contains(&node) && self.spared.1.contains(&node)
+        self.spared.contains(&node) && self.spared_before.contains(&node)
     }
 
     pub(super) fn forget_spared(&mut self, node: NodeId) {
-        self.spared.0.remove(&node);
-        self.spared.1.remove(&node);
+        self.spared.remove(&node);
+        self.spared_before.remove(&node);
     }
 
     /// Returns whether the data of all other nodes can be restored from `nodes_with_data` nodes. All

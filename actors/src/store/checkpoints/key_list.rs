@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use super::layout::{self, LIST, PREFIX, Value};
 use super::writer::{Values, Writer};
-use super::{Disk, LogStart, ShardImage, StoreError};
+use super::{CheckpointId, Disk, LogStart, ShardImage, StoreError};
 use crate::codec;
 use crate::ids::ShardId;
 
@@ -61,7 +61,7 @@ impl Disk {
     pub(super) fn list(
         &self,
         shard: ShardId,
-        checkpoint: (u32, LogStart),
+        checkpoint: CheckpointId,
     ) -> Result<Option<KeyList>, StoreError> {
         Ok(self.mark(shard, checkpoint)?.and_then(|mark| {
             let mut records = vec![0; usize::try_from(mark.bytes).ok()?];
@@ -93,7 +93,7 @@ impl Disk {
     fn mark(
         &self,
         shard: ShardId,
-        (generation, at): (u32, LogStart),
+        CheckpointId { generation, at }: CheckpointId,
     ) -> Result<Option<Mark>, StoreError> {
         let key = layout::prefix(shard, LIST);
         let mark = self.db.get(key).map_err(self.failed())?.and_then(|sealed| {
@@ -132,7 +132,7 @@ impl Writer {
                 add(&mut records, if is_known { REMOVED } else { ADDED }, &key[PREFIX..]);
             }
         }
-        self.extend_list(batch, shard, (image.generation, image.at), mark, &records);
+        self.extend_list(batch, shard, image.id(), mark, &records);
         Ok(())
     }
 
@@ -140,7 +140,7 @@ impl Writer {
     pub(super) fn store_list(
         &self,
         shard: ShardId,
-        checkpoint: (u32, LogStart),
+        checkpoint: CheckpointId,
         keys: &[Vec<u8>],
     ) -> Result<(), StoreError> {
         if self.disk.generation(shard) != Some(checkpoint) {
@@ -157,7 +157,7 @@ impl Writer {
         &self,
         batch: &mut sled::Batch,
         shard: ShardId,
-        (generation, at): (u32, LogStart),
+        CheckpointId { generation, at }: CheckpointId,
         Mark { bytes, checksum, .. }: Mark,
         records: &[u8],
     ) {

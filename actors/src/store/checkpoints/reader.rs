@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::io::Errno;
 
 use super::layout::{self, PREFIX, Value};
-use super::{Chunk, Disk, Last, Pairs, Reply, StoreError, value_log};
+use super::{CheckpointId, Chunk, Disk, Last, Pairs, Reply, StoreError, value_log};
 use crate::codec::BadBytes;
 use crate::ids::ShardId;
 use crate::store::error::io;
@@ -44,11 +44,11 @@ impl Read {
 impl Disk {
     fn load(&self, shard: ShardId, keys: &[Vec<u8>]) -> Result<Vec<Option<Vec<u8>>>, StoreError> {
         for _ in 0..TRIES {
-            let Some((generation, _)) = self.generation(shard) else { break };
+            let Some(CheckpointId { generation, .. }) = self.generation(shard) else { break };
             let values =
                 keys.iter().map(|own| self.value(&layout::key(shard, generation, own))).collect();
             // A snapshot may have replaced the keys during the read. Then the read starts again.
-            if self.generation(shard).is_some_and(|(now, _)| now == generation) {
+            if self.generation(shard).is_some_and(|now| now.generation == generation) {
                 return values;
             }
         }
@@ -114,9 +114,9 @@ impl Disk {
         bytes_max: usize,
     ) -> Result<Chunk, StoreError> {
         for _ in 0..TRIES {
-            let Some((generation, at)) = self.generation(shard) else { break };
+            let Some(CheckpointId { generation, at }) = self.generation(shard) else { break };
             let chunk = self.chunk(shard, generation, after, bytes_max);
-            if self.generation(shard) == Some((generation, at)) {
+            if self.generation(shard) == Some(CheckpointId { generation, at }) {
                 return chunk.map(|chunk| Chunk { at, ..chunk });
             }
         }
@@ -157,7 +157,9 @@ impl Disk {
     }
 
     pub(super) fn scan(&self, shard: ShardId, prefix: &[u8]) -> Result<Pairs, StoreError> {
-        let Some((generation, _)) = self.generation(shard) else { return Ok(Vec::new()) };
+        let Some(CheckpointId { generation, .. }) = self.generation(shard) else {
+            return Ok(Vec::new());
+        };
         let mut pairs = Vec::new();
         for item in self.db.scan_prefix(layout::key(shard, generation, prefix)) {
             let (key, value) = item.map_err(self.failed())?;

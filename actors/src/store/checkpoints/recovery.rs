@@ -14,7 +14,8 @@ use super::value_log::{self, ValueLog};
 use super::{CheckpointOptions, Checkpoints, Disk, ShardImage, StoreError, read_check};
 use crate::codec::BadBytes;
 use crate::ids::ShardId;
-use crate::store::error::{self, io, sync_dir};
+use crate::store::durable_file::flush_directory;
+use crate::store::error::{self, io};
 use crate::store::resource_check::sled_has_threads;
 use crate::store::start_progress::{self, panic_text};
 use crate::store::{LostJournal, damaged_data};
@@ -76,11 +77,11 @@ pub(in crate::store) fn open(
         (set_aside, opened) = (Some(moved), attempt(&state.join(next.to_string()), &options));
     }
     let (disk, found) = opened?;
-    sync_dir(&state)?;
-    sync_dir(data)?;
+    flush_directory(&state)?;
+    flush_directory(data)?;
     let images = found.images.clone();
     let log = ValueLog::open(value_log::dir_of(&disk.dir), options.value_file_bytes)?;
-    sync_dir(&disk.dir)?;
+    flush_directory(&disk.dir)?;
     let checkpoints = Checkpoints::start(disk, log, found, options)?;
     Ok(OpenDatabase { checkpoints, images, set_aside })
 }

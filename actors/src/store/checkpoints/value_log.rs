@@ -26,7 +26,8 @@ use std::path::{Path, PathBuf};
 use super::layout;
 use crate::codec::BadBytes;
 use crate::store::StoreError;
-use crate::store::error::{self, sync_dir};
+use crate::store::durable_file::flush_directory;
+use crate::store::error;
 
 /// Minimum size of a value in the value log, in bytes. Shorter values still grow, and would soon be
 /// dead.
@@ -191,7 +192,7 @@ impl Newest {
     fn create(dir: &Path, number: u64) -> Result<Self, StoreError> {
         let path = path_of(dir, number);
         let file = File::create_new(&path).map_err(error::io("create", &path))?;
-        sync_dir(dir)?;
+        flush_directory(dir)?;
         Ok(Self { number, path, file, waiting: Vec::new(), changed: false })
     }
 

@@ -12,7 +12,7 @@ use super::layout::{self, IMAGE, LIST, VALUE_BYTES_MAX};
 use super::recovery::Contents;
 use super::value_log::{self, ValueLog};
 use super::{
-    Checkpoint, CheckpointOptions, Disk, LogStart, Pairs, Reply, ShardImage, StoreError, Stored,
+    Checkpoint, CheckpointId, CheckpointOptions, Disk, Pairs, Reply, ShardImage, StoreError, Stored,
 };
 use crate::clock;
 use crate::ids::ShardId;
@@ -32,7 +32,7 @@ pub(super) enum WriteJob {
     ImportFinish { shard: ShardId, image: ShardImage, reply: Reply<()> },
     ImportAbort { shard: ShardId },
     Discard { shard: ShardId, reply: Reply<()> },
-    List { shard: ShardId, checkpoint: (u32, LogStart), keys: Vec<Vec<u8>> },
+    List { shard: ShardId, checkpoint: CheckpointId, keys: Vec<Vec<u8>> },
     Close,
 }
 
@@ -310,7 +310,7 @@ impl Writer {
         self.disk.db.insert(layout::prefix(shard, IMAGE), sealed).map_err(self.disk.failed())?;
         self.flush()?;
         let before = self.generations.insert(shard, generation);
-        let checkpoint = (generation, image.at);
+        let checkpoint = CheckpointId { generation, at: image.at };
         self.show(shard, image);
         self.store_list(shard, checkpoint, &self.disk.find_listed(shard, generation)?)?;
         self.trash.extend(before.map(|before| (shard, before)));

@@ -1,0 +1,31 @@
+//! Durable files: small files of the data directory that are read and replaced as a whole.
+
+use std::fs::{self, File};
+use std::io::{ErrorKind, Write as _};
+use std::path::Path;
+
+use super::error::{StoreError, io};
+use crate::file_system;
+
+/// Replaces the contents of a file durably and atomically. After a power cut, the file has either
+/// the old or the new contents.
+pub fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
+    let (file, fresh) = (dir.join(name), dir.join(format!("{name}.new")));
+    File::create(&fresh)
+        .and_then(|mut out| out.write_all(bytes).and_then(|()| out.sync_all()))
+        .map_err(io("write", &fresh))?;
+    fs::rename(&fresh, &file).map_err(io("rename", &fresh))?;
+    flush_directory(dir)
+}
+
+/// Reads a file. Returns `None` if it does not exist.
+pub(super) fn read_if_present(file: &Path) -> Result<Option<Vec<u8>>, StoreError> {
+    match fs::read(file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(io("read", file)),
+    }
+}
+
+pub(super) fn flush_directory(dir: &Path) -> Result<(), StoreError> {
+    file_system::flush_directory(dir).map_err(io("sync directory", dir))
+}
