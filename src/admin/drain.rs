@@ -7,11 +7,8 @@ use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::routing::post;
 
-use super::{NodeState, NodeView, StatusSource, needed};
+use super::{ClusterView, NodeState, NodeView, StatusSource, needed};
 use crate::rest::{Code, Problem};
-
-/// Maximum number of waits for a count of the files. Each takes at most a second.
-const COUNTS_MAX: usize = 15;
 
 /// Drain of a running node.
 pub trait Drain: Send + Sync {
@@ -45,7 +42,7 @@ async fn begin(
     RawQuery(query): RawQuery,
 ) -> Result<StatusCode, Problem> {
     let is_forced = query.is_some_and(|query| query.split('&').any(|option| option == "anyway"));
-    for _ in 0..COUNTS_MAX {
+    for _ in 0..ClusterView::COUNT_WAITS_MAX {
         observed.count_files().await;
         if is_forced || !observed.cluster().is_counting() {
             break;

@@ -39,6 +39,9 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
+    /// Maximum number of waits for a count of the files. A node ends each wait after a second.
+    pub const COUNT_WAITS_MAX: usize = 15;
+
     /// Returns whether the copies of the files are not counted yet.
     #[must_use]
     pub fn is_counting(&self) -> bool {

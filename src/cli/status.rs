@@ -23,9 +23,6 @@ const DEV_URLS: [&str; 3] =
 /// Timeout of a request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
-/// Maximum number of requests while the files are not counted. A node holds each for about a second.
-const COUNTS_MAX: usize = 15;
-
 /// Response of a node.
 pub(crate) struct Answer {
     url: String,
@@ -55,7 +52,7 @@ pub(crate) async fn run(options: Status) -> Outcome {
         return watch::run(&urls, token, options.json).await;
     }
     let mut answer = first_answer(&urls, token).await?;
-    for _ in 1..COUNTS_MAX {
+    for _ in 1..ClusterView::COUNT_WAITS_MAX {
         if answer.view.is_counting() {
             answer = first_answer(&urls, token).await?;
         }
