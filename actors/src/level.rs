@@ -7,19 +7,20 @@
 //! Never     decides what a command does by the program that runs. Rules read `Now::level`.
 //! Fails by  staying at the old level: new features do not work, existing ones do.
 //!
-//! Levels let the nodes of a cluster be upgraded one by one. Replicas of a shard must reach the same
-//! state from the same log, also while they run different programs. So each shard has a level in
-//! its replicated state, and a newer program follows the old rules until the shard rises.
+//! Levels let the nodes of a cluster be upgraded one by one. Replicas of a shard must reach the
+//! same state from the same log, also while they run different programs. So each shard has a level
+//! in its replicated state, and a newer program follows the old rules until the shard rises.
 //!
 //! # From a new program to a new level
 //!
-//! 1. **Each node reports its range.** It reaches from [`OLDEST`] to [`NEWEST`], or to
-//!    `cluster.level_max` if that is lower. The range is among the facts of a node
-//!    (`router/admission.rs`). Nodes without a common level do not work together (`facts/rules.rs`).
+//! 1. **Each node reports its range.** The range goes from [`OLDEST`] to [`NEWEST`], or to
+//!    `cluster.level_max` if that is lower. It is among the facts of a node
+//!    (`router/admission.rs`). Nodes without a common level do not work together
+//!    (`facts/rules.rs`).
 //! 2. **Each node records the reports** in [`KnownLevels`]. An unreachable node has no report.
 //!    `router/peers.rs` keeps the list of nodes equal to the cluster map.
-//! 3. **The leader of each shard proposes the rise** (`shard/worker/levels.rs`), once all nodes have
-//!    known the level for [`STEADY`]. A shard without any command rises at once.
+//! 3. **The leader of each shard proposes the rise** (`shard/worker/levels.rs`), once all nodes
+//!    have known the level for [`STEADY`]. A shard without any command rises at once.
 //! 4. **All replicas apply `Command::Level`** (`shard/state.rs`), and keep the level in the shard's
 //!    head (`shard/head.rs`). Later commands get it as `Now::level` (`mailbox/rules.rs`).
 //! 5. **New data has the new format**: log entries (`shard/command.rs`), shard heads, and mailbox
@@ -38,7 +39,8 @@
 //!   ([`KnownLevels::may_know`], `router/leader_requests.rs`, `shard/worker/signals.rs`).
 //! - A program that finds data of an unknown level stops with [`UnknownLevel`], which names the
 //!   version to install. Such data does not count as damaged (`store/error.rs`,
-//!   `shard/worker/checkpoint.rs`). So a return to the older program is possible only before the rise.
+//!   `shard/worker/checkpoint.rs`). So a return to the older program is possible only
+//!   before the rise.
 //!
 //! # The levels
 //!

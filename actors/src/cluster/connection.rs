@@ -1,8 +1,8 @@
 //! Connection to another node: shared by `ractor_cluster`, which authenticates it, and the link,
 //! which exchanges frames.
 //!
-//! Frames do not pass through the library: `ReadHalf` removes them from its input, and the link adds
-//! them between its messages. See `cast` for the format.
+//! Frames do not pass through the library: `ReadHalf` removes them from its input, and the link
+//! adds them between its messages. See `cast` for the format.
 
 use std::io;
 use std::ops::RangeInclusive;
@@ -37,7 +37,8 @@ const NOT_ENCRYPTED: [u8; 8] = [0; 8];
 /// Function that receives the frames of a connection, in order.
 pub(super) type FrameHandler = Arc<dyn Fn(Bytes) + Send + Sync>;
 
-/// Limits of a connection until its session is ready. Dropping them completes its `HandshakeOutcome`.
+/// Limits of a connection until its session is ready. Dropping them completes its
+/// `HandshakeOutcome`.
 pub(super) struct HandshakeLimits {
     pub(super) passed: oneshot::Receiver<()>,
     pub(super) deadline: Pin<Box<Sleep>>,

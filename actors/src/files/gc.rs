@@ -1,4 +1,4 @@
-//! Garbage collection: deletes abandoned uploads, unfinished copies, and damaged copies that have expired.
+//! Garbage collection: deletes abandoned uploads, unfinished copies, and expired damaged copies.
 
 use std::collections::BTreeSet;
 use std::path::Path;

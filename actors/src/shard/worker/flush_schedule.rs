@@ -37,8 +37,8 @@ impl FlushSchedule {
         self.due.insert(shard);
     }
 
-    /// Returns whether work waits for another flush. An empty flush would use up the rate limit, and
-    /// so delay the next message.
+    /// Returns whether work waits for another flush. An empty flush would use up the rate limit,
+    /// and so delay the next message.
     pub(super) fn has_work(&self, has_packets: bool) -> bool {
         !self.is_flushing && (has_packets || !self.due.is_empty())
     }

@@ -9,8 +9,8 @@
 //!           start reads journal and checkpoints back. Meanwhile the other nodes elect leaders, and
 //!           sessions attach there.
 //!
-//! `WorkerCore` is the worker as a state machine. An actor with a thread of its own runs it in a node
-//! ([`Worker`]), and the simulation runs it with another [`Host`].
+//! `WorkerCore` is the worker as a state machine. An actor with a thread of its own runs it in a
+//! node ([`Worker`]), and the simulation runs it with another [`Host`].
 //!
 //! | part | modules |
 //! |---|---|
