@@ -42,6 +42,7 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
 
   /** @param {File} file */
   async function change(file) {
+    // The error of the browser says no more than the notice.
     const picture = await createImageBitmap(file).catch(() => undefined);
     if (!picture) return toast(t("This browser cannot read this picture. Choose a JPEG or PNG file."));
     const cut = await cutSquare(picture);
