@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test reports an error by a panic")]
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -107,6 +107,24 @@ const IMPURE: &[&str] = &[
 const EMPTY_NAMES: &[&str] =
     &["util", "utils", "common", "helper", "helpers", "types", "manager", "misc"];
 
+/// Maximum number of source files in one folder.
+const FILES_MAX: usize = 30;
+
+/// Words with the ending *-ing* that name a thing, not an activity.
+const NOUNS: &[&str] = &[
+    "disappearing",
+    "encoding",
+    "fuzzing",
+    "logging",
+    "monitoring",
+    "recording",
+    "ring",
+    "timing",
+];
+
+/// Folders with generated or installed files.
+const BUILT: &[&str] = &["dist", "node_modules", "prebuilt", "target"];
+
 /// First words of an indirect clause: the reader learns late, or never, what the clause is about.
 const INDIRECT: &[&str] = &[
     "what",
@@ -131,6 +149,11 @@ fn root() -> &'static Path {
 
 /// Returns the Rust files below `folder`, as path from the root and text.
 fn files(folder: &str) -> Vec<(String, String)> {
+    files_with(&["rs"], folder)
+}
+
+/// Returns the files below `folder` that have one of the extensions, as path and text.
+fn files_with(extensions: &[&str], folder: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
     let mut folders = vec![root().join(folder)];
     while let Some(folder) = folders.pop() {
@@ -139,9 +162,13 @@ fn files(folder: &str) -> Vec<(String, String)> {
         entries.sort();
         for path in entries {
             if path.is_dir() {
-                let built = path.file_name().is_some_and(|name| name == "target");
+                let built =
+                    path.file_name().is_some_and(|name| BUILT.iter().any(|built| name == *built));
                 folders.extend((!built).then_some(path));
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
+            } else if path
+                .extension()
+                .is_some_and(|found| extensions.iter().any(|wanted| found == *wanted))
+            {
                 let name = path.strip_prefix(root()).unwrap().to_str().unwrap().to_owned();
                 found.push((name, fs::read_to_string(&path).unwrap()));
             }
@@ -156,6 +183,12 @@ fn sources() -> Vec<(String, String)> {
     let sources: Vec<_> = folders.into_iter().flat_map(files).collect();
     assert!(sources.len() > 200, "only {} source files found", sources.len());
     sources
+}
+
+/// Returns the paths of the Rust files and of the web's scripts and styles.
+fn all_paths() -> Vec<String> {
+    let web = files_with(&["js", "ts", "css"], "web");
+    sources().into_iter().chain(web).map(|(name, _)| name).collect()
 }
 
 /// Returns the part before the inline tests.
@@ -435,8 +468,28 @@ fn no_module_is_included_from_another_folder() {
 
 #[test]
 fn file_names_describe_their_content() {
-    let empty = sources().into_iter().map(|(name, _)| name).filter(|name| {
-        name.trim_end_matches(".rs").split('/').any(|part| EMPTY_NAMES.contains(&part))
+    let is_activity = |stem: &str| {
+        let word = stem.rsplit(['_', '-']).next().unwrap_or(stem);
+        word.ends_with("ing") && !NOUNS.contains(&word)
+    };
+    let unclear = all_paths().into_iter().filter(|name| {
+        let mut stems = name.split('/').filter_map(|part| part.split('.').next());
+        stems.any(|stem| EMPTY_NAMES.contains(&stem) || is_activity(stem))
     });
-    check(empty.collect(), "name these files for their content");
+    check(unclear.collect(), "name these files for the thing that they hold, with a noun");
+}
+
+#[test]
+fn no_folder_has_too_many_files() {
+    let mut counts = BTreeMap::<String, usize>::new();
+    for path in all_paths() {
+        let (folder, _) = path.rsplit_once('/').unwrap();
+        *counts.entry(folder.to_owned()).or_default() += 1;
+    }
+    let full = counts.into_iter().filter(|(_, count)| *count > FILES_MAX);
+    check(
+        full.map(|(folder, count)| format!("{folder} has {count}, {FILES_MAX} are allowed"))
+            .collect(),
+        "split these folders by subject",
+    );
 }
