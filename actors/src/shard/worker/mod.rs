@@ -28,6 +28,11 @@
 //! A busy worker limits the rate of flushes for new work. Each of them costs a journal write, a
 //! send per peer and several wake-ups, here and on the nodes that answer. Their answers arrive in
 //! batches and are not delayed again.
+//!
+//! At moderate rates, nearly every message has a Raft round of its own. The wake-ups of the round
+//! then cost more than its work, because the processor's caches are cold. Collecting messages for
+//! longer would share the wake-ups, but delay each delivery. Flushing the journal on this thread
+//! would save two of them, but a slow disk would then stop all sockets of the node.
 
 mod account_events;
 mod actor;
