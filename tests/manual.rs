@@ -1,0 +1,198 @@
+//! Manual: each link, anchor and path in the Markdown files leads to something that exists.
+//!
+//! A path is a text in backticks that begins with a folder of the repository, or ends like a source
+//! file. It starts at the root or at the folder of its page. A page may shorten a path to its last
+//! parts, such as `rules.rs`: some file must then end with these parts.
+
+#![allow(clippy::unwrap_used, reason = "a test reports an error by a panic")]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+use std::sync::LazyLock;
+
+/// Folders of tools and of their results. A fresh clone has none of them.
+const GENERATED: &[&str] = &[".git", "data", "dist", "node_modules", "target"];
+
+/// Endings of source files.
+const SOURCE_ENDINGS: &[&str] = &[".rs", ".js", ".ts", ".css", ".md"];
+
+/// Paths of all files and folders of the repository, from its root.
+static PATHS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+    let mut paths = BTreeSet::new();
+    let mut folders = vec![root().to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+            if GENERATED.iter().any(|name| entry.file_name() == *name) {
+                continue;
+            }
+            let path = entry.path();
+            paths.insert(path.strip_prefix(root()).unwrap().to_str().unwrap().to_owned());
+            folders.extend(entry.file_type().unwrap().is_dir().then_some(path));
+        }
+    }
+    paths
+});
+
+/// Text of each Markdown file without its blocks of code, by path.
+static PAGES: LazyLock<BTreeMap<&str, String>> = LazyLock::new(|| {
+    let pages = PATHS.iter().filter(|path| has_ending(path, &[".md"]));
+    let pages: BTreeMap<_, _> = pages.map(|path| (path.as_str(), prose(&read(path)))).collect();
+    assert!(pages.len() > 30, "only {} pages found", pages.len());
+    pages
+});
+
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap()
+}
+
+fn has_ending(path: &str, endings: &[&str]) -> bool {
+    endings.iter().any(|ending| path.ends_with(ending))
+}
+
+/// Removes the blocks of code.
+fn prose(markdown: &str) -> String {
+    markdown.split("```").step_by(2).collect()
+}
+
+/// Returns the texts in backticks.
+fn code_spans(prose: &str) -> impl Iterator<Item = &str> {
+    prose.split('`').skip(1).step_by(2)
+}
+
+/// Returns the targets of links and images, without those on other sites.
+fn links(prose: &str) -> impl Iterator<Item = &str> {
+    let targets = prose.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    targets.filter(|target| !target.contains("://"))
+}
+
+/// Returns the anchors of the headings as GitHub forms them: lower case, hyphens for spaces, no
+/// punctuation.
+fn anchors(prose: &str) -> impl Iterator<Item = String> {
+    prose.lines().filter(|line| line.starts_with('#')).map(|line| {
+        let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+    })
+}
+
+/// Returns the path from the root for a path that starts at the folder of a page.
+fn resolve(page: &str, relative: &str) -> Option<String> {
+    let mut parts: Vec<&str> = page.split('/').collect();
+    parts.pop();
+    for part in relative.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => drop(parts.pop()?),
+            name => parts.push(name),
+        }
+    }
+    Some(parts.join("/"))
+}
+
+/// Returns the file or folder that a link leads to, if it exists and has the link's anchor.
+fn follow(page: &str, link: &str) -> Option<String> {
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let target = if file.is_empty() { page.to_owned() } else { resolve(page, file)? };
+    let exists = if anchor.is_empty() {
+        PATHS.contains(&target)
+    } else {
+        anchors(PAGES.get(target.as_str())?).any(|known| known == anchor)
+    };
+    exists.then_some(target)
+}
+
+fn is_path_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "/._-@".contains(c)
+}
+
+/// Returns whether a text in backticks names a file or folder of the repository. Addresses, patterns
+/// and generated files do not.
+fn is_path(span: &str) -> bool {
+    let has_known_folder = span.split_once('/').is_some_and(|(first, _)| PATHS.contains(first));
+    let is_source = has_ending(span, SOURCE_ENDINGS) && !SOURCE_ENDINGS.contains(&span);
+    (has_known_folder || is_source)
+        && span.chars().all(is_path_character)
+        && !span.starts_with('/')
+        && !span.split('/').any(|part| GENERATED.contains(&part))
+}
+
+fn path_exists(page: &str, path: &str) -> bool {
+    let path = path.trim_end_matches('/');
+    let is_shortened = path.split_once('/').is_none_or(|(first, _)| !PATHS.contains(first));
+    let ending = format!("/{path}");
+    PATHS.contains(path)
+        || resolve(page, path).is_some_and(|path| PATHS.contains(&path))
+        || is_shortened && PATHS.iter().any(|known| known.ends_with(&ending))
+}
+
+#[track_caller]
+fn check(complaints: impl Iterator<Item = String>, remedy: &str) {
+    let complaints: Vec<String> = complaints.collect();
+    assert!(complaints.is_empty(), "{remedy}:\n  {}", complaints.join("\n  "));
+}
+
+#[test]
+fn each_link_leads_to_a_file_and_its_anchor() {
+    let broken = PAGES.iter().flat_map(|(page, text)| {
+        let broken = links(text).filter(|link| follow(page, link).is_none());
+        broken.map(move |link| format!("{page}: {link}"))
+    });
+    check(broken, "correct these links");
+}
+
+#[test]
+fn each_path_exists() {
+    let missing = PAGES.iter().flat_map(|(page, text)| {
+        let missing = code_spans(text).filter(|span| is_path(span) && !path_exists(page, span));
+        missing.map(move |path| format!("{page}: {path}"))
+    });
+    check(missing, "correct these paths");
+}
+
+#[test]
+fn links_lead_from_the_readme_to_each_file_of_the_manual() {
+    let mut reached = BTreeSet::new();
+    let mut unread = vec!["README.md".to_owned()];
+    while let Some(page) = unread.pop() {
+        let Some(text) = PAGES.get(page.as_str()) else { continue };
+        let targets = links(text).filter_map(|link| follow(&page, link));
+        unread.extend(targets.filter(|target| reached.insert(target.clone())));
+    }
+    let files = PATHS.iter().filter(|path| path.starts_with("docs/") && path.contains('.'));
+    check(files.filter(|path| !reached.contains(*path)).cloned(), "add a link to these files");
+}
+
+#[test]
+fn each_page_that_the_code_names_exists() {
+    let endings = [".rs", ".js", ".ts", ".html", ".toml", ".yaml"];
+    let mut missing = Vec::new();
+    for file in PATHS.iter().filter(|path| has_ending(path, &endings)) {
+        let text = read(file);
+        let words = text.split(|c| !is_path_character(c)).map(|word| word.trim_end_matches('.'));
+        let pages = words.filter(|word| word.starts_with("docs/") && has_ending(word, &[".md"]));
+        let unknown = pages.filter(|page| !PATHS.contains(*page));
+        missing.extend(unknown.map(|page| format!("{file}: {page}")));
+    }
+    check(missing.into_iter(), "correct the names of these pages");
+}
+
+#[test]
+fn wrong_links_and_paths_are_found() {
+    let page = "docs/operations/network.md";
+    for link in ["#tls", "install.md", "../protocol/groups.md#groupadd", "../../ops/"] {
+        assert!(follow(page, link).is_some(), "{link}");
+    }
+    for link in ["#install", "README.md", "install.md#tls", "../../../README.md"] {
+        assert!(follow(page, link).is_none(), "{link}");
+    }
+    for path in ["src/absent", "absent.rs", "src/manual.rs", "ual.rs"] {
+        assert!(is_path(path) && !path_exists(page, path), "{path}");
+    }
+    for text in ["image/png", "/client/rookery.js", "web/dist", "cargo test", "src/*.rs"] {
+        assert!(!is_path(text), "{text}");
+    }
+}
