@@ -1,6 +1,7 @@
 // Chat: the object that an application uses. Holds the session, and connects its parts.
 
 import * as account from "./account.js";
+import { List } from "./conversation-list.js";
 import { Data } from "./data.js";
 import { createGroup, joinGroup } from "./groups.js";
 import { Nodes, Refusal, offline } from "./http.js";
@@ -8,7 +9,6 @@ import { Inbox } from "./inbox.js";
 import { UNSENT, isSilent } from "./kinds.js";
 import { Leader } from "./leader-tab.js";
 import { Lifecycle } from "./lifecycle.js";
-import { List } from "./conversation-list.js";
 import { live, register } from "./live.js";
 import { People } from "./people.js";
 import { search } from "./search.js";

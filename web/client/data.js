@@ -5,8 +5,8 @@ import { WriteQueue } from "./storage/write-queue.js";
 
 /** @import { Conv, Key, Position, Profile, Store } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Past, Row } from "./kinds.js" */
 /** @import { Timer } from "./disappearing/timer.js" */
+/** @import { Past, Row } from "./kinds.js" */
 
 /**
  * Entry of the conversation list. Only the tab with the socket writes these rows.

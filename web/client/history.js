@@ -1,7 +1,7 @@
 // History: messages of one conversation, from the store of this device and from the cluster.
 
-import { isSilent, placeOf, project, timeOf } from "./kinds.js";
 import { timerIn } from "./disappearing/timer.js";
+import { isSilent, placeOf, project, timeOf } from "./kinds.js";
 
 /** @import { Calls, Conv, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */

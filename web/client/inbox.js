@@ -1,7 +1,7 @@
 // Inbox: changes of the stored rows that follow from received events.
 
-import { isBefore, isSilent, isValidEdit, placeOf, timeOf } from "./kinds.js";
 import { TIMER, readTimer, replaces, timerIn } from "./disappearing/timer.js";
+import { isBefore, isSilent, isValidEdit, placeOf, timeOf } from "./kinds.js";
 
 /** @import { Conv, Key } from "./rookery.js" */
 /** @import { Change, Data, TalkRow } from "./data.js" */

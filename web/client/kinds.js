@@ -1,11 +1,11 @@
 // Kinds: the message that the user sees, computed from its stored row and the silent messages about it. And the message
 // that a node gets, computed from a draft.
 
-import { Refusal } from "./http.js";
 import { timerIn } from "./disappearing/timer.js";
+import { Refusal } from "./http.js";
 
-/** @import { Fault } from "./http.js" */
 /** @import { Conv, Draft, Events, Message } from "./rookery.js" */
+/** @import { Fault } from "./http.js" */
 /** @import { Letter } from "./rules/effects.js" */
 
 /**

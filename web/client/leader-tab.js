@@ -1,16 +1,16 @@
 // Leader tab: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
 import { Wire } from "./connection.js";
+import { TimerKeeper } from "./disappearing/timer-keeper.js";
 import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 import { loadConversations } from "./sign-in.js";
-import { TimerKeeper } from "./disappearing/timer-keeper.js";
 
+/** @import { Client } from "./chat.js" */
 /** @import { Data, OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
 /** @import { Effect, Fault, Frame, Letter } from "./rules/effects.js" */
-/** @import { Client } from "./chat.js" */
 
 /** Pause after an end that needs no login, but that another attempt would probably repeat. All times are in milliseconds. */
 const LONG_PAUSE = 30_000;

@@ -5,8 +5,8 @@ import { Data, indexedDbStore } from "./data.js";
 import { Refusal } from "./http.js";
 import { newCid } from "./kinds.js";
 import { REASON, memoryStore } from "./memory-store.js";
-import { SideStore } from "./storage/side-store.js";
 import { userOf } from "./sign-in.js";
+import { SideStore } from "./storage/side-store.js";
 import { Tabs } from "./tabs.js";
 
 /** @import { Login } from "./rookery.js" */

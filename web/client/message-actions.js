@@ -3,10 +3,10 @@
 import { newCid } from "./kinds.js";
 
 /** @import { Conversation, Message } from "./rookery.js" */
+/** @import { Timer } from "./disappearing/timer.js" */
 /** @import { History } from "./history.js" */
 /** @import { Row } from "./kinds.js" */
 /** @import { Entry, Talk } from "./talk.js" */
-/** @import { Timer } from "./disappearing/timer.js" */
 
 /** Number of messages that are loaded after a jump. */
 const PAGE = 50;

@@ -1,8 +1,8 @@
 // Seal: the places where the application's encryption gets the content of messages, and gives it back.
 
+/** @import { Events } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { OutboxRow } from "./data.js" */
-/** @import { Events } from "./rookery.js" */
 /** @import { Row } from "./kinds.js" */
 /** @import { Frame } from "./rules/effects.js" */
 

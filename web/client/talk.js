@@ -1,18 +1,18 @@
 // Talk: the messages of one conversation that are loaded, and the user's actions in it.
 
+import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 import { History } from "./history.js";
 import { Refusal } from "./http.js";
 import { unreadOf } from "./inbox.js";
 import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, stateOf } from "./kinds.js";
 import { live } from "./live.js";
 import * as actions from "./message-actions.js";
-import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Draft, FileOptions, Message } from "./rookery.js" */
-/** @import { Live } from "./live.js" */
 /** @import { Change } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
+/** @import { Live } from "./live.js" */
 
 /** Number of messages that are loaded at once. */
 const PAGE = 50;

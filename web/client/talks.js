@@ -54,7 +54,7 @@ export class Talks {
         this.#sends.settle(sent.cid, { err: sent.refusal, ok: this.get(sent.conv).project(sent) });
       }
     }
-    // The settings of all conversations are in one.
+    // One conversation holds the settings of all others.
     const isAll = changes.some(({ key, row }) => row?.kind === ".state" || key === "clockAhead");
     for (const [conv, talk] of this.#talks) if (isAll || convs.has(conv)) talk.changed(changes);
     if (isAll || convs.size) list.refresh(isAll ? undefined : convs);

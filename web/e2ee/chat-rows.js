@@ -1,7 +1,7 @@
 // Chat rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
-import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../client/kinds.js";
 import { replaces, timerIn } from "../client/disappearing/timer.js";
+import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../client/kinds.js";
 import { isInternal } from "./earlier-messages/rules.js";
 
 /** @import { Key } from "../client/rookery.js" */

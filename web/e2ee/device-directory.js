@@ -1,12 +1,12 @@
 // Device directory: the device chains of all users, as the nodes serve them and as this device trusts them.
 
-import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { ClusterClock } from "./cluster-clock.js";
+import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
 import { limiter } from "./limiter.js";
 
-/** @import { Client } from "../client/chat.js" */
 /** @import { Refusal } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
 /** @import { Member } from "./mls.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /**

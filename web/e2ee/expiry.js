@@ -5,8 +5,8 @@ import { KEEP_FOR, senderKey } from "./streams.js";
 
 /** @import { Client } from "../client/chat.js" */
 /** @import { ClusterClock } from "./cluster-clock.js" */
-/** @import { OwnDevice } from "./own-device.js" */
 /** @import { MembershipRow } from "./earlier-messages/memberships.js" */
+/** @import { OwnDevice } from "./own-device.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Change, Vault } from "./vault.js" */
 

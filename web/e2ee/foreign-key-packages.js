@@ -7,9 +7,9 @@ import { readPackage } from "./mls.js";
 import { namesOf } from "./readers.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
-/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { ForeignPackage } from "./mls.js" */
+/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Audience } from "./readers.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /** Packages of a user for the next group of a stream. @typedef {{ stream: string, user: string, at: number, packages: string[] }} PackagesRow */

@@ -8,10 +8,10 @@ import { groupRows, memberRows, partsOf, senderKey, senderRows, streamOf, unpack
 
 /** @import { Conv, Events } from "../client/rookery.js" */
 /** @import { Content } from "./content-copies.js" */
-/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Devices, Directory } from "./device-directory.js" */
 /** @import { Invitations } from "./invitation-files.js" */
 /** @import { Body, Member } from "./mls.js" */
+/** @import { OwnDevice } from "./own-device.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /** Parts of the own device that decryption needs. @typedef {Pick<OwnDevice, "user" | "keys" | "isIn" | "used">} Receiver */

@@ -7,8 +7,8 @@ import { fromBase64, hash } from "./encoding.js";
 import { SealError } from "./error.js";
 import { FILE, readWelcome } from "./mls.js";
 
-/** @import { Client } from "../client/chat.js" */
 /** @import { Refusal } from "../client/rookery.js" */
+/** @import { Client } from "../client/chat.js" */
 /** @import { Body } from "./mls.js" */
 /** @import { Vault } from "./vault.js" */
 /** Invitation to the group `id` whose file could not be read at the time `at`. @typedef {{ id: string, file: string, at: number }} InvitationRow */

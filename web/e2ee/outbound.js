@@ -4,8 +4,8 @@ import { INVITATION, contentRows } from "./content-copies.js";
 import { withRetry } from "./device-directory.js";
 import { random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
-import { create, encrypt } from "./mls.js";
 import { Packages } from "./foreign-key-packages.js";
+import { create, encrypt } from "./mls.js";
 import { namesOf } from "./readers.js";
 import {
   groupRows,
@@ -22,10 +22,10 @@ import {
 
 /** @import { Conv, Refusal } from "../client/rookery.js" */
 /** @import { Content } from "./content-copies.js" */
-/** @import { EncryptedConversations } from "./encrypted-conversations.js" */
-/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
+/** @import { EncryptedConversations } from "./encrypted-conversations.js" */
 /** @import { Invitations } from "./invitation-files.js" */
+/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Readers, Audience } from "./readers.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Vault } from "./vault.js" */

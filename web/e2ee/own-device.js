@@ -5,9 +5,9 @@ import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./d
 import { withRetry } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
 import { SealError } from "./error.js";
+import { Supply } from "./own-key-packages.js";
 import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
 import { awaitedDevices, oncePerRestore } from "./restores.js";
-import { Supply } from "./own-key-packages.js";
 
 /** @import { Events, Refusal } from "../client/rookery.js" */
 /** @import { Keys } from "./device-chain.js" */

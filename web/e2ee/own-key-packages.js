@@ -4,9 +4,9 @@ import { withRetry } from "./device-directory.js";
 import { createPackage } from "./mls.js";
 import { KEEP_FOR } from "./streams.js";
 
-/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { OwnPackage } from "./mls.js" */
+/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Vault } from "./vault.js" */
 /**
  * Stored key package. `isLast`: it can open several groups. `isLong`: it is the long-lived one. `since`: time of its creation.

@@ -4,9 +4,9 @@
 import { live } from "../client/live.js";
 import { Directory } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
+import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { readBody } from "./mls.js";
-import { Inbound } from "./inbound.js";
 import { isEncrypted, streamOf } from "./streams.js";
 import { Vault } from "./vault.js";
 

@@ -5,8 +5,8 @@ import { step } from "./pauses.js";
 import { isShared } from "./public-account.js";
 
 /** @import { Conv } from "../client/rookery.js" */
-/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
+/** @import { OwnDevice } from "./own-device.js" */
 /** @import { SealReasonCode } from "./seal.js" */
 /**
  * Readers of a conversation.

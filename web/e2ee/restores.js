@@ -5,8 +5,8 @@
 import { KEEP_FOR, expiredGroupRows } from "./streams.js";
 
 /** @import { Client } from "../client/chat.js" */
-/** @import { OwnDevice } from "./own-device.js" */
 /** @import { Directory } from "./device-directory.js" */
+/** @import { OwnDevice } from "./own-device.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Vault } from "./vault.js" */
 /**

@@ -13,20 +13,20 @@
 import { indexedDbStore } from "../client/data.js";
 import { live } from "../client/live.js";
 import { memoryStore } from "../client/memory-store.js";
-import { safetyNumber } from "./device-chain.js";
+import { Marks } from "./clear-text-marks.js";
 import { forgetContent, newestMid } from "./content-copies.js";
-import { EncryptedConversations } from "./encrypted-conversations.js";
-import { OwnDevice, REQUEST } from "./own-device.js";
+import { safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
+import { EncryptedConversations } from "./encrypted-conversations.js";
 import { Expiry } from "./expiry.js";
+import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { queue } from "./limiter.js";
-import { Marks } from "./clear-text-marks.js";
-import { Readers } from "./readers.js";
-import { Inbound } from "./inbound.js";
-import { Restores } from "./restores.js";
 import { Outbound } from "./outbound.js";
+import { OwnDevice, REQUEST } from "./own-device.js";
+import { Readers } from "./readers.js";
+import { Restores } from "./restores.js";
 import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
 

@@ -2,8 +2,8 @@
 
 import { Nodes, Refusal, offline } from "../http.js";
 
-/** @import { Client } from "../chat.js" */
 /** @import { Calls } from "../rookery.js" */
+/** @import { Client } from "../chat.js" */
 
 /** Address and limits of a media service. @typedef {Calls["GET /v1/media"]["ok"]} Service */
 

@@ -1,11 +1,11 @@
 // Open: the decrypted content of a file.
 
 import { Refusal } from "../http.js";
+import { unpack } from "./compression.js";
 import { fileOf } from "./file.js";
 import { filesOf } from "./files.js";
 import { PIECE, importKey, storedRange, unseal } from "./format.js";
 import { atNode } from "./nodes.js";
-import { unpack } from "./compression.js";
 
 /** @import { MediaFile, Message } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */

@@ -37,6 +37,7 @@ export async function playerUrl(chat, file, message) {
 function findFolder(serviceWorker) {
   const { port1, port2 } = new MessageChannel();
   serviceWorker.addEventListener("message", ({ data, ports }) => {
+    // Installed service workers use the words `film` and `films`.
     if (data.film) serve(videos.get(data.film), data.range, ports[0]);
   });
   serviceWorker.startMessages();

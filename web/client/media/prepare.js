@@ -96,7 +96,7 @@ async function isAnimated(file) {
 async function describeVideo(file) {
   const url = URL.createObjectURL(file);
   const video = document.createElement("video");
-  const heard = (/** @type {string} */ event) =>
+  const waitFor = (/** @type {string} */ event) =>
     new Promise((resolve, reject) => {
       video.addEventListener(event, resolve, { once: true });
       video.addEventListener("error", reject, { once: true });
@@ -106,14 +106,14 @@ async function describeVideo(file) {
     video.muted = true;
     video.preload = "auto";
     video.src = url;
-    await heard("loadeddata");
+    await waitFor("loadeddata");
     const { videoWidth: width, videoHeight: height, duration } = video;
     const ms = Number.isFinite(duration) ? Math.round(duration * 1_000) : undefined;
     const found = { ...(width && { w: width, h: height }), ...(ms && { ms }) };
     if (!width) return found;
     // Many videos begin with a black picture.
     if (ms) {
-      const seeked = heard("seeked");
+      const seeked = waitFor("seeked");
       video.currentTime = Math.min(1, duration / 3);
       await seeked;
     }

@@ -2,12 +2,12 @@
 
 import { Refusal } from "../http.js";
 import { newCid } from "../kinds.js";
+import { pack } from "./compression.js";
 import { fileOf, toBase64url } from "./file.js";
 import { filesOf } from "./files.js";
 import { SealedFile, importKey } from "./format.js";
 import { fingerprint, hashOf, toHex } from "./hash.js";
 import { atNode } from "./nodes.js";
-import { pack } from "./compression.js";
 import { inTurn } from "./upload-queue.js";
 import { uploadFile } from "./upload.js";
 

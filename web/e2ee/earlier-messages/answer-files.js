@@ -1,10 +1,10 @@
 // Answer files: answers that are too long for a message. They are encrypted and uploaded like photos.
 
+import { pack } from "../../client/media/compression.js";
 import { fileOf, toBase64url } from "../../client/media/file.js";
 import { SealedFile, importKey } from "../../client/media/format.js";
 import { hashHere } from "../../client/media/hash.js";
 import { contentOf } from "../../client/media/open.js";
-import { pack } from "../../client/media/compression.js";
 import { uploadFile } from "../../client/media/upload.js";
 import { random, toHex } from "../encoding.js";
 

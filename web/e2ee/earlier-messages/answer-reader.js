@@ -1,12 +1,12 @@
 // Answer reader: stores messages that other devices have sent again, and shows them.
 
 import { TIMER } from "../../client/disappearing/timer.js";
+import { opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
 import { endRow } from "../content-copies.js";
 import { withRetry } from "../device-directory.js";
+import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.js";
-import { opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
-import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
@@ -14,9 +14,9 @@ import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 /** @import { Row } from "../../client/kinds.js" */
 /** @import { ClusterClock } from "../cluster-clock.js" */
 /** @import { Content } from "../content-copies.js" */
-/** @import { Earlier, Wanted } from "./rules.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { Task } from "./exchange.js" */
+/** @import { Earlier, Wanted } from "./rules.js" */
 
 /** Number of messages in a request. */
 const PAGE = 200;

@@ -1,18 +1,18 @@
 // Answer writer: sends messages to devices that cannot read them.
 
-import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
-import { storeText } from "./answer-files.js";
 import { readable } from "../chat-rows.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
+import { storeText } from "./answer-files.js";
+import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
 /** @import { Content, ContentRow } from "../content-copies.js" */
-/** @import { OwnDevice } from "../own-device.js" */
 /** @import { Directory } from "../device-directory.js" */
-/** @import { Earlier } from "./rules.js" */
+/** @import { OwnDevice } from "../own-device.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { Task } from "./exchange.js" */
+/** @import { Earlier } from "./rules.js" */
 
 /** Time between two answers with all messages to one device, in milliseconds. */
 const ALL_EVERY = 600_000;

@@ -4,27 +4,27 @@
 // sends messages again, `answer-reader.js` stores them, and `answer-files.js` carries long answers as files.
 
 import { live } from "../../client/live.js";
-import { AnswerReader } from "./answer-reader.js";
-import { AnswerWriter } from "./answer-writer.js";
+import { readableContent } from "../chat-rows.js";
 import { readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
 import { random, toHex } from "../encoding.js";
+import { countDevices } from "../public-account.js";
+import { KEEP_FOR } from "../streams.js";
+import { AnswerReader } from "./answer-reader.js";
+import { AnswerWriter } from "./answer-writer.js";
 import { Memberships } from "./memberships.js";
 import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./rules.js";
-import { countDevices } from "../public-account.js";
-import { readableContent } from "../chat-rows.js";
-import { KEEP_FOR } from "../streams.js";
 
 /** @import { Conv, Events, Refusal } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
 /** @import { Content } from "../content-copies.js" */
-/** @import { OwnDevice } from "../own-device.js" */
 /** @import { Directory } from "../device-directory.js" */
-/** @import { Wanted } from "./rules.js" */
 /** @import { Member } from "../mls.js" */
-/** @import { EarlierState } from "../seal.js" */
 /** @import { Outbound } from "../outbound.js" */
+/** @import { OwnDevice } from "../own-device.js" */
+/** @import { EarlierState } from "../seal.js" */
 /** @import { Change, Vault } from "../vault.js" */
+/** @import { Wanted } from "./rules.js" */
 /**
  * Question or answer of another device, until it is handled. `key`: signature key of this device. `at`: time of the arrival.
  *

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { isLive, open, until } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
-import { browserTest } from "../../tests/support/browser.js";
+import { browserTest, keeps } from "../../tests/support/browser.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { openSeal } from "../seal.js";
 
@@ -106,6 +106,8 @@ browserTest(
     const login = { user: visit.user("ann"), password: "correct horse", register: true };
     const page = await tab(await visit.profile(), visit.url, login);
     await say(page, login.user, "a note");
+    // The check mark appears before it is stored, and `signOut` refuses while the outbox has a message.
+    await keeps(page, "outbox", 0);
     await page.reload();
     const [before, after, left] = await page.evaluate(async ([given, library, encryption]) => {
       const [{ openChat, indexedDbStore, memoryStore: inMemory }, { openSeal: start }] = await Promise.all([
