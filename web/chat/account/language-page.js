@@ -3,7 +3,6 @@
 import { LANGUAGES, languageSetting, setLanguageSetting } from "../i18n/language.js";
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
-import { toast } from "../ui/toast.js";
 
 /** @param {import("./settings-sheet.js").SettingsSheet} sheet */
 export function openLanguagePage(sheet) {
@@ -14,18 +13,14 @@ export function openLanguagePage(sheet) {
     // Each language has its own name, so that a user finds it on a page in a foreign language.
     ...LANGUAGES.map((tag) => choiceRow(tag, new Intl.DisplayNames(tag, { type: "language" }).of(tag) ?? tag)),
   );
-  sheet.showPage(t("Language"), el("div", { class: "inset" }, list));
+  const note = el("p", { class: "note", text: t("The language changes when the page is loaded again.") });
+  const reload = el("button", { type: "button", class: "button", text: t("Reload"), onclick: () => location.reload() });
+  sheet.showPage(t("Language"), el("div", { class: "inset" }, list, note, reload));
 }
 
 /** @param {string | undefined} language @param {string} name */
 function choiceRow(language, name) {
-  const choose = () => {
-    setLanguageSetting(language);
-    toast(t("The language changes when the page is loaded again."), {
-      label: t("Reload"),
-      run: () => location.reload(),
-    });
-  };
+  const choose = () => setLanguageSetting(language);
   return el(
     "label",
     { class: "item" },
