@@ -18,7 +18,7 @@ pub use envelope::{Envelope, EnvelopeKind};
 pub use group_messages::{Fetch, FetchReply};
 pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{Presence, PresenceRequest, Typing};
-pub use profiles::{ProfileChanged, ProfilesRequest};
+pub use profiles::{ProfileChange, ProfilesRequest};
 pub use push::Push;
 pub use questions::{Answer, Question, Requester};
 pub use signal::Signal;
@@ -39,7 +39,7 @@ pub enum Packet {
     /// Request of a session to the leader of a mailbox's shard.
     LeaderRequest(LeaderRequest),
     /// Answer or push of a shard leader to a session.
-    Session(ToSession),
+    Session(SessionPacket),
     /// Consecutive envelopes from the leader of one shard to the leader of another.
     Envelopes {
         /// The sending shard.
@@ -82,7 +82,7 @@ pub enum Packet {
     /// Request for the profile summaries of users whose shards this node leads.
     ProfilesWanted(Box<ProfilesRequest>),
     /// A cached profile summary is out of date, because a user has blocked or unblocked another.
-    ProfileChanged(Box<ProfileChanged>),
+    ProfileChanged(Box<ProfileChange>),
     /// Settings and progress of a node: all of them on a new link, and later the changed ones.
     Facts(crate::facts::Facts),
 }
@@ -220,7 +220,7 @@ pub struct StreamPosition {
 
 /// Answer or push of a shard leader to a session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ToSession {
+pub struct SessionPacket {
     /// The session.
     pub session: SessionId,
     /// The answer or push.

@@ -21,7 +21,7 @@ pub struct ProfilesRequest {
 /// Notice that a user has blocked or unblocked another. Cached profile summaries of these two must
 /// be requested again. The notice may be lost, because cached summaries expire soon anyway.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProfileChanged {
+pub struct ProfileChange {
     /// User whose profile summary has changed.
     pub of: UserId,
     /// User who sees the changed summary.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Packet, ShardEvent, ToSession};
+use super::{Packet, SessionPacket, ShardEvent};
 use crate::ids::{Number, SessionId};
 use crate::message::Entry;
 
@@ -30,8 +30,9 @@ struct Recipient {
 impl Push {
     /// Adds a session to the last packet for its node, if that packet carries the same entries.
     /// Otherwise returns `new`.
-    pub fn join(last: &mut Packet, new: ToSession) -> Option<ToSession> {
-        let ToSession { session, tell: ShardEvent::Entries { generation, entries, head } } = &new
+    pub fn join(last: &mut Packet, new: SessionPacket) -> Option<SessionPacket> {
+        let SessionPacket { session, tell: ShardEvent::Entries { generation, entries, head } } =
+            &new
         else {
             return Some(new);
         };
@@ -42,7 +43,7 @@ impl Push {
             Packet::Push(push) if push.to.len() < SESSIONS_MAX && same(&push.entries, entries) => {
                 push.to.push(to);
             }
-            Packet::Session(ToSession {
+            Packet::Session(SessionPacket {
                 session,
                 tell: ShardEvent::Entries { generation, entries: one, head },
             }) if same(one, entries) => {
@@ -58,12 +59,12 @@ impl Push {
     }
 
     /// Returns the push for each session.
-    pub fn each(self) -> impl Iterator<Item = ToSession> {
+    pub fn each(self) -> impl Iterator<Item = SessionPacket> {
         let Self { entries, to } = self;
         to.into_iter().map(move |Recipient { session, generation, first, head }| {
             let numbered = (first.0..).map(Number).zip(&entries);
             let entries = numbered.map(|(n, entry)| Entry { n, ..entry.clone() }).collect();
-            ToSession { session, tell: ShardEvent::Entries { generation, entries, head } }
+            SessionPacket { session, tell: ShardEvent::Entries { generation, entries, head } }
         })
     }
 }
@@ -96,20 +97,21 @@ mod tests {
         }
     }
 
-    fn told(count: u64, first: u64, posts: &[EntryKind]) -> ToSession {
+    fn told(count: u64, first: u64, posts: &[EntryKind]) -> SessionPacket {
         let session = SessionId { node: NodeId(1), boot: BootId(1), count };
         let numbered = (first..).map(Number).zip(posts);
         let entry =
             |(n, what): (Number, &EntryKind)| Entry { n, at: Timestamp(7), what: what.clone() };
         let entries = numbered.map(entry).collect();
         let tell = ShardEvent::Entries { generation: 3, entries, head: Number(first + 10) };
-        ToSession { session, tell }
+        SessionPacket { session, tell }
     }
 
     #[test]
     fn equal_entries_share_one_packet() {
         let posts = [post(1), post(2)];
-        let all: Vec<ToSession> = (1..=5).map(|count| told(count, 10 * count, &posts)).collect();
+        let all: Vec<SessionPacket> =
+            (1..=5).map(|count| told(count, 10 * count, &posts)).collect();
         let mut packet = Packet::Session(all[0].clone());
         for one in &all[1..] {
             assert_eq!(Push::join(&mut packet, one.clone()), None);

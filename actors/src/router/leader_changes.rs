@@ -84,7 +84,7 @@ mod tests {
     use super::*;
     use crate::clock;
     use crate::ids::{BootId, UserId};
-    use crate::packet::{Presence, ToSession};
+    use crate::packet::{Presence, SessionPacket};
 
     #[test]
     fn a_closed_session_watches_no_shard() {
@@ -131,7 +131,7 @@ mod tests {
         let mut arrives = |from, online| {
             let presence = Presence { online, last_seen: None };
             let tell = ShardEvent::Presence(user.clone(), Ok(presence));
-            router.tell(from, ToSession { session, tell });
+            router.tell(from, SessionPacket { session, tell });
             inbox.next().is_some()
         };
         router.record_leader(shard, 5, NodeId(2));

@@ -11,7 +11,7 @@ use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
 use crate::message::{Accepted, CidUse, Refusal, Send};
 use crate::packet::{
-    Answer, LeaderRequest, Question, ShardEvent, ShardRequest, StreamPosition, ToSession,
+    Answer, LeaderRequest, Question, SessionPacket, ShardEvent, ShardRequest, StreamPosition,
 };
 
 /// Time before an unanswered request is repeated. Every request is safe to repeat.
@@ -172,7 +172,7 @@ impl Router {
         };
         let is_too_new = !self.levels().may_know(leader, level);
         if is_too_new {
-            self.tell(self.me(), ToSession { session: asked.session, tell });
+            self.tell(self.me(), SessionPacket { session: asked.session, tell });
         }
         is_too_new
     }

@@ -48,7 +48,7 @@ use crate::inbox;
 use crate::incarnation;
 use crate::map::lookup::Origin;
 use crate::map::{ClusterMap, Contact};
-use crate::packet::{Beat, LeaderRequest, Packet, ShardHealth, ToSession};
+use crate::packet::{Beat, LeaderRequest, Packet, SessionPacket, ShardHealth};
 
 /// The leader of a shard is unknown or unreachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -291,7 +291,7 @@ impl Router {
 
     /// Delivers an answer or push from the shard leader on node `from` to a session of this node.
     /// Drops it if the session has ended or the message is outdated.
-    pub fn tell(&self, from: NodeId, to: ToSession) {
+    pub fn tell(&self, from: NodeId, to: SessionPacket) {
         if to.session.boot == self.0.boot && !self.is_outdated(from, &to.tell) {
             self.put(to.session.count, Inbound::Tell(self.without_ended(to.tell)));
         }

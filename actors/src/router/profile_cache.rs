@@ -22,7 +22,7 @@ use crate::cluster::Class;
 use crate::ids::{NodeId, SessionId, UserId};
 use crate::inbox::inbox;
 use crate::message::people::{Audience, ProfileSummary, VisibleProfile};
-use crate::packet::{Packet, ProfileChanged, ProfilesRequest, ShardEvent};
+use crate::packet::{Packet, ProfileChange, ProfilesRequest, ShardEvent};
 
 /// Maximum time that a list waits for its summaries.
 const PATIENCE: Duration = Duration::from_millis(250);
@@ -68,7 +68,7 @@ struct ProfileChanges {
 }
 
 impl ProfileChanges {
-    fn note(&mut self, ProfileChanged { of, by }: &ProfileChanged, now: Instant) {
+    fn note(&mut self, ProfileChange { of, by }: &ProfileChange, now: Instant) {
         if self.count >= CHANGES_MAX {
             *self = Self { all: Some(now), ..Self::default() };
         }
@@ -155,7 +155,7 @@ impl ProfileCache {
         profiles.retain(|user, _| !kept.changes.since(asked, user, Some(by)));
     }
 
-    fn forget(&self, changed: &ProfileChanged, now: Instant) {
+    fn forget(&self, changed: &ProfileChange, now: Instant) {
         let mut kept = write(&self.0);
         kept.changes.note(changed, now);
         kept.for_all.remove(&changed.of);
@@ -277,7 +277,7 @@ impl Router {
     }
 
     /// Removes a summary from the cache, because its user has blocked or unblocked the reader.
-    pub fn profile_changed(&self, changed: &ProfileChanged) {
+    pub fn profile_changed(&self, changed: &ProfileChange) {
         self.0.profile_cache.forget(changed, clock::monotonic());
     }
 
@@ -354,7 +354,7 @@ mod tests {
         let (profiles, now) = (ProfileCache::default(), clock::monotonic());
         for to in [Audience::All, Audience::Asker] {
             profiles.keep(&user("ann"), &heard("bob", to), BTreeSet::new(), now, now);
-            profiles.forget(&ProfileChanged { of: user("bob"), by: user("ann") }, now);
+            profiles.forget(&ProfileChange { of: user("bob"), by: user("ann") }, now);
             assert!(known(&profiles, "ann", &["bob"], now).is_empty(), "{to:?}");
         }
     }
@@ -364,7 +364,7 @@ mod tests {
         let (profiles, asked) = (ProfileCache::default(), clock::monotonic());
         let changed = asked + Duration::from_millis(5);
         let late = asked + Duration::from_millis(200);
-        profiles.forget(&ProfileChanged { of: user("bob"), by: user("ann") }, changed);
+        profiles.forget(&ProfileChange { of: user("bob"), by: user("ann") }, changed);
         for to in [Audience::All, Audience::Asker] {
             for by in ["ann", "dan"] {
                 profiles.keep(&user(by), &heard("bob", to), BTreeSet::new(), asked, late);
@@ -386,7 +386,7 @@ mod tests {
     #[test]
     fn too_many_blocks_invalidate_all_requests_in_flight() {
         let (profiles, asked) = (ProfileCache::default(), clock::monotonic());
-        let changed = |name: &str| ProfileChanged { of: user(name), by: user("ann") };
+        let changed = |name: &str| ProfileChange { of: user(name), by: user("ann") };
         profiles.forget(&changed("bob"), asked);
         for at in 0..CHANGES_MAX {
             profiles.forget(&changed(&format!("u{at}")), asked);

@@ -13,7 +13,7 @@ use crate::cluster::{Class, Refused};
 use crate::group::Roster;
 use crate::ids::{NodeId, ReplicaId, SessionId, ShardId};
 use crate::message::Entry;
-use crate::packet::{Packet, Push, ShardEvent, ToSession};
+use crate::packet::{Packet, Push, SessionPacket, ShardEvent};
 use crate::router::Router;
 use crate::shard::wire;
 use backlog::Backlog;
@@ -56,7 +56,7 @@ impl OutgoingPackets {
 
     /// Adds a message to a session. Sessions on this node receive it at once.
     pub(super) fn tell(&mut self, session: SessionId, tell: ShardEvent) {
-        let to = ToSession { session, tell };
+        let to = SessionPacket { session, tell };
         if session.node == self.router.me() {
             self.router.tell(session.node, to);
         } else {
@@ -272,7 +272,7 @@ mod tests {
                     == 2
             );
             for tell in messages {
-                let packet = Packet::Session(ToSession { session: SESSION, tell });
+                let packet = Packet::Session(SessionPacket { session: SESSION, tell });
                 let bytes = codec::encode(&packet).len();
                 assert!(bytes < PACKET_BYTES_MAX / 32, "{bytes} bytes");
             }

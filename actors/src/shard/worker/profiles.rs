@@ -10,7 +10,7 @@ use super::{HostedShard, Msg, StateVersion, WorkerCore};
 use crate::ids::{SessionId, ShardId, UserId};
 use crate::mailbox::checkpoint;
 use crate::message::people::VisibleProfile;
-use crate::packet::{Packet, ProfileChanged, ProfilesRequest, ShardEvent};
+use crate::packet::{Packet, ProfileChange, ProfilesRequest, ShardEvent};
 use crate::store::StoreError;
 
 /// Approximate size limit of one answer, in bytes.
@@ -49,7 +49,7 @@ impl WorkerCore {
     /// Invalidates the cached profile summary of `of` for the viewer `by` on all nodes, after a
     /// change of what `by` may see.
     pub(super) fn change_profile(&mut self, of: &UserId, by: &UserId) {
-        let turned = Box::new(ProfileChanged { of: of.clone(), by: by.clone() });
+        let turned = Box::new(ProfileChange { of: of.clone(), by: by.clone() });
         self.router.profile_changed(&turned);
         for node in self.router.peers().into_keys() {
             self.outgoing.node(node, Packet::ProfileChanged(turned.clone()));

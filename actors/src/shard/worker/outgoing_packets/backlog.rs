@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use crate::cluster::Refused;
 use crate::ids::SessionId;
-use crate::packet::{DetachReason, Packet, ShardEvent, ToSession};
+use crate::packet::{DetachReason, Packet, SessionPacket, ShardEvent};
 
 /// Maximum number of packets queued for one node. Further packets are dropped, and their sessions
 /// are told to attach again.
@@ -29,7 +29,7 @@ impl Backlog {
         for packet in packets {
             if self.packets.len() < PACKETS_MAX {
                 self.packets.push_back(packet);
-            } else if let Packet::Session(ToSession { session, tell }) = &packet {
+            } else if let Packet::Session(SessionPacket { session, tell }) = &packet {
                 match tell {
                     ShardEvent::Revoked(_) => lost.push(packet),
                     _ => lost.extend(attach_again(*session, tell)),
@@ -72,7 +72,7 @@ fn attach_again(session: SessionId, tell: &ShardEvent) -> Option<Packet> {
         return None;
     };
     let tell = ShardEvent::Closed { generation: *generation, why: DetachReason::Lost };
-    Some(Packet::Session(ToSession { session, tell }))
+    Some(Packet::Session(SessionPacket { session, tell }))
 }
 
 #[cfg(test)]
@@ -82,7 +82,7 @@ mod tests {
 
     fn told(n: u64) -> Packet {
         let session = SessionId { node: NodeId(2), boot: BootId(1), count: n };
-        Packet::Session(ToSession {
+        Packet::Session(SessionPacket {
             session,
             tell: ShardEvent::CaughtUp { generation: 7, head: Number(n) },
         })
@@ -117,8 +117,8 @@ mod tests {
         let lost = backlog.put([told(9)]);
         let session = SessionId { node: NodeId(2), boot: BootId(1), count: 9 };
         let tell = ShardEvent::Closed { generation: 7, why: DetachReason::Lost };
-        assert_eq!(lost, [Packet::Session(ToSession { session, tell })]);
-        let revoked = ToSession { session, tell: ShardEvent::Revoked(Box::default()) };
+        assert_eq!(lost, [Packet::Session(SessionPacket { session, tell })]);
+        let revoked = SessionPacket { session, tell: ShardEvent::Revoked(Box::default()) };
         let revoked = Packet::Session(revoked);
         assert_eq!(backlog.put([revoked.clone()]), [revoked], "a session must learn this");
     }
