@@ -91,7 +91,7 @@ export class Invitations {
     return atNode(
       this.#chat,
       async (node) => {
-        const response = await node.request("GET", path, { headers, signal });
+        const response = await node.ask("GET", path, { headers, signal });
         // The connection can break within the answer.
         return new Uint8Array(
           await response.arrayBuffer().catch(() => {

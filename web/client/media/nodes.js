@@ -42,11 +42,13 @@ export class Node {
   /**
    * Makes a request. Rejects with a {@link Refusal} unless the answer is good.
    *
+   * The name must stay: an open page of version 0.2 can combine its loaded modules with those of an upgraded node.
+   *
    * @param {string} method
    * @param {string} path
    * @param {{ headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal }} [options]
    */
-  async request(method, path, { headers, body, signal } = {}) {
+  async ask(method, path, { headers, body, signal } = {}) {
     // The time ends with the headers of the answer. A download may take longer.
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), TIMEOUT);

@@ -154,7 +154,7 @@ export async function* contentOf(chat, file, { from = 0, to = file.size, signal 
   while (at < stored.to) {
     const start = at;
     const headers = { range: `bytes=${at}-${stored.to - 1}` };
-    const response = await atNode(chat, (node) => node.request("GET", path, { headers, signal }), { signal });
+    const response = await atNode(chat, (node) => node.ask("GET", path, { headers, signal }), { signal });
     if (response.status !== 206 && at)
       throw new Refusal({ code: "unavailable", message: "the answer has the wrong part of the file" });
     for await (const pieces of wholePieces(response, stored.to - at, signal)) {

@@ -243,7 +243,7 @@ export async function keepFile(chat, { id }, options) {
   const path = `/v1/media/${encodeURIComponent(id ?? "")}/keep`;
   await atNode(
     /** @type {Client} */ (chat),
-    (node) => node.request("POST", path, { signal: options?.signal }),
+    (node) => node.ask("POST", path, { signal: options?.signal }),
     options,
   );
 }

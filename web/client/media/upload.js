@@ -49,7 +49,7 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
     }
     const metadata = `sha256 ${btoa(String.fromCharCode(...hash))},sealed`;
     const headers = { ...TUS, "upload-length": `${length}`, "upload-metadata": metadata };
-    const response = await node.request("POST", "/v1/uploads", { headers, signal });
+    const response = await node.ask("POST", "/v1/uploads", { headers, signal });
     path = new URL(response.headers.get("location") ?? "", node.service.url).pathname;
     return takeProgress(response);
   };
@@ -57,13 +57,13 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
   const send = async (node) => {
     let id = path ? undefined : await create(node);
     // The node tells how much it has. Of a file that is already stored, it wants only the end.
-    const readOffset = async () => takeProgress(await node.request("HEAD", path, { headers: TUS, signal }));
+    const readOffset = async () => takeProgress(await node.ask("HEAD", path, { headers: TUS, signal }));
     if (isInterrupted && !id) id = await readOffset();
     while (!id) {
       const body = await file.read(offset, Math.min(offset + step, length));
       const headers = { ...TUS, "upload-offset": `${offset}`, "content-type": "application/offset+octet-stream" };
       const start = performance.now();
-      const request = node.request("PATCH", path, { headers, body, signal });
+      const request = node.ask("PATCH", path, { headers, body, signal });
       id = await request.then(takeProgress, (error) => {
         if (error.status !== 409) throw error;
         return readOffset();
@@ -98,7 +98,7 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
     );
   } catch (error) {
     if (path && signal?.aborted && signal.reason !== "pause") {
-      atNode(chat, (node) => node.request("DELETE", path, { headers: TUS })).catch(() => {
+      atNode(chat, (node) => node.ask("DELETE", path, { headers: TUS })).catch(() => {
         // The nodes delete an abandoned upload after some time.
       });
     }
