@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 const KEPT: usize = 16;
 
 #[derive(Debug)]
-struct Shared<T> {
+struct InboxState<T> {
     /// `None` after the receiver was dropped.
     queue: Mutex<Option<VecDeque<T>>>,
     arrived: Notify,
@@ -26,16 +26,16 @@ struct Shared<T> {
 
 /// Sending side. Clones send to the same receiver.
 #[derive(Debug)]
-pub struct Sender<T>(Arc<Shared<T>>);
+pub struct Sender<T>(Arc<InboxState<T>>);
 
 /// Receiving side.
 #[derive(Debug)]
-pub struct Inbox<T>(Arc<Shared<T>>);
+pub struct Inbox<T>(Arc<InboxState<T>>);
 
 /// Creates a channel.
 #[must_use]
 pub fn inbox<T>() -> (Sender<T>, Inbox<T>) {
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(InboxState {
         queue: Mutex::new(Some(VecDeque::new())),
         arrived: Notify::new(),
         senders: AtomicUsize::new(1),
@@ -43,7 +43,7 @@ pub fn inbox<T>() -> (Sender<T>, Inbox<T>) {
     (Sender(Arc::clone(&shared)), Inbox(shared))
 }
 
-impl<T> Shared<T> {
+impl<T> InboxState<T> {
     fn queue(&self) -> MutexGuard<'_, Option<VecDeque<T>>> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }

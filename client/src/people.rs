@@ -47,10 +47,10 @@ impl Client {
     /// The last error, if no attempt succeeded within one minute.
     pub async fn blocked(&self) -> Result<Vec<String>, Fault> {
         #[derive(serde::Deserialize)]
-        struct Blocked {
+        struct BlockList {
             users: Vec<String>,
         }
-        let blocked: Blocked = parse(self.ask_with_retries("blocked", json!({})).await?)?;
+        let blocked: BlockList = parse(self.ask_with_retries("blocked", json!({})).await?)?;
         Ok(blocked.users)
     }
 

@@ -25,11 +25,11 @@ const FRESH: Duration = Duration::from_millis(700);
 const KNOWN_MAX: usize = 5_000;
 
 /// Answer to one question. Requests that arrive while it is missing wait for it.
-type Pending = Arc<OnceCell<Result<Arc<Access>, Refusal>>>;
+type AnswerCell = Arc<OnceCell<Result<Arc<Access>, Refusal>>>;
 
 /// Logins and revoked tokens of the users who have just sent requests.
 #[derive(Debug, Default)]
-pub struct AccessCache(Mutex<HashMap<UserId, (Instant, Pending)>>);
+pub struct AccessCache(Mutex<HashMap<UserId, (Instant, AnswerCell)>>);
 
 impl AccessCache {
     /// Refuses a token that was revoked.
@@ -49,12 +49,12 @@ impl AccessCache {
         self.known().remove(user);
     }
 
-    fn known(&self) -> MutexGuard<'_, HashMap<UserId, (Instant, Pending)>> {
+    fn known(&self) -> MutexGuard<'_, HashMap<UserId, (Instant, AnswerCell)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the answer for a request that arrives at `now`, or the place for a new one.
-    fn pending(&self, user: &UserId, now: Instant) -> Pending {
+    fn pending(&self, user: &UserId, now: Instant) -> AnswerCell {
         let is_fresh = |asked: Instant| now.saturating_duration_since(asked) < FRESH;
         let mut known = self.known();
         if let Some((asked, pending)) = known.get(user)
@@ -68,7 +68,7 @@ impl AccessCache {
         if known.len() >= KNOWN_MAX {
             known.clear();
         }
-        let pending = Pending::default();
+        let pending = AnswerCell::default();
         known.insert(user.clone(), (now, Arc::clone(&pending)));
         pending
     }

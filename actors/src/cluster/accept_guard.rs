@@ -20,7 +20,7 @@ use super::connection::{
 };
 use super::encryption::Tls;
 use super::lookup;
-use super::shared_state::Shared;
+use super::shared_state::SharedState;
 
 /// Maximum number of incoming connections that wait for authentication.
 pub(super) const WAITING_MAX: usize = 16;
@@ -151,14 +151,14 @@ pub(super) struct Acceptor;
 
 pub(super) struct State {
     listener: Arc<TcpListener>,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     count: u64,
 }
 
 impl Actor for Acceptor {
     type Msg = Msg;
     type State = State;
-    type Arguments = (Arc<TcpListener>, Arc<Shared>);
+    type Arguments = (Arc<TcpListener>, Arc<SharedState>);
 
     async fn pre_start(
         &self,
@@ -200,7 +200,12 @@ impl State {
 }
 
 /// Answers a lookup, or passes a link to the node server. The first byte tells which one it is.
-async fn serve(shared: Arc<Shared>, stream: TcpStream, label: String, mut early: HandshakeLimits) {
+async fn serve(
+    shared: Arc<SharedState>,
+    stream: TcpStream,
+    label: String,
+    mut early: HandshakeLimits,
+) {
     let mut first = [0];
     let Some(Ok(1)) = in_time(&mut early, stream.peek(&mut first)).await else { return };
     if first == [lookup::MARK] {
@@ -220,7 +225,7 @@ async fn in_time<T>(early: &mut HandshakeLimits, work: impl Future<Output = T>) 
     }
 }
 
-impl Shared {
+impl SharedState {
     /// Passes a connection to the node server.
     pub(super) fn hand_over(&self, stream: GuardedConnection, is_server: bool) {
         let stream = Box::new(stream);

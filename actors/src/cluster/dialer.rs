@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::connection::OtherCookie;
-use super::shared_state::Shared;
+use super::shared_state::SharedState;
 use crate::ids::NodeId;
 
 /// Name lookups that can run at the same time. Each one needs a thread, and it may hang.
@@ -18,7 +18,7 @@ static LOOKUPS: Semaphore = Semaphore::const_new(4);
 
 /// Connects to a node at `address` and passes the connection to the node server. Returns when its
 /// session is ready or has failed.
-pub(super) async fn dial(shared: Arc<Shared>, node: NodeId, address: String) {
+pub(super) async fn dial(shared: Arc<SharedState>, node: NodeId, address: String) {
     let connected = timeout(shared.timing.connect, connect(&address)).await;
     match connected {
         Ok(Ok(stream)) => {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 
-use super::shared_state::Shared;
+use super::shared_state::SharedState;
 use crate::ids::BootId;
 
 /// Returns the name under which other nodes find the frame receiver of this boot id. Nodes of
@@ -22,14 +22,14 @@ pub(super) struct FrameReceiver;
 
 impl Actor for FrameReceiver {
     type Msg = Vec<u8>;
-    type State = Arc<Shared>;
-    type Arguments = Arc<Shared>;
+    type State = Arc<SharedState>;
+    type Arguments = Arc<SharedState>;
 
     async fn pre_start(
         &self,
         _myself: ActorRef<Vec<u8>>,
-        shared: Arc<Shared>,
-    ) -> Result<Arc<Shared>, ActorProcessingErr> {
+        shared: Arc<SharedState>,
+    ) -> Result<Arc<SharedState>, ActorProcessingErr> {
         Ok(shared)
     }
 
@@ -37,7 +37,7 @@ impl Actor for FrameReceiver {
         &self,
         _myself: ActorRef<Vec<u8>>,
         bytes: Vec<u8>,
-        shared: &mut Arc<Shared>,
+        shared: &mut Arc<SharedState>,
     ) -> Result<(), ActorProcessingErr> {
         shared.receive(bytes.into());
         Ok(())

@@ -21,7 +21,7 @@ use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
 use super::frame_receiver;
 use super::rules::{Class, Confirmations, Detector, Handshake, Health, Redial};
 use super::send_buffer::SendBuffer;
-use super::shared_state::Shared;
+use super::shared_state::SharedState;
 use super::substitute_heartbeat::SubstituteHeartbeat;
 use crate::ids::BootId;
 use crate::packet::Packet;
@@ -64,14 +64,14 @@ pub(super) struct Link;
 
 /// Start arguments of the actor.
 pub(super) struct Arguments {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SharedState>,
     pub(super) buffer: Arc<SendBuffer>,
     pub(super) addresses: Vec<String>,
 }
 
 pub(super) struct State {
     myself: ActorRef<Msg>,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     buffer: Arc<SendBuffer>,
     /// Addresses of the peer. The first one is dialed next.
     addresses: Vec<String>,

@@ -20,7 +20,7 @@ use super::frame::FRAME_BYTES_MAX;
 use super::frame_receiver::{self, FrameReceiver};
 use super::link::{self, Link};
 use super::rules::CookieCheck;
-use super::shared_state::Shared;
+use super::shared_state::SharedState;
 use crate::ids::NodeId;
 use crate::restart::{Restarts, Verdict};
 
@@ -64,7 +64,7 @@ pub(super) struct Supervisor;
 
 /// Start arguments of the supervisor.
 pub(super) struct Arguments {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SharedState>,
     pub(super) cookie: String,
     pub(super) listener: std::net::TcpListener,
     pub(super) addresses: BTreeMap<NodeId, String>,
@@ -72,7 +72,7 @@ pub(super) struct Arguments {
 
 pub(super) struct State {
     myself: ActorRef<Msg>,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     cookie: String,
     listener: Arc<TcpListener>,
     /// Addresses from the start of the links.
@@ -381,7 +381,7 @@ impl State {
 
 /// Forwards events of the node server.
 struct Events {
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     supervisor: ActorRef<Msg>,
 }
 

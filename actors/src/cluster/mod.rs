@@ -178,7 +178,7 @@ pub struct PeerStatus {
 /// Links of this node to all others. Cheap to clone, and usable from any thread.
 #[derive(Clone)]
 pub struct Links {
-    shared: Arc<shared_state::Shared>,
+    shared: Arc<shared_state::SharedState>,
     supervisor: ActorRef<links::Msg>,
     ended: watch::Receiver<()>,
 }
@@ -283,7 +283,7 @@ impl Outbound for Links {
     }
 }
 
-type Started = oneshot::Sender<Result<Links, LinksError>>;
+type StartReply = oneshot::Sender<Result<Links, LinksError>>;
 
 /// Runs the links until their supervisor ends.
 fn thread(
@@ -291,7 +291,7 @@ fn thread(
     lookup: Lookup,
     inbound: Arc<dyn Inbound>,
     supervisor: Option<ActorCell>,
-    say: Started,
+    say: StartReply,
 ) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = match runtime {
@@ -311,12 +311,12 @@ async fn run(
     lookup: Lookup,
     inbound: Arc<dyn Inbound>,
     supervisor: Option<ActorCell>,
-    say: Started,
+    say: StartReply,
 ) {
     let me = config.me;
     let others = config.peers.into_iter().filter(|(node, _)| *node != me);
     let addresses: BTreeMap<_, _> = others.collect();
-    let shared = Arc::new(shared_state::Shared::new(
+    let shared = Arc::new(shared_state::SharedState::new(
         me,
         config.boot,
         config.cluster,

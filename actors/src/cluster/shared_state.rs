@@ -21,7 +21,7 @@ use crate::clock;
 use crate::ids::{BootId, NodeId};
 
 /// State shared by the actors of this module and the `Links` handles.
-pub(super) struct Shared {
+pub(super) struct SharedState {
     pub(super) me: NodeId,
     pub(super) boot: BootId,
     pub(super) cluster: String,
@@ -41,7 +41,7 @@ pub(super) struct Shared {
     pub(super) server: Mutex<Option<ActorRef<NodeServerMessage>>>,
 }
 
-impl Shared {
+impl SharedState {
     pub(super) fn new(
         me: NodeId,
         boot: BootId,

@@ -9,7 +9,7 @@ use super::cast;
 use super::connection::Wire;
 use super::frame::{self, Head, Kind, Rest};
 use super::link::clock;
-use super::shared_state::Shared;
+use super::shared_state::SharedState;
 
 /// Way to the peer, and the header of the last frame.
 #[derive(Clone)]
@@ -21,7 +21,7 @@ pub(super) struct SubstituteHeartbeat {
 }
 
 /// Sends a frame to each peer whose heartbeat is late. Runs until the links are gone.
-pub(super) async fn run(links: Weak<Shared>) {
+pub(super) async fn run(links: Weak<SharedState>) {
     while let Some(shared) = links.upgrade() {
         beat(&shared);
         let every = shared.timing.probe;
@@ -30,7 +30,7 @@ pub(super) async fn run(links: Weak<Shared>) {
     }
 }
 
-fn beat(shared: &Arc<Shared>) {
+fn beat(shared: &Arc<SharedState>) {
     let (now, late) = (shared.now(), shared.timing.probe * 5 / 4);
     for buffer in shared.buffers() {
         let Some(SubstituteHeartbeat { wire, to, head }) = buffer.late_pulse(now, late) else {

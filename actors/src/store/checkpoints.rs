@@ -124,9 +124,9 @@ pub type Reply<T> = Box<dyn FnOnce(Result<T, StoreError>) + Send>;
 /// Handle to the checkpoints; clones share it. The checkpoints close when the last one is dropped,
 /// or with `close`.
 #[derive(Clone)]
-pub struct Checkpoints(Arc<Shared>);
+pub struct Checkpoints(Arc<StoreState>);
 
-struct Shared {
+struct StoreState {
     disk: Disk,
     orders: Sender<writer::WriteJob>,
     reads: Mutex<Option<Sender<reader::Read>>>,
@@ -190,7 +190,7 @@ impl Checkpoints {
             spawn("checkpoint-reads", Box::new(move || answer_all(&disk, &questions)))?;
         }
         let (reads, threads) = (Mutex::new(Some(reads)), Mutex::new(threads));
-        Ok(Self(Arc::new(Shared { disk, orders, reads, threads })))
+        Ok(Self(Arc::new(StoreState { disk, orders, reads, threads })))
     }
 
     /// Writes the changes of some shards with the next flush, atomically for each shard. If the
@@ -309,7 +309,7 @@ impl Disk {
     }
 }
 
-impl Shared {
+impl StoreState {
     fn close(&self) {
         let _ = self.orders.send(writer::WriteJob::Close);
         self.reads.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -324,7 +324,7 @@ impl Shared {
     }
 }
 
-impl Drop for Shared {
+impl Drop for StoreState {
     fn drop(&mut self) {
         self.close();
     }

@@ -124,9 +124,9 @@ pub struct JournalOptions {
 /// Handle to the journal; clones share it. The journal closes when the last one is dropped, or with
 /// `close`.
 #[derive(Clone)]
-pub struct Journal(Arc<Shared>);
+pub struct Journal(Arc<JournalState>);
 
-struct Shared {
+struct JournalState {
     orders: Sender<Job>,
     pulse: Arc<StatsRecorder>,
     pinned: Arc<Mutex<BTreeSet<ShardId>>>,
@@ -210,7 +210,7 @@ impl Journal {
             .spawn(move || writer.run(&orders_in))
             .map_err(io("start a thread for", dir))?;
         let thread = Mutex::new(Some(thread));
-        let shared = Shared { orders, pulse, pinned, stopped, thread };
+        let shared = JournalState { orders, pulse, pinned, stopped, thread };
         Ok((Self(Arc::new(shared)), recovered))
     }
 
@@ -249,7 +249,7 @@ impl Journal {
     }
 }
 
-impl Shared {
+impl JournalState {
     fn close(&self) {
         let _ = self.orders.send(Job::Close);
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -263,7 +263,7 @@ impl Shared {
     }
 }
 
-impl Drop for Shared {
+impl Drop for JournalState {
     fn drop(&mut self) {
         self.close();
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rookery_e2ee::ApproveError;
 
-use super::{Approval, Contact, Encryption, Notice, REQUEST, Shared, refused};
+use super::{Approval, Contact, Encryption, EncryptionState, Notice, REQUEST, refused};
 use crate::clock;
 use crate::protocol::{Fault, Letter};
 
@@ -21,7 +21,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const REQUEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Keeps the keys of this device valid until the application drops the encryption.
-pub(super) async fn keep(shared: Weak<Shared>) {
+pub(super) async fn keep(shared: Weak<EncryptionState>) {
     let mut told = None;
     let mut requested = None;
     loop {
@@ -49,7 +49,7 @@ pub(super) async fn keep(shared: Weak<Shared>) {
     }
 }
 
-impl Shared {
+impl EncryptionState {
     /// Adds this device to the user's device chain, or asks the other devices for approval.
     /// `requested` is the newest request.
     async fn register(&self, requested: &mut Option<String>) -> Result<Approval, Fault> {

@@ -8,7 +8,7 @@ use rookery_e2ee::{Task, split_answer};
 use serde_json::json;
 use tokio::sync::watch;
 
-use super::{Notice, Shared};
+use super::{EncryptionState, Notice};
 use crate::media::{Attachment, MediaError};
 use crate::protocol::Letter;
 
@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const ANSWER_MAX: usize = 256 * 1024 * 1024;
 
 /// Carries out the tasks of the rules until the application drops the encryption.
-pub(super) async fn keep(shared: Weak<Shared>, mut registered: watch::Receiver<bool>) {
+pub(super) async fn keep(shared: Weak<EncryptionState>, mut registered: watch::Receiver<bool>) {
     // Before, the state of the device is unknown.
     if registered.wait_for(|registered| *registered).await.is_err() {
         return;
@@ -55,7 +55,7 @@ pub(super) async fn keep(shared: Weak<Shared>, mut registered: watch::Receiver<b
 }
 
 /// Sends a request, or an answer. Errors are not shown, because the user has not asked for it.
-async fn send(shared: Arc<Shared>, task: Task) {
+async fn send(shared: Arc<EncryptionState>, task: Task) {
     let (conv, kind, bodies) = match task {
         Task::Send { conv, kind, body } => (conv, kind, vec![body]),
         Task::SendFile { conv, lines } => {
@@ -78,7 +78,7 @@ async fn send(shared: Arc<Shared>, task: Task) {
     }
 }
 
-impl Shared {
+impl EncryptionState {
     /// Loads an answer that was too long for a message.
     async fn load_answer(&self, mid: &str, file: &str) {
         let content = match Attachment::parse(file) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rookery_e2ee::{Incoming, Opened, Rules};
 
-use super::{Encryption, Notice, Protection, REQUEST, Shared};
+use super::{Encryption, EncryptionState, Notice, Protection, REQUEST};
 use crate::events::Event;
 use crate::protocol::{Change, News};
 
@@ -29,7 +29,7 @@ impl Encryption {
     }
 }
 
-impl Shared {
+impl EncryptionState {
     async fn open(&self, mut event: Event) -> Option<(Event, Protection)> {
         let protection = match &mut event {
             // A node could pass clear text off as an erased message, which is not checked.

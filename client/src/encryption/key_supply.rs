@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rookery_e2ee::{Keys, Need, Rules};
 
-use super::{Notice, Shared};
+use super::{EncryptionState, Notice};
 use crate::protocol::Fault;
 
 /// Number of requests at the same time.
@@ -21,7 +21,7 @@ enum SupplyItem {
     Welcome(String, Option<Bytes>),
 }
 
-impl Shared {
+impl EncryptionState {
     /// Loads the data that the rules need. Tells the application about unexpected keys.
     pub(super) async fn supply(&self, needs: Vec<Need>) -> Result<(), Fault> {
         let loaded = stream::iter(needs).map(|need| self.load(need)).buffer_unordered(AT_ONCE);

@@ -114,9 +114,9 @@ pub enum Next {
 /// # }
 /// ```
 #[derive(Clone)]
-pub struct Encryption(Arc<Shared>);
+pub struct Encryption(Arc<EncryptionState>);
 
-struct Shared {
+struct EncryptionState {
     client: Client,
     directory: Directory,
     store: Mutex<Store>,
@@ -155,7 +155,7 @@ impl Encryption {
         device: &str,
     ) -> Result<(Self, mpsc::Receiver<Notice>), StoreError> {
         let (notices, for_application) = mpsc::channel(NOTICES_MAX);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(EncryptionState {
             client: client.clone(),
             directory: Directory::new(client.clone()),
             store: Mutex::new(Store::open(path, user, device)?),
@@ -196,7 +196,7 @@ impl Encryption {
     }
 }
 
-impl Shared {
+impl EncryptionState {
     fn lock(&self) -> MutexGuard<'_, Store> {
         // The store undoes a failed change, so its state is valid after a panic.
         self.store.lock().unwrap_or_else(PoisonError::into_inner)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_e2ee::{Outgoing, Refusal, Sealed};
 
-use super::{Encryption, Shared, refused};
+use super::{Encryption, EncryptionState, refused};
 use crate::clock;
 use crate::media::MediaError;
 use crate::protocol::{Accepted, Fault, Letter, Resume};
@@ -30,7 +30,7 @@ impl Encryption {
     }
 }
 
-impl Shared {
+impl EncryptionState {
     pub(super) async fn send(&self, letter: Letter) -> Result<Accepted, Fault> {
         let cid = letter.cid.clone();
         let ticket = {

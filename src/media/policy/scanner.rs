@@ -24,13 +24,13 @@ const WITHIN: Duration = Duration::from_secs(120);
 const KNOWN_MAX: usize = 50_000;
 
 /// Answer about one file. Requests that arrive while it is missing wait for it.
-type Pending = Arc<OnceCell<bool>>;
+type AnswerCell = Arc<OnceCell<bool>>;
 
 /// Client of the service.
 pub(crate) struct Scanner {
     url: String,
     client: HttpsClient<Body>,
-    known: Mutex<HashMap<FileId, Pending>>,
+    known: Mutex<HashMap<FileId, AnswerCell>>,
 }
 
 impl Scanner {
@@ -40,7 +40,7 @@ impl Scanner {
         Ok(Self { url: url.to_owned(), client, known: Mutex::default() })
     }
 
-    fn pending(&self, id: &FileId) -> Pending {
+    fn pending(&self, id: &FileId) -> AnswerCell {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= KNOWN_MAX {
             known.clear();

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use testkit::client::mock_server;
 use testkit::client::socket::Socket;
 use testkit::client::web;
-use testkit::cluster::{Cluster, Shared, SharedCluster, User};
+use testkit::cluster::{Cluster, ClusterLease, SharedCluster, User};
 use testkit::deadline::eventually;
 use tokio::time::Instant;
 
@@ -135,7 +135,7 @@ impl Service {
 }
 
 /// Returns the cluster and the push service that are shared by all tests without node failures.
-async fn shared() -> (Shared, &'static Service) {
+async fn shared() -> (ClusterLease, &'static Service) {
     static SERVICE: LazyLock<(Service, String)> = LazyLock::new(|| Service::start(AFTER));
     static CLUSTER: SharedCluster = SharedCluster::new();
     let (service, settings) = &*SERVICE;

@@ -9,7 +9,7 @@
 //! missing and start the transfer again.
 
 mod note;
-mod outgoing;
+mod outgoing_transfer;
 mod rules;
 
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use note::{Note, VERSION, can_be_kept, is_about};
 use rules::{Answer, Piece, ReceiveRules, TransferId};
 
 pub(crate) use note::{fuzz, seeds};
-pub(super) use outgoing::OutgoingTransfer;
+pub(super) use outgoing_transfer::OutgoingTransfer;
 
 /// Approximate size of the keys and values in one piece, in bytes. A single value has at most 64
 /// KiB.

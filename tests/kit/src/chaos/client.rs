@@ -63,7 +63,7 @@ pub(crate) enum Phase {
 
 /// State shared by all devices.
 #[derive(Clone)]
-pub(crate) struct Shared {
+pub(crate) struct DevicesState {
     pub(crate) recorder: Recorder,
     pub(crate) phase: watch::Receiver<Phase>,
     /// Counter of the forced disconnects of all devices.
@@ -77,7 +77,7 @@ pub(crate) struct Shared {
     pub(crate) reconnect_limit: Arc<Semaphore>,
 }
 
-impl Shared {
+impl DevicesState {
     /// Creates the limit for returning users.
     pub(crate) fn reconnect_limit() -> Arc<Semaphore> {
         Arc::new(Semaphore::new(AWAY_AT_ONCE))
@@ -115,7 +115,7 @@ pub(crate) struct Person {
     pub(crate) done: Arc<AtomicBool>,
 }
 
-struct Unanswered {
+struct OpenSend {
     to: String,
     body: String,
     tries: u32,
@@ -125,7 +125,7 @@ struct Unanswered {
 
 struct Device {
     person: Person,
-    shared: Shared,
+    shared: DevicesState,
     rng: SimRng,
     node: usize,
     last: u64,
@@ -137,7 +137,7 @@ struct Device {
     groups: Groups,
     count: u64,
     /// Unanswered messages by number, in the order of sending.
-    unanswered: BTreeMap<u64, Unanswered>,
+    unanswered: BTreeMap<u64, OpenSend>,
     /// Time of the next attempt for each conversation with a refused message.
     held: BTreeMap<String, Instant>,
     heard_at: Instant,
@@ -146,7 +146,7 @@ struct Device {
 }
 
 /// Runs the device until the last phase.
-pub(crate) async fn live(person: Person, shared: Shared, seed: u64) {
+pub(crate) async fn live(person: Person, shared: DevicesState, seed: u64) {
     let now = Instant::now();
     let mut rng = SimRng::new(seed);
     let node = rng.below(shared.members.borrow().len());
@@ -336,7 +336,7 @@ impl Device {
             }
         }
         // After a long wait for a reply, the device continues on another node.
-        let forgotten = |u: &Unanswered| !u.refused && u.sent_at.elapsed() > ANSWER;
+        let forgotten = |u: &OpenSend| !u.refused && u.sent_at.elapsed() > ANSWER;
         if self.unanswered.values().any(forgotten) || self.groups.waits_longer_than(ANSWER) {
             return None;
         }
@@ -373,7 +373,7 @@ impl Device {
             to: to.clone(),
             body: body.clone(),
         });
-        let unanswered = Unanswered { to, body, tries: 0, sent_at: Instant::now(), refused: false };
+        let unanswered = OpenSend { to, body, tries: 0, sent_at: Instant::now(), refused: false };
         self.unanswered.insert(self.count, unanswered);
         self.send(socket, self.count).await
     }

@@ -22,7 +22,7 @@ use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::chaos::client::{Groups, Person, Phase, Shared};
+use crate::chaos::client::{DevicesState, Groups, Person, Phase};
 use crate::chaos::history::{self, Occurrence};
 use crate::chaos::recorder::Recorder;
 use crate::rng::SimRng;
@@ -98,7 +98,7 @@ struct Held {
 
 struct Device {
     person: Person,
-    shared: Shared,
+    shared: DevicesState,
     book: Arc<Book>,
     rng: SimRng,
     client: Client,
@@ -123,7 +123,7 @@ struct Device {
 }
 
 /// Runs the device until the last phase, or until another device removes it.
-pub(crate) async fn live(person: Person, shared: Shared, seed: u64, book: Arc<Book>) {
+pub(crate) async fn live(person: Person, shared: DevicesState, seed: u64, book: Arc<Book>) {
     let mut rng = SimRng::new(seed);
     if person.device != "phone" {
         rest(&person, &shared, Phase::Talk).await;
@@ -167,14 +167,19 @@ pub(crate) async fn live(person: Person, shared: Shared, seed: u64, book: Arc<Bo
 }
 
 /// Waits for a phase. The device counts as finished meanwhile.
-async fn rest(person: &Person, shared: &Shared, until: Phase) {
+async fn rest(person: &Person, shared: &DevicesState, until: Phase) {
     while *shared.phase.borrow() < until {
         person.done.store(true, Ordering::SeqCst);
         sleep(Duration::from_millis(100)).await;
     }
 }
 
-fn options(person: &Person, shared: &Shared, observer: Observer, rng: &mut SimRng) -> Options {
+fn options(
+    person: &Person,
+    shared: &DevicesState,
+    observer: Observer,
+    rng: &mut SimRng,
+) -> Options {
     let mut urls: Vec<String> = shared
         .members
         .borrow()

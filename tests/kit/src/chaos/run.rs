@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::chaos::client::{NewGroup, Person, Phase, Shared, Tally, USUAL_GROUP, live};
+use crate::chaos::client::{DevicesState, NewGroup, Person, Phase, Tally, USUAL_GROUP, live};
 use crate::chaos::cluster::{Cluster, Version};
 use crate::chaos::encrypted_client::{self, Book, GUEST};
 use crate::chaos::history::Occurrence;
@@ -77,14 +77,14 @@ pub async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32, Strin
     tell(format!("started {} nodes in {}", plan.nodes, plan.dir.display()));
 
     let (phase, phases) = watch::channel(Phase::Gather);
-    let shared = Shared {
+    let shared = DevicesState {
         recorder: recorder.clone(),
         phase: phases,
         storm: storms,
         tally: Arc::new(Tally::default()),
         nodes: Arc::new(cluster.nodes()),
         members: cluster.watch_members(),
-        reconnect_limit: Shared::reconnect_limit(),
+        reconnect_limit: DevicesState::reconnect_limit(),
     };
     let people = people(plan, &mut rng);
     recorder.write(first_line(plan, &people));
@@ -150,7 +150,7 @@ async fn conduct(
     nemesis: &mut Nemesis,
     phase: &watch::Sender<Phase>,
     done: &[Arc<AtomicBool>],
-    shared: &Shared,
+    shared: &DevicesState,
     tell: &mut impl FnMut(String),
 ) -> Result<u32, String> {
     all(done, shared, "are not connected").await?;
@@ -190,7 +190,7 @@ fn enter(phase: &watch::Sender<Phase>, next: Phase, done: &[Arc<AtomicBool>]) {
 }
 
 /// Waits until all devices have finished the phase.
-async fn all(done: &[Arc<AtomicBool>], shared: &Shared, what: &str) -> Result<(), String> {
+async fn all(done: &[Arc<AtomicBool>], shared: &DevicesState, what: &str) -> Result<(), String> {
     let mut until = Instant::now() + DRAINED_WITHIN;
     let mut received = 0;
     loop {

@@ -189,7 +189,7 @@ pub async fn enter(
     }
 }
 
-struct Unanswered {
+struct OpenSend {
     number: u64,
     /// Id of the request on the current socket.
     request: Option<String>,
@@ -202,7 +202,7 @@ struct Sender {
     roads: Roads,
     progress: Arc<Progress>,
     /// Messages without a reply, oldest first.
-    unanswered: VecDeque<Unanswered>,
+    unanswered: VecDeque<OpenSend>,
     next: u64,
     sent: Sent,
 }
@@ -241,10 +241,10 @@ impl Sender {
         let stop = self.progress.stop.load(Ordering::SeqCst);
         while !stop && self.unanswered.len() < WINDOW {
             let (number, first_sent) = (self.next, Instant::now());
-            self.unanswered.push_back(Unanswered { number, request: None, first_sent });
+            self.unanswered.push_back(OpenSend { number, request: None, first_sent });
             self.next += 1;
         }
-        for Unanswered { number, request, .. } in &mut self.unanswered {
+        for OpenSend { number, request, .. } in &mut self.unanswered {
             if request.is_none() {
                 let (cid, body) = (format!("t{number}"), number.to_string());
                 let d = json!({"to": self.to, "cid": cid, "kind": "text", "body": body});
@@ -282,7 +282,7 @@ impl Sender {
             self.sent.refused.insert(self.unanswered[at].number);
             return;
         };
-        let Unanswered { number, first_sent, .. } =
+        let OpenSend { number, first_sent, .. } =
             self.unanswered.remove(at).expect("the message exists");
         self.sent.waited.push(first_sent.elapsed());
         let seq = ok["seq"].as_u64().expect("a seq");

@@ -30,7 +30,7 @@ use crate::deadline::eventually;
 use ports::Block;
 pub use process::NodeProcess;
 pub use program::Program;
-pub use shared_cluster::{Shared, SharedCluster};
+pub use shared_cluster::{ClusterLease, SharedCluster};
 pub use testbase::ports;
 
 /// Secret that signs the tokens of the test clusters.

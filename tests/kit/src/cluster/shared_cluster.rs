@@ -16,7 +16,7 @@ use crate::capacity::{self, Load, Share};
 pub struct SharedCluster(OnceCell<Cluster>);
 
 /// Use of a shared cluster by one test. Prints the nodes' logs if the test fails.
-pub struct Shared {
+pub struct ClusterLease {
     cluster: &'static Cluster,
     _share: Arc<Share>,
 }
@@ -29,7 +29,7 @@ impl SharedCluster {
     }
 
     /// Returns the ready cluster. The first call starts three nodes with additional settings.
-    pub async fn get(&'static self, program: Program, settings: &str) -> Shared {
+    pub async fn get(&'static self, program: Program, settings: &str) -> ClusterLease {
         let share = capacity::reserve(Load::Light);
         let cluster = self.0.get_or_init(|| async {
             program.remove_old_directories();
@@ -38,11 +38,11 @@ impl SharedCluster {
             cluster.share = None;
             cluster
         });
-        Shared { cluster: cluster.await, _share: share }
+        ClusterLease { cluster: cluster.await, _share: share }
     }
 }
 
-impl Deref for Shared {
+impl Deref for ClusterLease {
     type Target = Cluster;
 
     fn deref(&self) -> &Cluster {
@@ -50,7 +50,7 @@ impl Deref for Shared {
     }
 }
 
-impl Drop for Shared {
+impl Drop for ClusterLease {
     fn drop(&mut self) {
         self.cluster.show_logs_of_failure();
     }

@@ -552,10 +552,10 @@ impl Drop for Node {
 }
 
 /// Proposed message: owner of the mailbox, ticket, id, and content.
-type Proposed = (UserId, u64, actors::ids::MessageId, Box<Send>);
+type ProposedMessage = (UserId, u64, actors::ids::MessageId, Box<Send>);
 
 /// Returns the messages that a planted bug may acknowledge or deliver early.
-fn planted_sends(message: &Msg, env: &Environment) -> Vec<Proposed> {
+fn planted_sends(message: &Msg, env: &Environment) -> Vec<ProposedMessage> {
     let plants = [Plant::AnswersEarly, Plant::MinorityAnswers, Plant::PushesEarly];
     let Msg::SendQueue(_, _, owner, outputs) = message else { return Vec::new() };
     if !plants.contains(&env.plant) {

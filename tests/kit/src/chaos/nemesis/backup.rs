@@ -27,7 +27,7 @@ const FILES: usize = 6;
 const UPLOADER: &str = "user-0";
 
 /// Ids of the messages that each user must have.
-type Expected = BTreeMap<String, BTreeSet<String>>;
+type ExpectedMessages = BTreeMap<String, BTreeSet<String>>;
 
 impl Nemesis {
     /// Saves the running cluster, and kills one node after `span`. Then checks the backup.
@@ -64,7 +64,7 @@ impl Nemesis {
         fs::remove_dir_all(restored.data(0)).map_err(|error| error.to_string())
     }
 
-    async fn check(&self, restored: &Cluster, expected: &Expected) -> Result<(), String> {
+    async fn check(&self, restored: &Cluster, expected: &ExpectedMessages) -> Result<(), String> {
         for (id, content) in &self.files {
             let url = format!("http://{}/v1/media/{id}", restored.addresses(0).media);
             if get(&url, UPLOADER).await?.bytes != content {
@@ -87,8 +87,9 @@ impl Nemesis {
 }
 
 /// Returns the messages that the first `confirmed` lines of a history promise to each user.
-fn expected(lines: &[Line], confirmed: usize) -> Expected {
-    let (mut expected, mut targets, mut moved) = (Expected::new(), HashMap::new(), BTreeSet::new());
+fn expected(lines: &[Line], confirmed: usize) -> ExpectedMessages {
+    let (mut expected, mut targets, mut moved) =
+        (ExpectedMessages::new(), HashMap::new(), BTreeSet::new());
     for line in lines {
         // Former members cannot read the messages of a large group.
         if let Occurrence::Event { event: Event::Group { conv, seq: 2.., by, users, .. }, .. } =
@@ -121,7 +122,7 @@ fn expected(lines: &[Line], confirmed: usize) -> Expected {
 }
 
 /// Checks the messages of all users, oldest first.
-fn compare(expected: &Expected, found: &BTreeMap<&str, Vec<Value>>) -> Result<(), String> {
+fn compare(expected: &ExpectedMessages, found: &BTreeMap<&str, Vec<Value>>) -> Result<(), String> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let ids = |messages: &Vec<Value>| messages.iter().map(|it| text(&it["mid"])).collect();
     let ids: BTreeMap<&str, BTreeSet<String>> =
