@@ -8,8 +8,8 @@ import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/inven
 const PHOTO = fileURLToPath(new URL("../chat/icon-192.png", import.meta.url));
 const PHONE = { width: 390, height: 800 };
 
-/** Latin letters in names of people, devices and files, in addresses, and in codes of currencies and accounts. */
-const CONTENT = /\b(ann|bob)-\w+|\b(Ann|Bob|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|https?:\S+/g;
+/** Latin letters in names of people, languages, devices and files, in addresses, and in codes of currencies and accounts. */
+const CONTENT = /\b(ann|bob)-\w+|\b(Ann|Bob|English|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|https?:\S+/g;
 
 const click = (page, name, role = "button") =>
   page
@@ -59,7 +59,7 @@ async function visitSettings(ann) {
   await click(ann, /@ann/);
   await see(ann, "Your profile");
   await click(ann, "Back");
-  for (const title of ["Notifications", "Privacy", "Devices", "Account"]) {
+  for (const title of ["Notifications", "Privacy", "Devices", "Account", "Language"]) {
     await click(ann, new RegExp(`^⟦?${title}`));
     await see(ann, title);
     await click(ann, "Back");
@@ -134,7 +134,10 @@ async function visitMedia(ann) {
 async function visitCall(ann, bob) {
   await bob.getByRole("button", { name: "Voice call", exact: true }).click();
   await click(ann, "Accept");
-  await bob.getByRole("dialog", { name: /call/ }).getByText(/\d:\d\d/).waitFor();
+  await bob
+    .getByRole("dialog", { name: /call/ })
+    .getByText(/\d:\d\d/)
+    .waitFor();
   await click(ann, "Hang up");
   await ann.reload();
   await ready(ann);
@@ -160,6 +163,23 @@ async function visitActions(ann) {
   await close(ann);
 }
 
+async function visitSearch(ann) {
+  await choose(ann, "Actions", "Search");
+  await ann.getByRole("dialog").getByRole("searchbox").fill("ωω");
+  await ann.getByText(/Nothing found/).waitFor();
+}
+
+async function visitApproval(ann, laptop, visit) {
+  await laptop.goto(visit.url);
+  await field(laptop, "User name").fill(visit.user("ann"));
+  await field(laptop, "Password").fill("correct horse");
+  await laptop.keyboard.press("Enter");
+  await see(laptop, "Approve this device");
+  await ann.goto(visit.url);
+  await click(ann, "Approve it");
+  await ann.getByRole("button", { name: phrase("Not my device") }).waitFor();
+}
+
 async function visitGroup(ann, visit) {
   await click(ann, "New conversation");
   await click(ann, /Import a chat/);
@@ -178,10 +198,13 @@ browserTest(
   "all screens are translated into a longer language that is written from right to left",
   async (visit) => {
     const found = [];
-    const context = await visit.profile({ locale: LANGUAGE, viewport: PHONE });
-    await context.exposeFunction("foundText", (text) => found.push(text));
-    await context.addInitScript(watchTexts);
-    const ann = await context.newPage();
+    const openDevice = async () => {
+      const context = await visit.profile({ locale: LANGUAGE, viewport: PHONE });
+      await context.exposeFunction("foundText", (text) => found.push(text));
+      await context.addInitScript(watchTexts);
+      return context.newPage();
+    };
+    const ann = await openDevice();
     await register(ann, visit);
     assert.deepEqual(await ann.locator("html").evaluate(({ lang, dir }) => [lang, dir]), [LANGUAGE, "rtl"]);
     await visitSettings(ann);
@@ -195,9 +218,11 @@ browserTest(
     await visitCall(ann, bob);
     await visitInfo(ann, "Bob", ["Media, files and links", "Encryption"]);
     await visitActions(ann);
+    await visitSearch(ann);
     await ann.goto(visit.url);
     await visitStories(ann);
     await visitGroup(ann, visit);
+    await visitApproval(ann, await openDevice(), visit);
 
     assert.ok(found.includes("καλημέρα"), "the page has reported no texts");
     assert.deepEqual(
