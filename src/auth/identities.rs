@@ -17,7 +17,7 @@ use actors::message::people::Call;
 use actors::packet::{Answer, Question};
 use futures_util::future::BoxFuture;
 
-use super::identity::Identity;
+use super::issuer_names::Identity;
 
 /// Maximum number of users that are remembered. A full cache is cleared, and each user is looked up
 /// again.

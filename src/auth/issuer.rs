@@ -12,7 +12,7 @@ use jsonwebtoken::{Header, Validation};
 use serde_json::{Map, Value};
 
 use super::RateLimiter;
-use super::identity::Identity;
+use super::issuer_names::Identity;
 use super::key_source::KeySource;
 use super::keys::{self, Keys, KeysRefused};
 use super::refusals::Cause;

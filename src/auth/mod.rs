@@ -15,8 +15,8 @@
 mod access_cache;
 mod claims;
 mod identities;
-mod identity;
 mod issuer;
+mod issuer_names;
 mod key_source;
 mod keys;
 mod known_addresses;

@@ -17,8 +17,8 @@ use rand::Rng;
 
 use super::claims::{Claims, login_of};
 use super::identities::{Identities, Mailboxes};
-use super::identity::{self, Identity};
 use super::issuer::{Issuer, IssuerClaims};
+use super::issuer_names::{self, Identity};
 use super::keys::KeysRefused;
 use super::refusals::{Cause, RefusalLog};
 use crate::config::Config;
@@ -370,7 +370,7 @@ impl Tokens {
     /// Returns whether only a user of the issuer may get this name. Nobody may take it before.
     #[must_use]
     pub fn reserves(&self, name: &UserId) -> bool {
-        self.issuer.is_some() && identity::is_derived(name)
+        self.issuer.is_some() && issuer_names::is_derived(name)
     }
 
     /// Verifies a token, and finds the mailbox of its user. For a user of the issuer, loads new keys

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use actors::ids::{BadName, Cid, Conversation, Kind, MessageId};
 use actors::message::{Content, Extra, TTL_S};
 
-use super::{json, names};
+use super::{names, strict_json};
 
 /// Maximum size of `client` as JSON, in bytes.
 const CLIENT_BYTES_MAX: usize = 1_024;
@@ -134,7 +134,8 @@ fn name<'a, T>(
 /// Returns the field `client` as JSON text, if all parsers can read it.
 fn client_data<'a>(value: impl FieldValue<'a>) -> Result<Box<str>, InvalidField> {
     let object = value.object().ok_or_else(|| Fault::NoObject.of("client"))?;
-    json::check(&object).map_err(|error| must_be("client", format!("strict JSON: {error}")))?;
+    strict_json::check(&object)
+        .map_err(|error| must_be("client", format!("strict JSON: {error}")))?;
     if object.len() > CLIENT_BYTES_MAX {
         return Err(Fault::TooLarge(CLIENT_BYTES_MAX).of("client"));
     }

@@ -8,6 +8,6 @@
 pub mod codes;
 pub(crate) mod draft;
 pub(crate) mod group_links;
-pub(crate) mod json;
 pub(crate) mod names;
 pub(crate) mod schemas;
+pub(crate) mod strict_json;

@@ -21,7 +21,7 @@ use super::authentication::Caller;
 use super::problem::{Code, Problem};
 use super::{Rest, input};
 use crate::protocol::schemas::{self, Conv, Device, Group, Mid, User};
-use crate::protocol::{json, names};
+use crate::protocol::{names, strict_json};
 
 /// Default number of conversations or messages in one answer.
 const LIMIT_USUAL: u16 = 50;
@@ -436,7 +436,7 @@ fn message<'a>(entry: &'a Entry, user: &'a UserId, numbered: LogNumbers) -> Opti
         kind: is_there.then(|| content.kind.as_str()),
         body: is_there.then_some(&*content.body),
         reply_to: content.reply_to.map(|mid| mid.to_string()),
-        client: client.and_then(json::mended_value),
+        client: client.and_then(strict_json::mended_value),
         ttl_s: content.extra.ttl_s(),
         erased: (!is_there).then_some(true),
     })

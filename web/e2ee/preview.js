@@ -15,7 +15,7 @@ import { Vault } from "./vault.js";
 /** @import { SessionRow } from "../client/data.js" */
 /** @import { Nodes } from "../client/http.js" */
 /** @import { Row } from "../client/kinds.js" */
-/** @import { Prefix } from "./snapshot.js" */
+/** @import { Prefix } from "./row-snapshot.js" */
 
 export class Preview {
   #session;

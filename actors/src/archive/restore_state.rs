@@ -21,7 +21,7 @@ use crate::codec;
 use crate::ids::{Epoch, Incarnation, NodeId, ShardId, Timestamp, UserId};
 use crate::level;
 use crate::mailbox::checkpoint::{self, head_of};
-use crate::map::lookup::Origin;
+use crate::map::remote_lookup::Origin;
 use crate::shard::worker::{Disks, Storage, newer_log};
 use crate::store::{
     self, Checkpoint, Incarnations, KnownDirectory, ShardImage, StoreError, StoreId,

@@ -14,7 +14,7 @@
 //! A change has two versions. The first has the new placement, and marks nodes as joining or leaving.
 //! The second follows when all shards have moved, and lacks the nodes that have left.
 
-pub mod lookup;
+pub mod remote_lookup;
 pub mod rules;
 #[cfg(test)]
 mod tests;

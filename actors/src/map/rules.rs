@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::lookup::Candidate;
+use super::remote_lookup::Candidate;
 use super::{ClusterMap, Contact, LEVEL, Member, Moves, Role};
 use crate::ids::NodeId;
 use crate::mutant::{Mutant, is_planted};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::lookup::Candidate;
+use super::remote_lookup::Candidate;
 use super::rules::{Refused, Request, Situation, finished, plan};
 use super::*;
 

@@ -18,7 +18,7 @@ use super::{Options, StartError, text};
 use crate::cluster::Lookup;
 use crate::codec;
 use crate::ids::NodeId;
-use crate::map::lookup::{self, Answer, Candidate, Request};
+use crate::map::remote_lookup::{self, Answer, Candidate, Request};
 use crate::map::{ClusterMap, Member};
 use crate::store::{
     self, ExpectedIdentity, Identity, LostJournal, MapStore, REPLICAS_TO_SPARE_ONE, Recovery, Store,
@@ -203,7 +203,7 @@ pub(super) async fn ask_all(
     request: &Request,
     within: Duration,
 ) -> Vec<Answer> {
-    ask_for(lookup, addresses, lookup::VERSION, request, within).await
+    ask_for(lookup, addresses, remote_lookup::VERSION, request, within).await
 }
 
 /// Sends a request to all addresses at once. Returns the answers that arrive in time, and not

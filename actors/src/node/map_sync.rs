@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use super::Health;
 use super::data_dir::{ANSWER_WITHIN, LOOK_UP_EVERY, ask_all};
 use crate::cluster::Lookup;
-use crate::map::lookup::{Answer, Request};
+use crate::map::remote_lookup::{Answer, Request};
 use crate::map::{ClusterMap, Contact, Role};
 use crate::router::Router;
 use crate::store::{IncarnationStore, Incarnations, MapStore, StoreError};

@@ -13,7 +13,7 @@ use super::{Options, StartError};
 use crate::archive::{ArchiveError, RestoreState, RestoredCluster};
 use crate::cluster::Lookup;
 use crate::ids::NodeId;
-use crate::map::lookup::{self, Origin};
+use crate::map::remote_lookup::{self, Origin};
 use crate::shard::worker::Disks;
 use crate::store::{self, StoreId};
 
@@ -57,7 +57,7 @@ async fn agree(options: &Options, written: &RestoredCluster) -> Result<u128, Sta
     let (mut round, mut was_silent) = (0, true);
     loop {
         let answers: Vec<Option<Origin>> =
-            data_dir::ask_for(&lookup, &addresses, lookup::ORIGIN, &(), ANSWER_WITHIN).await;
+            data_dir::ask_for(&lookup, &addresses, remote_lookup::ORIGIN, &(), ANSWER_WITHIN).await;
         if let Some(same) = answers.iter().flatten().find(|it| it.snapshot == written.snapshot) {
             return Ok(same.seed);
         }

@@ -7,7 +7,7 @@ use super::Router;
 use crate::codec;
 use crate::facts::{self, Facts};
 use crate::ids::{NodeId, ShardId, Timestamp};
-use crate::map::lookup::{self, Origin};
+use crate::map::remote_lookup::{self, Origin};
 use crate::message::Refusal;
 use crate::packet::backup::{Reply, Request};
 use crate::packet::{Answer, Question};
@@ -54,9 +54,9 @@ impl Router {
 
     /// Answers a restored node that asks for the origin. A node without data does not answer.
     pub(super) fn answer_origin(&self, request: &[u8]) -> Option<Vec<u8>> {
-        codec::open::<()>(lookup::ORIGIN, request).ok()?;
+        codec::open::<()>(remote_lookup::ORIGIN, request).ok()?;
         let origin = self.0.origin.get();
         let has_data = origin.is_some() || self.replica(self.me()).is_some();
-        has_data.then(|| codec::seal(lookup::ORIGIN, &origin))
+        has_data.then(|| codec::seal(remote_lookup::ORIGIN, &origin))
     }
 }

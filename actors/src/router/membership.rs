@@ -17,7 +17,7 @@ use crate::codec;
 use crate::facts::{self, Facts};
 use crate::ids::{Incarnation, NodeId, ReplicaId, ShardId};
 use crate::incarnation;
-use crate::map::lookup::{self, Answer, Candidate, Request};
+use crate::map::remote_lookup::{self, Answer, Candidate, Request};
 use crate::map::rules::{self, Situation};
 use crate::map::{self, ClusterMap, Contact, Moves};
 use crate::message::Refusal;
@@ -335,7 +335,7 @@ impl Router {
 
     /// Answers a lookup, if this node takes part in the cluster of the asking node.
     pub(super) fn answer_lookup(&self, request: &[u8]) -> Option<Vec<u8>> {
-        let request: Request = codec::open(lookup::VERSION, request).ok()?;
+        let request: Request = codec::open(remote_lookup::VERSION, request).ok()?;
         let incarnation = self.replica(self.me())?.incarnation();
         let mut state = self.membership();
         if request.cluster != state.cluster {
@@ -351,6 +351,6 @@ impl Router {
             state.waiting.insert(waiting.contact.name.clone(), (waiting, self.running()));
         }
         let answer = Answer { node: self.me(), incarnation, map: (*state.map).clone() };
-        Some(codec::seal(lookup::VERSION, &answer))
+        Some(codec::seal(remote_lookup::VERSION, &answer))
     }
 }

@@ -46,7 +46,7 @@ use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};
 use crate::ids::{BootId, NodeId, SessionId, ShardId, UserId, shard_of};
 use crate::inbox;
 use crate::incarnation;
-use crate::map::lookup::Origin;
+use crate::map::remote_lookup::Origin;
 use crate::map::{ClusterMap, Contact};
 use crate::packet::{Beat, LeaderRequest, Packet, SessionPacket, ShardHealth};
 

@@ -11,10 +11,10 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::attempts::Node;
-use super::content::Decompressor;
 use super::exchange::{Interruption, Link, SILENCE_MAX, accepted, header, nothing};
 use super::format::{Opener, stored_length};
-use super::transfer::{self, Phase, Reporter, Transfer};
+use super::transfer_handle::{self, Phase, Reporter, Transfer};
+use super::upload_source::Decompressor;
 use super::{Attachment, Media, MediaError};
 
 /// Number of received parts that wait for the writer, each of some 100 KiB.
@@ -25,7 +25,7 @@ pub(super) fn start<W>(media: Media, file: Attachment, out: W) -> Transfer<W>
 where
     W: Write + Send + 'static,
 {
-    transfer::start(async move |reporter: Reporter| {
+    transfer_handle::start(async move |reporter: Reporter| {
         let (sender, parts) = mpsc::channel(PARTS_MAX);
         let expected = file.clone();
         let writing = tokio::task::spawn_blocking(move || write(parts, &expected, out));

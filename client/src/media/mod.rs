@@ -13,16 +13,15 @@
 //! |---|---|
 //! | `attachment` | content of the message |
 //! | `format` | encryption in chunks |
-//! | `content` | reads, compresses and encrypts a file for its upload |
+//! | `upload_source` | reads, compresses and encrypts a file for its upload |
 //! | `upload`, `download` | transfers |
-//! | `transfer` | handle of a running transfer |
+//! | `transfer_handle` | handle of a running transfer |
 //! | `attempts` | choice of the node, retries |
 //! | `exchange` | HTTP requests with streamed bodies |
 //! | `plain_files` | files that are encrypted already |
 
 mod attachment;
 mod attempts;
-mod content;
 mod download;
 mod exchange;
 mod format;
@@ -30,8 +29,9 @@ mod format;
 mod plain_files;
 #[cfg(test)]
 mod tests;
-mod transfer;
+mod transfer_handle;
 mod upload;
+mod upload_source;
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -43,9 +43,9 @@ use crate::http::{self, Failed};
 use crate::{Client, Fault};
 
 pub use attachment::{Attachment, KIND, Pack};
-pub use content::Content;
 pub use format::FileKey;
-pub use transfer::{Phase, Status, Transfer};
+pub use transfer_handle::{Phase, Status, Transfer};
+pub use upload_source::Content;
 
 use attempts::Login;
 

@@ -20,9 +20,9 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::attempts::Node;
-use super::content::{Content, UploadSource, prepare};
 use super::exchange::{Body, Interruption, Link, accepted, header, nothing};
-use super::transfer::{self, Phase, Reporter, Transfer};
+use super::transfer_handle::{self, Phase, Reporter, Transfer};
+use super::upload_source::{Content, UploadSource, prepare};
 use super::{Attachment, Media, MediaError};
 
 /// Number of encrypted chunks of 64 KiB that wait for the connection.
@@ -58,7 +58,7 @@ struct Sent {
 
 /// Starts an upload in the background.
 pub(super) fn start(media: Media, content: Content) -> Transfer<Attachment> {
-    transfer::start(async move |reporter: Reporter| {
+    transfer_handle::start(async move |reporter: Reporter| {
         let prepared = tokio::select! {
             prepared = first_pass(&media, content.clone(), &reporter) => Arc::new(prepared?),
             () = reporter.cancelled() => return Err(MediaError::Cancelled),

@@ -3,7 +3,7 @@
 use actors::message::Content;
 
 use super::writer::Writer;
-use crate::protocol::json;
+use crate::protocol::strict_json;
 
 /// Returns the number of fields of a message content.
 pub(super) fn written(content: &Content) -> usize {
@@ -25,7 +25,7 @@ pub(super) fn write_content(frame: &mut Writer, content: &Content) {
         super::events::ulid(frame.key("reply_to"), reply_to.0);
     }
     if let Some(client) = content.extra.client() {
-        frame.key("client").json(&json::mended(client));
+        frame.key("client").json(&strict_json::mended(client));
     }
     if let Some(ttl_s) = content.extra.ttl_s() {
         frame.key("ttl_s").number(ttl_s.into());

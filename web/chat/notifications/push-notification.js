@@ -4,7 +4,7 @@
 import { Nodes } from "../../client/http.js";
 import { isSilent, project } from "../../client/kinds.js";
 import { Preview } from "../../e2ee/preview.js";
-import { readSnapshot } from "../../e2ee/snapshot.js";
+import { readSnapshot } from "../../e2ee/row-snapshot.js";
 import { chooseLanguage } from "../i18n/language.js";
 import { t, useLanguage } from "../i18n/translation.js";
 import { isUnreadable } from "../messages/message-text.js";

@@ -9,7 +9,7 @@ import { startDevices } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { Conv, Store } from "../../client/rookery.js" */
-/** @import { Prefix } from "../snapshot.js" */
+/** @import { Prefix } from "../row-snapshot.js" */
 
 /** Returns a store, and a function that copies some of its rows as `readSnapshot` does. */
 function copiedStore() {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::{NodeId, SessionId, UserId};
-use actors::map::lookup::Candidate;
+use actors::map::remote_lookup::Candidate;
 use actors::map::rules::{Request, Situation, plan};
 use actors::map::{self, ClusterMap, Contact};
 #[cfg(debug_assertions)]

@@ -1,4 +1,4 @@
-//! Content: reads a local file, compresses and encrypts it.
+//! Upload source: reads a local file, compresses and encrypts it.
 //!
 //! A file is read twice: first for its length and hash, which the upload declares, and then for the
 //! upload. So no copy is stored, and the upload can continue at any offset.
@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use super::MediaError;
 use super::attachment::{Pack, type_of};
 use super::format::{self, CHUNK, FileKey, STORED_CHUNK, Sealer};
-use super::transfer::{Phase, Reporter};
+use super::transfer_handle::{Phase, Reporter};
 
 /// Number of parts that are compressed to estimate the compression of a file.
 const SAMPLES: u64 = 4;

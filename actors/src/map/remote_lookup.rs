@@ -1,4 +1,4 @@
-//! Map lookup: a node without a link asks another node for the map.
+//! Remote lookup: a node without a link asks another node for the map.
 //!
 //! ```text
 //! request    sealed `Request`      or, for a restored node, nothing sealed with `ORIGIN`

@@ -1,4 +1,4 @@
-//! Transfer: handle of an upload or download that runs in the background.
+//! Transfer handle: handle of an upload or download that runs in the background.
 
 use std::future::Future;
 use std::sync::Arc;

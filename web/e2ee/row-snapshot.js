@@ -1,4 +1,4 @@
-// Snapshot: a copy in memory of some rows of a database, all from the same moment. Changes of the copy are never stored.
+// Row snapshot: a copy in memory of some rows of a database, all from the same moment. Changes of the copy are never stored.
 
 import { memoryStore } from "../client/memory-store.js";
 

@@ -1,4 +1,4 @@
-//! Identity: user names for the users of an external issuer.
+//! Issuer names: user names for the users of an external issuer.
 //!
 //! Promises  the claims `iss` and `sub` always lead to the same mailbox. The name is `sub` if that
 //!           fits as a user name and belongs to no one else. Otherwise it is derived from both
