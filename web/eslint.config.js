@@ -56,7 +56,7 @@ const UNTRANSLATED = TEXT_PLACES.map((place) => ({
 const errors = {
   rules: {
     explained: {
-      create: (context) => ({
+      create: (/** @type {import("eslint").Rule.RuleContext} */ context) => ({
         /** @param {any} handler */
         "CallExpression[callee.property.name='catch'] > ArrowFunctionExpression[params.length=0]"(handler) {
           const { body, loc } = handler;

@@ -55,7 +55,7 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   const ann = await visit.join("Ann");
   // Without this function, the browser downloads the file and asks nobody.
   await ann.evaluate(() => {
-    delete /** @type {any} */ (window).showSaveFilePicker;
+    delete (/** @type {any} */ (window).showSaveFilePicker);
   });
   const chat =
     "24/12/2020, 14:05 - Ann: Hello <b>Tom</b>\n24/12/2020, 14:06 - Tom: icon-192.png (file attached)\n25/12/2020, 09:00 - Tom: Merry Christmas";
@@ -126,7 +126,7 @@ browserTest("an import of a closed tab goes on without doubling a message", asyn
   const page = await first.context().newPage();
   await first.close();
   await page.addInitScript(() => {
-    delete /** @type {any} */ (window).showSaveFilePicker;
+    delete (/** @type {any} */ (window).showSaveFilePicker);
   });
   await page.goto(`${visit.url}/chat/`);
   await page.getByRole("link", { name: "Tom" }).waitFor();

@@ -241,9 +241,5 @@ export async function storeFile(chat, file, options = {}) {
 /** @param {Chat} chat @param {MediaFile} file @param {Parameters<typeof atNode>[2]} [options] */
 export async function keepFile(chat, { id }, options) {
   const path = `/v1/media/${encodeURIComponent(id ?? "")}/keep`;
-  await atNode(
-    /** @type {Client} */ (chat),
-    (node) => node.ask("POST", path, { signal: options?.signal }),
-    options,
-  );
+  await atNode(/** @type {Client} */ (chat), (node) => node.ask("POST", path, { signal: options?.signal }), options);
 }
