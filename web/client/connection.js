@@ -4,7 +4,7 @@ import { Nodes, Refusal } from "./http.js";
 import { letterOf } from "./kinds.js";
 import { Answers } from "./live.js";
 import { Rules } from "./rules/rules.js";
-import { signIn } from "./sign-in.js";
+import { signIn, withLabel } from "./sign-in.js";
 
 /** @import { Calls, ChatOptions, Connection, ConnectionOptions, Entry, Position } from "./rookery.js" */
 /** @import { Effect, Fault, Letter } from "./rules/effects.js" */
@@ -87,7 +87,12 @@ export class Session {
 
   /** @param {"start" | "ends" | "refused"} why @returns {Promise<string>} */
   async #get(why) {
-    const { token, user, password, register } = this.login ?? {};
+    const { token, user, password, register, issue } = this.login ?? {};
+    if (issue) {
+      // A link or a challenge works once. The session goes on like a stored one.
+      this.login = undefined;
+      return this.#issued(await issue(withLabel(this.device)));
+    }
     if (typeof token === "function") return token(why);
     if (token && !this.token) return token;
     if (why === "ends") return this.#issued(await this.#renew());

@@ -36,7 +36,12 @@ export type Login =
    * A user name and a password of the cluster itself. With `register`, a name that is free is registered. Tokens are
    * renewed automatically. The password is not stored.
    */
-  | { user: string; password: string; register?: boolean };
+  | { user: string; password: string; register?: boolean }
+  /**
+   * Any other request that the cluster answers with a token for a device, such as a login with a passkey. `issue` is
+   * called once, with the device that this user has here. The token is stored and renewed like that of a password.
+   */
+  | { user: string; issue: (device: { device: string; label: string }) => Promise<string> };
 
 export interface ChatOptions {
   /** Address of one or more nodes: `https://chat.example.org`. The client learns the other addresses from a node. */

@@ -14,6 +14,9 @@ function deviceLabel() {
   return [browser, system].filter(Boolean).join(" on ") || "JavaScript";
 }
 
+/** Adds the default label to a device. @template {{ label?: string | null }} T @param {T} given */
+export const withLabel = (given) => ({ ...given, label: given.label ?? deviceLabel() });
+
 /**
  * Returns a token.
  *
@@ -22,8 +25,7 @@ function deviceLabel() {
  * @param {boolean} [register] Whether to create the account if there is none.
  */
 export async function signIn(nodes, given, register) {
-  const enter = (/** @type {"POST /v1/register" | "POST /v1/login"} */ call) =>
-    nodes.call(call, { ...given, label: given.label ?? deviceLabel() });
+  const enter = (/** @type {"POST /v1/register" | "POST /v1/login"} */ call) => nodes.call(call, withLabel(given));
   const answer =
     register &&
     (await enter("POST /v1/register").catch((error) => {
