@@ -3,6 +3,8 @@
 import { avatar } from "../ui/avatar.js";
 import { demoAccounts, offerOther, recordLogin } from "../demo/demo.js";
 import { bdi, el, emit } from "../ui/element.js";
+import { otherWays } from "./sign-in-ways.js";
+import { signInOptions } from "../ui/sign-in-options.js";
 import { t, tNodes } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -34,7 +36,7 @@ export class SignIn extends HTMLElement {
   async connectedCallback() {
     this.className = "welcome";
     // Accounts that appear later would move the form below the mouse.
-    const accounts = await demoAccounts();
+    const [accounts, options] = await Promise.all([demoAccounts(), signInOptions()]);
     if (!this.isConnected) return;
     this.replaceChildren(
       el(
@@ -58,11 +60,12 @@ export class SignIn extends HTMLElement {
           ),
         ),
         this.#form,
+        el("div", { class: "welcome-ways" }, ...otherWays(this, options)),
       ),
     );
     this.#show(false);
     emit(this, "shown");
-    if (/storage/.test(this.chat.link.value.refusal?.message ?? "")) {
+    if (this.chat.link.value.refusal?.reasonCode === "no_storage") {
       this.#error.textContent = t(
         "Your browser does not open the messages that it has stored. You can sign in without them.",
       );
@@ -186,26 +189,39 @@ export class SignIn extends HTMLElement {
   }
 
   /** @param {Account} account */
-  #signIn(account) {
-    const attempt = this.#send(account);
-    this.attempt = attempt;
-    return attempt;
-  }
-
-  /** @param {Account} account */
-  async #send({ user, password, name }) {
+  #signIn({ user, password, name }) {
     const creates = this.#creates;
-    this.#error.textContent = "";
-    this.#setBusy(true);
-    try {
+    const signIn = async () => {
       recordLogin({ user, password });
       await this.chat.signIn({ user, password, register: creates });
       // With the right password, this can be an account that the user has created before.
       if (creates && !(await this.chat.call("GET /v1/profile", {})).name) await this.chat.profile({ name });
+    };
+    return this.run(signIn, (error) => errorOf(error, user, creates));
+  }
+
+  /**
+   * Makes an attempt to sign in, with disabled buttons. Resolves with whether it has succeeded.
+   *
+   * @param {() => Promise<unknown>} signIn
+   * @param {(error: unknown) => [text: string, field?: string]} explain Text for a failure.
+   */
+  run(signIn, explain) {
+    const attempt = this.#send(signIn, explain);
+    this.attempt = attempt;
+    return attempt;
+  }
+
+  /** @type {(...given: Parameters<SignIn["run"]>) => Promise<boolean>} */
+  async #send(signIn, explain) {
+    this.#error.textContent = "";
+    this.#setBusy(true);
+    try {
+      await signIn();
       emit(this, "signed-in");
       return true;
     } catch (error) {
-      if (this.isConnected) this.#showError(...errorOf(error, user, creates));
+      if (this.isConnected) this.#showError(...explain(error));
       return false;
     } finally {
       this.#setBusy(false);

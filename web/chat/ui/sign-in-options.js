@@ -1,0 +1,39 @@
+// Sign-in options: the ways in which this server lets people in, loaded once for each page.
+
+/**
+ * Answer of `GET /v1/sign-in`.
+ *
+ * @typedef {object} SignInOptions
+ * @property {boolean} registration Whether anybody can create an account.
+ * @property {boolean} password Whether users can sign in with a password.
+ * @property {{ domain: string } | null} [passkeys]
+ * @property {"operators" | "users"} invite
+ * @property {boolean} [directory] Whether people can be found by a part of their name.
+ * @property {{ label: string, [setting: string]: unknown } | null} [sso] Identity provider.
+ */
+
+/** Time for the answer, in milliseconds. The sign-in page waits for it. */
+const WAIT_MS = 10_000;
+
+/** Options of a node that names none. Its refusals then tell the user more. @type {SignInOptions} */
+const ASSUMED = { registration: true, password: true, invite: "operators" };
+
+/** @type {Promise<SignInOptions> | undefined} */
+let loading;
+
+/** Never rejects. After a failure, the next call asks again. */
+export function signInOptions() {
+  loading ??= loadOptions().catch(() => {
+    // The node is unreachable or older than this page. The form with name and password needs no options.
+    loading = undefined;
+    return ASSUMED;
+  });
+  return loading;
+}
+
+/** @returns {Promise<SignInOptions>} */
+async function loadOptions() {
+  const answer = await fetch("/v1/sign-in", { signal: AbortSignal.timeout(WAIT_MS) });
+  if (!answer.ok) throw new Error(`GET /v1/sign-in: status ${answer.status}`);
+  return answer.json();
+}
