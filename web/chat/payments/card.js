@@ -7,10 +7,6 @@ import { amountText, ibanText, paymentOf } from "./rules.js";
 import { copy } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
-/** Size of the QR code, in modules of the border and in pixels of a module. */
-const BORDER = 4;
-const MODULE = 6;
-
 /** Shows the request in the attribute `data-body`. */
 export class PaymentCard extends LiveElement {
   connectedCallback() {
@@ -38,7 +34,7 @@ export class PaymentCard extends LiveElement {
         height: 184,
       });
       void import("../ui/qr-code.js")
-        .then(({ qrCode }) => {
+        .then(({ drawCode, qrCode }) => {
           picture.src = drawCode(qrCode(/** @type {string} */ (JSON.parse(body).epc)));
         })
         .catch((error) => {
@@ -77,21 +73,3 @@ export class PaymentCard extends LiveElement {
   }
 }
 customElements.define("payment-card", PaymentCard);
-
-/** Returns a picture that phones can save and give to a banking app. @param {readonly (readonly boolean[])[]} code */
-function drawCode(code) {
-  const canvas = el("canvas", {
-    width: (code.length + 2 * BORDER) * MODULE,
-    height: (code.length + 2 * BORDER) * MODULE,
-  });
-  const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
-  context.fillStyle = "#fff";
-  context.fillRect(0, 0, canvas.width, canvas.height);
-  context.fillStyle = "#000";
-  code.forEach((row, y) =>
-    row.forEach((isDark, x) => {
-      if (isDark) context.fillRect((x + BORDER) * MODULE, (y + BORDER) * MODULE, MODULE, MODULE);
-    }),
-  );
-  return canvas.toDataURL();
-}
