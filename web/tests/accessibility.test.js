@@ -1,69 +1,44 @@
 // Tests that the chat can be used without a mouse and without seeing it.
 
 import assert from "node:assert/strict";
-import { createRequire } from "node:module";
+import { AXE, checkAccessibility } from "./support/axe.js";
 import { browserTest, messages, say, talkTo } from "./support/browser.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 
-const axe = createRequire(import.meta.url).resolve("axe-core/axe.min.js");
-
-/** Checks the current view with axe, in the light and in the dark colours. @param {Page} page @param {string} view */
-async function check(page, view) {
-  for (const colorScheme of /** @type {const} */ (["light", "dark"])) {
-    await page.emulateMedia({ colorScheme });
-    const violations = await page.evaluate(async () => {
-      // Colours that are between two values would count as a low contrast.
-      const isChange = (/** @type {Animation} */ animation) => animation instanceof CSSTransition;
-      await Promise.allSettled(
-        document
-          .getAnimations()
-          .filter(isChange)
-          .map(({ finished }) => finished),
-      );
-      const { violations: found } = await /** @type {any} */ (globalThis).axe.run();
-      return found.map(
-        (/** @type {any} */ { id, help, nodes }) =>
-          `${id}: ${help}: ${nodes.map((/** @type {any} */ { html, any }) => `${html} ${any[0]?.message ?? ""}`).join("; ")}`,
-      );
-    });
-    assert.deepEqual(violations, [], `${view}, ${colorScheme}`);
-  }
-}
-
 browserTest("axe finds no barrier in the views of the chat", async (visit) => {
   const context = await visit.profile({ reducedMotion: "no-preference" });
   // As part of the browser's start of a page, the checker needs no exception from the policy.
-  await context.addInitScript({ path: axe });
+  await context.addInitScript({ path: AXE });
   const page = await context.newPage();
   await page.goto(visit.url);
   await page.getByLabel("User name").waitFor();
-  await check(page, "sign-in");
+  await checkAccessibility(page, "sign-in");
   const ann = await visit.register(page, "Ann");
   const bob = await visit.join("Bob");
   await talkTo(bob, visit.user("ann"));
   await say(bob, "Hello Ann", "See https://example.com/");
   await ann.getByRole("link", { name: /Bob/ }).waitFor();
-  await check(page, "list");
+  await checkAccessibility(page, "list");
   await ann.getByRole("link", { name: /Bob/ }).click();
   await messages(ann).filter({ hasText: "See" }).waitFor();
   await say(ann, "Hello Bob");
-  await check(page, "conversation");
+  await checkAccessibility(page, "conversation");
   await ann.getByRole("button", { name: "Settings" }).click();
   await ann.getByRole("dialog").getByText("Devices").waitFor();
-  await check(page, "settings");
+  await checkAccessibility(page, "settings");
   await ann.keyboard.press("Escape");
   await ann.getByRole("button", { name: "New conversation" }).click();
   await ann.getByRole("button", { name: "New story" }).click();
   await ann.getByRole("textbox", { name: "Text of the story" }).fill("At the lake");
-  await check(page, "editor of a story");
+  await checkAccessibility(page, "editor of a story");
   await ann.getByRole("button", { name: "Send the story" }).click();
   await ann.getByRole("list", { name: "Stories" }).getByRole("button", { name: "Your story" }).click();
   await ann
     .getByRole("dialog", { name: /Your story/ })
     .getByRole("button", { name: "Seen by 0 of 1" })
     .click();
-  await check(page, "story");
+  await checkAccessibility(page, "story");
 });
 
 browserTest("two people find each other and chat with the keyboard alone", async (visit) => {
