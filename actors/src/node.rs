@@ -247,10 +247,7 @@ impl Node {
         health: Arc<watch::Sender<Health>>,
     ) -> Result<(), StartError> {
         let (router, name) = (self.router.clone(), options.contact().name.clone());
-        let dial = |member: &Member| {
-            let configured = options.members.iter().find(|other| member.is_called(&other.name));
-            configured.unwrap_or(&member.contact).dial.clone()
-        };
+        let dial = |member: &Member| member.first_address(&options.members).to_owned();
         let config = LinksConfig {
             me: router.me(),
             boot: router.boot(),

@@ -132,6 +132,12 @@ impl Member {
     pub fn is_called(&self, name: &str) -> bool {
         self.name == name || self.contact.name == name
     }
+
+    /// Returns the address to dial first: the configured one, or else that of the map.
+    #[must_use]
+    pub fn first_address<'a>(&'a self, configured: &'a [Contact]) -> &'a str {
+        &configured.iter().find(|other| self.is_called(&other.name)).unwrap_or(&self.contact).dial
+    }
 }
 
 impl ClusterMap {

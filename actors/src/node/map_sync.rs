@@ -95,8 +95,8 @@ impl MapSync {
         let nodes = self.router.nodes();
         let mut addresses = BTreeSet::new();
         for (_, member) in nodes.nodes.iter().filter(|(node, _)| !self.router.is_up(**node)) {
-            let configured = self.configured.iter().filter(|other| member.is_called(&other.name));
-            addresses.extend(configured.chain([&member.contact]).map(|it| it.dial.clone()));
+            addresses.insert(member.first_address(&self.configured).to_owned());
+            addresses.insert(member.contact.dial.clone());
         }
         addresses
     }

@@ -31,6 +31,7 @@ impl WorkerCore {
 
     /// Takes the next steps towards the cluster map.
     pub(super) fn follow_map(&mut self) {
+        // A replica that starts from a checkpoint has a map before it applies any entry.
         self.offer_map();
         // A leader with an outdated map would move shards back.
         if self.router.newer_map().is_some() {
