@@ -427,7 +427,8 @@ impl rest::Backend for Router {
     fn erase<'a>(
         &'a self,
         by: &'a actors::ids::UserId,
-        (conv, mid): (&'a actors::ids::Conversation, actors::ids::MessageId),
+        conv: &'a actors::ids::Conversation,
+        mid: actors::ids::MessageId,
         within: Duration,
     ) -> Pending<'a, Result<(), Refusal>> {
         Box::pin(self.erase(by, conv, mid, within))

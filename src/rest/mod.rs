@@ -132,7 +132,8 @@ pub trait Backend: Send + Sync {
     fn erase<'a>(
         &'a self,
         by: &'a UserId,
-        message: (&'a Conversation, MessageId),
+        conv: &'a Conversation,
+        mid: MessageId,
         within: Duration,
     ) -> Pending<'a, Result<(), Refusal>>;
 

@@ -84,7 +84,7 @@ pub(super) async fn erase(
         Some(_) => return Err(Refusal::MayNotErase.into()),
         None => return Err(no_such_message(mid)),
     };
-    match rest.backend.erase(&user, (&conv, mid), rest.timeout).await {
+    match rest.backend.erase(&user, &conv, mid, rest.timeout).await {
         Ok(()) => Ok(StatusCode::NO_CONTENT.into_response()),
         Err(Refusal::NotFound) => Err(no_such_message(mid)),
         Err(refusal) => Err(refusal.into()),

@@ -177,7 +177,8 @@ impl Backend for FakeBackend {
     fn erase<'a>(
         &'a self,
         _by: &'a UserId,
-        _message: (&'a Conversation, MessageId),
+        _conv: &'a Conversation,
+        _mid: MessageId,
         _within: Duration,
     ) -> Pending<'a, Result<(), Refusal>> {
         Box::pin(async { Ok(()) })

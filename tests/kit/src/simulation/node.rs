@@ -107,7 +107,8 @@ const fn run_program(_newest: u8) {}
 
 fn settings(
     env: &Environment,
-    (clock, levels): (Arc<dyn clock::Clock>, KnownLevels),
+    clock: Arc<dyn clock::Clock>,
+    levels: KnownLevels,
     push: Push,
 ) -> Settings {
     let choice = |salt: u64| usize::try_from(mix(env.seed ^ salt) % 3).unwrap();
@@ -146,7 +147,7 @@ impl Node {
         let push = Push { after: PUSH_AFTER, tell: Arc::new(tell) };
         let levels = KnownLevels::new(program, []).steady_after(STEADY);
         let (drive, settings) =
-            (env.disks[index].clone(), settings(env, (clock.clone(), levels.clone()), push));
+            (env.disks[index].clone(), settings(env, clock.clone(), levels.clone(), push));
         let worker = WorkerCore::new(
             Arc::new(actors.clone()),
             Arc::new(drive.clone()),
