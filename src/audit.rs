@@ -7,6 +7,8 @@
 //! Fails by  losing lines while the disk is full or too slow. The log reports that, and the next
 //!           line in the file has their number.
 
+mod reader;
+
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::net::IpAddr;
@@ -21,6 +23,8 @@ use actors::ids::UserId;
 use serde::Serialize;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+
+pub use reader::{EventPage, Filter};
 
 /// Maximum number of lines that wait for the disk.
 const WAITING_MAX: usize = 16_384;
@@ -112,6 +116,13 @@ pub fn flush() {
     }
 }
 
+/// Returns a page of the events that are recorded so far. Blocks while it reads the file.
+pub fn read(filter: &Filter) -> io::Result<EventPage> {
+    let Some(log) = LOG.get() else { return Ok(EventPage::default()) };
+    flush();
+    reader::read_page(&log.path, filter)
+}
+
 /// Handles a request of this client. Its events contain the address.
 ///
 /// This is no `async fn`, because its future would have room for `request` twice. Each connection
@@ -151,6 +162,7 @@ enum Job {
 }
 
 struct AuditLog {
+    path: PathBuf,
     node: String,
     jobs: SyncSender<Job>,
     lost: Arc<AtomicU64>,
@@ -162,10 +174,15 @@ impl AuditLog {
         let (jobs, waiting) = sync_channel(WAITING_MAX);
         let lost = Arc::<AtomicU64>::default();
         let (path, node) = (path.to_owned(), node.to_owned());
-        let writer =
-            AuditWriter { path, file, lost: Arc::clone(&lost), fails: false, is_torn: false };
+        let writer = AuditWriter {
+            path: path.clone(),
+            file,
+            lost: Arc::clone(&lost),
+            fails: false,
+            is_torn: false,
+        };
         std::thread::Builder::new().name("audit".to_owned()).spawn(move || writer.run(&waiting))?;
-        Ok(Self { node, jobs, lost })
+        Ok(Self { path, node, jobs, lost })
     }
 
     fn write(&self, client: Option<IpAddr>, user: Option<&str>, event: Event<'_>) {

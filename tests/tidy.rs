@@ -37,6 +37,7 @@ const ACTORS: &[(&str, &[&str])] = &[
 /// Modules that every module of `actors` may import. Each may import only the later ones.
 const SHARED: &[&str] = &[
     "packet",
+    "directory",
     "facts",
     "map",
     "placement",

@@ -59,6 +59,7 @@
 //! - Batches, shard heads and mailbox heads begin with their level.
 //!
 //! **Level 3** gives each device a long-lived key package.
+//! Each shard stores a [directory](crate::directory) of its accounts.
 //!
 //! # Adding a level
 //!

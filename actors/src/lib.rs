@@ -68,6 +68,7 @@
 //! | [`restart`] | limit for the restarts of failed actors |
 //! | `fuzzing` | decoders of untrusted bytes, for `fuzz/` and `tests/fuzzing.rs` |
 //! | [`mutant`] | planted bugs that the simulation must detect, not in release builds |
+//! | [`directory`] | search for accounts by parts of their names |
 //! | [`facts`] | settings and progress that the nodes compare |
 //! | [`map`], [`placement`] | nodes of the cluster, and the nodes of each shard and of each file |
 //! | [`packet`], [`message`] | data types of packets between nodes, and of messages between users |
@@ -91,6 +92,7 @@ pub mod archive;
 pub mod clock;
 pub mod cluster;
 pub mod codec;
+pub mod directory;
 pub mod facts;
 mod file_system;
 pub mod files;

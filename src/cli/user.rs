@@ -42,11 +42,14 @@ enum UserCommand {
         #[command(flatten)]
         password: PasswordOptions,
     },
-    /// List all users in alphabetical order.
-    #[command(
-        after_help = "Example: rookery user list --json | jq -r 'select(.state == \"locked\").user'"
-    )]
-    List,
+    /// List users in alphabetical order, or search them.
+    #[command(after_help = "Examples:\n  \
+        rookery user list ann@example.org\n  \
+        rookery user list --json | jq -r 'select(.state == \"locked\").user'")]
+    List {
+        /// Parts of the name, user name or mail address. Case and accents do not matter.
+        words: Vec<String>,
+    },
     /// Show one user.
     #[command(after_help = "Example: rookery user show alice")]
     Show {
@@ -119,7 +122,7 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
             client.call(Method::POST, "/admin/users", Some(body)).await?;
             report(json, &user, "added", is_generated.then_some(&password));
         }
-        UserCommand::List => list(client, json).await?,
+        UserCommand::List { words } => list(client, &words.join(" "), json).await?,
         UserCommand::Show { user } => {
             let shown = client.call(Method::GET, &path_of(&user)?, None).await?;
             if json { say(shown) } else { describe(&parse(shown)?) }
@@ -189,9 +192,11 @@ fn report(json: bool, user: &str, done: &str, password: Option<&String>) {
     }
 }
 
-async fn list(client: &AdminClient, json: bool) -> Outcome {
-    let mut rows = vec![["user", "state", "login", "devices", "last seen"].map(str::to_owned)];
-    let mut path = "/admin/users".to_owned();
+async fn list(client: &AdminClient, words: &str, json: bool) -> Outcome {
+    let mut rows =
+        vec![["user", "state", "login", "devices", "last seen", "mail", "name"].map(str::to_owned)];
+    let words: String = form_urlencoded::byte_serialize(words.as_bytes()).collect();
+    let mut path = format!("/admin/users?q={words}");
     loop {
         let page = client.call(Method::GET, &path, None).await?;
         if json {
@@ -200,7 +205,7 @@ async fn list(client: &AdminClient, json: bool) -> Outcome {
         let AccountList { users, next } = parse(page)?;
         rows.extend(users.iter().filter(|_| !json).map(row));
         let Some(next) = next else { break };
-        path = format!("/admin/users?after={next}");
+        path = format!("/admin/users?q={words}&after={next}");
     }
     if !json {
         align(&rows).into_iter().for_each(say);
@@ -208,7 +213,7 @@ async fn list(client: &AdminClient, json: bool) -> Outcome {
     Ok(())
 }
 
-fn row(account: &Account) -> [String; 5] {
+fn row(account: &Account) -> [String; 7] {
     let last = account.devices.iter().map(|device| device.last_seen_ms).max();
     let is_connected = account.devices.iter().any(|device| device.connected);
     [
@@ -217,6 +222,8 @@ fn row(account: &Account) -> [String; 5] {
         login(account.login).to_owned(),
         account.devices.len().to_string(),
         if is_connected { "connected".to_owned() } else { last.map_or("-".to_owned(), ago) },
+        account.mail.as_deref().unwrap_or("-").to_owned(),
+        account.name.as_deref().unwrap_or("-").to_owned(),
     ]
 }
 
@@ -238,6 +245,12 @@ const fn login(login: LoginBy) -> &'static str {
 
 fn describe(account: &Account) {
     say(format_args!("user     {}", account.user));
+    if let Some(name) = &account.name {
+        say(format_args!("name     {name}"));
+    }
+    if let Some(mail) = &account.mail {
+        say(format_args!("mail     {mail}"));
+    }
     say(format_args!("state    {}", state(account.state)));
     say(format_args!("login    {}", login(account.login)));
     say(format_args!("devices  {}", account.devices.len()));

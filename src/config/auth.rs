@@ -25,6 +25,9 @@ pub struct Auth {
     /// Whether tokens signed with `token_secret` are accepted. If not, an issuer is required.
     #[serde(default = "yes")]
     pub own_tokens: bool,
+    /// Whether users can find each other by parts of their names.
+    #[serde(default)]
+    pub directory: bool,
     /// Lifetime of a token.
     #[serde(default = "token_life", rename = "token_days", deserialize_with = "units::days")]
     pub token_life: Duration,

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
 use actors::clock;
+use actors::directory::{Matches, Search};
 use actors::facts::Metrics;
 use actors::facts::rules::Problem;
 use actors::ids::{NodeId, ShardId, Timestamp};
@@ -413,6 +414,14 @@ impl rest::Backend for Router {
         within: Duration,
     ) -> Pending<'_, Result<UserPage, Refusal>> {
         Box::pin(self.users_after(after, limit, within))
+    }
+
+    fn search_directory(
+        &self,
+        search: Search,
+        within: Duration,
+    ) -> Pending<'_, Result<Matches, Refusal>> {
+        Box::pin(self.search_directory(search, within))
     }
 
     fn profiles<'a>(

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use actors::directory::{Entry, MailAddress};
 use actors::ids::{Number, UserId};
 use actors::message::Refusal;
 use actors::message::group::Call;
@@ -22,7 +23,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Caller, TimedBackend};
 use super::problem::{Code, Problem};
-use super::{Rest, history};
+use super::{Rest, directory, history};
 use crate::auth::VerifiedToken;
 use crate::protocol::schemas::{Device, DeviceLabel, Group, Role, SeenBy, User};
 
@@ -90,6 +91,14 @@ pub(super) enum Line<'a> {
         /// Users who can see the user's online status and last-seen time.
         #[schema(value_type = SeenBy)]
         last_seen: &'static str,
+    },
+    /// Directory entry of the user. Missing if the user is listed and has no mail address.
+    Directory {
+        /// Whether other users find the user in the directory.
+        listed: bool,
+        /// Mail address that operators see, or `null`.
+        #[schema(required = true)]
+        mail: Option<&'a str>,
     },
     /// User blocked by the exported user.
     Blocked {
@@ -233,9 +242,9 @@ enum Stage {
 /// Downloads the caller's account data and messages.
 ///
 /// The answer has one JSON object per line, each an `ExportLine`: account, devices, profile,
-/// settings, blocked users, groups and messages, in this order. Each user can run one export at a
-/// time on a node; another is refused with 429 `rate_limited`. If the connection breaks, start
-/// again from the beginning.
+/// settings, directory entry, blocked users, groups and messages, in this order. Each user can run
+/// one export at a time on a node; another is refused with 429 `rate_limited`. If the connection
+/// breaks, start again from the beginning.
 #[utoipa::path(
     get,
     path = "/v1/export",
@@ -346,6 +355,10 @@ async fn people(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
     }
     if let Answer::Settings(set) = rest.backend.ask(user, Question::Settings, rest.timeout).await? {
         part.extend(line(&Line::Settings { last_seen: set.last_seen.as_str() }));
+    }
+    if let Some(entry) = directory::entry(rest, user).await?.filter(Entry::has_own_data) {
+        let mail = entry.mail.as_ref().map(MailAddress::as_str);
+        part.extend(line(&Line::Directory { listed: entry.is_listed, mail }));
     }
     if let Answer::Blocked(users) = rest.backend.ask(user, Question::Blocked, rest.timeout).await? {
         for user in users {

@@ -11,7 +11,7 @@ use super::problem::Code;
 use crate::audit::{self, Event};
 
 /// Events by method and route.
-const EVENTS: [(Method, &str, &str); 25] = [
+const EVENTS: [(Method, &str, &str); 27] = [
     (Method::POST, "/v1/register", "register"),
     (Method::POST, "/v1/login", "login"),
     (Method::POST, "/v1/token", "new_token"),
@@ -34,6 +34,8 @@ const EVENTS: [(Method, &str, &str); 25] = [
     (Method::DELETE, "/admin/drain", "undo_drain"),
     (Method::POST, "/admin/nodes", "change_nodes"),
     (Method::POST, "/admin/backup", "backup"),
+    (Method::PUT, "/admin/users/{user}/mail", "new_mail"),
+    (Method::GET, "/admin/audit", "show_audit"),
     (Method::GET, "/admin/users", "list_users"),
     (Method::GET, "/admin/users/{user}", "show_user"),
     (Method::GET, "/admin/users/{user}/messages/{mid}", "show_message"),

@@ -454,7 +454,8 @@ fn wanted(part: &Part) -> Result<HistoryFilter, Problem> {
     })
 }
 
-fn limit(given: Option<&str>) -> Result<u16, Problem> {
+/// Parses the parameter `limit` of a page.
+pub(super) fn limit(given: Option<&str>) -> Result<u16, Problem> {
     let limit = number("limit", given, u64::from(LIMIT_MAX))?;
     match limit.map(u16::try_from) {
         None => Ok(LIMIT_USUAL),

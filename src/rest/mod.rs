@@ -14,6 +14,7 @@ mod accounts;
 mod audit_events;
 mod authentication;
 mod devices;
+mod directory;
 mod documents;
 mod etag;
 mod explain;
@@ -42,6 +43,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::clock;
+use actors::directory::{Matches, Search};
 use actors::ids::{Conversation, MessageId, Timestamp, UserId};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
@@ -119,6 +121,13 @@ pub trait Backend: Send + Sync {
         within: Duration,
     ) -> Pending<'_, Result<UserPage, Refusal>>;
 
+    /// Returns one page of a search in the directory.
+    fn search_directory(
+        &self,
+        search: Search,
+        within: Duration,
+    ) -> Pending<'_, Result<Matches, Refusal>>;
+
     /// Returns the profile summaries of these users as `by` may see them. Users whose leader does
     /// not answer in time are missing.
     fn profiles<'a>(
@@ -158,6 +167,7 @@ pub struct Rest {
     rate_limits: RateLimits,
     open_registration: bool,
     login: bool,
+    directory: bool,
     token_life: Duration,
     session: Duration,
     cors_origins: Vec<String>,
@@ -187,6 +197,7 @@ impl Rest {
             rate_limits: RateLimits::new(limits),
             open_registration: auth.open_registration,
             login: auth.login,
+            directory: auth.directory,
             token_life: auth.token_life.min(session),
             session: auth.session,
             cors_origins: config.http.origins(&config.nodes),
@@ -292,6 +303,8 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(people::settings, people::set))
         .routes(routes!(people::blocked))
         .routes(routes!(people::block, people::unblock))
+        .routes(routes!(directory::search))
+        .routes(routes!(directory::setting, directory::set))
         .routes(routes!(keys::chain))
         .routes(routes!(keys::replace, keys::left))
         .routes(routes!(keys::take))

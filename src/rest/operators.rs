@@ -1,7 +1,10 @@
 //! Operators: calls about accounts for the admin API, which checks the token of the operator.
 
+mod audit_log;
+
 use std::sync::Arc;
 
+use actors::directory::{Change, MailAddress, Search, Searcher, Words};
 use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
 use actors::message::access::Revocation;
@@ -17,7 +20,7 @@ use serde_json::value::RawValue;
 
 use super::people::of_user;
 use super::problem::{Code, Problem};
-use super::{Rest, account_data, accounts, explain, input};
+use super::{Rest, account_data, accounts, directory, explain, input};
 use crate::audit;
 use crate::auth::is_mark;
 
@@ -41,6 +44,12 @@ pub struct AccountList {
 pub struct Account {
     /// Name of the user.
     pub user: String,
+    /// Display name. Omitted if the user has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Mail address. Omitted if the user has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mail: Option<String>,
     /// Whether the account can be used.
     pub state: AccountState,
     /// Way in which the user logs in.
@@ -90,6 +99,7 @@ pub enum LoginBy {
 /// Query parameters of the list.
 #[derive(Deserialize)]
 struct Page {
+    q: Option<String>,
     after: Option<String>,
     limit: Option<usize>,
 }
@@ -110,15 +120,24 @@ struct NewPassword<'a> {
     password: Option<&'a RawValue>,
 }
 
+/// New mail address of a user. An empty text removes the address.
+#[derive(Deserialize)]
+struct NewMail<'a> {
+    #[serde(borrow)]
+    mail: Option<&'a RawValue>,
+}
+
 /// Returns the routes. They check no token, and record nothing: the caller adds both.
 pub(crate) fn routes(rest: Arc<Rest>) -> Router {
     Router::new()
+        .route("/admin/audit", get(audit_log::list))
         .route("/admin/users", get(list).post(add))
         .route("/admin/users/{user}", get(show).delete(erase))
         .route("/admin/users/{user}/password", put(password))
         .route("/admin/users/{user}/lock", revoking(Revocation::Lock))
         .route("/admin/users/{user}/unlock", revoking(Revocation::Unlock))
         .route("/admin/users/{user}/logout", revoking(Revocation::All { except: None }))
+        .route("/admin/users/{user}/mail", put(mail))
         .route("/admin/users/{user}/devices/{device}", delete(remove_device))
         .route("/admin/users/{user}/messages/{mid}", get(explain::explain))
         .with_state(rest)
@@ -130,16 +149,26 @@ fn named(user: &str) -> Result<UserId, Problem> {
     Ok(user)
 }
 
-/// `GET /admin/users?after=&limit=`
+/// `GET /admin/users?q=&after=&limit=`
 async fn list(
     State(rest): State<Arc<Rest>>,
-    Query(Page { after, limit }): Query<Page>,
+    Query(Page { q, after, limit }): Query<Page>,
 ) -> Result<Json<AccountList>, Problem> {
     let after = after.map(|after| input::name("after", UserId::parse(&after))).transpose()?;
     let limit = limit.unwrap_or(PAGE_MAX).clamp(1, PAGE_MAX);
-    let page = rest.backend.users_after(after, limit, rest.timeout).await?;
-    let next = page.users.last().filter(|_| page.more).map(UserId::to_string);
-    let accounts = stream::iter(page.users).map(|user| account(&rest, user));
+    let words = input::name("q", Words::parse(&q.unwrap_or_default()))?;
+    let (users, next) = if words.is_empty() {
+        // This list needs no directory, so it also works during an upgrade.
+        let page = rest.backend.users_after(after, limit, rest.timeout).await?;
+        let next = page.users.last().filter(|_| page.more).cloned();
+        (page.users, next)
+    } else {
+        let search = Search { words, by: Searcher::Operator, after, limit };
+        let found = rest.backend.search_directory(search, rest.timeout).await?;
+        (found.people.into_iter().map(|person| person.user).collect(), found.next)
+    };
+    let next = next.as_ref().map(UserId::to_string);
+    let accounts = stream::iter(users).map(|user| account(&rest, user));
     let users = accounts.buffered(ASKED_AT_ONCE).try_collect().await?;
     Ok(Json(AccountList { users, next }))
 }
@@ -205,7 +234,10 @@ async fn account(rest: &Rest, user: UserId) -> Result<Account, Problem> {
         last_seen_ms: device.last_seen.0,
         connected: device.connected,
     });
-    Ok(Account { user: user.to_string(), state, login, devices: devices.collect() })
+    let entry = directory::entry(rest, &user).await?;
+    let (name, mail) = entry.map(|entry| (entry.summary.name, entry.mail)).unwrap_or_default();
+    let (name, mail) = (name.map(String::from), mail.map(|mail| mail.as_str().to_owned()));
+    Ok(Account { user: user.to_string(), name, mail, state, login, devices: devices.collect() })
 }
 
 /// `PUT /admin/users/{user}/password`
@@ -229,6 +261,24 @@ async fn password(
     let revocation = Some(Revocation::All { except: None });
     rest.backend.ask(&user, Question::Password { old, new, revocation }, rest.timeout).await?;
     rest.access.forget(&user);
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// `PUT /admin/users/{user}/mail`
+async fn mail(
+    State(rest): State<Arc<Rest>>,
+    Path(user): Path<String>,
+    request: Request<Body>,
+) -> Result<StatusCode, Problem> {
+    let user = named(&user)?;
+    let (bytes, _permit) = rest.body(request).await?;
+    let NewMail { mail } = input::object(&bytes)?;
+    let mail = match input::text("mail", mail)?.trim() {
+        "" => None,
+        text => Some(input::name("mail", MailAddress::parse(text))?),
+    };
+    let changed = rest.backend.ask(&user, Change::Mail(mail).into(), rest.timeout).await;
+    changed.map_err(|refusal| of_user(refusal, &user))?;
     Ok(StatusCode::NO_CONTENT)
 }
 

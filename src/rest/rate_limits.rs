@@ -25,6 +25,10 @@ const GROUPS_PER_SECOND: u32 = 5;
 const SETTINGS_AT_ONCE: u32 = 10;
 /// Time between two changes of settings after the first `SETTINGS_AT_ONCE`.
 const SETTINGS_EVERY: Duration = Duration::from_secs(1);
+/// Searches in the directory that a user can make at once. Each one asks all shards.
+const SEARCHES_AT_ONCE: u32 = 60;
+/// Time between two searches after the first `SEARCHES_AT_ONCE`: enough to search while typing.
+const SEARCHES_EVERY: Duration = Duration::from_millis(200);
 
 /// Requests for key packages that a user can make at once: a group needs one for each member.
 const KEYS_AT_ONCE: u32 = 1_000;
@@ -50,6 +54,7 @@ pub(super) struct RateLimits {
     logins_from_known: RateLimiter,
     messages: RateLimiter,
     groups: RateLimiter,
+    searches: RateLimiter,
     settings: RateLimiter,
     keys: RateLimiter,
     requests: RateLimiter,
@@ -124,6 +129,7 @@ impl RateLimits {
             logins_from_known: per_minute(limits.login_failures_per_minute),
             messages: per_second(limits.http_messages_per_second),
             groups: RateLimiter::new(Duration::from_secs(1) / GROUPS_PER_SECOND, GROUPS_AT_ONCE),
+            searches: RateLimiter::new(SEARCHES_EVERY, SEARCHES_AT_ONCE),
             settings: RateLimiter::new(SETTINGS_EVERY, SETTINGS_AT_ONCE),
             keys: RateLimiter::new(KEYS_EVERY, KEYS_AT_ONCE),
             requests: per_second(limits.http_requests_per_second),
@@ -213,6 +219,12 @@ impl RateLimits {
     pub(super) fn group(&self, user: &UserId) -> Result<(), Problem> {
         let slowed = |wait| limited("too many new groups; try again later", wait);
         self.groups.take(user, clock::wall()).map_err(slowed)
+    }
+
+    /// Counts a search in the directory.
+    pub(super) fn search(&self, user: &UserId) -> Result<(), Problem> {
+        let slowed = |wait| limited("too many searches; try again later", wait);
+        self.searches.take(user, clock::wall()).map_err(slowed)
     }
 
     /// Counts a change of privacy settings. Each change can cause events for many other users.

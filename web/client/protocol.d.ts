@@ -815,6 +815,30 @@ export type DeviceKey = {
   package: string;
 };
 
+/** Person in the directory. */
+export type DirectoryPerson = {
+  /** Avatar. Missing if the user has none or has blocked the caller, or if it was not available in time. */
+  avatar?: string;
+  /** Display name. Missing if the user has none. */
+  name?: string;
+  /** Name of the user. */
+  user: UserId;
+};
+
+/** Page of people in the directory. */
+export type DirectoryResponse = {
+  /** Value of `after` for the next page. Missing on the last page. */
+  next?: UserId;
+  /** People, in the order of their user names. */
+  people: DirectoryPerson[];
+};
+
+/** Directory setting of the caller. */
+export type DirectorySettingResponse = {
+  /** Whether other users find the caller in the directory. */
+  listed: boolean;
+};
+
 /** Line of an account export. The field `type` names the variant. */
 export type ExportLine = {
   type: "account";
@@ -842,6 +866,12 @@ export type ExportLine = {
   /** Users who can see the user's online status and last-seen time. */
   last_seen: LastSeenVisibility;
   type: "settings";
+} | {
+  /** Whether other users find the user in the directory. */
+  listed: boolean;
+  /** Mail address that operators see, or `null`. */
+  mail: string | null;
+  type: "directory";
 } | {
   type: "blocked";
   /** Name of the blocked user. */
@@ -1102,6 +1132,12 @@ export type TurnResponse = {
   username: string;
 };
 
+/** New directory setting. */
+export type UpdateDirectorySettingRequest = {
+  /** Whether other users find the caller in the directory. */
+  listed: boolean;
+};
+
 /** New values for a group. At least one field is required; missing fields keep their value. */
 export type HttpUpdateGroupRequest = {
   /** New icon, for example the address of a picture: at most 1,024 bytes. An empty string removes the icon. */
@@ -1301,6 +1337,15 @@ export interface Calls {
     /** Name of the device. */
     device: DeviceId;
   } & ReplaceKeysRequest; ok: void };
+  /** Finds people by any part of their names. */
+  "GET /v1/directory": { given: {
+    /** Words that the display name or the user name must contain, in any order. Case and accents do not matter. Without words, all people match. */
+    q?: string;
+    /** Value of `next` from the previous answer: returns the following people. */
+    after?: UserId;
+    /** Maximum number of people in the answer, 1 to 200. */
+    limit?: number;
+  }; ok: DirectoryResponse };
   /** Shows the HTTP API in a browser, with forms to try each call. */
   "GET /v1/docs": { given: {}; ok: void };
   /** Redirects to `/v1/docs`. */
@@ -1461,6 +1506,10 @@ export interface Calls {
   "GET /v1/settings": { given: {}; ok: SettingsResponse };
   /** Changes the caller's privacy settings. */
   "PATCH /v1/settings": { given: UpdateSettingsRequest; ok: SettingsResponse };
+  /** Returns whether the caller is listed in the directory. */
+  "GET /v1/settings/directory": { given: {}; ok: DirectorySettingResponse };
+  /** Leaves the directory, or returns to it. */
+  "PUT /v1/settings/directory": { given: UpdateDirectorySettingRequest; ok: DirectorySettingResponse };
   /** Opens a WebSocket connection. */
   "GET /v1/socket": { given: {}; ok: void };
   /** Exchanges a valid access token for a new one with a later expiry time. */

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::directory;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::message::access::{Grant, LoginId, Revocation};
 use crate::message::group::Call;
@@ -145,6 +146,8 @@ pub enum Change {
         /// The epoch to assign if the directory is new.
         epoch: Epoch,
     },
+    /// Changes the owner's entry in the directory of accounts. Since level 3.
+    Directory(directory::Change),
 }
 
 impl Change {
@@ -181,6 +184,7 @@ impl Change {
             | Self::Subscribe { .. }
             | Self::EndSubscription(_) => level >= 2,
             Self::Keys { call, .. } => level >= call.level(),
+            Self::Directory(_) => level >= directory::LEVEL,
             Self::Group { call, .. } => level >= call.level(),
             _ => true,
         }

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use erasure_part::ErasurePart;
 pub(crate) use fuzz_target::{fuzz, seeds};
-pub use loader::{Loader, profile};
+pub use loader::{Loader, account_summary, profile};
 use rows::{RowRuns, RunList, Runs, drop_unless_put, save_rows};
 use serde::{Deserialize, Serialize};
 

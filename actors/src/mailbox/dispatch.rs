@@ -70,8 +70,8 @@ impl Mailbox {
             Change::Erase => self.erase(now.level, effects),
             Change::People(call) => self.change_settings(call, effects)?,
             Change::Keys { call, .. } => self.change_keys(call)?,
-            // Creates the mailbox, which the shard has done.
-            Change::Open { .. } => {}
+            // The shard creates mailboxes, and has the directory.
+            Change::Open { .. } | Change::Directory(_) => {}
             // Invariant: `apply` has handled these changes.
             Change::Append { .. }
             | Change::Acknowledge { .. }

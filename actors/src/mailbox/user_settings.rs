@@ -10,8 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::rules::{Effect, Mailbox};
 use super::sparse::Empty;
+use crate::directory::AccountSummary;
 use crate::ids::{Conversation, Seq, UserId};
 use crate::message::Refusal;
+use crate::message::access::Access;
 use crate::message::people::{
     AccountPart, Audience, BLOCKED_MAX, Call, LastSeen, Profile, ProfileSummary, Settings,
     VisibleProfile,
@@ -105,6 +107,11 @@ impl UserSettings {
         VisibleProfile { profile, to }
     }
 
+    /// Returns the part of the account that the directory copies.
+    pub(super) fn account_summary(&self, access: &Access, is_erased: bool) -> AccountSummary {
+        AccountSummary { name: self.profile.name.clone(), is_locked: access.is_locked(), is_erased }
+    }
+
     pub(super) fn weight(&self) -> usize {
         const NAME: usize = 48;
         size_of::<Self>() + self.blocked.len() * NAME + self.profile.weight()
@@ -144,6 +151,12 @@ impl Mailbox {
     #[must_use]
     pub fn blocked(&self) -> Vec<UserId> {
         self.user_settings.blocked.iter().cloned().collect()
+    }
+
+    /// Returns the part of the account that the directory copies.
+    #[must_use]
+    pub fn account_summary(&self) -> AccountSummary {
+        self.user_settings.account_summary(self.access(), self.erased)
     }
 
     /// Returns the owner's privacy settings.

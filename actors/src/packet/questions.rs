@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Presence, Signal, backup};
+use crate::directory;
 use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, UserId};
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
@@ -158,6 +159,14 @@ pub enum Question {
     ChangeMap(Box<ClusterMap>),
     /// One step of a backup of the shard.
     Backup(Box<backup::Request>),
+    /// Search, read or change the directory of accounts. Since level 3.
+    Directory(directory::Request),
+}
+
+impl From<directory::Change> for Question {
+    fn from(change: directory::Change) -> Self {
+        Self::Directory(directory::Request::Change(change))
+    }
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -252,6 +261,10 @@ pub enum Answer {
     KeysWithLong(Vec<(DeviceId, keys::Package, Option<keys::Package>)>),
     /// Reply to a step of a backup.
     Backup(Box<backup::Reply>),
+    /// Accounts of a shard that match a search. Since level 3.
+    Matches(Box<directory::Matches>),
+    /// The user's entry in the directory. Since level 3.
+    DirectoryEntry(Box<directory::Entry>),
 }
 
 impl Answer {

@@ -7,6 +7,7 @@ use tokio::time::{sleep, timeout_at};
 
 use super::{Inbound, Router};
 use crate::clock;
+use crate::directory;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
 use crate::message::{Accepted, CidUse, Refusal, Send};
@@ -158,6 +159,7 @@ impl Router {
             }
             ShardRequest::Question { request, question } => {
                 let level = match question {
+                    Question::Directory(_) => directory::LEVEL,
                     Question::EraseMessage { .. }
                     | Question::Subscribe { .. }
                     | Question::EndSubscription(_)

@@ -1,10 +1,12 @@
-//! User list: merges the lists of the shards into alphabetical pages.
+//! User list: merges the lists and search results of the shards into alphabetical pages.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
 use super::Router;
+use crate::clock;
+use crate::directory::{Matches, Request, Search};
 use crate::ids::{ShardId, UserId};
 use crate::message::Refusal;
 use crate::packet::{Answer, Question};
@@ -13,6 +15,8 @@ use crate::packet::{Answer, Question};
 const RESERVE: usize = 16;
 /// Maximum number of shards that are asked at the same time.
 const ASKED_AT_ONCE: usize = 64;
+/// Maximum number of shards that are searched at the same time. Messages wait behind the searches.
+const SEARCHED_AT_ONCE: usize = 16;
 
 /// Page of the list of all users.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,28 +36,69 @@ impl Router {
         limit: usize,
         within: Duration,
     ) -> Result<UserPage, Refusal> {
-        let each = limit.div_ceil(usize::from(self.shards())).saturating_add(RESERVE);
-        let each = u16::try_from(each.min(limit)).unwrap_or(u16::MAX);
-        let (mut asked, mut lists) = (JoinSet::new(), Vec::new());
-        for shard in (0..self.shards()).map(ShardId) {
-            if asked.len() >= ASKED_AT_ONCE
-                && let Some(list) = asked.join_next().await
-            {
-                lists.push(list.unwrap_or(Err(Refusal::Unavailable))?);
-            }
-            let (router, question) =
-                (self.clone(), Question::Users { after: after.clone(), limit: each });
-            asked.spawn(async move {
-                match router.ask_shard(shard, question, within).await? {
-                    Answer::Users(users, more) => Ok((users, more)),
-                    _ => Err(Refusal::Unavailable),
-                }
+        let each = u16::try_from(self.share_of(limit)).unwrap_or(u16::MAX);
+        let question = Question::Users { after, limit: each };
+        let answers =
+            self.ask_all_shards(question, ASKED_AT_ONCE, clock::monotonic() + within).await?;
+        let lists = answers.into_iter().map(|answer| match answer {
+            Answer::Users(users, more) => Ok((users, more)),
+            _ => Err(Refusal::Unavailable),
+        });
+        Ok(merged(lists.collect::<Result<_, _>>()?, limit))
+    }
+
+    /// Returns one page of a search in the directory. Only the last page is short. Fails if a shard
+    /// has no leader.
+    pub async fn search_directory(
+        &self,
+        search: Search,
+        within: Duration,
+    ) -> Result<Matches, Refusal> {
+        let (limit, deadline) = (search.limit, clock::monotonic() + within);
+        let mut step = Search { limit: self.share_of(limit), ..search };
+        let mut found = Matches::default();
+        loop {
+            let question = Question::Directory(Request::Search(Box::new(step.clone())));
+            let answers = self.ask_all_shards(question, SEARCHED_AT_ONCE, deadline).await?;
+            let pages = answers.into_iter().map(|answer| match answer {
+                Answer::Matches(page) => Ok(*page),
+                _ => Err(Refusal::Unavailable),
             });
+            found.append(pages.collect::<Result<_, _>>()?, limit);
+            if found.next.is_none() || found.people.len() >= limit {
+                return Ok(found);
+            }
+            step.after.clone_from(&found.next);
         }
-        while let Some(list) = asked.join_next().await {
-            lists.push(list.unwrap_or(Err(Refusal::Unavailable))?);
+    }
+
+    /// Returns the number of users to request from each shard for a page of `limit` users.
+    fn share_of(&self, limit: usize) -> usize {
+        limit.div_ceil(usize::from(self.shards())).saturating_add(RESERVE).min(limit)
+    }
+
+    /// Returns the answers of all shards, in any order.
+    async fn ask_all_shards(
+        &self,
+        question: Question,
+        at_once: usize,
+        deadline: Instant,
+    ) -> Result<Vec<Answer>, Refusal> {
+        let (mut asked, mut answers) = (JoinSet::new(), Vec::new());
+        for shard in (0..self.shards()).map(ShardId) {
+            if asked.len() >= at_once
+                && let Some(answer) = asked.join_next().await
+            {
+                answers.push(answer.unwrap_or(Err(Refusal::Unavailable))?);
+            }
+            let (router, question) = (self.clone(), question.clone());
+            let left = deadline.saturating_duration_since(clock::monotonic());
+            asked.spawn(async move { router.ask_shard(shard, question, left).await });
         }
-        Ok(merged(lists, limit))
+        while let Some(answer) = asked.join_next().await {
+            answers.push(answer.unwrap_or(Err(Refusal::Unavailable))?);
+        }
+        Ok(answers)
     }
 }
 

@@ -3,6 +3,8 @@
 //! It is deterministic: the same commands in the same order produce the same state on every
 //! replica. Time, ids and random numbers enter only as parts of commands.
 
+mod directory;
+mod expiry;
 mod memory;
 mod purge;
 #[cfg(test)]
@@ -16,6 +18,7 @@ pub use super::command::{Batch, Command, ShardEffect};
 use super::head::Head;
 use super::outbox::Outbox;
 use crate::codec::{self, BadBytes};
+use crate::directory::Index;
 use crate::ids::{Epoch, Number, ShardId, Timestamp, UserId};
 use crate::level;
 use crate::mailbox::change::{Change, Outcome};
@@ -60,6 +63,9 @@ pub struct State {
     pub(super) head: Head,
     slots: BTreeMap<UserId, Slot>,
     dirty: BTreeSet<UserId>,
+    directory: Index,
+    /// Users without an entry in the directory. Their mailboxes are only on disk.
+    unindexed: BTreeSet<UserId>,
     /// Time at which the first message of each mailbox disappears, or earlier. Lacks mailboxes that
     /// have not been loaded since the start.
     ends: BTreeMap<UserId, Timestamp>,
@@ -80,6 +86,8 @@ impl State {
             head: Head::default(),
             slots: BTreeMap::new(),
             dirty: BTreeSet::new(),
+            directory: Index::default(),
+            unindexed: BTreeSet::new(),
             ends: BTreeMap::new(),
             applied: 0,
             applied_term: 0,
@@ -150,8 +158,9 @@ impl State {
     pub fn warm(&mut self, user: UserId, mailbox: Mailbox, stored: CheckpointIndex) {
         if let Some(slot @ Slot::Cold(_)) = self.slots.get_mut(&user) {
             let touched = self.applied;
-            self.ends.extend(mailbox.next_end().map(|end| (user, end)));
+            self.ends.extend(mailbox.next_end().map(|end| (user.clone(), end)));
             *slot = Slot::Warm(Box::new(WarmMailbox { mailbox, stored, touched }));
+            self.index_mailbox(&user);
         }
     }
 
@@ -293,6 +302,7 @@ impl State {
         let warm =
             WarmMailbox { mailbox, stored: CheckpointIndex::default(), touched: self.applied };
         self.slots.insert(user.clone(), Slot::Warm(Box::new(warm)));
+        self.index_mailbox(user);
     }
 
     fn change(
@@ -337,8 +347,16 @@ impl State {
         if mailbox.is_erased() && !passes {
             return Err(Refusal::Gone);
         }
+        if let Change::Directory(change) = change {
+            self.directory.change(&user, change);
+            return Ok(Outcome::Done);
+        }
+        let is_traffic = change.is_progress() || matches!(change, Change::Append { .. });
         let mut effects = Vec::new();
         let outcome = mailbox.apply(change, shards, now, &mut effects)?;
+        if !is_traffic {
+            self.index_mailbox(&user);
+        }
         self.spread(&user, effects, happened);
         Ok(outcome)
     }
@@ -380,38 +398,10 @@ impl State {
         self.head.policy
     }
 
-    /// Returns at most `most` users after `after` whose mailboxes have something to expire. A few
-    /// mailboxes whose due time is unknown are included. The second value is the last user
-    /// examined, or `None` at the end.
-    #[must_use]
-    pub fn due(&self, after: Option<&UserId>, most: usize) -> (Vec<UserId>, Option<UserId>) {
-        const UNKNOWN_MAX: usize = 4;
-        let (policy, clock) = (self.head.policy, self.head.clock.cautious());
-        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let (mut due, mut unknown) = (Vec::new(), 0);
-        for (user, slot) in self.slots.range::<UserId, _>((start, Bound::Unbounded)) {
-            let at = match slot {
-                Slot::Warm(warm) => warm.mailbox.due(policy),
-                Slot::Cold(ColdMailbox { due: Some(due), .. }) => *due,
-                Slot::Cold(ColdMailbox { due: None, .. }) => {
-                    unknown += 1;
-                    Some(clock)
-                }
-            };
-            if at.is_some_and(|at| at <= clock) {
-                due.push(user.clone());
-            }
-            if due.len() >= most || unknown >= UNKNOWN_MAX {
-                return (due, Some(user.clone()));
-            }
-        }
-        (due, None)
-    }
-
-    /// Whether any mailbox changed since the last checkpoint was taken.
+    /// Whether a mailbox or the directory changed since the last checkpoint was taken.
     #[must_use]
     pub fn is_dirty(&self) -> bool {
-        !self.dirty.is_empty()
+        !self.dirty.is_empty() || self.is_directory_dirty()
     }
 
     /// Returns the data for a checkpoint at the applied index: the head, the changed keys, and the
@@ -427,6 +417,9 @@ impl State {
             all.puts.extend(changes.puts);
             all.deletes.extend(changes.deletes);
             saved.push((user, checkpoint::sealed_to(&warm.mailbox)));
+        }
+        if self.is_directory_dirty() {
+            all.puts.extend(self.directory.save());
         }
         (self.head.encode(), all, saved)
     }
@@ -454,6 +447,8 @@ impl State {
                 codec::append(&mut bytes, &checkpoint::digest(&warm.mailbox));
             }
         }
+        let entries = self.directory.entries().filter(|entry| entry.has_own_data());
+        entries.for_each(|entry| codec::append(&mut bytes, entry));
         xxhash_rust::xxh3::xxh3_64(&bytes)
     }
 
@@ -462,9 +457,10 @@ impl State {
         let clock = &self.head.clock;
         assert!(clock.cautious() <= clock.wall, "the expiry clock is ahead");
         self.head.outbox.check();
-        for slot in self.slots.values() {
+        for (user, slot) in &self.slots {
             if let Slot::Warm(warm) = slot {
                 warm.mailbox.check();
+                self.check_entry(user);
             }
         }
     }

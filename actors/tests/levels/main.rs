@@ -14,6 +14,7 @@ mod recording;
 use std::collections::BTreeMap;
 
 use actors::codec;
+use actors::directory;
 use actors::fuzzing;
 use actors::ids::{ShardId, UserId};
 use actors::level::NEWEST;
@@ -108,8 +109,24 @@ fn restart(state: &mut State, disk: &mut Disk) -> State {
     }
     let shard = state.shard();
     let mut restored = State::restore(shard, SHARDS, state.applied(), &head, mailboxes).unwrap();
+    restored.restore_directory(&directory_blocks(disk)).unwrap();
     restored.set_large(LARGE);
     restored
+}
+
+fn directory_blocks(disk: &Disk) -> Vec<checkpoint::Pair> {
+    let blocks = disk.iter().filter(|(key, _)| key[0] == directory::KEY_PREFIX);
+    blocks.map(|(key, value)| (key.clone(), value.clone())).collect()
+}
+
+/// Reads the directory of accounts, and returns all its blocks as a checkpoint writes them.
+fn rewritten_directory(disk: &Disk) -> Disk {
+    let mut index = directory::Index::restore(&directory_blocks(disk)).unwrap();
+    let entries: Vec<directory::Entry> = index.entries().cloned().collect();
+    for entry in entries {
+        index.change(&entry.user, directory::Change::Listed(entry.is_listed));
+    }
+    index.save().into_iter().collect()
 }
 
 fn warm(state: &mut State, disk: &Disk, users: Vec<(UserId, u16)>) {
@@ -190,7 +207,7 @@ fn stored_data_is_read_and_written_as_it_was() {
             let (new, old) = (without_version(level, new), without_version(level, old));
             assert_eq!(new, old, "level {level}, line {line}: {kind}");
         }
-        let mut written = Disk::new();
+        let mut written = rewritten_directory(&disk);
         for user in disk.keys().filter_map(|key| checkpoint::head_of(key)) {
             let (mut mailbox, _) = read(&disk, &user, 1);
             written.extend(
@@ -198,9 +215,10 @@ fn stored_data_is_read_and_written_as_it_was() {
             );
         }
         let comparable = |disk: Disk| -> Disk {
-            let of_head = |key: &[u8]| checkpoint::head_of(key).is_some();
+            let has_level =
+                |key: &[u8]| key[0] == directory::KEY_PREFIX || checkpoint::head_of(key).is_some();
             let values = disk.into_iter().map(|(key, value)| {
-                let value = if of_head(&key) { without_version(level, value) } else { value };
+                let value = if has_level(&key) { without_version(level, value) } else { value };
                 (key, value)
             });
             values.collect()

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::codec;
+use actors::directory::{self, MailAddress};
 use actors::fuzzing;
 use actors::ids::{
     Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Number, ReplicaId, Seq, ShardId,
@@ -118,6 +119,19 @@ fn access_calls() -> [Call; 4] {
     let link = LinkHash([7; 32]);
     let [all, admins] = [Posters::All, Posters::Admins].map(configure);
     [all, admins, Call::Link(Some(link)), Call::Join(link)]
+}
+
+/// Returns changes that create an account outside the directory, if the level has one.
+fn directory_changes(level: u8) -> Vec<Change> {
+    if level < directory::LEVEL {
+        return Vec::new();
+    }
+    let mail = MailAddress::parse("hidden@example.org").unwrap();
+    vec![
+        Change::Open { epoch: Epoch::new(BEGIN, 1) },
+        Change::Directory(directory::Change::Listed(false)),
+        Change::Directory(directory::Change::Mail(Some(mail))),
+    ]
 }
 
 /// Returns the changes of a key directory that a level knows.
@@ -236,6 +250,11 @@ fn run(level: u8, entries: usize) -> Vec<Shard> {
         let commands = vec![Command::Mailbox(directory.clone(), change)];
         shards[usize::from(shard_of(&directory, SHARDS).0)].apply(wall, Duration::ZERO, commands);
     }
+    let hidden = user("hidden");
+    for change in directory_changes(level) {
+        let commands = vec![Command::Mailbox(hidden.clone(), change)];
+        shards[usize::from(shard_of(&hidden, SHARDS).0)].apply(wall, Duration::ZERO, commands);
+    }
     while shards.iter().any(|shard| shard.log.0.len() < entries) {
         let step = if chance.one_in(300) { 40 * 3_600_000 } else { chance.below(1_800_000) };
         let step = Duration::from_millis(step);
@@ -330,6 +349,7 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
     }
     changes.extend(people.map(Change::People));
     changes.extend(key_changes(level));
+    changes.extend(directory_changes(level));
     let changes = changes.into_iter().map(|change| Command::Mailbox(bob.clone(), change));
     let mut commands: Vec<Command> = changes.collect();
     commands.push(Command::Taken { by: ShardId(1), upto: 70_000 });

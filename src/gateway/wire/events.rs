@@ -139,6 +139,8 @@ impl From<Answer> for Body {
             | Answer::Cids { .. }
             | Answer::Conversations { .. }
             | Answer::History { .. }
+            | Answer::Matches(_)
+            | Answer::DirectoryEntry(_)
             | Answer::Searched { .. }
             | Answer::Users(..)
             | Answer::Backup(_) => Self::Done,

@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
+use actors::directory::{Matches, Search};
 use actors::ids::{Conversation, Epoch, MessageId, Seq, Timestamp, UserId};
 use actors::mailbox::rules::Mailbox;
 use actors::message::access::{Access, Revocation};
@@ -161,6 +162,14 @@ impl Backend for FakeBackend {
         let more = users.len() > limit;
         users.truncate(limit);
         Box::pin(async move { Ok(UserPage { users, more }) })
+    }
+
+    fn search_directory(
+        &self,
+        _search: Search,
+        _within: Duration,
+    ) -> Pending<'_, Result<Matches, Refusal>> {
+        Box::pin(async { self.asks.map(|()| Matches::default()) })
     }
 
     fn profiles<'a>(

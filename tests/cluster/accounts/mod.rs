@@ -2,6 +2,7 @@
 
 mod auth;
 mod devices;
+mod directory;
 mod export_and_deletion;
 pub(crate) mod key_directory;
 mod people;

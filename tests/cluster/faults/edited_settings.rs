@@ -41,6 +41,7 @@ auth.token_secret = "another-secret-another-secret-another-secret"
 auth.old_secrets = ["another-secret-another-secret-another-secret"]
 auth.open_registration = false
 auth.login = false
+auth.directory = false
 auth.token_days = 1
 auth.session_days = 1
 auth.issuer = { public_key = "DIR/key.pem" }

@@ -10,6 +10,7 @@ use super::{
     entries, run_key,
 };
 use crate::codec::{self, BadBytes};
+use crate::directory::AccountSummary;
 use crate::group::AccessRules;
 use crate::ids::{Number, Seq, UserId};
 use crate::level::{self, Payload};
@@ -159,6 +160,12 @@ pub fn profile(chunks: &[Vec<u8>], user: &UserId) -> Result<VisibleProfile, BadB
         many => read_head(&many.concat())?,
     };
     Ok(whole.settings.summary_for(user))
+}
+
+/// Reads only the part of a head that the directory copies.
+pub fn account_summary(head: &[u8]) -> Result<AccountSummary, BadBytes> {
+    let FullHead { settings, newer, index, .. } = read_head(head)?;
+    Ok(settings.account_summary(&newer.access, index.is_some_and(|index| index.erased)))
 }
 
 /// A partly read mailbox: its head is decoded, and names the remaining keys to read.

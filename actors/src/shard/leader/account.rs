@@ -31,6 +31,10 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
         Question::Blocked => Answer::Blocked(mailbox.blocked()),
         Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
         Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),
+        Question::Directory(_) => {
+            let entry = state.directory().get(user).ok_or(Refusal::NotFound)?;
+            Answer::DirectoryEntry(Box::new(entry.clone()))
+        }
         Question::Settings => Answer::Settings(mailbox.settings()),
         Question::Profile { by } => Answer::Profile(Box::new(mailbox.profile_for(by))),
         Question::DeviceChain => Answer::DeviceChain(directory.chain().to_vec()),

@@ -3,6 +3,7 @@
 use super::cid_questions::CidQuestion;
 use super::pending_replies::PendingReply;
 use super::{Output, ShardLeader, account};
+use crate::directory;
 use crate::ids::{Epoch, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::Mailbox;
@@ -12,7 +13,7 @@ use crate::packet::{
     Answer, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
 };
 use crate::shard::replica::Replica;
-use crate::shard::state::Command;
+use crate::shard::state::{Command, State};
 
 /// Question to one mailbox, with its sender.
 pub(super) struct MailboxQuestion {
@@ -36,6 +37,9 @@ impl ShardLeader {
         let mailbox = replica.state().mailbox(&user);
         if let Some(answer) = answer_at_once(&question, mailbox) {
             return out.push(Output::answer(requester, answer));
+        }
+        if has_mail_address(&question, replica.state(), &user) {
+            return out.push(Output::answer(requester, Ok(Answer::Done)));
         }
         match change(question, mailbox.is_some(), epoch) {
             Ok(change) if !change.is_known_at(replica.state().level()) => {
@@ -88,6 +92,7 @@ impl ShardLeader {
             Question::Progress { by } => progress(mailbox, &by),
             Question::Access
             | Question::Credentials
+            | Question::Directory(directory::Request::Entry)
             | Question::Blocked
             | Question::Settings
             | Question::DeviceChain
@@ -106,6 +111,9 @@ impl ShardLeader {
             Question::Backup(_) => Err(Refusal::Unavailable),
             Question::ChangeMap(map) => return self.change_map(replica, map, requester, out),
             Question::Users { after, limit } => Ok(users(replica, after.as_ref(), limit.into())),
+            Question::Directory(directory::Request::Search(search)) => {
+                state.search_directory(&search).map(Box::new).map(Answer::Matches)
+            }
             Question::Open => Ok(Answer::Done),
             Question::Register(_) => Err(Refusal::Taken),
             // Invariant: the callers have handled these questions.
@@ -113,6 +121,7 @@ impl ShardLeader {
             | Question::Erase
             | Question::EraseMessage { .. }
             | Question::Group { .. }
+            | Question::Directory(directory::Request::Change(_))
             | Question::People(_)
             | Question::Keys(_)
             | Question::Revoke(_)
@@ -182,6 +191,7 @@ fn change(question: Question, is_known: bool, epoch: Epoch) -> Result<Change, Qu
     Ok(match question {
         Question::RemoveDevice { device, by } => Change::LogOutDevice { device, by },
         Question::Erase => Change::Erase,
+        Question::Directory(directory::Request::Change(change)) => Change::Directory(change),
         Question::People(call) => Change::People(call),
         Question::Keys(call) => Change::Keys { call, epoch },
         Question::Group { by, call } => Change::Group { by, call, epoch },
@@ -205,6 +215,16 @@ fn is_subscribed(question: &Question, mailbox: Option<&Mailbox>) -> bool {
         return false;
     };
     mailbox.and_then(|mailbox| mailbox.subscription(device)) == Some(&**subscription)
+}
+
+/// Returns whether a question sets the mail address that a user has. Each single sign-on repeats
+/// this request.
+fn has_mail_address(question: &Question, state: &State, user: &UserId) -> bool {
+    let Question::Directory(directory::Request::Change(directory::Change::Mail(mail))) = question
+    else {
+        return false;
+    };
+    mail.is_some() && state.directory().get(user).is_some_and(|entry| entry.mail == *mail)
 }
 
 /// Returns the answer to a question about a deleted account, to a request that changes nothing, or

@@ -47,7 +47,9 @@ impl State {
             Slot::Warm(warm) => weight(&warm.mailbox),
             Slot::Cold(_) => 64,
         };
-        self.slots.values().map(of).sum::<usize>() + self.head.outbox.weight()
+        self.slots.values().map(of).sum::<usize>()
+            + self.head.outbox.weight()
+            + self.directory.weight()
     }
 }
 

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use super::*;
+use crate::directory::{KEY_PREFIX, Search, Searcher, Words};
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, Kind, MessageId};
-use crate::message::{Content, Extra, Send};
+use crate::message::access::Revocation;
+use crate::message::{Content, Extra, Send, people};
 
 fn user(name: &str) -> UserId {
     UserId::parse(name).unwrap()
@@ -72,4 +74,52 @@ fn a_newer_checkpoint_is_refused_and_not_damaged() {
     head[0] = level::NEWEST + 1;
     let refused = State::restore(ShardId(0), 1, (1, 1), &head, BTreeMap::new()).err();
     assert!(matches!(refused, Some(BadBytes::Newer(_))), "{refused:?}");
+}
+
+#[test]
+fn accounts_from_before_the_directory_get_their_entries_once() {
+    let describe = |owner: &str, name: &str| {
+        let profile = people::Profile { name: Some(name.into()), ..people::Profile::default() };
+        Command::Mailbox(user(owner), Change::People(people::Call::Describe(profile)))
+    };
+    let names = |state: &State| {
+        let (words, by) = (Words::default(), Searcher::User(user("me")));
+        let found = state.search_directory(&Search { words, by, after: None, limit: 9 })?;
+        Ok(found.people.into_iter().filter_map(|person| person.name).collect::<Vec<_>>().join(" "))
+    };
+    let owners = ["ann", "bob", "eve"];
+    let mut old = State::new(ShardId(0), 1);
+    for owner in owners {
+        let open = Command::Mailbox(user(owner), Change::Open { epoch: Epoch(1 << 80) });
+        apply(&mut old, vec![Command::level(2), open, describe(owner, &owner.to_uppercase())]);
+    }
+    apply(&mut old, vec![Command::Mailbox(user("eve"), Change::Revoke(Revocation::Lock))]);
+    let (head, Changes { puts: heads, .. }, _) = old.checkpoint();
+    assert_eq!(heads.len(), 3, "an older program must find no directory");
+    let restart = |head: &[u8], blocks: &[checkpoint::Pair]| {
+        let mailboxes = owners.map(|owner| (user(owner), 1)).into();
+        let mut state = State::restore(ShardId(0), 1, (9, 1), head, mailboxes).unwrap();
+        state.restore_directory(blocks).unwrap();
+        state
+    };
+
+    let mut state = restart(&head, &[]);
+    assert_eq!(state.heads_to_index(9), []);
+    apply(&mut state, vec![Command::level(3)]);
+    assert_eq!(names(&state), Err(Refusal::Upgrading));
+    let read = state.heads_to_index(9);
+    // A mailbox changes during the read of its head.
+    let loader = checkpoint::Loader::new(user("ann"), std::slice::from_ref(&heads[0].1));
+    let (mailbox, stored) = loader.unwrap().finish(&[]).unwrap();
+    state.warm(user("ann"), mailbox, stored);
+    apply(&mut state, vec![describe("ann", "Anna")]);
+    for ((owner, _), (_, head)) in read.iter().zip(&heads) {
+        state.index_head(owner, checkpoint::account_summary(head).unwrap());
+    }
+    assert_eq!(names(&state), Ok("Anna BOB".to_owned()));
+
+    let (head, Changes { puts: mut blocks, .. }, _) = state.checkpoint();
+    blocks.retain(|(key, _)| key[0] == KEY_PREFIX);
+    let state = restart(&head, &blocks);
+    assert_eq!((names(&state), state.is_dirty()), (Ok("Anna BOB".to_owned()), false));
 }

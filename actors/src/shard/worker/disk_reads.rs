@@ -24,6 +24,7 @@ const PROFILE_READS_MAX: usize = 1_000;
 pub(super) struct DiskReads {
     mailboxes: HashSet<UserId>,
     profiles: usize,
+    has_backfill: bool,
 }
 
 impl DiskReads {
@@ -36,6 +37,15 @@ impl DiskReads {
 
     pub(super) const fn end_profiles(&mut self) {
         self.profiles -= 1;
+    }
+
+    /// Records a read of the directory backfill. Returns false if one is running.
+    pub(super) const fn begin_backfill(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_backfill, true)
+    }
+
+    pub(super) const fn end_backfill(&mut self) {
+        self.has_backfill = false;
     }
 
     /// Marks a mailbox as being loaded. Returns false if it was already marked.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ractor::{ActorId, RpcReplyPort};
 
-use super::{HostedShard, StateVersion, child_actors, profiles, run_cache};
+use super::{HostedShard, StateVersion, child_actors, directory, profiles, run_cache};
 use crate::clock::Clock;
 use crate::ids::{NodeId, SessionId, ShardId, Timestamp, UserId};
 use crate::level::KnownLevels;
@@ -79,6 +79,8 @@ pub enum Msg {
     RunRead(ShardId, UserId, SealedRun, Result<run_cache::Entries, StoreError>, RunPurpose),
     /// Profile summaries loaded from disk for a session.
     ProfilesRead(StateVersion, SessionId, profiles::ReadOutcome),
+    /// Account summaries loaded from disk for the directory.
+    SummariesRead(StateVersion, directory::Summaries),
     /// A piece of a checkpoint read for a node, with the number of the transfer.
     Exported(ShardId, NodeId, u64, Result<Chunk, StoreError>),
     /// A part of a checkpoint read for a backup.

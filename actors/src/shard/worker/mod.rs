@@ -17,7 +17,7 @@
 //! | from a request to its answer | `inputs`, `hosted_shard`, `outputs`, `outgoing_packets` |
 //! | batches | `flush_schedule`, `deferred_proposals`, `pacer` |
 //! | child actors | `child_actors`, `mailbox_actors`, `connected_users` |
-//! | disk | `recovery`, `checkpoint`, `disk_reads`, `run_cache`, `purge`, `backup` |
+//! | disk | `recovery`, `checkpoint`, `disk_reads`, `run_cache`, `purge`, `backup`, `directory` |
 //! | replicas | `replica_placement`, `leader_balance`, `transfer`, `levels` |
 //! | data outside the log | `presence`, `signals`, `profiles`, `account_events`, `group_fetch` |
 //!
@@ -41,6 +41,7 @@ mod checkpoint;
 mod child_actors;
 mod connected_users;
 mod deferred_proposals;
+pub(crate) mod directory;
 mod disk_reads;
 mod flush_schedule;
 mod group_fetch;
@@ -182,6 +183,7 @@ impl WorkerCore {
                 self.run_read(shard, &user, run, entries, purpose)
             }
             Msg::ProfilesRead(from, session, read) => self.profiles_read(from, session, read),
+            Msg::SummariesRead(from, summaries) => self.summaries_read(from, summaries),
             Msg::Exported(shard, node, number, chunk) => self.exported(shard, node, number, chunk),
             Msg::BackupPart(shard, asker, of, chunk) => self.backup_part(shard, asker, of, chunk),
             Msg::Imported(shard, number, done) => self.imported(shard, number, done)?,
@@ -345,6 +347,7 @@ impl WorkerCore {
         self.runs.tick(now);
         self.update_presence(now);
         self.checkpoint_some();
+        self.backfill_directory();
         self.continue_transfers();
         // Raft forgets at each election timeout which replicas were active, so this check runs out
         // of step with that timeout.

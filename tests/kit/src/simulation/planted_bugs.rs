@@ -71,7 +71,7 @@ fn rules() -> [PlantedBug; 0] {
 fn rules() -> [PlantedBug; 23] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
-        bug(Plant::Rule(Mutant::LosesWatermark), 7, 10, "is stored twice"),
+        bug(Plant::Rule(Mutant::LosesWatermark), 13, 60, "is stored twice"),
         bug(Plant::Rule(Mutant::RepeatsBackwards), 0, 10, "after a later message"),
         bug(Plant::Rule(Mutant::CursorGoesBack), 0, 10, "cursor decreased"),
         bug(Plant::Rule(Mutant::StaleLeaderServes), 0, 20, "did not settle"),
@@ -84,7 +84,7 @@ fn rules() -> [PlantedBug; 23] {
         bug(Plant::Rule(Mutant::CountsPostsOnce), 6, 20, "is stored twice"),
         bug(Plant::Rule(Mutant::CoolsEarly), 14, 100, "cursor decreased"),
         bug(Plant::Rule(Mutant::WarmsLate), 4, 100, "has lost its state"),
-        bug(Plant::Rule(Mutant::StoresLate), 10, 300, "beyond the end of the log"),
+        bug(Plant::Rule(Mutant::StoresLate), 24, 300, "beyond the end of the log"),
         bug(Plant::Rule(Mutant::FetchesNext), 0, 20, "without the previous entry"),
         bug(Plant::Rule(Mutant::AcceptsOldCopies), 3, 100, "out of range"),
         bug(Plant::Rule(Mutant::RisesEarly), 7, 20, "UnknownLevel"),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::codec::BadBytes;
+use crate::directory;
 use crate::ids::{ShardId, UserId};
 use crate::mailbox::checkpoint;
 use crate::shard::state::State;
@@ -70,7 +71,12 @@ pub(crate) fn restore(
     }
     let head = join(&found.head, storage, shard)?;
     let at = (found.at.index, found.at.term);
-    State::restore(shard, shards, at, &head, mailboxes).map_err(|why| bad_head(shard, why))
+    let mut state =
+        State::restore(shard, shards, at, &head, mailboxes).map_err(|why| bad_head(shard, why))?;
+    state.restore_directory(&storage.scan(shard, &[directory::KEY_PREFIX])?).map_err(|why| {
+        StoreError::BadValue { dir: "state".into(), key: format!("shard {shard}, directory"), why }
+    })?;
+    Ok(state)
 }
 
 fn bad_head(shard: ShardId, why: BadBytes) -> StoreError {

@@ -1,0 +1,178 @@
+//! Directory: search for people by name, and the choice to be listed (see `actors::directory`).
+
+use std::sync::Arc;
+
+use actors::directory::{self, Change, Entry, Matches, Person, Search, Searcher, Words};
+use actors::ids::UserId;
+use actors::message::Refusal;
+use actors::packet::{Answer, Question};
+use actors::router::ProfilePurpose;
+use axum::Json;
+use axum::body::Body;
+use axum::extract::{Query, State};
+use axum::http::Request;
+use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use utoipa::{IntoParams, ToSchema};
+
+use super::authentication::{Authenticated, Caller};
+use super::problem::{Code, Problem};
+use super::{Rest, history, input};
+use crate::protocol::schemas::User;
+
+/// Query parameters of a search.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct SearchQuery {
+    /// Words that the display name or the user name must contain, in any order. Case and accents do
+    /// not matter. Without words, all people match.
+    #[param(value_type = String, required = false, max_length = 256, example = "bo")]
+    q: Option<String>,
+    /// Value of `next` from the previous answer: returns the following people.
+    #[param(value_type = User, required = false)]
+    after: Option<String>,
+    /// Maximum number of people in the answer, 1 to 200.
+    #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
+    limit: Option<String>,
+}
+
+/// Page of people in the directory.
+#[derive(Serialize, ToSchema)]
+struct DirectoryResponse {
+    /// People, in the order of their user names.
+    people: Vec<DirectoryPerson>,
+    /// Value of `after` for the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = User, required = false)]
+    next: Option<UserId>,
+}
+
+/// Person in the directory.
+#[derive(Serialize, ToSchema)]
+struct DirectoryPerson {
+    /// Name of the user.
+    #[schema(value_type = User)]
+    user: UserId,
+    /// Display name. Missing if the user has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    name: Option<Box<str>>,
+    /// Avatar. Missing if the user has none or has blocked the caller, or if it was not available
+    /// in time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    avatar: Option<String>,
+}
+
+/// New directory setting.
+#[derive(Deserialize, ToSchema)]
+struct UpdateDirectorySettingRequest<'a> {
+    /// Whether other users find the caller in the directory.
+    #[serde(borrow)]
+    #[schema(value_type = bool)]
+    listed: Option<&'a RawValue>,
+}
+
+/// Directory setting of the caller.
+#[derive(Serialize, ToSchema)]
+struct DirectorySettingResponse {
+    /// Whether other users find the caller in the directory.
+    listed: bool,
+}
+
+/// Finds people by any part of their names.
+///
+/// Leaves out the caller, locked and deleted accounts, and users who have left the directory. Fails
+/// with 403 `forbidden` if the server has no directory. 60 searches are possible at once, then five
+/// per second (429 `rate_limited`).
+#[utoipa::path(
+    get,
+    path = "/v1/directory",
+    operation_id = "search_directory",
+    tag = "users",
+    params(SearchQuery),
+    responses((status = 200, description = "One page of the people who match.", body = DirectoryResponse)),
+    extensions(("x-codes" = json!(["forbidden"]))),
+)]
+pub(super) async fn search(
+    State(rest): State<Arc<Rest>>,
+    Query(SearchQuery { q, after, limit }): Query<SearchQuery>,
+    Caller(caller, _slot): Caller,
+) -> Result<Response, Problem> {
+    if !rest.directory {
+        let detail = "this server has no directory; use the exact user name, or ask the operator \
+                      to set `auth.directory`";
+        return Err(Problem::new(Code::Forbidden, detail));
+    }
+    let search = Search {
+        words: input::name("q", Words::parse(&q.unwrap_or_default()))?,
+        by: Searcher::User(caller.clone()),
+        after: after.map(|after| input::name("after", UserId::parse(&after))).transpose()?,
+        limit: history::limit(limit.as_deref())?.into(),
+    };
+    rest.rate_limits.search(&caller)?;
+    let Matches { people, next } = rest.backend.search_directory(search, rest.timeout).await?;
+    let users = people.iter().map(|person| person.user.clone()).collect();
+    let profiles = rest.backend.profiles(users, &caller, ProfilePurpose::Chats).await;
+    let with_avatar = |Person { user, name }| {
+        let avatar = profiles.get(&user).and_then(|profile| profile.avatar.as_deref());
+        DirectoryPerson { avatar: avatar.map(str::to_owned), user, name }
+    };
+    let people = people.into_iter().map(with_avatar).collect();
+    Ok(Json(DirectoryResponse { people, next }).into_response())
+}
+
+/// Returns whether the caller is listed in the directory.
+#[utoipa::path(
+    get,
+    path = "/v1/settings/directory",
+    operation_id = "get_directory_setting",
+    tag = "users",
+    responses((status = 200, description = "The directory setting of the caller.", body = DirectorySettingResponse)),
+)]
+pub(super) async fn setting(
+    State(rest): State<Arc<Rest>>,
+    Caller(user, _slot): Caller,
+) -> Result<Response, Problem> {
+    let listed = entry(&rest, &user).await?.is_none_or(|entry| entry.is_listed);
+    Ok(Json(DirectorySettingResponse { listed }).into_response())
+}
+
+/// Leaves the directory, or returns to it.
+///
+/// Others can still write to the caller by the exact user name. The setting is also stored while the
+/// server has no directory. It shares the rate limit of the other privacy settings.
+#[utoipa::path(
+    put,
+    path = "/v1/settings/directory",
+    operation_id = "update_directory_setting",
+    tag = "users",
+    request_body(content = UpdateDirectorySettingRequest, example = json!({"listed": false})),
+    responses((status = 200, description = "The directory setting after the change.", body = DirectorySettingResponse)),
+    extensions(("x-codes" = json!(["not_found"]))),
+)]
+pub(super) async fn set(
+    State(rest): State<Arc<Rest>>,
+    Authenticated(user): Authenticated,
+    request: Request<Body>,
+) -> Result<Response, Problem> {
+    let (bytes, _permit) = rest.body(request).await?;
+    let UpdateDirectorySettingRequest { listed } = input::object(&bytes)?;
+    let listed = input::optional_flag("listed", listed)?;
+    let listed = listed.ok_or_else(|| Problem::field("listed", "is missing"))?;
+    rest.rate_limits.setting(&user)?;
+    rest.backend.ask(&user, Change::Listed(listed).into(), rest.timeout).await?;
+    Ok(Json(DirectorySettingResponse { listed }).into_response())
+}
+
+/// Returns the entry of a user. `None` if the user has no mailbox, or an older program leads its
+/// shard.
+pub(super) async fn entry(rest: &Rest, user: &UserId) -> Result<Option<Entry>, Refusal> {
+    let question = Question::Directory(directory::Request::Entry);
+    match rest.backend.ask(user, question, rest.timeout).await {
+        Ok(Answer::DirectoryEntry(entry)) => Ok(Some(*entry)),
+        Ok(_) | Err(Refusal::NotFound | Refusal::Upgrading) => Ok(None),
+        Err(refusal) => Err(refusal),
+    }
+}
