@@ -158,6 +158,7 @@ fn play(arguments: &Arguments) -> Result<Judgement, String> {
         rate: *rate,
         group_size: few(*group_size),
         lasts: Duration::from_secs_f64(minutes * 60.0),
+        faults_min: 0,
         faults: arguments.faults(),
         encrypted: *encrypted,
     };

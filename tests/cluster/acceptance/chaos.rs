@@ -33,6 +33,7 @@ fn plan(name: &str) -> (TempDir, Plan) {
         // Ten more members than `users`: ten additional users are offline until the end.
         group_size: 110,
         lasts: LASTS,
+        faults_min: 8,
         faults: FAULTS.into_iter().filter(|fault| !fault.is_long()).collect(),
         encrypted: false,
     };
@@ -72,7 +73,7 @@ async fn no_message_is_lost_duplicated_or_reordered_under_faults() {
 async fn a_backup_under_traffic_has_each_confirmed_message_and_file() {
     let (dir, plan) = plan("a_backup");
     let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Backup]);
-    let plan = Plan { users: 30, rate: 100, group_size: 10, lasts, faults, ..plan };
+    let plan = Plan { users: 30, rate: 100, group_size: 10, lasts, faults_min: 1, faults, ..plan };
     let (faults, counts) = clean(dir, plan).await;
     assert!(faults == 1 && counts.acknowledged >= 200, "too few messages: {counts:?}");
 }
@@ -85,6 +86,7 @@ async fn each_device_reads_each_encrypted_message_once_under_faults() {
         rate: 8,
         group_size: 4,
         lasts: Duration::from_secs(40),
+        faults_min: 3,
         faults: KILLS.to_vec(),
         encrypted: true,
         ..plan

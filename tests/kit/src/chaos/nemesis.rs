@@ -202,14 +202,15 @@ impl Nemesis {
         Self { recorder, storm, rng, small_disk, limits_threads, faults, done, order, files }
     }
 
-    /// Injects faults until the time is over and returns their number. Each kind comes once before
-    /// any kind repeats.
+    /// Injects faults until the time is over, at least `faults_min`, and returns their number. Each
+    /// kind comes once before any kind repeats.
     pub(crate) async fn inject(
         &mut self,
         cluster: &mut Cluster,
         until: Instant,
+        faults_min: u32,
     ) -> Result<u32, String> {
-        while Instant::now() < until {
+        while Instant::now() < until || self.done < faults_min {
             if !self.faults.iter().any(|fault| self.is_possible(*fault, cluster)) {
                 sleep_until(until).await;
                 break;

@@ -35,6 +35,8 @@ pub struct Plan {
     /// one group. They are offline between the beginning and the end of the run.
     pub group_size: usize,
     pub lasts: Duration,
+    /// Minimum number of faults. A slow machine goes on after `lasts` until it has injected them.
+    pub faults_min: u32,
     /// Kinds of fault. With an upgrade among them, the nodes begin with the older version.
     pub faults: Vec<Fault>,
     /// Whether the clients encrypt their messages. New devices then join during the run.
@@ -162,7 +164,7 @@ async fn conduct(
     sleep(Duration::from_secs(3)).await;
     let until = Instant::now() + plan.lasts;
     let injected = {
-        let injection = nemesis.inject(cluster, until);
+        let injection = nemesis.inject(cluster, until, plan.faults_min);
         tokio::pin!(injection);
         let mut minute = tokio::time::interval(Duration::from_secs(30));
         loop {
