@@ -127,6 +127,19 @@ impl UserId {
         self.0.strip_prefix("g:").and_then(|group| GroupId::parse(group).ok())
     }
 
+    /// Returns the owner of a name record, `n:<hash>`, which stores the name of an external issuer's
+    /// user. `hash` has the characters of a user name. Since level 3.
+    #[must_use]
+    pub fn of_name_record(hash: &str) -> Self {
+        Self(format_compact!("n:{hash}"))
+    }
+
+    /// Returns whether this is the owner of a name record.
+    #[must_use]
+    pub fn is_name_record(&self) -> bool {
+        self.0.starts_with("n:")
+    }
+
     /// Returns the owner of a user's key directory, `k:<user>`.
     #[must_use]
     pub fn of_keys(user: &Self) -> Self {
@@ -148,6 +161,7 @@ impl UserId {
     /// Parses the owner of a mailbox: a user name, `g:<group>` or `k:<user>`.
     pub fn parse_owner(name: &str) -> Result<Self, BadName> {
         match name.split_once(':') {
+            Some(("n", hash)) => Self::parse(hash).map(|_| Self::of_name_record(hash)),
             Some(("g", group)) => GroupId::parse(group).map(|group| Self::of_group(&group)),
             Some(("k", user)) => Self::parse(user).map(|user| Self::of_keys(&user)),
             _ => Self::parse(name),

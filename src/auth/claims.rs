@@ -7,6 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::TokenSource;
 
+/// End of the claim `iss` after a single sign-on. Earlier releases refuse such a token. They would
+/// ignore a new claim, and renew the token without end.
+const SIGN_ON: &str = "/sso";
+/// Addition to the cluster's name in a ticket, which is no access token.
+pub(super) const TICKET: &str = "/ticket";
+
 /// Claims of a token. Times are in seconds since the Unix epoch, as in RFC 7519.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Claims {
@@ -50,7 +56,7 @@ impl Claims {
         let (iat, since) = (now.0 / 1_000, grant.since.0 / 1_000);
         Self {
             sub: user.to_string(),
-            iss: iss.to_owned(),
+            iss: if by == TokenSource::SignOn { format!("{iss}{SIGN_ON}") } else { iss.to_owned() },
             iat,
             exp: end.0 / 1_000,
             auth_time: Some(since).filter(|since| *since != iat),
@@ -62,7 +68,15 @@ impl Claims {
         }
     }
 
+    /// Returns the value of `iss` that `new` was given.
+    pub(super) fn signer(&self) -> &str {
+        self.iss.strip_suffix(SIGN_ON).unwrap_or(&self.iss)
+    }
+
     pub(super) fn by(&self) -> TokenSource {
+        if self.iss.ends_with(SIGN_ON) {
+            return TokenSource::SignOn;
+        }
         if self.operator { TokenSource::Operator } else { TokenSource::Ourselves }
     }
 

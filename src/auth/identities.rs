@@ -2,10 +2,15 @@
 //!
 //! Promises  a mailbox never belongs to two users, and a user never gets another mailbox. A mark in
 //!           the mailbox names its owner: it is stored in place of a password, so a local account
-//!           never has one. The first name whose mailbox is free or has the mark is the user's name.
-//!           A mailbox without a password counts as free, because earlier releases did not mark the
-//!           issuer's users.
-//! Fails by  refusing the request while a shard has no majority.
+//!           never has one. A mailbox without a password counts as free only for the names that
+//!           follow from `sub`, because earlier releases did not mark the issuer's users.
+//! Fails by  refusing the request while a shard has no majority. Below level 3, refusing a new user
+//!           who would get a readable name.
+//!
+//! A readable name does not follow from `iss` and `sub`, so a name record stores it: the mailbox
+//! `n:<hash>`, with the name in place of a password. The record is written before the account, and
+//! is replaced only if somebody else has taken its name. Names are never free again. So concurrent
+//! and interrupted first logins all arrive at one account.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -18,10 +23,13 @@ use actors::packet::{Answer, Question};
 use futures_util::future::BoxFuture;
 
 use super::issuer_names::Identity;
+use super::readable_names;
 
 /// Maximum number of users that are remembered. A full cache is cleared, and each user is looked up
 /// again.
 const KNOWN_MAX: usize = 50_000;
+/// Maximum number of names that one login records. Others can take a name at the same moment.
+const ATTEMPTS_MAX: usize = 8;
 
 /// Asks the leader of a mailbox, and waits for the answer.
 pub trait Mailboxes: Sync {
@@ -70,22 +78,142 @@ impl Identities {
         if let Some((name, true)) = self.known().get(&identity.mark) {
             return Ok(name.clone());
         }
-        for name in &identity.names {
-            let owner = claim(name, identity, mailboxes).await?;
-            match owner {
-                Owner::Other => continue,
-                Owner::New => describe(name, identity, mailboxes).await,
-                Owner::Same | Owner::Unmarked => {}
-            }
-            let mut known = self.known();
-            if known.len() >= KNOWN_MAX {
-                known.clear();
-            }
-            let is_marked = !matches!(owner, Owner::Unmarked);
-            known.insert(identity.mark.clone(), (name.clone(), is_marked));
-            return Ok(name.clone());
+        let (name, owner) = find(identity, mailboxes).await?;
+        if matches!(owner, Owner::New) {
+            describe(&name, identity, mailboxes).await;
         }
-        Err(Refusal::Gone)
+        let mut known = self.known();
+        if known.len() >= KNOWN_MAX {
+            known.clear();
+        }
+        let is_marked = !matches!(owner, Owner::Unmarked);
+        known.insert(identity.mark.clone(), (name.clone(), is_marked));
+        Ok(name)
+    }
+}
+
+/// Finds or creates the mailbox of a user.
+async fn find(identity: &Identity, mailboxes: &dyn Mailboxes) -> Result<(UserId, Owner), Refusal> {
+    let mut unmarked = Vec::new();
+    for name in &identity.names {
+        match stored(name, mailboxes).await {
+            Ok(Some(mark)) if mark == identity.mark => return Ok((name.clone(), Owner::Same)),
+            Ok(None) => unmarked.push(name.clone()),
+            Ok(Some(_)) | Err(Refusal::NotFound) => {}
+            Err(refusal) => return Err(refusal),
+        }
+    }
+    let recorded = read_record(identity, mailboxes).await?;
+    if recorded.is_none() {
+        let names = if identity.is_recorded { &unmarked } else { &identity.names };
+        match claim_first(names, identity, mailboxes).await {
+            Err(Refusal::Gone) if identity.is_recorded => {}
+            claimed => return claimed,
+        }
+    }
+    match follow_record(recorded, identity, mailboxes).await {
+        Err(Refusal::Upgrading) if identity.readable.is_empty() => {
+            claim_first(&identity.names, identity, mailboxes).await
+        }
+        found => found,
+    }
+}
+
+/// Opens or creates the mailbox with the recorded name. Records a free name first, if necessary.
+async fn follow_record(
+    mut recorded: Option<UserId>,
+    identity: &Identity,
+    mailboxes: &dyn Mailboxes,
+) -> Result<(UserId, Owner), Refusal> {
+    for _ in 0..ATTEMPTS_MAX {
+        if let Some(name) = &recorded {
+            match create(name, identity, mailboxes).await? {
+                Owner::Other => {}
+                owner => return Ok((name.clone(), owner)),
+            }
+        }
+        let new = free_name(identity, mailboxes).await?.as_str().into();
+        let question = match &recorded {
+            None => Question::Register(new),
+            Some(old) => Question::Password { old: old.as_str().into(), new, revocation: None },
+        };
+        match mailboxes.ask(&identity.record(), question).await {
+            // Another login of this user may have been faster. Its name then counts.
+            Ok(_) | Err(Refusal::Taken | Refusal::Conflict) => {}
+            Err(refusal) => return Err(refusal),
+        }
+        recorded = read_record(identity, mailboxes).await?;
+    }
+    Err(Refusal::Unavailable)
+}
+
+async fn read_record(
+    identity: &Identity,
+    mailboxes: &dyn Mailboxes,
+) -> Result<Option<UserId>, Refusal> {
+    match stored(&identity.record(), mailboxes).await {
+        Ok(name) => Ok(name.and_then(|name| UserId::parse(&name).ok())),
+        Err(Refusal::NotFound) => Ok(None),
+        Err(refusal) => Err(refusal),
+    }
+}
+
+/// Returns the best name that belongs to nobody else.
+async fn free_name(identity: &Identity, mailboxes: &dyn Mailboxes) -> Result<UserId, Refusal> {
+    let mut names = readable_names::with_numbers(&identity.readable);
+    names.extend_from_slice(&identity.names);
+    for name in names {
+        match stored(&name, mailboxes).await {
+            Err(Refusal::NotFound) => return Ok(name),
+            // A restore can bring an account back without its record.
+            Ok(Some(mark)) if mark == identity.mark => return Ok(name),
+            Ok(_) => {}
+            Err(refusal) => return Err(refusal),
+        }
+    }
+    Err(Refusal::Gone)
+}
+
+/// Creates a user's mailbox. An existing one without the user's mark belongs to somebody else.
+async fn create(
+    name: &UserId,
+    identity: &Identity,
+    mailboxes: &dyn Mailboxes,
+) -> Result<Owner, Refusal> {
+    let (mark, owner) = match stored(name, mailboxes).await {
+        Err(Refusal::NotFound) => {
+            match mailboxes.ask(name, Question::Register(identity.mark.clone())).await {
+                Ok(_) => return Ok(Owner::New),
+                // Also the answer to a repeated question.
+                Err(Refusal::Taken) => (stored(name, mailboxes).await?, Owner::New),
+                Err(refusal) => return Err(refusal),
+            }
+        }
+        mark => (mark?, Owner::Same),
+    };
+    Ok(if mark.as_ref() == Some(&identity.mark) { owner } else { Owner::Other })
+}
+
+/// Claims the first of some names that belongs to nobody else. Fails with `Gone` if there is none.
+async fn claim_first(
+    names: &[UserId],
+    identity: &Identity,
+    mailboxes: &dyn Mailboxes,
+) -> Result<(UserId, Owner), Refusal> {
+    for name in names {
+        match claim(name, identity, mailboxes).await? {
+            Owner::Other => {}
+            owner => return Ok((name.clone(), owner)),
+        }
+    }
+    Err(Refusal::Gone)
+}
+
+/// Returns the text that a mailbox stores as its password.
+async fn stored(owner: &UserId, mailboxes: &dyn Mailboxes) -> Result<Option<Box<str>>, Refusal> {
+    match mailboxes.ask(owner, Question::Credentials).await? {
+        Answer::Credentials(stored) => Ok(stored),
+        _ => Err(Refusal::Unavailable),
     }
 }
 
@@ -95,16 +223,11 @@ async fn claim(
     identity: &Identity,
     mailboxes: &dyn Mailboxes,
 ) -> Result<Owner, Refusal> {
-    let stored = async || match mailboxes.ask(name, Question::Credentials).await {
-        Ok(Answer::Credentials(stored)) => Ok(stored),
-        Ok(_) => Err(Refusal::Unavailable),
-        Err(refusal) => Err(refusal),
-    };
     let owner = |mark: &str| if *mark == *identity.mark { Owner::Same } else { Owner::Other };
     // The second attempt follows if a login by socket creates the mailbox at the same time.
     for _ in 0..2 {
         let new = identity.mark.clone();
-        let question = match stored().await {
+        let question = match stored(name, mailboxes).await {
             Err(Refusal::NotFound) => Question::Register(new),
             Ok(None) => Question::Password { old: Box::default(), new, revocation: None },
             Ok(Some(mark)) => return Ok(owner(&mark)),
@@ -118,7 +241,7 @@ async fn claim(
             Err(refusal) => return Err(refusal),
         }
     }
-    Ok(stored().await?.map_or(Owner::Unmarked, |mark| owner(&mark)))
+    Ok(stored(name, mailboxes).await?.map_or(Owner::Unmarked, |mark| owner(&mark)))
 }
 
 /// Copies the claims of a token into an empty profile. A failure only leaves the profile empty.

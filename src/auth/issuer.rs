@@ -11,11 +11,13 @@ use actors::message::people::{AVATAR_BYTES_MAX, NAME_BYTES_MAX, Profile, is_visi
 use jsonwebtoken::{Header, Validation};
 use serde_json::{Map, Value};
 
-use super::RateLimiter;
 use super::issuer_names::Identity;
 use super::key_source::KeySource;
 use super::keys::{self, Keys, KeysRefused};
+use super::provider::Provider;
 use super::refusals::Cause;
+use super::tokens::header_of;
+use super::{RateLimiter, readable_names};
 use crate::config;
 
 /// Number of times that tokens with an unknown key can reload the keys at once.
@@ -56,7 +58,9 @@ pub(super) struct IssuerClaims {
 
 /// An external issuer with its current keys.
 pub(super) struct Issuer {
-    settings: config::Issuer,
+    pub(super) settings: config::Issuer,
+    /// Client for single sign-on, if that is turned on.
+    pub(super) provider: Option<Provider>,
     source: KeySource,
     keys: RwLock<Arc<Keys>>,
     seen: Mutex<LastRead>,
@@ -78,6 +82,7 @@ impl Issuer {
             None => (Keys::default(), LastRead::Nothing),
         };
         Ok(Self {
+            provider: Provider::of(&settings)?,
             settings,
             source,
             keys: RwLock::new(Arc::new(keys)),
@@ -98,6 +103,60 @@ impl Issuer {
         header: &Header,
         now: Timestamp,
     ) -> Result<IssuerClaims, Cause> {
+        let audience = self.settings.audience.as_ref().or(self.settings.client_id.as_ref());
+        self.judge(&self.signed_claims(token, header)?, audience.map(String::as_str), now)
+    }
+
+    /// Verifies an ID token except for its nonce, and returns its claims (OpenID Connect Core,
+    /// section 3.1.3.7).
+    pub(super) async fn verify_id_token(
+        &self,
+        token: &str,
+        client_id: &str,
+        now: Timestamp,
+    ) -> Result<Map<String, Value>, Cause> {
+        let header = header_of(token)?;
+        self.prepare(&header, now).await;
+        let claims = self.signed_claims(token, &header)?;
+        self.judge(&claims, Some(client_id), now).map_err(|cause| match cause {
+            Cause::OtherAudience { found, expected } => Cause::OtherClient { found, expected },
+            cause => cause,
+        })?;
+        match claims.get("azp").and_then(Value::as_str) {
+            Some(found) if found != client_id => {
+                Err(Cause::OtherClient { found: found.into(), expected: client_id.to_owned() })
+            }
+            _ => Ok(claims),
+        }
+    }
+
+    /// Returns the user whom verified claims describe.
+    pub(super) fn identity(&self, claims: &Map<String, Value>) -> Result<Identity, Cause> {
+        let text = |claim: &str| claims.get(claim).and_then(Value::as_str);
+        let user_claim = &self.settings.user_claim;
+        let subject = text(user_claim).filter(|subject| !subject.is_empty());
+        let subject = subject.ok_or_else(|| Cause::NoClaim { claim: user_claim.clone() })?;
+        let sources = self.settings.user_name_claims();
+        // Some providers write this claim as a text.
+        let is_unverified = claims.get("email_verified") == Some(&Value::Bool(false))
+            || text("email_verified") == Some("false");
+        Ok(Identity {
+            is_recorded: !sources.is_empty(),
+            readable: readable_names::of_claims(sources.into_iter().filter_map(text)),
+            mail: text("email").filter(|_| !is_unverified).map(Into::into),
+            ..Identity::new(text("iss").unwrap_or_default(), subject, self.profile(claims))
+        })
+    }
+
+    /// Returns whether a claim for the user name, the display name or the mail address is missing.
+    pub(super) fn lacks_details(&self, claims: &Map<String, Value>) -> bool {
+        let others = [self.settings.name_claim.as_str(), "email"];
+        let mut wanted = self.settings.user_name_claims().into_iter().chain(others);
+        wanted.any(|claim| !claims.contains_key(claim))
+    }
+
+    /// Returns the claims of a token with a valid signature.
+    fn signed_claims(&self, token: &str, header: &Header) -> Result<Map<String, Value>, Cause> {
         let keys = self.keys();
         let mut fitting = keys.of(header.alg, header.kid.as_deref()).peekable();
         if fitting.peek().is_none() {
@@ -111,7 +170,7 @@ impl Issuer {
         let claims = fitting.find_map(|key| {
             jsonwebtoken::decode::<Map<String, Value>>(token, &key.key, &validation).ok()
         });
-        self.judge(&claims.ok_or(Cause::Signature)?.claims, now)
+        Ok(claims.ok_or(Cause::Signature)?.claims)
     }
 
     fn without_key(keys: &Keys, header: &Header) -> Cause {
@@ -125,8 +184,13 @@ impl Issuer {
         }
     }
 
-    fn judge(&self, claims: &Map<String, Value>, now: Timestamp) -> Result<IssuerClaims, Cause> {
-        let config::Issuer { issuer, audience, user_claim, leeway, .. } = &self.settings;
+    fn judge(
+        &self,
+        claims: &Map<String, Value>,
+        audience: Option<&str>,
+        now: Timestamp,
+    ) -> Result<IssuerClaims, Cause> {
+        let config::Issuer { issuer, leeway, .. } = &self.settings;
         let missing = |claim: &str| Cause::NoClaim { claim: claim.to_owned() };
         let text = |claim: &str| claims.get(claim).and_then(Value::as_str);
         if let Some(expected) = issuer {
@@ -137,15 +201,14 @@ impl Issuer {
         }
         if let Some(expected) = audience {
             let found = claims.get("aud").ok_or_else(|| missing("aud"))?;
-            let is_for_us = |found: &Value| found == expected.as_str();
+            let is_for_us = |found: &Value| found == expected;
             if !is_for_us(found) && !found.as_array().is_some_and(|all| all.iter().any(is_for_us)) {
                 let found = found.as_str().map_or_else(|| found.to_string(), str::to_owned);
                 let found = found.as_str().into();
-                return Err(Cause::OtherAudience { found, expected: expected.clone() });
+                return Err(Cause::OtherAudience { found, expected: expected.to_owned() });
             }
         }
-        let subject = text(user_claim).filter(|subject| !subject.is_empty());
-        let subject = subject.ok_or_else(|| missing(user_claim))?;
+        let identity = self.identity(claims)?;
         // The expiry time includes the leeway. So a socket closes at the time from which the token
         // is refused.
         let expires_at = moment(claims, "exp").ok_or_else(|| missing("exp"))?.after(*leeway);
@@ -156,8 +219,6 @@ impl Issuer {
         if start > now.after(*leeway) {
             return Err(Cause::Early { wait: start.since(now) });
         }
-        let identity =
-            Identity::new(text("iss").unwrap_or_default(), subject, self.profile(claims));
         // A token without this time is never older than a revocation.
         let since = moment(claims, "iat").unwrap_or(Timestamp(u64::MAX));
         Ok(IssuerClaims { identity, expires_at, since })

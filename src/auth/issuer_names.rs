@@ -1,8 +1,7 @@
 //! Issuer names: user names for the users of an external issuer.
 //!
-//! Promises  the claims `iss` and `sub` always lead to the same mailbox. The name is `sub` if that
-//!           fits as a user name and belongs to no one else. Otherwise it is derived from both
-//!           claims.
+//! Promises  the claims `iss` and `sub` always yield the same mark and the same names: `sub` if that
+//!           fits as a user name, and a name that is derived from both claims.
 
 use actors::ids::UserId;
 use actors::mailbox::rules::ISSUER_MARK;
@@ -19,8 +18,14 @@ const ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 /// A user of an external issuer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Identity {
-    /// Names in the order of preference.
+    /// Names that follow from `iss` and `sub`, in the order of preference.
     pub(super) names: Vec<UserId>,
+    /// Better names for a new mailbox, from claims that can change.
+    pub(super) readable: Vec<UserId>,
+    /// Whether a new mailbox needs a name record, because the user's tokens can yield different names.
+    pub(super) is_recorded: bool,
+    /// Mail address, unless the issuer calls it unverified.
+    pub(super) mail: Option<Box<str>>,
     /// Text that marks a mailbox as that of this user.
     pub(super) mark: Box<str>,
     /// Profile for a new mailbox, from the claims of the token.
@@ -36,7 +41,13 @@ impl Identity {
         let plain = UserId::parse(subject).ok().filter(|name| !matches!(name.as_str(), "." | ".."));
         let derived = UserId::parse(&derived(subject, hash.as_ref())).ok();
         let names = plain.into_iter().chain(derived).collect();
-        Self { names, mark: mark.into(), profile }
+        let mark = mark.into();
+        Self { names, readable: Vec::new(), is_recorded: false, mail: None, mark, profile }
+    }
+
+    /// Returns the owner of the mailbox that stores this user's name.
+    pub(super) fn record(&self) -> UserId {
+        UserId::of_name_record(self.mark.trim_start_matches(ISSUER_MARK))
     }
 }
 

@@ -1,19 +1,13 @@
-//! Key source: reads the public keys of an issuer from a file or from an address (`jwks_url`).
+//! Key source: reads the public keys of an issuer from a file or from an address.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::header::{ACCEPT, LOCATION, USER_AGENT};
-use hyper::{Request, Response, Uri};
+use hyper::Uri;
 
-use super::keys::{self, BYTES_MAX, Form, KeysRefused};
+use super::discovery::Endpoints;
+use super::issuer_http::IssuerHttp;
+use super::keys::{self, Form, KeysRefused};
 use crate::config;
-use crate::http::client::{self, HttpsClient, KeepAlive};
-
-/// Time in which the server must answer. Requests with an unknown key wait for it.
-const TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Place of the public keys.
 pub(super) struct KeySource {
@@ -24,27 +18,33 @@ pub(super) struct KeySource {
 }
 
 struct Server {
-    address: Uri,
-    client: HttpsClient<Empty<Bytes>>,
+    address: Address,
+    http: IssuerHttp,
+}
+
+enum Address {
+    /// Address of the keys.
+    Keys(String),
+    /// Address of a provider. Its discovery document has the address of the keys.
+    Provider(String),
 }
 
 impl KeySource {
     /// Returns the source that the configuration names.
     pub(super) fn new(settings: &config::Issuer) -> Result<Self, KeysRefused> {
-        if let Some(url) = &settings.jwks_url {
-            let place = PathBuf::from(url);
-            let malformed = |what| KeysRefused::Malformed { path: place.clone(), what };
-            let address =
-                url.parse::<Uri>().map_err(|error| malformed(format!("is no URL: {error}")))?;
-            let client = client::https(KeepAlive::Off)
-                .map_err(|source| malformed(format!("cannot use TLS: {source}")))?;
-            return Ok(Self { place, form: Form::Jwks, server: Some(Server { address, client }) });
-        }
-        let (form, place) = match (&settings.public_key, &settings.jwks) {
-            (Some(path), _) => (Form::Pem, path.clone()),
-            (None, path) => (Form::Jwks, path.clone().unwrap_or_default()),
+        let file = |form, path: &Path| Self { place: path.to_owned(), form, server: None };
+        let address = match (&settings.jwks_url, &settings.public_key, &settings.jwks) {
+            (Some(url), ..) => Address::Keys(url.clone()),
+            (None, Some(path), _) => return Ok(file(Form::Pem, path)),
+            (None, None, Some(path)) => return Ok(file(Form::Jwks, path)),
+            (None, None, None) => Address::Provider(settings.issuer.clone().unwrap_or_default()),
         };
-        Ok(Self { place, form, server: None })
+        let (Address::Keys(url) | Address::Provider(url)) = &address;
+        let place = PathBuf::from(url);
+        let malformed = |what| KeysRefused::Malformed { path: place.clone(), what };
+        url.parse::<Uri>().map_err(|error| malformed(format!("is no URL: {error}")))?;
+        let http = IssuerHttp::new().map_err(malformed)?;
+        Ok(Self { place, form: Form::Jwks, server: Some(Server { address, http }) })
     }
 
     /// Returns whether the keys come from an address.
@@ -65,48 +65,16 @@ impl KeySource {
             let read = tokio::task::spawn_blocking(move || keys::read(&path)).await;
             return read.map_err(|error| unreadable(std::io::Error::other(error)))?;
         };
-        let read = tokio::time::timeout(TIMEOUT, server.get()).await;
-        read.unwrap_or_else(|_| Err(format!("no answer within {} s", TIMEOUT.as_secs())))
-            .map_err(|why| unreadable(std::io::Error::other(why)))
+        server.get().await.map_err(|why| unreadable(std::io::Error::other(why)))
     }
 }
 
 impl Server {
     async fn get(&self) -> Result<Vec<u8>, String> {
-        let request = Request::get(self.address.clone())
-            .header(ACCEPT, "application/json")
-            .header(USER_AGENT, concat!("rookery/", env!("CARGO_PKG_VERSION")))
-            .body(Empty::new())
-            .map_err(|error| error.to_string())?;
-        let response = self.client.request(request).await.map_err(|error| whole(&error))?;
-        if !response.status().is_success() {
-            return Err(unexpected(&response));
-        }
-        let body = Limited::new(response.into_body(), BYTES_MAX).collect().await;
-        body.map(|body| body.to_bytes().into()).map_err(|error| error.to_string())
+        let url = match &self.address {
+            Address::Keys(url) => url.clone(),
+            Address::Provider(issuer) => Endpoints::discover(&self.http, issuer).await?.jwks_uri,
+        };
+        self.http.get(&url).await.map(Vec::from)
     }
-}
-
-/// Describes an answer without keys. Redirects are not followed, because the keys decide who may
-/// log in.
-fn unexpected<B>(response: &Response<B>) -> String {
-    let target = response.headers().get(LOCATION).and_then(|target| target.to_str().ok());
-    match target {
-        Some(target) => format!(
-            "the server answered {} with a redirect to {target:?}; use that address",
-            response.status()
-        ),
-        None => format!("the server answered {}", response.status()),
-    }
-}
-
-/// Returns an error with its sources: the first one alone says only that the request failed.
-fn whole(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(error) = source {
-        text = format!("{text}: {error}");
-        source = error.source();
-    }
-    text
 }

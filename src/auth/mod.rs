@@ -14,14 +14,18 @@
 
 mod access_cache;
 mod claims;
+mod discovery;
 mod identities;
 mod issuer;
+mod issuer_http;
 mod issuer_names;
 mod key_source;
 mod keys;
 mod known_addresses;
 mod passwords;
+mod provider;
 mod rate_limiter;
+mod readable_names;
 mod refusals;
 #[cfg(test)]
 mod tests;
@@ -38,8 +42,8 @@ pub use identities::{Mailboxes, is_mark};
 pub use keys::KeysRefused;
 pub use known_addresses::KnownAddresses;
 pub use passwords::{PasswordRefused, Passwords, Verdict};
+pub use provider::{Authorization, AuthorizationCode, SignOnRefused};
 pub use rate_limiter::RateLimiter;
-pub use tokens::{
-    IssuedToken, NewLogin, NotAdmitted, NotRenewed, SigningFailed, TokenRefused, TokenSource,
-    Tokens, VerifiedToken,
-};
+pub use refusals::{NotAdmitted, NotRenewed, TokenRefused};
+pub use tokens::sign_on::{ConfirmedLogin, SignOn};
+pub use tokens::{IssuedToken, NewLogin, SigningFailed, TokenSource, Tokens, VerifiedToken};

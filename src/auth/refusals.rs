@@ -1,4 +1,4 @@
-//! Refusals: the exact reason for which a token is refused, for the log of the operator.
+//! Refusals: reasons for which a token is refused, for clients and for the log of the operator.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,13 +7,63 @@ use actors::ids::Timestamp;
 use actors::message::Refusal;
 use jsonwebtoken::Algorithm;
 
-use super::{RateLimiter, TokenRefused};
+use super::{RateLimiter, SigningFailed};
 use crate::audit::{self, Event};
 
 /// Maximum length of a text from a token in the log, in characters.
 const SHOWN_MAX: usize = 80;
 /// Number of refused tokens that are logged at once.
 const LOGGED_AT_ONCE: u32 = 100;
+
+/// Reason why a token was refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum TokenRefused {
+    /// The token has expired.
+    #[error("the token has expired; log in again")]
+    Expired,
+    /// The token is malformed, or no key of this cluster signed it.
+    #[error("invalid token: not issued for this cluster; log in again")]
+    Invalid,
+    /// The issuer signed the token, but its claims do not match the configuration.
+    #[error(
+        "the token has a valid signature, but its claim `iss`, `aud` or `sub` does not match the `auth.issuer` settings of the cluster"
+    )]
+    Unfit,
+    /// The token is not valid yet (`nbf`).
+    #[error("the token is not valid yet; check the clock of its issuer")]
+    Early,
+    /// The mailbox of the issuer's user could not be looked up.
+    #[error("the mailbox of this user cannot be opened at the moment; try again in a few seconds")]
+    NoMailbox,
+    /// The node has no keys of the issuer yet.
+    #[error("the node has not loaded the keys of the token issuer yet; try again in a few seconds")]
+    NoKeys,
+}
+
+/// Reason why the user of a token is not admitted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum NotAdmitted {
+    /// The token was refused.
+    #[error(transparent)]
+    Token(#[from] TokenRefused),
+    /// The mailbox of the user cannot be opened.
+    #[error(transparent)]
+    Mailbox(#[from] Refusal),
+}
+
+/// Reason why a token was not renewed.
+#[derive(Debug, thiserror::Error)]
+pub enum NotRenewed {
+    /// The external issuer made the token.
+    #[error("the token is from an external issuer; get a new one there")]
+    Foreign,
+    /// The login is longer ago than `auth.session_days` or `auth.issuer.session_hours`.
+    #[error("the session has ended; log in again")]
+    TooOld,
+    /// The new token could not be signed.
+    #[error(transparent)]
+    Failed(#[from] SigningFailed),
+}
 
 /// Text from a token, quoted and shortened.
 #[derive(Clone, PartialEq, Eq)]
@@ -68,6 +118,8 @@ pub(super) enum Cause {
     OtherIssuer { found: Quoted, expected: String },
     #[error("its claim `aud` is {found:?}, but auth.issuer.audience is {expected:?}")]
     OtherAudience { found: Quoted, expected: String },
+    #[error("its claim `aud` or `azp` is {found:?}, but auth.issuer.client_id is {expected:?}")]
+    OtherClient { found: Quoted, expected: String },
     #[error("its claim `sub` is no user name: {0:?}")]
     BadUser(Quoted),
     #[error("it has expired {} s ago", .ago.as_secs())]
@@ -102,8 +154,13 @@ impl Default for RefusalLog {
 }
 
 impl RefusalLog {
+    /// Counts a line. Returns whether the limit permits it.
+    pub(super) fn has_room(&self, now: Timestamp) -> bool {
+        self.0.take(&(), now).is_ok()
+    }
+
     pub(super) fn add(&self, cause: &Cause, now: Timestamp) {
-        if self.0.take(&(), now).is_ok() {
+        if self.has_room(now) {
             tracing::info!(%cause, "token refused");
             let (event, result, reason) = ("use_token", "unauthenticated", cause.to_string());
             audit::record(Event {

@@ -4,6 +4,8 @@
 //! its header selects the keys: HS256 tokens are verified only with the secrets of the cluster, all
 //! others only with the public keys of the issuer. So a public key is never used as an HMAC secret.
 
+pub(super) mod sign_on;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +22,7 @@ use super::identities::{Identities, Mailboxes};
 use super::issuer::{Issuer, IssuerClaims};
 use super::issuer_names::{self, Identity};
 use super::keys::KeysRefused;
-use super::refusals::{Cause, RefusalLog};
+use super::refusals::{Cause, NotAdmitted, NotRenewed, RefusalLog, TokenRefused};
 use crate::config::Config;
 
 /// Accepted clock difference between the nodes.
@@ -78,56 +80,8 @@ pub enum TokenSource {
     Operator,
     /// The external issuer. Its users may have no mailbox yet.
     Issuer,
-}
-
-/// Reason why a token was refused.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum TokenRefused {
-    /// The token has expired.
-    #[error("the token has expired; log in again")]
-    Expired,
-    /// The token is malformed, or no key of this cluster signed it.
-    #[error("invalid token: not issued for this cluster; log in again")]
-    Invalid,
-    /// The issuer signed the token, but its claims do not match the configuration.
-    #[error(
-        "the token has a valid signature, but its claim `iss`, `aud` or `sub` does not match the `auth.issuer` settings of the cluster"
-    )]
-    Unfit,
-    /// The token is not valid yet (`nbf`).
-    #[error("the token is not valid yet; check the clock of its issuer")]
-    Early,
-    /// The mailbox of the issuer's user could not be looked up.
-    #[error("the mailbox of this user cannot be opened at the moment; try again in a few seconds")]
-    NoMailbox,
-    /// The node has no keys of the issuer yet.
-    #[error("the node has not loaded the keys of the token issuer yet; try again in a few seconds")]
-    NoKeys,
-}
-
-/// Reason why the user of a token is not admitted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum NotAdmitted {
-    /// The token was refused.
-    #[error(transparent)]
-    Token(#[from] TokenRefused),
-    /// The mailbox of the user cannot be opened.
-    #[error(transparent)]
-    Mailbox(#[from] Refusal),
-}
-
-/// Reason why a token was not renewed.
-#[derive(Debug, thiserror::Error)]
-pub enum NotRenewed {
-    /// The external issuer made the token.
-    #[error("the token is from an external issuer; get a new one there")]
-    Foreign,
-    /// The login with a password is longer ago than `auth.session_days`.
-    #[error("the session has ended; log in again")]
-    TooOld,
-    /// The new token could not be signed.
-    #[error(transparent)]
-    Failed(#[from] SigningFailed),
+    /// The cluster, after a login at the identity provider.
+    SignOn,
 }
 
 /// A secret and its key id in the tokens.
@@ -147,6 +101,8 @@ pub struct Tokens {
     /// The current secret and the old ones. Empty if only tokens of the external issuer are
     /// accepted.
     decoding: Vec<NamedKey<DecodingKey>>,
+    /// Value of `auth.own_tokens`. If false, the secrets verify only tokens of single sign-on.
+    own_tokens: bool,
     validation: Validation,
     issuer: Option<Issuer>,
     identities: Identities,
@@ -175,6 +131,7 @@ impl Tokens {
             clock: Arc::new(clock::wall),
             encoding: NamedKey { kid: kid_of(&key), key },
             decoding: vec![verifying(secret)],
+            own_tokens: true,
             validation,
             issuer: None,
             identities: Identities::default(),
@@ -187,7 +144,8 @@ impl Tokens {
         let auth = &config.auth;
         let mut tokens = Self::new(auth.token_secret.reveal(), &config.cluster.name);
         tokens.decoding.extend(auth.old_secrets.iter().map(|secret| verifying(secret.reveal())));
-        if !auth.own_tokens {
+        tokens.own_tokens = auth.own_tokens;
+        if !auth.own_tokens && auth.issuer.as_ref().is_none_or(|it| it.client_id.is_none()) {
             tokens.decoding.clear();
         }
         tokens.issuer = auth.issuer.clone().map(Issuer::open).transpose()?;
@@ -293,10 +251,16 @@ impl Tokens {
         if !session.is_zero() {
             end = end.min(verified.grant.since.after(session));
         }
+        let mut by = TokenSource::Ourselves;
+        if verified.by == TokenSource::SignOn {
+            let session = self.issuer.as_ref().map(|issuer| issuer.settings.session);
+            end = end.min(verified.grant.since.after(session.unwrap_or_default()));
+            by = TokenSource::SignOn;
+        }
         if end <= now {
             return Err(NotRenewed::TooOld);
         }
-        Ok(self.sign(&verified.user, now, end, TokenSource::Ourselves, verified.grant.clone())?)
+        Ok(self.sign(&verified.user, now, end, by, verified.grant.clone())?)
     }
 
     fn sign(
@@ -307,11 +271,14 @@ impl Tokens {
         by: TokenSource,
         grant: Grant,
     ) -> Result<IssuedToken, SigningFailed> {
-        let claims = Claims::new(user, &self.name, now, end, by, &grant);
+        self.encode(&Claims::new(user, &self.name, now, end, by, &grant), grant)
+    }
+
+    fn encode(&self, claims: &Claims, grant: Grant) -> Result<IssuedToken, SigningFailed> {
         let mut header = Header::new(Algorithm::HS256);
         header.kid.clone_from(&self.encoding.kid);
         let token =
-            jsonwebtoken::encode(&header, &claims, &self.encoding.key).map_err(SigningFailed)?;
+            jsonwebtoken::encode(&header, claims, &self.encoding.key).map_err(SigningFailed)?;
         Ok(IssuedToken { token, expires_at: Timestamp(claims.exp.saturating_mul(1_000)), grant })
     }
 
@@ -414,7 +381,7 @@ impl Tokens {
     ) -> Result<(VerifiedToken, Option<Identity>), Cause> {
         let header = header_of(token)?;
         if header.alg == Algorithm::HS256 {
-            return Ok((self.verify_own(token, header.kid.as_deref(), now)?, None));
+            return Ok((self.verify_own(token, header.kid.as_deref(), &self.name, now)?, None));
         }
         let issuer = self.issuer.as_ref().ok_or(Cause::NoIssuer(header.alg))?;
         let IssuerClaims { identity, expires_at, since } = issuer.verify_at(token, &header, now)?;
@@ -424,11 +391,12 @@ impl Tokens {
         Ok((VerifiedToken { user, expires_at, by: TokenSource::Issuer, grant }, Some(identity)))
     }
 
-    /// Verifies a token that was signed with a secret of the cluster.
+    /// Verifies a token that was signed with a secret of the cluster, in the name of `signer`.
     fn verify_own(
         &self,
         token: &str,
         kid: Option<&str>,
+        signer: &str,
         now: Timestamp,
     ) -> Result<VerifiedToken, Cause> {
         if self.decoding.is_empty() {
@@ -446,7 +414,7 @@ impl Tokens {
             decoded.ok()
         });
         let claims = claims.ok_or(refused)?.claims;
-        if claims.iss != self.name {
+        if claims.signer() != signer {
             let found = claims.iss.as_str().into();
             return Err(Cause::OtherCluster { found, expected: self.name.clone() });
         }
@@ -457,6 +425,9 @@ impl Tokens {
             return Err(Cause::Expired { ago: now.since(expires_at) });
         }
         let by = claims.by();
+        if !self.own_tokens && by != TokenSource::SignOn {
+            return Err(Cause::OwnDisabled);
+        }
         let grant = claims.grant(token).ok_or(Cause::Claims)?;
         Ok(VerifiedToken { user, expires_at, by, grant })
     }
@@ -464,7 +435,7 @@ impl Tokens {
 
 /// Parses the header of a token. Critical header extensions are not supported, so such a token must
 /// be refused (RFC 7515, section 4.1.11).
-fn header_of(token: &str) -> Result<Header, Cause> {
+pub(super) fn header_of(token: &str) -> Result<Header, Cause> {
     if token.len() > BYTES_MAX {
         return Err(Cause::TooLong { max: BYTES_MAX });
     }

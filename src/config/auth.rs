@@ -55,7 +55,7 @@ pub struct Issuer {
     pub jwks_url: Option<String>,
     /// Required value of the claim `iss`; `None` accepts every value.
     pub issuer: Option<String>,
-    /// Required value of the claim `aud`; `None` accepts every value.
+    /// Required value of the claim `aud`; `None` requires `client_id`, or accepts every value.
     pub audience: Option<String>,
     /// Accepted difference between the issuer's clock and ours.
     #[serde(default = "leeway", rename = "leeway_s", deserialize_with = "units::seconds")]
@@ -72,15 +72,48 @@ pub struct Issuer {
     /// Time between two reads of the keys; `None` selects the default.
     #[serde(default, rename = "reload_s", deserialize_with = "units::optional_seconds")]
     pub reload: Option<Duration>,
+    /// Id of the cluster as a client of the provider. Turns single sign-on on.
+    pub client_id: Option<String>,
+    /// Secret of that client; `None` for a public client.
+    pub client_secret: Option<Secret>,
+    /// Name of the provider on the sign-in page; `None` selects its host name.
+    pub label: Option<String>,
+    /// Time after a single sign-on at which its tokens end.
+    #[serde(default = "session", rename = "session_hours", deserialize_with = "units::hours")]
+    pub session: Duration,
+    /// Claims for the user name of a new account, best first; `None` selects the default.
+    pub user_name_claims: Option<Vec<String>>,
 }
 
 impl Issuer {
     /// Returns the time between two reads of the keys. A file is read more often than an address.
     #[must_use]
     pub fn reload_every(&self) -> Duration {
-        let default = Duration::from_secs(if self.jwks_url.is_some() { 600 } else { 30 });
-        self.reload.unwrap_or(default)
+        let is_file = self.jwks.is_some() || self.public_key.is_some();
+        self.reload.unwrap_or(Duration::from_secs(if is_file { 30 } else { 600 }))
     }
+
+    /// Returns the name of the provider on the sign-in page.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        let host = self.issuer.as_deref().and_then(|url| url.split('/').nth(2));
+        self.label.as_deref().or(host).unwrap_or_default()
+    }
+
+    /// Returns the claims for the user name of a new account. Without single sign-on there are none
+    /// by default, because applications address their users by `user_claim`.
+    #[must_use]
+    pub fn user_name_claims(&self) -> Vec<&str> {
+        match &self.user_name_claims {
+            Some(claims) => claims.iter().map(String::as_str).collect(),
+            None if self.client_id.is_some() => vec!["preferred_username", "email", "name"],
+            None => Vec::new(),
+        }
+    }
+}
+
+const fn session() -> Duration {
+    Duration::from_secs(units::DAY)
 }
 
 const fn leeway() -> Duration {

@@ -10,7 +10,8 @@ use super::reader::{ReadError, ReadOutcome};
 use super::{node_names, ranges};
 
 /// Keys whose values are secret and never shown.
-const SECRETS: [&str; 5] = ["cookie", "token", "token_secret", "old_secrets", "secret"];
+const SECRETS: [&str; 6] =
+    ["client_secret", "cookie", "token", "token_secret", "old_secrets", "secret"];
 
 /// An error or a warning about one key.
 #[derive(Debug, Clone, PartialEq, Eq)]

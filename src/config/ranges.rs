@@ -11,6 +11,7 @@ pub(super) const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("auth.session_days", 0..=3_650),
     ("auth.issuer.leeway_s", 0..=600),
     ("auth.issuer.reload_s", 1..=3_600),
+    ("auth.issuer.session_hours", 1..=8_760),
     ("mailbox.history_days", 0..=3_650),
     ("mailbox.expiry_days", 1..=3_650),
     ("mailbox.erase_hours", 0..=87_600),

@@ -1,6 +1,7 @@
 //! Accounts: registration, login, token renewal and password change.
 
 mod forms;
+pub(super) mod sign_on;
 
 use std::net::IpAddr;
 use std::sync::Arc;

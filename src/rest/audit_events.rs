@@ -11,10 +11,12 @@ use super::problem::Code;
 use crate::audit::{self, Event};
 
 /// Events by method and route.
-const EVENTS: [(Method, &str, &str); 27] = [
+const EVENTS: [(Method, &str, &str); 29] = [
     (Method::POST, "/v1/register", "register"),
     (Method::POST, "/v1/login", "login"),
     (Method::POST, "/v1/token", "new_token"),
+    (Method::POST, "/v1/sso/code", "login"),
+    (Method::POST, "/v1/sso/token", "new_token"),
     (Method::POST, "/v1/password", "new_password"),
     (Method::POST, "/v1/logout", "logout"),
     (Method::POST, "/v1/logout/others", "logout"),

@@ -17,6 +17,9 @@ use super::{Rest, peer_of};
 use crate::auth::{KnownAddresses, RateLimiter};
 use crate::config::Limits;
 
+/// Calls of one single sign-on.
+const SIGN_ON_CALLS: u32 = 3;
+
 /// Groups that a user can create at once, the same as on a WebSocket.
 const GROUPS_AT_ONCE: u32 = 100;
 /// Groups that a user can create per second after the first `GROUPS_AT_ONCE`.
@@ -48,6 +51,8 @@ pub(super) struct RateLimits {
     guesses_with_token: RateLimiter,
     /// Addresses from which users have logged in before.
     known_addresses: KnownAddresses,
+    /// Calls of single sign-on for each address.
+    sign_ons: RateLimiter,
     /// Logins and registrations for each address.
     logins: RateLimiter,
     /// Additional logins of users at their known login addresses, after `logins` is used up.
@@ -125,6 +130,7 @@ impl RateLimits {
             reserve: per_minute(limits.login_failures_per_user_per_minute),
             guesses_with_token: per_minute(limits.login_failures_per_minute),
             known_addresses: KnownAddresses::default(),
+            sign_ons: per_minute(limits.logins_per_address_per_minute * SIGN_ON_CALLS),
             logins: per_minute(limits.logins_per_address_per_minute),
             logins_from_known: per_minute(limits.login_failures_per_minute),
             messages: per_second(limits.http_messages_per_second),
@@ -201,6 +207,11 @@ impl RateLimits {
             return Ok(());
         }
         taken
+    }
+
+    /// Counts a call of single sign-on.
+    pub(super) fn sign_on(&self, from: Option<IpAddr>) -> Result<(), Problem> {
+        take_of_address(&self.sign_ons, from, "too many logins from this address; try again later")
     }
 
     /// Counts a request of an address.

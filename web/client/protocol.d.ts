@@ -1092,6 +1092,50 @@ export type SignedLink = {
   url: string;
 };
 
+/** Answer of the identity provider. */
+export type SsoCodeRequest = {
+  /** Query parameter `code` with which the browser has returned. */
+  code: string;
+  /** The same address as in `POST /v1/sso/start`. */
+  redirect_uri: string;
+  /** Secret from the answer of `POST /v1/sso/start`. */
+  verifier: string;
+};
+
+/** Beginning of a login at the identity provider. */
+export type SsoStart = {
+  /** Random value. The client must refuse an answer of the provider with another `state`. */
+  state: string;
+  /** Address of the provider's login page, to open in a browser. */
+  url: string;
+  /** Secret for `POST /v1/sso/code` (PKCE code verifier). */
+  verifier: string;
+};
+
+/** Return address of a login at the identity provider. */
+export type SsoStartRequest = {
+  /** Address to which the provider sends the browser back. The provider must know this address. */
+  redirect_uri: string;
+};
+
+/** Confirmed login at the identity provider. */
+export type SsoTicket = {
+  /** Secret for `POST /v1/sso/token`, valid for two minutes. */
+  ticket: string;
+  /** Name of the user in this cluster. */
+  user: UserId;
+};
+
+/** Confirmed login, and the device that gets its token. */
+export type SsoTokenRequest = {
+  /** Device of the client. Only this device can use the token. */
+  device: DeviceId;
+  /** Name of the device for people, which the list of devices shows. */
+  label?: DeviceLabel | null;
+  /** Secret from the answer of `POST /v1/sso/code`. */
+  ticket: string;
+};
+
 /** Stored file. */
 export type StoredFile = {
   /** Id of the file. */
@@ -1512,6 +1556,12 @@ export interface Calls {
   "PUT /v1/settings/directory": { given: UpdateDirectorySettingRequest; ok: DirectorySettingResponse };
   /** Opens a WebSocket connection. */
   "GET /v1/socket": { given: {}; ok: void };
+  /** Exchanges the code of the identity provider for the user's name and a ticket. */
+  "POST /v1/sso/code": { given: SsoCodeRequest; ok: SsoTicket };
+  /** Begins a login through the identity provider (OpenID Connect). */
+  "POST /v1/sso/start": { given: SsoStartRequest; ok: SsoStart };
+  /** Exchanges the ticket of a single sign-on for the access token of a device. */
+  "POST /v1/sso/token": { given: SsoTokenRequest; ok: TokenResponse };
   /** Exchanges a valid access token for a new one with a later expiry time. */
   "POST /v1/token": { given: {}; ok: TokenResponse };
   /** Get credentials for calls. */

@@ -160,6 +160,7 @@ impl Router {
             ShardRequest::Question { request, question } => {
                 let level = match question {
                     Question::Directory(_) => directory::LEVEL,
+                    Question::Register(_) if asked.user.is_name_record() => 3,
                     Question::EraseMessage { .. }
                     | Question::Subscribe { .. }
                     | Question::EndSubscription(_)

@@ -25,6 +25,7 @@ pub(super) fn check(findings: &mut Findings, auth: &Auth) {
     }
     if let Some(of) = &auth.issuer {
         issuer(findings, of);
+        sign_on(findings, of);
     }
 }
 
@@ -74,15 +75,15 @@ fn issuer(findings: &mut Findings, issuer: &Issuer) {
     ];
     let mut sources = sources.iter().filter(|(_, is_set)| *is_set).map(|(name, _)| *name);
     match (sources.next(), sources.next()) {
-        (None, _) => {
-            let what = "requires jwks_url = \"https://…\", jwks = \"file.json\" or public_key = \"file.pem\"";
+        (None, _) if issuer.client_id.is_none() => {
+            let what = "requires jwks_url = \"https://…\", jwks = \"file.json\" or public_key = \"file.pem\"; for single sign-on, issuer and client_id are enough";
             findings.wrong("auth.issuer", what);
         }
         (Some(first), Some(second)) => {
             let what = format!("cannot be combined with {first}; remove one of them");
             findings.wrong(format!("auth.issuer.{second}"), what);
         }
-        (Some(_), None) => {}
+        _ => {}
     }
     let is_address = |url: &str| is_url(url.split('?').next().unwrap_or_default());
     if let Some(url) = &issuer.jwks_url
@@ -100,15 +101,68 @@ fn issuer(findings: &mut Findings, issuer: &Issuer) {
         ("auth.issuer.user_claim", Some(issuer.user_claim.as_str())),
         ("auth.issuer.name_claim", Some(issuer.name_claim.as_str())),
         ("auth.issuer.picture_claim", Some(issuer.picture_claim.as_str())),
+        ("auth.issuer.client_id", issuer.client_id.as_deref()),
+        ("auth.issuer.client_secret", issuer.client_secret.as_ref().map(|secret| secret.reveal())),
+        ("auth.issuer.label", issuer.label.as_deref().map(str::trim)),
     ];
     for (key, name) in names {
         if name == Some("") {
             findings.wrong(key, "must not be empty; set a value or remove the line");
         }
     }
-    if issuer.audience.is_none() {
+    if issuer.audience.is_none() && issuer.client_id.is_none() {
         let what =
             "has no audience, so tokens that the issuer made for other services are accepted, too";
         findings.unwise("auth.issuer", what);
+    }
+}
+
+/// Checks that the settings of single sign-on are complete.
+fn sign_on(findings: &mut Findings, issuer: &Issuer) {
+    if issuer.client_id.is_none() {
+        if issuer.client_secret.is_some() || issuer.label.is_some() {
+            let what =
+                "has client_secret or label without client_id; set client_id for single sign-on";
+            findings.wrong("auth.issuer", what);
+        }
+        return;
+    }
+    match issuer.issuer.as_deref() {
+        Some(url) if !is_url(url) || url.contains("/.well-known/") => {
+            let what = format!(
+                "must be the address of the provider without /.well-known/, such as \
+                 \"https://id.example.org\", not {url:?}"
+            );
+            findings.wrong("auth.issuer.issuer", what);
+        }
+        Some(url) if url.starts_with("http://") => {
+            let what = "uses http://, so others in the network can read and forge logins";
+            findings.unwise("auth.issuer.issuer", what);
+        }
+        Some(_) => {}
+        None => {
+            let what = "requires the address of the provider: issuer = \"https://…\"";
+            findings.wrong("auth.issuer.client_id", what);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::Config;
+
+    #[test]
+    fn incomplete_single_sign_on_is_refused_without_showing_the_secret() {
+        let base = Config::dev(1, 8080, "data".as_ref(), &"s".repeat(32), &"c".repeat(16));
+        for (lines, says) in [
+            ("client_id = 'chat'", "requires the address of the provider"),
+            ("client_id = 'chat'\nissuer = 'id.example.org'", "must be the address"),
+            ("client_id = ''\nissuer = 'https://id.example.org'", "must not be empty"),
+            ("jwks = 'keys.json'", "without client_id"),
+        ] {
+            let text = format!("{base}\n[auth.issuer]\nclient_secret = 'swordfish'\n{lines}");
+            let error = Config::parse("my.toml", &text).unwrap_err().to_string();
+            assert!(error.contains(says) && !error.contains("swordfish"), "{error}");
+        }
     }
 }

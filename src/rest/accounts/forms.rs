@@ -147,11 +147,16 @@ fn login_from(
     let user = input::name("user", UserId::parse(&user))?;
     let password = input::text("password", password)?;
     short_enough("password", &password)?;
+    Ok(Login { user, password, login: device_login(device, label)? })
+}
+
+/// Parses the fields `device` and `label` of a login.
+pub(super) fn device_login(device: Raw<'_>, label: Raw<'_>) -> Result<NewLogin, Problem> {
     let device = input::optional_text("device", device)?;
     let device =
         device.map(|device| input::name("device", DeviceId::parse(&device))).transpose()?;
     let label = input::optional_text("label", label)?.map(label_from).transpose()?;
-    Ok(Login { user, password, login: NewLogin { revocations: 0, device, label } })
+    Ok(NewLogin { revocations: 0, device, label })
 }
 
 fn label_from(label: String) -> Result<Box<str>, Problem> {

@@ -210,6 +210,11 @@ fn beside(signer: &Signer, dir: &tempfile::TempDir) -> Stage {
             name_claim: "name".to_owned(),
             picture_claim: "picture".to_owned(),
             reload: None,
+            client_id: None,
+            client_secret: None,
+            label: None,
+            session: Duration::from_secs(86_400),
+            user_name_claims: None,
         });
     })
 }

@@ -6,5 +6,6 @@ mod directory;
 mod export_and_deletion;
 pub(crate) mod key_directory;
 mod people;
+mod sign_on;
 mod tokens;
 mod user_commands;

@@ -198,6 +198,11 @@ async fn every_http_call_answers_as_the_openapi_document_says() {
         if !token.is_empty() {
             walk.refusals().await;
         }
+        if walk.path.starts_with("/v1/sso/") {
+            // This cluster has no provider. `accounts/sign_on.rs` checks the other answers.
+            assert_eq!(walk.examples().await[0].status, 404, "{}", walk.call);
+            continue;
+        }
         if walk.path == "/v1/devices/{device}" {
             Socket::login(&url, &token, "tablet").await.leave().await;
         }

@@ -49,6 +49,8 @@ auth = { own_tokens = false, issuer = { public_key = "DIR/key.pem" } }
 auth.issuer = { jwks = "DIR/keys.json", issuer = "me", audience = "me", user_claim = "name" }
 auth.issuer = { public_key = "DIR/key.pem", leeway_s = 600, reload_s = 1 }
 auth.issuer = { jwks_url = "http://127.0.0.1:SPARE/", name_claim = "nick", picture_claim = "icon" }
+auth.issuer = { issuer = "http://127.0.0.1:SPARE", client_id = "me", client_secret = "x", label = "Me" }
+auth.issuer = { public_key = "DIR/key.pem", session_hours = 1, user_name_claims = ["nick"] }
 admin.token = "another-token-for-tests-only"
 admin.audit_log = "DIR/audit.jsonl"
 mailbox.expiry_days = 1

@@ -45,6 +45,9 @@ impl ShardLeader {
             Ok(change) if !change.is_known_at(replica.state().level()) => {
                 out.push(Output::refusal(requester, Refusal::Upgrading));
             }
+            Ok(_) if user.is_name_record() && replica.state().level() < 3 => {
+                out.push(Output::refusal(requester, Refusal::Upgrading));
+            }
             Ok(change) => {
                 let reply = account::reply_to(&user, requester, &change);
                 self.replies.propose_change(replica, user, change, reply, out);

@@ -1,0 +1,251 @@
+//! Provider: the authorization code flow of OpenID Connect, with PKCE (RFC 7636).
+//!
+//! Owns      no state of a flow, so each step can go to another node. The client keeps `state` and
+//!           the verifier.
+//! Promises  a code is useless without the verifier. The nonce is a hash of the verifier, so this
+//!           also holds with a provider that ignores PKCE.
+//! Never     stores or logs a token of the provider, or passes one to the client.
+//! Fails by  refusing new logins while the provider is unreachable.
+
+use actors::ids::Timestamp;
+use actors::message::Refusal;
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
+use hyper::{Request, StatusCode};
+use rand::Rng;
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use tokio::sync::Semaphore;
+
+use super::discovery::Endpoints;
+use super::issuer::Issuer;
+use super::issuer_http::{IssuerHttp, unexpected};
+use super::issuer_names::Identity;
+use super::keys::KeysRefused;
+use super::refusals::{Cause, Quoted};
+use crate::config::{self, Secret};
+
+/// Maximum number of requests that wait for the provider. Each has one connection.
+const WAITING_MAX: usize = 64;
+
+/// Beginning of a flow.
+pub struct Authorization {
+    /// Address of the provider's login page, with all parameters.
+    pub url: String,
+    /// Random value that the provider's answer must repeat.
+    pub state: String,
+    /// Secret without which the code of the answer is useless.
+    pub verifier: String,
+}
+
+/// Answer of the provider, with the values from the beginning of its flow.
+pub struct AuthorizationCode {
+    /// Code from the provider.
+    pub code: String,
+    /// Secret of the [`Authorization`].
+    pub verifier: String,
+    /// Address to which the provider has sent the code.
+    pub redirect_uri: String,
+}
+
+/// Reason why a single sign-on has failed. The texts in the variants are for the operator's log.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SignOnRefused {
+    /// The configuration has no client id.
+    #[error("single sign-on is disabled on this cluster (`auth.issuer.client_id`)")]
+    Disabled,
+    /// Too many requests wait for the provider.
+    #[error("too many logins wait for the identity provider; try again in a few seconds")]
+    Busy,
+    /// The provider gives no usable answer.
+    #[error("the identity provider gives no usable answer; try again later, or tell the operator")]
+    Provider(String),
+    /// The settings of the cluster and of the provider differ.
+    #[error(
+        "the answer of the identity provider does not match `auth.issuer`; the operator finds the \
+         cause in the node's log"
+    )]
+    Settings(String),
+    /// The code is not valid.
+    #[error("the code is unknown, used, expired or from another login; start the login again")]
+    Code(String),
+    /// The ticket is not valid.
+    #[error("the ticket is unknown, used or expired; start the login again")]
+    Ticket,
+    /// The account is locked or deleted, or its mailbox cannot be opened.
+    #[error(transparent)]
+    Mailbox(#[from] Refusal),
+}
+
+/// Identity provider at which the cluster is a client.
+pub(super) struct Provider {
+    address: String,
+    client_id: String,
+    client_secret: Option<Secret>,
+    http: IssuerHttp,
+    waiting: Semaphore,
+}
+
+/// Answer of the token endpoint (RFC 6749, sections 5.1 and 5.2).
+#[derive(Default, Deserialize)]
+struct TokenAnswer {
+    id_token: Option<String>,
+    access_token: Option<String>,
+    error: Option<String>,
+}
+
+impl Provider {
+    /// Returns the provider, if the settings turn single sign-on on.
+    pub(super) fn of(settings: &config::Issuer) -> Result<Option<Self>, KeysRefused> {
+        let (Some(address), Some(client_id)) = (&settings.issuer, &settings.client_id) else {
+            return Ok(None);
+        };
+        let malformed = |what| KeysRefused::Malformed { path: address.into(), what };
+        Ok(Some(Self {
+            address: address.clone(),
+            client_id: client_id.clone(),
+            client_secret: settings.client_secret.clone(),
+            http: IssuerHttp::new().map_err(malformed)?,
+            waiting: Semaphore::new(WAITING_MAX),
+        }))
+    }
+
+    /// Begins a flow. The provider decides whether `redirect_uri` is permitted.
+    pub(super) async fn start(&self, redirect_uri: &str) -> Result<Authorization, SignOnRefused> {
+        let _slot = self.waiting.try_acquire().map_err(|_| SignOnRefused::Busy)?;
+        let endpoints = self.discover().await?;
+        let (state, verifier) = (random_text(), random_text());
+        let query = form(&[
+            ("response_type", "code"),
+            ("client_id", &self.client_id),
+            ("redirect_uri", redirect_uri),
+            ("scope", &endpoints.scope()),
+            ("state", &state),
+            ("nonce", &nonce_of(&verifier)),
+            ("code_challenge", &hash_text(&verifier)),
+            ("code_challenge_method", "S256"),
+        ]);
+        let page = endpoints.authorization_endpoint;
+        let separator = if page.contains('?') { '&' } else { '?' };
+        Ok(Authorization { url: format!("{page}{separator}{query}"), state, verifier })
+    }
+
+    /// Ends a flow: uses the code up, and returns the user who has logged in.
+    pub(super) async fn identify(
+        &self,
+        code: &AuthorizationCode,
+        issuer: &Issuer,
+        now: impl Fn() -> Timestamp,
+    ) -> Result<Identity, SignOnRefused> {
+        let _slot = self.waiting.try_acquire().map_err(|_| SignOnRefused::Busy)?;
+        let endpoints = self.discover().await?;
+        let answer = self.exchange(code, &endpoints).await?;
+        let id_token = answer.id_token.unwrap_or_default();
+        let claims = issuer.verify_id_token(&id_token, &self.client_id, now()).await;
+        let claims = claims.map_err(unfit)?;
+        if claims.get("nonce").and_then(Value::as_str) != Some(nonce_of(&code.verifier).as_str()) {
+            return Err(SignOnRefused::Code("the ID token has another nonce".to_owned()));
+        }
+        let identity = issuer.identity(&claims).map_err(unfit)?;
+        let endpoint = endpoints.userinfo_endpoint.filter(|_| issuer.lacks_details(&claims));
+        let Some((url, token)) = endpoint.zip(answer.access_token) else { return Ok(identity) };
+        match self.user_info(&url, &token).await {
+            Ok(mut details) if details.get("sub") == claims.get("sub") => {
+                details.extend(claims);
+                issuer.identity(&details).map_err(unfit)
+            }
+            // A short outage must not give a new user an unreadable name for ever.
+            Err(why) if identity.readable.is_empty() => {
+                Err(SignOnRefused::Provider(format!("{url}: {why}")))
+            }
+            Ok(_) | Err(_) => Ok(identity),
+        }
+    }
+
+    /// Loads the endpoints without a cache, so that no browser is sent to a provider that is down.
+    async fn discover(&self) -> Result<Endpoints, SignOnRefused> {
+        Endpoints::discover(&self.http, &self.address).await.map_err(SignOnRefused::Provider)
+    }
+
+    /// Trades a code for an answer with an ID token.
+    async fn exchange(
+        &self,
+        code: &AuthorizationCode,
+        endpoints: &Endpoints,
+    ) -> Result<TokenAnswer, SignOnRefused> {
+        let url = &endpoints.token_endpoint;
+        let mut head = Request::post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let mut fields = vec![
+            ("grant_type", "authorization_code"),
+            ("code", code.code.as_str()),
+            ("code_verifier", code.verifier.as_str()),
+            ("redirect_uri", code.redirect_uri.as_str()),
+        ];
+        let id = self.client_id.as_str();
+        match self.client_secret.as_ref().map(Secret::reveal) {
+            Some(secret) if endpoints.takes_basic() => {
+                head = head.header(AUTHORIZATION, basic(id, secret));
+            }
+            Some(secret) => fields.extend([("client_id", id), ("client_secret", secret)]),
+            None => fields.push(("client_id", id)),
+        }
+        let failed = |why: String| SignOnRefused::Provider(format!("{url}: {why}"));
+        let response = self.http.send(head, form(&fields)).await.map_err(failed)?;
+        let answer: TokenAnswer = serde_json::from_slice(response.body()).unwrap_or_default();
+        match answer.error.as_deref() {
+            None if response.status().is_success() && answer.id_token.is_some() => Ok(answer),
+            Some("invalid_grant") => Err(SignOnRefused::Code(format!("{url}: invalid_grant"))),
+            Some(error) if !is_temporary(response.status()) => {
+                Err(SignOnRefused::Settings(format!(
+                    "{url}: {:?}; compare auth.issuer.client_id and client_secret with the provider",
+                    Quoted::from(error)
+                )))
+            }
+            _ => Err(failed(format!("no ID token: {}", unexpected(&response)))),
+        }
+    }
+
+    /// Returns the claims of the UserInfo endpoint, or none if the provider withholds them. Many
+    /// providers leave name and mail address out of the ID token.
+    async fn user_info(&self, url: &str, token: &str) -> Result<Map<String, Value>, String> {
+        let head = Request::get(url).header(AUTHORIZATION, format!("Bearer {token}"));
+        let response = self.http.send(head, String::new()).await?;
+        if is_temporary(response.status()) {
+            return Err(unexpected(&response));
+        }
+        Ok(serde_json::from_slice(response.body()).unwrap_or_default())
+    }
+}
+
+fn unfit(cause: Cause) -> SignOnRefused {
+    let why = format!("ID token refused: {cause}");
+    if cause == Cause::NoKeys { SignOnRefused::Provider(why) } else { SignOnRefused::Settings(why) }
+}
+
+fn is_temporary(status: StatusCode) -> bool {
+    status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
+}
+
+/// Returns the header with the client's credentials. Both are encoded (RFC 6749, section 2.3.1).
+fn basic(id: &str, secret: &str) -> String {
+    let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+    format!("Basic {}", STANDARD.encode(format!("{}:{}", encoded(id), encoded(secret))))
+}
+
+fn form(fields: &[(&str, &str)]) -> String {
+    form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
+}
+
+fn random_text() -> String {
+    URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 32]>())
+}
+
+fn hash_text(text: &str) -> String {
+    URL_SAFE_NO_PAD.encode(digest(&SHA256, text.as_bytes()))
+}
+
+fn nonce_of(verifier: &str) -> String {
+    hash_text(&format!("nonce {verifier}"))
+}
