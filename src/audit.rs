@@ -20,6 +20,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use actors::ids::UserId;
+use actors::message::invitation::InvitationId;
 use serde::Serialize;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
@@ -42,6 +43,7 @@ tokio::task_local! {
 struct Request {
     client: Option<IpAddr>,
     user: OnceLock<UserId>,
+    invitation: OnceLock<InvitationId>,
 }
 
 /// Event for the audit log.
@@ -73,6 +75,8 @@ struct Line<'a> {
     client: Option<IpAddr>,
     #[serde(skip_serializing_if = "Option::is_none")]
     user: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    invitation: Option<String>,
     #[serde(flatten)]
     event: Event<'a>,
 }
@@ -128,7 +132,7 @@ pub fn read(filter: &Filter) -> io::Result<EventPage> {
 /// This is no `async fn`, because its future would have room for `request` twice. Each connection
 /// would then need several KiB more.
 pub fn of_client<F: Future>(client: Option<IpAddr>, request: F) -> impl Future<Output = F::Output> {
-    REQUEST.scope(Request { client, user: OnceLock::new() }, request)
+    REQUEST.scope(Request { client, user: OnceLock::new(), invitation: OnceLock::new() }, request)
 }
 
 /// Names the user of the present request, for its events.
@@ -136,6 +140,11 @@ pub fn about(user: &UserId) {
     let _nobody_logs = REQUEST.try_with(|request| {
         let _known = request.user.set(user.clone());
     });
+}
+
+/// Names the invitation of the present request, for its events.
+pub fn about_invitation(id: InvitationId) {
+    let _nobody_logs = REQUEST.try_with(|request| request.invitation.set(id));
 }
 
 /// Returns whether the user of the present request is known.
@@ -186,8 +195,10 @@ impl AuditLog {
     }
 
     fn write(&self, client: Option<IpAddr>, user: Option<&str>, event: Event<'_>) {
+        let invitation = REQUEST.try_with(|request| request.invitation.get().copied());
+        let invitation = invitation.ok().flatten().map(|id| id.to_string());
         let client = client.map(|client| client.to_canonical());
-        let line = Line { time: now(), node: &self.node, client, user, event };
+        let line = Line { time: now(), node: &self.node, client, user, invitation, event };
         let mut line = serde_json::to_vec(&line).unwrap_or_default();
         line.push(b'\n');
         if self.jobs.try_send(Job::Line(line)).is_err() {

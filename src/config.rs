@@ -36,7 +36,7 @@ use serde::Deserialize;
 use paths::Bases;
 
 pub use admin::Admin;
-pub use auth::{Auth, Issuer};
+pub use auth::{Auth, Inviters, Issuer};
 pub use check::is_log_filter;
 pub(crate) use check::{is_name, not_a_name};
 pub(crate) use http::origin_of;

@@ -105,7 +105,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         tokio::spawn(test_faults::crash_on_signal(node.workers().clone())),
         tokio::spawn(recorder.upkeep()),
     ];
-    let rest = Arc::new(rest(&config, node.router(), &tokens));
+    let rest = Arc::new(rest(&config, &own, node.router(), &tokens));
     let files =
         Files::start(&config, &own, &rest, node.router(), files, listeners.connections(), tls)?;
     view.add_media(files.media());
@@ -152,12 +152,15 @@ async fn failure(node: &chat::Node, own: &config::Node) -> Result<(), NodeError>
     NodeError::after(health, own.data.clone())
 }
 
-fn rest(config: &Config, router: &Router, tokens: &Arc<Tokens>) -> Rest {
+fn rest(config: &Config, own: &config::Node, router: &Router, tokens: &Arc<Tokens>) -> Rest {
     let cluster = router.clone();
     let urls =
         move || cluster.nodes().nodes.values().map(|node| node.contact.url.clone()).collect();
     let nodes = config.http.chat.then(|| Arc::new(urls) as rest::NodeUrls);
-    Rest::new(config, Arc::new(router.clone()), Arc::clone(tokens)).with_nodes(nodes)
+    Rest::new(config, Arc::new(router.clone()), Arc::clone(tokens))
+        .with_nodes(nodes)
+        .with_chat_url(config.auth.page_url(own))
+        .with_abort_after(test_faults::registration())
 }
 
 /// Reloads the keys of the token issuer when their file changes and when the operator asks. The

@@ -146,6 +146,12 @@ impl UserId {
         Self(format_compact!("k:{user}"))
     }
 
+    /// Returns the owner of the mailbox with the operators' invitations. Since level 3.
+    #[must_use]
+    pub fn of_operators() -> Self {
+        Self(CompactString::const_new("o:invitations"))
+    }
+
     /// Returns the user if this is the owner of a key directory, otherwise `None`.
     #[must_use]
     pub fn user_of_keys(&self) -> Option<Self> {
@@ -162,6 +168,7 @@ impl UserId {
     pub fn parse_owner(name: &str) -> Result<Self, BadName> {
         match name.split_once(':') {
             Some(("n", hash)) => Self::parse(hash).map(|_| Self::of_name_record(hash)),
+            Some(("o", "invitations")) => Ok(Self::of_operators()),
             Some(("g", group)) => GroupId::parse(group).map(|group| Self::of_group(&group)),
             Some(("k", user)) => Self::parse(user).map(|user| Self::of_keys(&user)),
             _ => Self::parse(name),

@@ -61,6 +61,7 @@
 //! **Level 3** gives each device a long-lived key package.
 //! Each shard stores a [directory](crate::directory) of its accounts.
 //! Name records store the readable names of an external issuer's users.
+//! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //!
 //! # Adding a level
 //!

@@ -7,9 +7,11 @@ mod entry;
 mod erasure;
 pub mod group;
 pub mod history;
+pub mod invitation;
 pub mod keys;
 pub mod people;
 mod refusal;
+pub mod sign_in;
 
 use std::sync::Arc;
 

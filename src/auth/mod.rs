@@ -22,6 +22,7 @@ mod issuer_names;
 mod key_source;
 mod keys;
 mod known_addresses;
+pub(crate) mod passkeys;
 mod passwords;
 mod provider;
 mod rate_limiter;

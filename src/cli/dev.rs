@@ -130,7 +130,7 @@ impl<'a> DevCluster<'a> {
             eprintln!("warning: {warning}");
         }
         if let Some(node) = self.config.nodes.first().filter(|_| self.config.http.chat) {
-            eprintln!("open {}", node.url);
+            eprintln!("open {}", self.config.auth.page_url(node));
         }
         let urls: Vec<&str> = self.config.nodes.iter().map(|node| node.url.as_str()).collect();
         say(format_args!("ready {}", urls.join(" ")));

@@ -17,6 +17,7 @@ mod explain;
 mod file_copy;
 mod files;
 mod http;
+mod invite;
 mod logging;
 mod manual;
 mod node;
@@ -219,6 +220,13 @@ enum Command {
     /// without that file, set --url and the environment variable ROOKERY_ADMIN_TOKEN.
     #[command(after_help = "Example: rookery user add alice --config cluster.toml")]
     User(user::User),
+    /// Print a link with which people create an account, or replace a forgotten password.
+    ///
+    /// Works also while registration is closed. A terminal shows the link as a QR code, too.
+    #[command(after_help = "Examples:\n  \
+        rookery invite --group Family --uses 30 --config cluster.toml\n  \
+        rookery invite --reset alice --config cluster.toml")]
+    Invite(invite::Invite),
     /// Write manual pages and completions of shells, for packages.
     #[command(hide = true)]
     Manual {
@@ -361,6 +369,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Files(options) => block_on(files::run(options)),
         Command::Explain(options) => block_on(explain::run(options)),
         Command::Token(token) => token::run(&token.config, &token.user, token.days, token.json),
+        Command::Invite(invite) => block_on(invite::run(invite)),
         Command::User(user) => block_on(user::run(user)),
         Command::Manual { to } => manual::run(&to),
     };

@@ -57,6 +57,8 @@ enum UserCommand {
         user: String,
     },
     /// Set a new password, and log the user out on all devices.
+    ///
+    /// Passkeys and invitations stay valid. For a stolen account, use `rookery invite --reset`.
     #[command(after_help = "Example: rookery user password alice --generate")]
     Password {
         /// Name of the user.
@@ -172,7 +174,7 @@ async fn change(client: &AdminClient, user: &str, action: &str, done: &str, json
 }
 
 /// Returns the path of a user in the admin API. Names need no percent encoding.
-fn path_of(user: &str) -> Result<String, Failure> {
+pub(super) fn path_of(user: &str) -> Result<String, Failure> {
     Ok(format!("/admin/users/{}", valid(user)?))
 }
 
@@ -238,6 +240,7 @@ const fn state(state: AccountState) -> &'static str {
 const fn login(login: LoginBy) -> &'static str {
     match login {
         LoginBy::Password => "password",
+        LoginBy::Passkey => "passkey",
         LoginBy::Issuer => "issuer",
         LoginBy::Token => "token",
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::{Secret, units};
+use super::{Node, Secret, units};
 
 /// Authentication of users.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -22,6 +22,12 @@ pub struct Auth {
     /// Whether users can log in with a password.
     #[serde(default = "yes")]
     pub login: bool,
+    /// People who can create invitations.
+    #[serde(default)]
+    pub invite: Inviters,
+    /// Domain to which passkeys are bound; `None` disables passkeys.
+    #[serde(default)]
+    pub passkey_domain: Option<String>,
     /// Whether tokens signed with `token_secret` are accepted. If not, an issuer is required.
     #[serde(default = "yes")]
     pub own_tokens: bool,
@@ -37,6 +43,29 @@ pub struct Auth {
     /// The operator's own issuer of tokens.
     #[serde(default)]
     pub issuer: Option<Issuer>,
+}
+
+/// People who can create invitations.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Inviters {
+    /// Only operators.
+    #[default]
+    Operators,
+    /// Operators and all users.
+    Users,
+}
+
+impl Auth {
+    /// Returns the URL at which people open the pages of a node. Browsers refuse passkeys at an IP
+    /// address, so the domain `localhost` replaces the loopback address.
+    #[must_use]
+    pub fn page_url(&self, node: &Node) -> String {
+        match self.passkey_domain.as_deref() {
+            Some("localhost") => node.url.replacen("://127.0.0.1:", "://localhost:", 1),
+            _ => node.url.clone(),
+        }
+    }
 }
 
 const fn yes() -> bool {

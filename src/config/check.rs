@@ -28,6 +28,7 @@ pub(super) fn check(config: &Config, page: &Page<'_>) -> Findings {
     log(&mut findings, config);
     admin::check(&mut findings, config);
     auth::check(&mut findings, &config.auth);
+    auth::passkeys(&mut findings, &config.auth, &config.nodes);
     http::check(&mut findings, &config.http);
     push::check(&mut findings, &config.push);
     media::check(&mut findings, config);

@@ -137,6 +137,16 @@ fn wrong_types_are_refused() {
     check("127.0.0.1:8082\"", "localhost:8082\"", "listen of node \"c\"", &says);
     let says = format!("{must}\"127.0.0.1:99999\"");
     check("127.0.0.1:8281\"", "127.0.0.1:99999\"", "cluster_listen of node \"b\"", &says);
+    let invite = "invite = \"operators\"";
+    check(invite, "invite = \"all\"", "auth.invite", "`users`");
+    for domain in ["https://example.org", "example.org:443", "127.0.0.1", ""] {
+        check(
+            invite,
+            &format!("passkey_domain = {domain:?}"),
+            "auth.passkey_domain",
+            "domain name",
+        );
+    }
     check("open_registration = true", "open_registration = 1", "auth.open_registration", "`1`");
 }
 

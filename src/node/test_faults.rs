@@ -9,6 +9,7 @@ use rand::Rng;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::media::TestFaults;
+use crate::rest::RegistrationStep;
 
 /// Variable for crash tests: with it, each SIGUSR1 makes the actors of one random user fail.
 const CRASH_ON_SIGNAL: &str = "ROOKERY_CRASH_ON_SIGUSR1";
@@ -24,6 +25,18 @@ const FILES_FAULT: &str = "ROOKERY_FILES_FAULT";
 /// Variable for tests of lost nodes: time between two repairs of the stored files, in milliseconds. A
 /// node counts as lost after five times this time.
 const FILES_REPAIR: &str = "ROOKERY_FILES_REPAIR_MS";
+
+/// Variable for tests of invitations: step of a registration after which the process ends.
+const REGISTRATION_FAULT: &str = "ROOKERY_REGISTRATION_FAULT";
+
+/// Returns the step of a registration after which the process ends, if enabled.
+pub(super) fn registration() -> Option<RegistrationStep> {
+    match std::env::var(REGISTRATION_FAULT).ok()?.as_str() {
+        "reserved" => Some(RegistrationStep::Reserved),
+        "created" => Some(RegistrationStep::Created),
+        _ => None,
+    }
+}
 
 /// Returns the settings for tests of stored files.
 pub(super) fn files() -> TestFaults {

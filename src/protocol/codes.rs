@@ -7,6 +7,7 @@
 //! Fails by  nothing.
 
 use actors::message::Refusal;
+use actors::message::sign_in::Refused;
 use utoipa::ToSchema;
 
 /// Machine-readable reason of a refused request.
@@ -98,7 +99,9 @@ impl Code {
             Self::Forbidden => "the user or the cluster's settings do not permit this operation",
             Self::NotFound => "no user, group, message or path has this name",
             Self::Conflict => "the request contradicts the stored state",
-            Self::Gone => "the account of the caller or of the named user was deleted",
+            Self::Gone => {
+                "the account of the caller or of the named user was deleted, or the link has ended"
+            }
             Self::TooLarge => "the request, a field or a list exceeds its size limit",
             Self::MailboxFull => {
                 "too many undelivered messages wait for the recipient; repeat after the recipient was online"
@@ -137,6 +140,23 @@ impl From<Refusal> for Code {
             Refusal::Oneself => Self::BadRequest,
             Refusal::Unavailable | Refusal::Upgrading => Self::Unavailable,
             Refusal::Overloaded => Self::RateLimited,
+            Refusal::SignIn(refused) => refused.into(),
+        }
+    }
+}
+
+impl From<Refused> for Code {
+    fn from(refused: Refused) -> Self {
+        match refused {
+            Refused::UnknownLink => Self::NotFound,
+            Refused::UsedLink | Refused::ExpiredLink => Self::Gone,
+            Refused::ReservedLink | Refused::LastCredential => Self::Conflict,
+            Refused::TooManyInvitations | Refused::TooManyPasskeys => Self::TooLarge,
+            // With `Unauthenticated`, clients would discard a valid token.
+            Refused::UnknownPasskey
+            | Refused::UsedChallenge
+            | Refused::ExpiredChallenge
+            | Refused::UserOfIssuer => Self::Forbidden,
         }
     }
 }

@@ -69,7 +69,8 @@ pub(crate) fn read(secret: &str) -> Option<(GroupId, LinkHash)> {
     Some((GroupId::parse(group).ok()?, hash(secret)))
 }
 
-fn hash(secret: &str) -> LinkHash {
+/// Returns the hash that the cluster stores in place of the secret of a link.
+pub(crate) fn hash(secret: &str) -> LinkHash {
     let mut hash = [0; 32];
     hash.copy_from_slice(digest(&SHA256, secret.as_bytes()).as_ref());
     LinkHash(hash)

@@ -22,8 +22,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Caller, TimedBackend};
+use super::passkeys::PasskeySummary;
 use super::problem::{Code, Problem};
-use super::{Rest, directory, history};
+use super::{InvitationSummary, Rest, directory, history, invitations, sign_in};
 use crate::auth::VerifiedToken;
 use crate::protocol::schemas::{Device, DeviceLabel, Group, Role, SeenBy, User};
 
@@ -106,6 +107,10 @@ pub(super) enum Line<'a> {
         #[schema(value_type = User)]
         user: &'a str,
     },
+    /// Passkey of the user.
+    Passkey(PasskeySummary),
+    /// Invitation that the user has created.
+    Invitation(InvitationSummary),
     /// Group that the user is a member of.
     Group {
         /// Id of the group.
@@ -242,9 +247,9 @@ enum Stage {
 /// Downloads the caller's account data and messages.
 ///
 /// The answer has one JSON object per line, each an `ExportLine`: account, devices, profile,
-/// settings, directory entry, blocked users, groups and messages, in this order. Each user can run
-/// one export at a time on a node; another is refused with 429 `rate_limited`. If the connection
-/// breaks, start again from the beginning.
+/// settings, directory entry, blocked users, passkeys, invitations, groups and messages, in this
+/// order. Each user can run one export at a time on a node; another is refused with 429
+/// `rate_limited`. If the connection breaks, start again from the beginning.
 #[utoipa::path(
     get,
     path = "/v1/export",
@@ -341,6 +346,7 @@ async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
         part.extend(line(&Line::Device { device, label, last_seen_ms, acked_n }));
     }
     part.extend(people(rest, user).await?);
+    part.extend(passkeys_and_invitations(rest, user).await?);
     Ok(part)
 }
 
@@ -366,6 +372,19 @@ async fn people(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
         }
     }
     Ok(part)
+}
+
+async fn passkeys_and_invitations(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
+    let passkeys = match sign_in::query(rest, user, actors::message::sign_in::Query::Account).await
+    {
+        Ok(Answer::Account(account)) => account.passkeys,
+        // An older leader stores neither.
+        Ok(_) | Err(Refusal::Upgrading) => return Ok(Vec::new()),
+        Err(refusal) => return Err(refusal),
+    };
+    let invitations = invitations::summaries(rest, user).await?.into_iter().map(Line::Invitation);
+    let passkeys = passkeys.iter().map(PasskeySummary::of).map(Line::Passkey);
+    Ok(passkeys.chain(invitations).flat_map(|row| line(&row)).collect())
 }
 
 async fn groups(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {

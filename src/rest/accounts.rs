@@ -1,6 +1,9 @@
-//! Accounts: registration, login, token renewal and password change.
+//! Accounts: login, token renewal and password change.
 
+mod credential;
 mod forms;
+pub(super) mod registration;
+pub(super) mod reset;
 pub(super) mod sign_on;
 
 use std::net::IpAddr;
@@ -9,6 +12,7 @@ use std::sync::Arc;
 use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::access::{Grant, Revocation};
+use actors::message::sign_in::PASSKEY_MARK;
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::body::Body;
@@ -17,22 +21,23 @@ use axum::http::header::CACHE_CONTROL;
 use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use super::authentication::TimedBackend;
 use super::problem::{Code, Problem};
 use super::rate_limits::limited_address;
-use super::{Rest, input, peer_of};
+use super::{Rest, input, passkeys, peer_of};
 use crate::audit;
 use crate::auth::{IssuedToken, NewLogin, Verdict, VerifiedToken, access_of, is_mark};
 use crate::protocol::schemas::User;
-use forms::{Change, ChangePasswordRequest, Login, LoginRequest, RegisterRequest, registration_of};
+use forms::{Change, ChangePasswordRequest, Login, LoginRequest};
 
-pub(super) use forms::{LogoutRequest, change_of, login_of, new_password};
+pub(super) use forms::{LogoutRequest, change_of, device_login, login_of, new_password};
 
 /// Access token of a user.
 #[derive(Serialize, ToSchema)]
-struct TokenResponse {
+pub(super) struct TokenResponse {
     /// Name of the user to whom the token belongs.
     #[schema(value_type = User)]
     user: String,
@@ -41,54 +46,6 @@ struct TokenResponse {
     token: String,
     /// Expiry time of the token, in milliseconds since the Unix epoch.
     expires_at: u64,
-}
-
-/// Creates an account and logs the new user in.
-///
-/// Fails with 409 `conflict` if the user name is taken, and with 403 `forbidden` if the cluster has
-/// registration disabled. If the answer was lost, a repeated request gets 409: log in instead.
-#[utoipa::path(
-    post,
-    path = "/v1/register",
-    operation_id = "register",
-    tag = "accounts",
-    request_body(
-        content = RegisterRequest,
-        example = json!({
-            "user": "alice", "password": "correct horse battery",
-            "device": "laptop", "label": "Firefox on Linux",
-        }),
-    ),
-    responses((
-        status = 201,
-        description = "The account is created. The answer has its first access token.",
-        body = TokenResponse,
-    )),
-    security(()),
-    extensions(("x-codes" = json!(["conflict", "forbidden"]))),
-)]
-pub(super) async fn register(
-    State(rest): State<Arc<Rest>>,
-    request: Request<Body>,
-) -> Result<Response, Problem> {
-    if !rest.open_registration {
-        let detail = "registration is disabled on this cluster (`auth.open_registration`); ask the \
-                      operator for an account";
-        return Err(Problem::new(Code::Forbidden, detail));
-    }
-    let from = peer_of(&request).map(limited_address);
-    let (bytes, _permit) = rest.body(request).await?;
-    let Login { user, password, login } = registration_of(&bytes)?;
-    if rest.tokens.reserves(&user) {
-        let must = "must not end with `-` and 16 letters or digits, like a name from `auth.issuer`";
-        return Err(Problem::field("user", must));
-    }
-    rest.rate_limits.registration(from)?;
-    let hash = rest.passwords.hash(password).await?;
-    create(&rest, &user, hash).await?;
-    let issued = rest.tokens.log_in(&user, rest.token_life, login)?;
-    record_device(&rest, &user, &issued.grant).await;
-    Ok(admit(&user, issued, StatusCode::CREATED))
 }
 
 /// Logs a user in with a password and returns an access token.
@@ -127,9 +84,7 @@ pub(super) async fn login(
         return Err(Refusal::Locked.into());
     }
     let login = NewLogin { revocations: account.revocations, ..login };
-    let issued = rest.tokens.log_in(&user, rest.token_life, login)?;
-    record_device(&rest, &user, &issued.grant).await;
-    Ok(admit(&user, issued, StatusCode::OK))
+    log_in(&rest, &user, login, StatusCode::OK).await
 }
 
 /// Exchanges a valid access token for a new one with a later expiry time.
@@ -156,7 +111,7 @@ pub(super) async fn renew(
     Ok(admit(&caller.user, issued, StatusCode::OK))
 }
 
-/// Changes the caller's password. Requires the current password.
+/// Changes the caller's password. Requires the current password, or a passkey as `proof`.
 ///
 /// If the user has forgotten it, an operator can make a token with `rookery token`. For 24 hours,
 /// that token sets a new password without `old`, also for a user who has none yet.
@@ -188,11 +143,16 @@ pub(super) async fn password(
     let caller = rest.caller(request.headers()).await?;
     let origin = rest.origin_of(&request);
     let (bytes, _permit) = rest.body(request).await?;
-    let Change { old, new, keep_others } = change_of(&bytes)?;
+    let Change { old, proof, new, keep_others } = change_of(&bytes)?;
     let except = Some(caller.grant.login);
     let revocation = (!keep_others).then_some(Revocation::All { except });
-    let changed = match old {
-        Some(old) => {
+    let changed = match (old, proof) {
+        (None, Some(proof)) => {
+            let old = passkeys::authenticate(&rest, &caller.user, proof).await?.password;
+            let new = rest.passwords.hash(new).await?;
+            replace(&rest, &caller.user, old.unwrap_or_default(), new, revocation).await
+        }
+        (Some(old), _) => {
             let Some(account) = judge(&rest, &caller.user, old, &origin).await? else {
                 // The status is not 401, because clients would discard their token, which is valid.
                 let detail = "`old` is not the current password of this user";
@@ -201,11 +161,38 @@ pub(super) async fn password(
             let new = rest.passwords.hash(new).await?;
             replace(&rest, &caller.user, account.password, new, revocation).await
         }
-        None if rest.tokens.may_reset(&caller) => reset(&rest, &caller.user, new, revocation).await,
-        None => Err(Problem::field("old", "is missing")),
+        (None, None) if rest.tokens.may_reset(&caller) => {
+            reset(&rest, &caller.user, new, revocation).await
+        }
+        (None, None) => Err(Problem::field("old", "is missing")),
     };
     rest.access.forget(&caller.user);
     changed.map(|()| StatusCode::NO_CONTENT.into_response())
+}
+
+/// Answers with the first token of a login.
+pub(super) async fn log_in(
+    rest: &Rest,
+    user: &UserId,
+    new: NewLogin,
+    status: StatusCode,
+) -> Result<Response, Problem> {
+    let issued = rest.tokens.log_in(user, rest.token_life, new)?;
+    record_device(rest, user, &issued.grant).await;
+    Ok(admit(user, issued, status))
+}
+
+/// Checks that the field `password` has the password of a user who is logged in.
+pub(super) async fn confirm(
+    rest: &Rest,
+    user: &UserId,
+    raw: Option<&RawValue>,
+    origin: &Origin,
+) -> Result<(), Problem> {
+    rest.takes_passwords()?;
+    let account = judge(rest, user, forms::current_password(raw)?, origin).await?;
+    let detail = "`password` is not the current password of this user";
+    account.map(drop).ok_or_else(|| Problem::new(Code::Forbidden, detail).of("password"))
 }
 
 /// Adds the device of a new token to the list of the user's devices, so that the user can remove it.
@@ -267,7 +254,7 @@ pub(super) async fn create(rest: &Rest, user: &UserId, hash: Box<str>) -> Result
 }
 
 /// Origin of a password, for the rate limits.
-struct Origin {
+pub(super) struct Origin {
     address: Option<IpAddr>,
     /// Valid token in the request, with its text.
     token: Option<(VerifiedToken, String)>,
@@ -300,7 +287,7 @@ impl Rest {
         if self.login { Ok(()) } else { Err(Problem::new(Code::Forbidden, detail)) }
     }
 
-    fn origin_of(&self, request: &Request<Body>) -> Origin {
+    pub(super) fn origin_of(&self, request: &Request<Body>) -> Origin {
         let token = input::bearer(request.headers()).ok();
         Origin {
             address: peer_of(request).map(limited_address),
@@ -353,7 +340,7 @@ async fn compare(rest: &Rest, user: &UserId, password: String) -> Result<Option<
 async fn credentials(rest: &Rest, user: &UserId) -> Result<Option<Box<str>>, Problem> {
     match stored_password(rest, user).await {
         Err(Refusal::NotFound) => Ok(None),
-        stored => Ok(stored?.filter(|stored| !is_mark(stored))),
+        stored => Ok(stored?.filter(|stored| !is_mark(stored) && **stored != *PASSKEY_MARK)),
     }
 }
 

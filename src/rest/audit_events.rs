@@ -7,11 +7,11 @@ use axum::middleware::Next;
 use axum::response::Response;
 
 use super::peer_of;
-use super::problem::Code;
+use super::problem::{Code, Reason};
 use crate::audit::{self, Event};
 
 /// Events by method and route.
-const EVENTS: [(Method, &str, &str); 29] = [
+const EVENTS: &[(Method, &str, &str)] = &[
     (Method::POST, "/v1/register", "register"),
     (Method::POST, "/v1/login", "login"),
     (Method::POST, "/v1/token", "new_token"),
@@ -23,6 +23,17 @@ const EVENTS: [(Method, &str, &str); 29] = [
     (Method::DELETE, "/v1/devices/{device}", "remove_device"),
     (Method::GET, "/v1/export", "export"),
     (Method::DELETE, "/v1/account", "delete_account"),
+    (Method::POST, "/v1/passkeys/login", "login"),
+    (Method::POST, "/v1/passkeys", "add_passkey"),
+    (Method::DELETE, "/v1/passkeys/{id}", "remove_passkey"),
+    (Method::POST, "/v1/invitations", "invite"),
+    (Method::DELETE, "/v1/invitations/{id}", "revoke_invitation"),
+    (Method::POST, "/v1/invitations/accept", "accept_invitation"),
+    (Method::POST, "/v1/reset", "reset"),
+    (Method::POST, "/admin/invitations", "invite"),
+    (Method::DELETE, "/admin/invitations/{id}", "revoke_invitation"),
+    (Method::POST, "/admin/users/{user}/reset", "new_reset_link"),
+    (Method::DELETE, "/admin/users/{user}/reset", "revoke_reset_link"),
     (Method::POST, "/admin/users", "register"),
     (Method::PUT, "/admin/users/{user}/password", "new_password"),
     (Method::POST, "/admin/users/{user}/lock", "lock"),
@@ -66,7 +77,8 @@ pub(crate) async fn audited(
         if by == "operator" {
             tracing::info!(event, result, path = target, "request of an operator");
         }
-        audit::record(Event { by, event, result, device, file, reason: None });
+        let reason = response.extensions().get::<Reason>().map(|reason| reason.0);
+        audit::record(Event { by, event, result, device, file, reason });
         response
     })
     .await

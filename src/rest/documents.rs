@@ -75,6 +75,8 @@ impl Documents {
     servers((url = "/", description = "Server that this document was loaded from.")),
     tags(
         (name = "accounts", description = "Registration, login, access tokens, data export and account deletion."),
+        (name = "invitations", description = "Links that create an account, and links that replace a forgotten password."),
+        (name = "passkeys", description = "Login without a password (WebAuthn)."),
         (name = "messages", description = "Sending messages, and reading conversations and stored messages."),
         (name = "files", description = "Photos, films and other files. Except for `GET /v1/media`, these calls are sent to the address that this call returns."),
         (name = "groups", description = "Groups, their members, roles and messages."),

@@ -377,7 +377,7 @@ async fn known(rest: &Rest, users: Vec<UserId>, field: &'static str) -> Result<(
     }
 }
 
-fn title(title: &str) -> Result<Box<str>, Problem> {
+pub(super) fn title(title: &str) -> Result<Box<str>, Problem> {
     if !is_visible(title) {
         return Err(Problem::field("title", "must have a visible character"));
     }

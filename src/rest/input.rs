@@ -194,3 +194,16 @@ pub(super) fn optional_flag(
     let parsed = raw.map(|raw| serde_json::from_str(raw.get())).transpose();
     parsed.map(Option::flatten).map_err(|_| Problem::field(field, "must be `true` or `false`"))
 }
+
+/// Parses an optional number from 1 to `max`. `null` counts as missing.
+pub(super) fn optional_count(
+    field: &'static str,
+    raw: Option<&RawValue>,
+    max: u16,
+) -> Result<Option<u16>, Problem> {
+    let Some(raw) = raw else { return Ok(None) };
+    match serde_json::from_str(raw.get()) {
+        Ok(count) if (1..=max).contains(&count) => Ok(Some(count)),
+        _ => Err(Problem::field(field, &format!("must be a whole number from 1 to {max}"))),
+    }
+}

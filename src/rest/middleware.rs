@@ -121,7 +121,7 @@ async fn named(response: Response, id: &str) -> Response {
 }
 
 /// Returns an origin as browsers send it: in lower case, without the default port.
-fn as_sent(origin: &str) -> String {
+pub(super) fn as_sent(origin: &str) -> String {
     let origin = origin.to_ascii_lowercase();
     let default = match origin.split_once("://") {
         Some(("https", _)) => ":443",

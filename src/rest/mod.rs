@@ -22,15 +22,19 @@ mod groups;
 mod health;
 mod history;
 mod input;
+mod invitations;
 mod keys;
+mod links;
 mod messages;
 mod middleware;
 mod one_message;
 mod operators;
+mod passkeys;
 mod people;
 mod presence;
 mod problem;
 mod rate_limits;
+mod sign_in;
 #[cfg(test)]
 mod tests;
 mod turn;
@@ -61,8 +65,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::auth::passkeys::RelyingParty;
 use crate::auth::{AccessCache, Passwords, Tokens};
-use crate::config::Config;
+use crate::config::{Config, Inviters, origin_of};
 use crate::protocol::group_links::GroupLinks;
 use documents::Documents;
 use rate_limits::RateLimits;
@@ -74,9 +79,12 @@ pub use crate::http::{
 pub use documents::openapi;
 pub use explain::{Explanation, Reached, SenderKnows};
 pub use health::{Ready, while_starting};
+pub use invitations::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
+pub use links::NewLink;
 pub use operators::{Account, AccountDevice, AccountList, AccountState, LoginBy};
 pub use problem::{Code, Problem};
 
+pub(crate) use accounts::registration::RegistrationStep;
 pub(crate) use audit_events::audited;
 pub(crate) use documents::openapi_with;
 pub(crate) use health::routes as health_routes;
@@ -168,6 +176,12 @@ pub struct Rest {
     open_registration: bool,
     login: bool,
     directory: bool,
+    inviters: Inviters,
+    passkeys: Option<RelyingParty>,
+    /// URL at which people open the pages of this node.
+    chat_url: String,
+    /// Fault for tests.
+    abort_after: Option<RegistrationStep>,
     token_life: Duration,
     session: Duration,
     cors_origins: Vec<String>,
@@ -189,6 +203,9 @@ impl Rest {
         let limits = &config.limits;
         let auth = &config.auth;
         let session = if auth.session.is_zero() { Duration::MAX } else { auth.session };
+        let mut cors_origins = config.http.origins(&config.nodes);
+        let chats = config.nodes.iter().filter(|_| config.http.chat);
+        cors_origins.extend(chats.map(|node| origin_of(&auth.page_url(node))));
         Self {
             backend,
             tokens,
@@ -198,9 +215,13 @@ impl Rest {
             open_registration: auth.open_registration,
             login: auth.login,
             directory: auth.directory,
+            inviters: auth.invite,
+            passkeys: RelyingParty::of(auth),
+            chat_url: String::new(),
+            abort_after: None,
             token_life: auth.token_life.min(session),
             session: auth.session,
-            cors_origins: config.http.origins(&config.nodes),
+            cors_origins,
             nodes: None,
             timeout: limits.http_timeout,
             body_max: limits.frame_bytes_max as usize,
@@ -216,6 +237,16 @@ impl Rest {
     #[must_use]
     pub fn with_nodes(self, nodes: Option<NodeUrls>) -> Self {
         Self { nodes, ..self }
+    }
+
+    /// Lets new links lead to the pages at this URL.
+    pub(crate) fn with_chat_url(self, chat_url: String) -> Self {
+        Self { chat_url, ..self }
+    }
+
+    /// For tests: ends the process after a step of a registration.
+    pub(crate) fn with_abort_after(self, abort_after: Option<RegistrationStep>) -> Self {
+        Self { abort_after, ..self }
     }
 
     /// Reads a JSON body within its size limit, then takes a request slot. The slot is taken last,
@@ -274,7 +305,18 @@ pub fn router(rest: Arc<Rest>, ready: Ready, sockets: Sockets, services: Service
 /// Routes of the client API, with their OpenAPI descriptions.
 fn calls() -> OpenApiRouter<Arc<Rest>> {
     OpenApiRouter::new()
-        .routes(routes!(accounts::register))
+        .routes(routes!(sign_in::options))
+        .routes(routes!(accounts::registration::register))
+        .routes(routes!(accounts::reset::preview))
+        .routes(routes!(accounts::reset::redeem))
+        .routes(routes!(invitations::create, invitations::list))
+        .routes(routes!(invitations::revoke))
+        .routes(routes!(invitations::preview))
+        .routes(routes!(invitations::accept))
+        .routes(routes!(passkeys::challenge))
+        .routes(routes!(passkeys::login))
+        .routes(routes!(passkeys::add, passkeys::list))
+        .routes(routes!(passkeys::remove))
         .routes(routes!(accounts::login))
         .routes(routes!(accounts::sign_on::start))
         .routes(routes!(accounts::sign_on::exchange))
@@ -293,6 +335,7 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(groups::info, groups::update))
         .routes(routes!(groups::leave))
         .routes(routes!(groups::links::join))
+        .routes(routes!(groups::links::preview))
         .routes(routes!(groups::links::create, groups::links::end))
         .routes(routes!(groups::add))
         .routes(routes!(groups::set_role, groups::remove))
@@ -344,6 +387,7 @@ pub(crate) fn in_common<S: Clone + Send + Sync + 'static>(
     rest: &Arc<Rest>,
 ) -> Router<S> {
     routes
+        .route_layer(from_fn_with_state(Arc::clone(rest), rate_limits::slow_guesses))
         .route_layer(from_fn(audit_events::audited))
         .route_layer(from_fn(etag::etag))
         .route_layer(from_fn_with_state(Arc::clone(rest), rate_limits::slow))

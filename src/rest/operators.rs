@@ -8,6 +8,7 @@ use actors::directory::{Change, MailAddress, Search, Searcher, Words};
 use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
 use actors::message::access::Revocation;
+use actors::message::sign_in::PASSKEY_MARK;
 use actors::packet::{Answer, Question};
 use axum::body::Body;
 use axum::extract::{Path, Query, State};
@@ -20,7 +21,7 @@ use serde_json::value::RawValue;
 
 use super::people::of_user;
 use super::problem::{Code, Problem};
-use super::{Rest, account_data, accounts, directory, explain, input};
+use super::{Rest, account_data, accounts, directory, explain, input, invitations};
 use crate::audit;
 use crate::auth::is_mark;
 
@@ -90,6 +91,8 @@ pub enum AccountState {
 pub enum LoginBy {
     /// With a password.
     Password,
+    /// With passkeys only.
+    Passkey,
     /// At the token issuer of the cluster.
     Issuer,
     /// With a token of `rookery token`.
@@ -134,6 +137,11 @@ pub(crate) fn routes(rest: Arc<Rest>) -> Router {
         .route("/admin/users", get(list).post(add))
         .route("/admin/users/{user}", get(show).delete(erase))
         .route("/admin/users/{user}/password", put(password))
+        .route(
+            "/admin/users/{user}/reset",
+            post(accounts::reset::create).delete(accounts::reset::end),
+        )
+        .merge(invitations::operator_routes())
         .route("/admin/users/{user}/lock", revoking(Revocation::Lock))
         .route("/admin/users/{user}/unlock", revoking(Revocation::Unlock))
         .route("/admin/users/{user}/logout", revoking(Revocation::All { except: None }))
@@ -143,7 +151,7 @@ pub(crate) fn routes(rest: Arc<Rest>) -> Router {
         .with_state(rest)
 }
 
-fn named(user: &str) -> Result<UserId, Problem> {
+pub(super) fn named(user: &str) -> Result<UserId, Problem> {
     let user = input::name("user", UserId::parse(user))?;
     audit::about(&user);
     Ok(user)
@@ -214,6 +222,7 @@ async fn account(rest: &Rest, user: UserId) -> Result<Account, Problem> {
     let not_found = |refusal| of_user(refusal, &user);
     let login = match accounts::stored_password(rest, &user).await.map_err(not_found)? {
         Some(mark) if is_mark(&mark) => LoginBy::Issuer,
+        Some(mark) if *mark == *PASSKEY_MARK => LoginBy::Passkey,
         Some(_) => LoginBy::Password,
         None => LoginBy::Token,
     };

@@ -320,11 +320,15 @@ fn set_so(answer: Answer) -> Result<Response, Problem> {
 pub(super) fn profile_in(bytes: &[u8]) -> Result<Profile, Problem> {
     let draft: UpdateProfileRequest<'_> = input::object(bytes)?;
     let text = |field, raw| Ok::<_, Problem>(input::optional_text(field, raw)?.map(Box::from));
-    let profile = Profile {
+    checked(Profile {
         name: text("name", draft.name)?,
         about: text("about", draft.about)?,
         avatar: text("avatar", draft.avatar)?,
-    };
+    })
+}
+
+/// Validates the texts of a profile.
+pub(super) fn checked(profile: Profile) -> Result<Profile, Problem> {
     profile.check().map_err(|bad| match bad {
         BadText::TooLong { field, max } => {
             let detail = format!("`{field}` is too long: at most {max} bytes are allowed");

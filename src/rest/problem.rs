@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use actors::ids::{BadName, millis};
 use actors::message::Refusal;
+use actors::message::sign_in::Refused;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -42,9 +43,14 @@ pub struct Problem {
     status: StatusCode,
     detail: Cow<'static, str>,
     field: Option<&'static str>,
+    reason: Option<Reason>,
     retry_after: Option<Duration>,
     challenge: Option<&'static str>,
 }
+
+/// Reason for which a link or a passkey was refused. The answer carries it as an extension, too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Reason(pub(super) &'static str);
 
 impl Problem {
     /// Returns the error code.
@@ -59,6 +65,7 @@ impl Problem {
             status: status(code),
             detail: detail.into(),
             field: None,
+            reason: None,
             retry_after: None,
             challenge: matches!(code, Code::Unauthenticated).then_some("Bearer"),
         }
@@ -81,6 +88,11 @@ impl Problem {
     #[must_use]
     pub fn of(self, field: &'static str) -> Self {
         Self { field: Some(field), ..self }
+    }
+
+    /// Adds the reason for which a link or a passkey was refused.
+    pub(super) fn because(self, reason: &'static str) -> Self {
+        Self { reason: Some(Reason(reason)), ..self }
     }
 
     /// Adds the time after which a retry can succeed.
@@ -124,6 +136,11 @@ pub(super) struct Body<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     field: Option<&'static str>,
+    /// Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or
+    /// `invalid`. Missing in other errors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    reason: Option<&'static str>,
     /// Id of the request in the server's log, the same as in the header `X-Request-Id`.
     // The middleware `request_context` adds the request id.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -142,11 +159,15 @@ impl IntoResponse for Problem {
             retry: self.code.retry(),
             retry_after_ms: self.retry_after.map(millis),
             field: self.field,
+            reason: self.reason.map(|reason| reason.0),
             request_id: None,
         };
         let json = serde_json::to_vec(&body).unwrap_or_default();
         let mut response = (self.status, json).into_response();
         response.extensions_mut().insert(self.code);
+        if let Some(reason) = self.reason {
+            response.extensions_mut().insert(reason);
+        }
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, PROBLEM);
         headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -171,6 +192,7 @@ impl From<BadName> for Problem {
 impl From<Refusal> for Problem {
     fn from(refusal: Refusal) -> Self {
         let wait_s = match refusal {
+            Refusal::SignIn(refused) => return refused.into(),
             Refusal::MailboxFull | Refusal::Upgrading => Some(60),
             Refusal::Unavailable | Refusal::Overloaded => Some(1),
             _ => None,
@@ -183,6 +205,25 @@ impl From<Refusal> for Problem {
         match wait_s {
             Some(seconds) => problem.after(Duration::from_secs(seconds)),
             None => problem,
+        }
+    }
+}
+
+impl From<Refused> for Problem {
+    fn from(refused: Refused) -> Self {
+        let problem = Self::new(refused.into(), refused.to_string());
+        match refused {
+            Refused::UnknownLink => problem.because("unknown"),
+            Refused::UsedLink => problem.because("used"),
+            Refused::ExpiredLink => problem.because("expired"),
+            Refused::ReservedLink => problem.because("reserved"),
+            Refused::UnknownPasskey => problem.of("passkey").because("unknown"),
+            Refused::UsedChallenge => problem.of("passkey").because("used"),
+            Refused::ExpiredChallenge => problem.of("passkey").because("expired"),
+            Refused::TooManyInvitations
+            | Refused::TooManyPasskeys
+            | Refused::LastCredential
+            | Refused::UserOfIssuer => problem,
         }
     }
 }

@@ -12,7 +12,7 @@ use axum::http::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use super::problem::{Code, Problem};
+use super::problem::{Code, Problem, Reason};
 use super::{Rest, peer_of};
 use crate::auth::{KnownAddresses, RateLimiter};
 use crate::config::Limits;
@@ -38,6 +38,25 @@ const KEYS_AT_ONCE: u32 = 1_000;
 /// Time between two requests for key packages after the first `KEYS_AT_ONCE`.
 const KEYS_EVERY: Duration = Duration::from_millis(100);
 
+/// Refused links and passkeys of an address in a minute. A party of 30 can open an expired link twice.
+const REFUSALS_PER_MINUTE: u32 = 60;
+/// Registrations with invitations of users that an address can make at once. Each new user can
+/// invite, so the uses of the invitations are no limit.
+const INVITED_AT_ONCE: u32 = 100;
+/// Time between two such registrations after the first `INVITED_AT_ONCE`.
+const INVITED_EVERY: Duration = Duration::from_secs(60);
+/// Paths that serve only links and passkeys.
+const GUESSED_PATHS: [&str; 8] = [
+    "/v1/invitations/preview",
+    "/v1/invitations/accept",
+    "/v1/groups/preview",
+    "/v1/reset",
+    "/v1/reset/preview",
+    "/v1/passkeys",
+    "/v1/passkeys/challenge",
+    "/v1/passkeys/login",
+];
+
 /// All rate limiters of the HTTP API. WebSockets have their own.
 pub(super) struct RateLimits {
     /// Wrong passwords for each pair of user and address.
@@ -57,6 +76,12 @@ pub(super) struct RateLimits {
     logins: RateLimiter,
     /// Additional logins of users at their known login addresses, after `logins` is used up.
     logins_from_known: RateLimiter,
+    /// Refused links and passkeys for each address.
+    refusals: RateLimiter,
+    /// Registrations with invitations of users, for each address.
+    invited: RateLimiter,
+    /// Challenges for registrations without an invitation, for each address.
+    name_checks: RateLimiter,
     messages: RateLimiter,
     groups: RateLimiter,
     searches: RateLimiter,
@@ -133,6 +158,9 @@ impl RateLimits {
             sign_ons: per_minute(limits.logins_per_address_per_minute * SIGN_ON_CALLS),
             logins: per_minute(limits.logins_per_address_per_minute),
             logins_from_known: per_minute(limits.login_failures_per_minute),
+            refusals: per_minute(REFUSALS_PER_MINUTE),
+            invited: RateLimiter::new(INVITED_EVERY, INVITED_AT_ONCE),
+            name_checks: per_minute(limits.logins_per_address_per_minute),
             messages: per_second(limits.http_messages_per_second),
             groups: RateLimiter::new(Duration::from_secs(1) / GROUPS_PER_SECOND, GROUPS_AT_ONCE),
             searches: RateLimiter::new(SEARCHES_EVERY, SEARCHES_AT_ONCE),
@@ -212,6 +240,38 @@ impl RateLimits {
     /// Counts a call of single sign-on.
     pub(super) fn sign_on(&self, from: Option<IpAddr>) -> Result<(), Problem> {
         take_of_address(&self.sign_ons, from, "too many logins from this address; try again later")
+    }
+
+    /// Counts a registration with the invitation of a user.
+    pub(super) fn invited(&self, from: Option<IpAddr>) -> Result<(), Problem> {
+        take_of_address(
+            &self.invited,
+            from,
+            "too many registrations from this address; try again later",
+        )
+    }
+
+    /// Counts a request that tells a stranger whether a name is free.
+    pub(super) fn name_check(&self, from: Option<IpAddr>) -> Result<(), Problem> {
+        take_of_address(
+            &self.name_checks,
+            from,
+            "too many registrations from this address; try again later",
+        )
+    }
+
+    /// Fails if an address has had too many links and passkeys refused. Reserves nothing, so that
+    /// any number of valid ones can arrive together.
+    pub(super) fn may_guess(&self, from: Option<IpAddr>) -> Result<(), Problem> {
+        self.refusal(from)?;
+        from.iter().for_each(|from| self.refusals.give_back(from));
+        Ok(())
+    }
+
+    /// Counts a refused link or passkey.
+    fn refusal(&self, from: Option<IpAddr>) -> Result<(), Problem> {
+        let detail = "too many refused links and passkeys from this address; try again later";
+        take_of_address(&self.refusals, from, detail)
     }
 
     /// Counts a request of an address.
@@ -297,4 +357,26 @@ pub(super) async fn slow(
         Ok(()) => next.run(request).await,
         Err(problem) => problem.into_response(),
     }
+}
+
+/// Middleware: checks no link and no passkey of an address that has had too many refused. Valid ones
+/// do not count.
+pub(super) async fn slow_guesses(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+    next: Next,
+) -> Response {
+    let (limits, from) = (&rest.rate_limits, peer_of(&request).map(limited_address));
+    if GUESSED_PATHS.contains(&request.uri().path())
+        && let Err(problem) = limits.may_guess(from)
+    {
+        return problem.into_response();
+    }
+    let response = next.run(request).await;
+    if response.extensions().get::<Reason>().is_some()
+        && let Err(problem) = limits.refusal(from)
+    {
+        return problem.into_response();
+    }
+    response
 }

@@ -73,16 +73,24 @@ impl Group {
         Ok(())
     }
 
+    /// Returns the title, if users can join by this link. A link ends with the last member.
+    #[must_use]
+    pub fn title_by_link(&self, link: LinkHash) -> Option<&str> {
+        (self.access.link == Some(link) && !self.members.is_empty()).then_some(&*self.title)
+    }
+
     /// Checks a request to join by the link, and returns the resulting change. Empty for members.
     pub(super) fn joining(
         &self,
         by: &UserId,
         link: LinkHash,
     ) -> Result<Vec<(UserId, News)>, Refusal> {
-        // A group without members has no admin, and cannot get one.
-        if self.access.link != Some(link) || self.members.is_empty() {
-            return Err(Refusal::NotFound);
-        }
+        self.title_by_link(link).ok_or(Refusal::NotFound)?;
+        self.entering(by)
+    }
+
+    /// Returns the changes that add a user without an admin. The only member becomes the admin.
+    pub(super) fn entering(&self, by: &UserId) -> Result<Vec<(UserId, News)>, Refusal> {
         if self.has(by) {
             return Ok(Vec::new());
         }
@@ -93,6 +101,7 @@ impl Group {
             return Err(Refusal::GroupFull);
         }
         let news = News::Added { title: self.title.clone(), users: vec![by.clone()] };
-        Ok(vec![(by.clone(), news)])
+        let role = self.members.is_empty().then(|| News::Role { user: by.clone(), admin: true });
+        Ok([news].into_iter().chain(role).map(|news| (by.clone(), news)).collect())
     }
 }

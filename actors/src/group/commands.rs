@@ -56,8 +56,10 @@ impl Group {
     /// Checks a command and returns the resulting changes in order. Empty if the command changes
     /// nothing.
     pub fn plan(&self, by: &UserId, call: &Call) -> Result<Vec<(UserId, News)>, Refusal> {
-        if let Call::Join(link) = call {
-            return self.joining(by, *link);
+        match call {
+            Call::Join(link) => return self.joining(by, *link),
+            Call::Enter { .. } => return self.entering(by),
+            _ => {}
         }
         let me = self.members.get(by).ok_or(Refusal::NotAMember)?;
         let mine = |news| vec![(by.clone(), news)];
@@ -118,7 +120,7 @@ impl Group {
                 mine(News::Role { user: user.clone(), admin: *to })
             }
             // Invariant: `Mailbox::call` carries out `Link`, which causes no entry.
-            Call::Link(_) | Call::Join(_) => Vec::new(),
+            Call::Link(_) | Call::Join(_) | Call::Enter { .. } => Vec::new(),
         })
     }
 

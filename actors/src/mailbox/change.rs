@@ -7,7 +7,7 @@ use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestam
 use crate::message::access::{Grant, LoginId, Revocation};
 use crate::message::group::Call;
 use crate::message::{Accepted, ErasureTarget, Refusal, Send};
-use crate::message::{keys, people};
+use crate::message::{keys, people, sign_in};
 
 /// A change of one mailbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,6 +148,13 @@ pub enum Change {
     },
     /// Changes the owner's entry in the directory of accounts. Since level 3.
     Directory(directory::Change),
+    /// Changes credentials or links. Since level 3.
+    SignIn {
+        /// The change.
+        call: Box<sign_in::Call>,
+        /// The epoch to assign if the mailbox is new.
+        epoch: Epoch,
+    },
 }
 
 impl Change {
@@ -183,6 +190,7 @@ impl Change {
             | Self::EndMessages(_)
             | Self::Subscribe { .. }
             | Self::EndSubscription(_) => level >= 2,
+            Self::SignIn { .. } => level >= sign_in::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Directory(_) => level >= directory::LEVEL,
             Self::Group { call, .. } => level >= call.level(),

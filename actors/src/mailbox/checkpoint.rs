@@ -255,14 +255,7 @@ fn save_head(mailbox: &Mailbox, stored: &mut CheckpointIndex, level: u8, changes
         // Eighth part: members who can post in a group, and the group's link.
         codec::append(&mut bytes, &group_access(mailbox));
         codec::append(&mut bytes, &ErasurePart::of(mailbox, stored.rows_of.erasures.clone()));
-        // Last parts, only if they are needed: push subscriptions, and a key directory.
-        let has_keys = !mailbox.keys().is_unused();
-        if has_keys || !mailbox.subscriptions.is_empty() {
-            codec::append(&mut bytes, &mailbox.subscriptions);
-        }
-        if has_keys {
-            append_keys(&mut bytes, mailbox);
-        }
+        append_optional(&mut bytes, mailbox);
     }
     let chunks = bytes.chunks(CHUNK_BYTES);
     let count = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
@@ -275,13 +268,24 @@ fn save_head(mailbox: &Mailbox, stored: &mut CheckpointIndex, level: u8, changes
     stored.chunks = count;
 }
 
-/// Appends the key directory, and then its long-lived packages if it has any. Only level 3 has
-/// some.
-fn append_keys(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
+/// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,
+/// and from level 3 on its long-lived packages and the sign-in data.
+fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let keys = mailbox.keys();
-    codec::append(bytes, keys);
-    if !keys.long.is_empty() {
+    let needs_sign_in = !mailbox.sign_in.is_unused();
+    let needs_long = needs_sign_in || !keys.long.is_empty();
+    let needs_keys = needs_long || !keys.is_unused();
+    if needs_keys || !mailbox.subscriptions.is_empty() {
+        codec::append(bytes, &mailbox.subscriptions);
+    }
+    if needs_keys {
+        codec::append(bytes, keys);
+    }
+    if needs_long {
         codec::append(bytes, &keys.long);
+    }
+    if needs_sign_in {
+        codec::append(bytes, &*mailbox.sign_in);
     }
 }
 
@@ -360,7 +364,13 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
         codec::append(&mut bytes, &mailbox.subscriptions);
     }
     if !mailbox.keys().is_unused() {
-        append_keys(&mut bytes, mailbox);
+        codec::append(&mut bytes, mailbox.keys());
+    }
+    if !mailbox.keys().long.is_empty() {
+        codec::append(&mut bytes, &mailbox.keys().long);
+    }
+    if !mailbox.sign_in.is_unused() {
+        codec::append(&mut bytes, &*mailbox.sign_in);
     }
     mailbox.ledger.from(0).for_each(|row| codec::append(&mut bytes, row));
     mailbox.cids.from(0).for_each(|row| codec::append(&mut bytes, row));

@@ -46,6 +46,9 @@ impl Mailbox {
             Change::ChangePassword { old, new, revocation } => {
                 let is_repeated = self.password() == Some(&new);
                 self.password.change(&old, new, now.level)?;
+                if let Some(sign_in) = self.sign_in.used().filter(|_| !is_repeated) {
+                    sign_in.end_reset_link();
+                }
                 if let Some(revocation) = revocation.filter(|_| !is_repeated) {
                     self.revoke(revocation, now, effects);
                 }
@@ -67,6 +70,7 @@ impl Mailbox {
             Change::Revoke(revocation) => self.revoke(revocation, now, effects),
             Change::Subscribe { device, subscription } => self.subscribe(device, subscription)?,
             Change::EndSubscription(subscription) => self.subscriptions.end(&subscription),
+            Change::SignIn { call, .. } => self.change_sign_in(*call, now, effects)?,
             Change::Erase => self.erase(now.level, effects),
             Change::People(call) => self.change_settings(call, effects)?,
             Change::Keys { call, .. } => self.change_keys(call)?,

@@ -152,6 +152,10 @@ impl Mailbox {
                 self.group = Some(Box::new(group));
                 vec![(by.clone(), news)]
             }
+            (None, Call::Enter { title }) => {
+                let create = Call::Create { title: title.clone(), members: Vec::new() };
+                return self.apply_group_call(by, &create, shards, now, effects);
+            }
             (None, _) => return Err(Refusal::NotFound),
             (Some(group), Call::Create { title, members }) => {
                 return group.created_again(by, title, members);

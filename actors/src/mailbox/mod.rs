@@ -62,6 +62,7 @@ mod queries;
 mod receipts;
 pub mod rules;
 pub mod send_queue;
+mod sign_in;
 mod sparse;
 mod subscriptions;
 #[cfg(test)]

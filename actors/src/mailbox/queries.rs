@@ -6,6 +6,7 @@ use super::key_directory::KeyDirectory;
 use super::log::Log;
 use super::peers::Peer;
 use super::rules::Mailbox;
+use super::sign_in::SignIn;
 use super::user_settings::UserSettings;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::message::access::Access;
@@ -138,6 +139,7 @@ impl Mailbox {
             + self.access.used_weight(Access::weight)
             + self.subscriptions.weight()
             + self.keys.used_weight(KeyDirectory::weight)
+            + self.sign_in.used_weight(SignIn::weight)
     }
 
     /// Returns the number of entries that no device has acknowledged.

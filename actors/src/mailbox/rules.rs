@@ -20,6 +20,7 @@ use super::ledger::{Ledger, Row};
 use super::log::Log;
 use super::password::Password;
 use super::peers::Peers;
+use super::sign_in::SignIn;
 use super::sparse::Sparse;
 use super::subscriptions::Subscriptions;
 use super::time_index::TimeIndex;
@@ -169,6 +170,8 @@ pub struct Mailbox {
     pub(super) subscriptions: Subscriptions,
     /// Device chain and key packages, if the owner is a key directory.
     pub(super) keys: Sparse<KeyDirectory>,
+    /// The owner's passkeys, reset link and invitations.
+    pub(super) sign_in: Sparse<SignIn>,
 }
 
 impl Mailbox {
@@ -197,6 +200,7 @@ impl Mailbox {
             access: Sparse::default(),
             subscriptions: Subscriptions::default(),
             keys: Sparse::default(),
+            sign_in: Sparse::default(),
         }
     }
 
@@ -204,6 +208,9 @@ impl Mailbox {
     pub(crate) fn renew(&mut self, epoch: Epoch, restored: Timestamp) {
         self.epoch = epoch;
         self.access.skip_lost(restored);
+        if let Some(sign_in) = self.sign_in.used() {
+            sign_in.end_links();
+        }
         if let Some(keys) = self.keys.used() {
             keys.forget_single();
         }

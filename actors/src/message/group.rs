@@ -73,6 +73,12 @@ pub enum Call {
     Link(Option<LinkHash>),
     /// Join by the link. Since level 2.
     Join(LinkHash),
+    /// Join by an operator's invitation, which the node has checked. The first user creates the
+    /// group. Since level 3.
+    Enter {
+        /// Title for a new group.
+        title: Box<str>,
+    },
 }
 
 impl Call {
@@ -86,6 +92,7 @@ impl Call {
             Self::Update { title, icon, status } | Self::Configure { title, icon, status, .. } => {
                 [title, icon, status].into_iter().flatten().map(|text| text.len()).sum()
             }
+            Self::Enter { title } => title.len(),
             Self::Leave | Self::Role { .. } | Self::Link(_) | Self::Join(_) => 0,
         }
     }
@@ -95,6 +102,7 @@ impl Call {
     pub const fn level(&self) -> u8 {
         match self {
             Self::Configure { .. } | Self::Link(_) | Self::Join(_) => 2,
+            Self::Enter { .. } => 3,
             _ => 1,
         }
     }

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::sign_in;
+
 /// Reason for which a request to a mailbox was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
@@ -85,6 +87,9 @@ pub enum Refusal {
     /// The device chain has the maximum length, or the maximum number of devices.
     #[error("a device chain has at most 8 devices and 256 entries; remove a device, or begin anew")]
     ChainFull,
+    /// A link or a passkey was refused. Since level 3.
+    #[error(transparent)]
+    SignIn(#[from] sign_in::Refused),
 }
 
 impl Refusal {

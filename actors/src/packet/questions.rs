@@ -8,7 +8,7 @@ use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId,
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
-use crate::message::{CidUse, DeviceInfo, Entry, group, keys, people};
+use crate::message::{CidUse, DeviceInfo, Entry, group, invitation, keys, people, sign_in};
 
 /// Request to the leader of a mailbox's shard, with exactly one answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,6 +159,10 @@ pub enum Question {
     ChangeMap(Box<ClusterMap>),
     /// One step of a backup of the shard.
     Backup(Box<backup::Request>),
+    /// Get credentials or links. Since level 3.
+    SignIn(sign_in::Query),
+    /// Change credentials or links. Since level 3.
+    ChangeSignIn(Box<sign_in::Call>),
     /// Search, read or change the directory of accounts. Since level 3.
     Directory(directory::Request),
 }
@@ -265,6 +269,12 @@ pub enum Answer {
     Matches(Box<directory::Matches>),
     /// The user's entry in the directory. Since level 3.
     DirectoryEntry(Box<directory::Entry>),
+    /// Credentials of an account. Since level 3.
+    Account(Box<sign_in::Account>),
+    /// Invitations, the oldest first. Since level 3.
+    Invitations(Vec<invitation::Invitation>),
+    /// Title of a group. Since level 3.
+    Title(Box<str>),
 }
 
 impl Answer {

@@ -10,7 +10,7 @@ use crate::clock;
 use crate::directory;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
-use crate::message::{Accepted, CidUse, Refusal, Send};
+use crate::message::{Accepted, CidUse, Refusal, Send, sign_in};
 use crate::packet::{
     Answer, LeaderRequest, Question, SessionPacket, ShardEvent, ShardRequest, StreamPosition,
 };
@@ -167,6 +167,8 @@ impl Router {
                     | Question::Signal(_)
                     | Question::ChangeMap(_) => 2,
                     Question::Keys(call) => call.level(),
+                    Question::Group { call, .. } if call.level() > 2 => call.level(),
+                    Question::SignIn(_) | Question::ChangeSignIn(_) => sign_in::LEVEL,
                     _ => return false,
                 };
                 (level, ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) })

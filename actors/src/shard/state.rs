@@ -335,7 +335,13 @@ impl State {
                 self.create(&user, *epoch);
             }
             Change::Group { call, epoch, .. }
-                if matches!(**call, Call::Create { .. }) && !self.knows(&user) =>
+                if matches!(**call, Call::Create { .. } | Call::Enter { .. })
+                    && !self.knows(&user) =>
+            {
+                self.create(&user, *epoch);
+            }
+            Change::SignIn { call, epoch }
+                if call.creates_mailbox(self.knows(&user), now.wall)? =>
             {
                 self.create(&user, *epoch);
             }

@@ -182,6 +182,7 @@ impl DevLayout {
     fn write(&self, nodes: u16, secret: &str, cookie: &str, demo: &[DemoAccount]) -> Outcome {
         let text = Config::dev(nodes, self.port, &self.absolute()?, secret, cookie);
         debug_assert!(text.starts_with(MARK));
+        let text = text.replacen("[auth]\n", AUTH, 1);
         replace(&self.config_file(), &(text + &http(demo)))
     }
 
@@ -194,6 +195,9 @@ impl DevLayout {
         Failure::new(format!("cannot read {}: {error}", self.data.display()))
     }
 }
+
+/// Beginning of the section `[auth]`, with the settings for the web chat.
+const AUTH: &str = "[auth]\ninvite = \"users\"\npasskey_domain = \"localhost\"\n";
 
 /// Section for the web chat, and for pages that a developer opens as files.
 fn http(demo: &[DemoAccount]) -> String {

@@ -1,9 +1,11 @@
 //! Auth: validates the section `[auth]`.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
+use super::super::node::host_of_url;
 use super::super::problem::Findings;
-use super::super::{Auth, Issuer};
+use super::super::{Auth, Issuer, Node};
 use super::is_url;
 
 /// Maximum number of `auth.old_secrets`.
@@ -19,13 +21,36 @@ pub(super) fn check(findings: &mut Findings, auth: &Auth) {
     if !auth.own_tokens {
         without_own(findings, auth);
     }
-    if auth.open_registration && !auth.login {
+    if auth.open_registration && !auth.login && auth.passkey_domain.is_none() {
         let what = "new users cannot log in again, because auth.login is false";
         findings.unwise("auth.open_registration", what);
     }
     if let Some(of) = &auth.issuer {
         issuer(findings, of);
         sign_on(findings, of);
+    }
+}
+
+/// Validates `auth.passkey_domain`, and checks that it covers the pages of all nodes.
+pub(super) fn passkeys(findings: &mut Findings, auth: &Auth, nodes: &[Node]) {
+    const KEY: &str = "auth.passkey_domain";
+    let Some(domain) = auth.passkey_domain.as_deref().map(str::to_ascii_lowercase) else { return };
+    let is_label = |label: &str| {
+        let is_plain = label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
+        is_plain && (1..=63).contains(&label.len())
+    };
+    if domain.len() > 253 || !domain.split('.').all(is_label) || domain.parse::<IpAddr>().is_ok() {
+        let what = "must be a domain name without scheme and port, such as \"chat.example.org\"";
+        findings.wrong(KEY, what);
+        return;
+    }
+    if !auth.own_tokens {
+        findings.wrong(KEY, "requires auth.own_tokens = true, because its tokens would be refused");
+    }
+    let covers = |url: &str| format!(".{}", host_of_url(url)).ends_with(&format!(".{domain}"));
+    let mut urls = nodes.iter().map(|node| auth.page_url(node).to_ascii_lowercase());
+    if let Some(url) = urls.find(|url| !covers(url)) {
+        findings.unwise(KEY, format!("does not cover {url}, so passkeys fail on pages from there"));
     }
 }
 

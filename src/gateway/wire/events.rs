@@ -143,6 +143,9 @@ impl From<Answer> for Body {
             | Answer::DirectoryEntry(_)
             | Answer::Searched { .. }
             | Answer::Users(..)
+            | Answer::Account(_)
+            | Answer::Invitations(_)
+            | Answer::Title(_)
             | Answer::Backup(_) => Self::Done,
         }
     }

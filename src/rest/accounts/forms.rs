@@ -2,15 +2,18 @@
 
 use actors::ids::{DeviceId, UserId};
 use actors::message::access::LABEL_BYTES_MAX;
-use actors::message::people::is_visible;
+use actors::message::people::{Profile, is_visible};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::credential::NewCredential;
 use crate::auth::NewLogin;
+use crate::auth::passkeys::Assertion;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
-use crate::rest::input;
+use crate::rest::passkeys::{self, NewPasskey, PasskeyAssertion};
 use crate::rest::problem::{Code, Problem};
+use crate::rest::{input, people};
 
 /// Maximum length of a password, in bytes.
 const PASSWORD_BYTES_MAX: usize = 256;
@@ -40,17 +43,29 @@ pub(super) struct LoginRequest<'a> {
     label: Option<&'a RawValue>,
 }
 
-/// User name and password of a new account.
+/// User name and password or passkey of a new account.
 #[derive(Deserialize, ToSchema)]
 pub(super) struct RegisterRequest<'a> {
     /// Name of the new user. The name cannot be changed later.
     #[serde(borrow)]
     #[schema(value_type = User)]
     user: Option<&'a RawValue>,
-    /// Password of the new user: at least 8 characters, at most 256 bytes.
+    /// Password of the new user: at least 8 characters, at most 256 bytes. Required without `passkey`.
     #[serde(borrow)]
-    #[schema(value_type = String, min_length = 8, max_length = 256)]
+    #[schema(value_type = Option<String>, nullable = false, min_length = 8, max_length = 256)]
     password: Option<&'a RawValue>,
+    /// Passkey of the new user, for a challenge with the purpose `register`.
+    #[serde(borrow)]
+    #[schema(value_type = Option<NewPasskey>)]
+    passkey: Option<&'a RawValue>,
+    /// Secret of an invitation. Required if the cluster has registration disabled.
+    #[serde(borrow)]
+    #[schema(value_type = Option<String>)]
+    invitation: Option<&'a RawValue>,
+    /// Display name for the profile, at most 128 bytes.
+    #[serde(borrow)]
+    #[schema(value_type = Option<String>, max_length = 128)]
+    name: Option<&'a RawValue>,
     /// Device of the client. Only this device can use the token. Recommended: the token then ends
     /// when the user removes the device.
     #[serde(borrow)]
@@ -60,6 +75,14 @@ pub(super) struct RegisterRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     label: Option<&'a RawValue>,
+}
+
+/// Parsed registration.
+pub(super) struct NewAccount {
+    pub(super) user: UserId,
+    pub(super) credential: NewCredential,
+    pub(super) profile: Profile,
+    pub(super) login: NewLogin,
 }
 
 /// Parsed user name and password.
@@ -78,6 +101,10 @@ pub(super) struct ChangePasswordRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<String>, nullable = false, max_length = 256)]
     old: Option<&'a RawValue>,
+    /// Answer of one of the caller's passkeys to a challenge with the purpose `login`. Replaces `old`.
+    #[serde(borrow)]
+    #[schema(value_type = Option<PasskeyAssertion>)]
+    proof: Option<&'a RawValue>,
     /// New password: at least 8 characters, at most 256 bytes.
     #[serde(borrow)]
     #[schema(value_type = String, min_length = 8, max_length = 256)]
@@ -91,6 +118,7 @@ pub(super) struct ChangePasswordRequest<'a> {
 /// Parsed current and new password.
 pub(in crate::rest) struct Change {
     pub(super) old: Option<String>,
+    pub(super) proof: Option<Assertion>,
     pub(super) new: String,
     pub(super) keep_others: bool,
 }
@@ -113,45 +141,41 @@ impl LogoutRequest<'_> {
 
 pub(in crate::rest) fn login_of(bytes: &[u8]) -> Result<Login, Problem> {
     let LoginRequest { user, password, device, label } = input::object(bytes)?;
-    login_from(user, password, device, label)
+    let user = input::name("user", UserId::parse(&input::text("user", user)?))?;
+    Ok(Login { user, password: current_password(password)?, login: device_login(device, label)? })
 }
 
-pub(super) fn registration_of(bytes: &[u8]) -> Result<Login, Problem> {
-    let RegisterRequest { user, password, device, label } = input::object(bytes)?;
-    let login = login_from(user, password, device, label)?;
-    if matches!(login.user.as_str(), "." | "..") {
-        // Browsers and proxies remove such parts from paths.
-        return Err(Problem::field("user", "must not be `.` or `..`"));
-    }
-    long_enough("password", &login.password)?;
-    Ok(login)
+/// Parses a registration. Returns the secret of its invitation, too.
+pub(super) fn registration_of(bytes: &[u8]) -> Result<(NewAccount, Option<String>), Problem> {
+    let form: RegisterRequest<'_> = input::object(bytes)?;
+    let name = input::optional_text("name", form.name)?.map(Box::from);
+    let new = NewAccount {
+        user: input::name("user", UserId::parse(&input::text("user", form.user)?))?,
+        credential: NewCredential::parse(form.password, form.passkey)?,
+        profile: people::checked(Profile { name, ..Profile::default() })?,
+        login: device_login(form.device, form.label)?,
+    };
+    Ok((new, input::optional_text("invitation", form.invitation)?))
+}
+
+/// Parses the field `password` with an existing password.
+pub(super) fn current_password(raw: Raw<'_>) -> Result<String, Problem> {
+    let password = input::text("password", raw)?;
+    short_enough("password", &password)?;
+    Ok(password)
 }
 
 /// Parses the field `password` with a new password.
 pub(in crate::rest) fn new_password(raw: Raw<'_>) -> Result<String, Problem> {
-    let password = input::text("password", raw)?;
-    short_enough("password", &password)?;
+    let password = current_password(raw)?;
     long_enough("password", &password)?;
     Ok(password)
 }
 
 type Raw<'a> = Option<&'a RawValue>;
 
-fn login_from(
-    user: Raw<'_>,
-    password: Raw<'_>,
-    device: Raw<'_>,
-    label: Raw<'_>,
-) -> Result<Login, Problem> {
-    let user = input::text("user", user)?;
-    let user = input::name("user", UserId::parse(&user))?;
-    let password = input::text("password", password)?;
-    short_enough("password", &password)?;
-    Ok(Login { user, password, login: device_login(device, label)? })
-}
-
-/// Parses the fields `device` and `label` of a login.
-pub(super) fn device_login(device: Raw<'_>, label: Raw<'_>) -> Result<NewLogin, Problem> {
+/// Parses the fields `device` and `label`.
+pub(in crate::rest) fn device_login(device: Raw<'_>, label: Raw<'_>) -> Result<NewLogin, Problem> {
     let device = input::optional_text("device", device)?;
     let device =
         device.map(|device| input::name("device", DeviceId::parse(&device))).transpose()?;
@@ -179,7 +203,8 @@ pub(in crate::rest) fn change_of(bytes: &[u8]) -> Result<Change, Problem> {
     short_enough("old", old.as_deref().unwrap_or_default())?;
     short_enough("new", &new)?;
     long_enough("new", &new)?;
-    Ok(Change { old, new, keep_others })
+    let proof = draft.proof.map(|raw| passkeys::assertion("proof", Some(raw))).transpose()?;
+    Ok(Change { old, proof, new, keep_others })
 }
 
 fn short_enough(field: &'static str, password: &str) -> Result<(), Problem> {

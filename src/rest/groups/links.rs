@@ -5,7 +5,8 @@ use std::sync::Arc;
 use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::group::Call;
-use actors::packet::Question;
+use actors::message::sign_in::Query;
+use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -18,7 +19,7 @@ use crate::protocol::group_links;
 use crate::protocol::schemas::Group;
 use crate::rest::authentication::{Authenticated, Caller};
 use crate::rest::problem::{Code, Problem};
-use crate::rest::{Rest, input};
+use crate::rest::{InvitedGroup, Rest, input, links, sign_in};
 
 /// Creates a link by which users can join a group. Only for admins.
 ///
@@ -64,6 +65,35 @@ pub(in crate::rest) async fn end(
 ) -> Result<Response, Problem> {
     let group = input::name("group", crate::protocol::names::group(&group))?;
     ask(&rest, &group, by, Call::Link(None)).await
+}
+
+/// Returns the group of a link, without joining it.
+///
+/// Fails with 404 `not_found` if the link is unknown, replaced or ended.
+#[utoipa::path(
+    post,
+    path = "/v1/groups/preview",
+    operation_id = "preview_group_link",
+    tag = "groups",
+    request_body(
+        content = JoinGroupRequest,
+        example = json!({"secret": "XEQFQBPNY8S2KN2NMB33Y75M3Q9ZK2V7T0C4W8XJ6RAB1DNE"}),
+    ),
+    responses((status = 200, description = "The link is valid.", body = InvitedGroup)),
+    security(()),
+    extensions(("x-codes" = json!(["not_found"]))),
+)]
+pub(in crate::rest) async fn preview(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<Json<InvitedGroup>, Problem> {
+    let (bytes, _permit) = rest.body(request).await?;
+    let refused = links::refused("secret");
+    let link = group_links::read(&links::secret_in(&bytes)?);
+    let (group, hash) = link.ok_or(Refusal::NotFound).map_err(refused)?;
+    let answer = sign_in::query(&rest, &UserId::of_group(&group), Query::GroupTitle(hash)).await;
+    let Answer::Title(title) = answer.map_err(refused)? else { return Err(Problem::internal()) };
+    Ok(Json(InvitedGroup { group: group.to_string(), title: title.into() }))
 }
 
 /// Joins a group by the secret of its link.

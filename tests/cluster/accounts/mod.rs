@@ -1,10 +1,14 @@
 //! Accounts: sign-in, devices, profiles and keys of users.
 
 mod auth;
+mod authenticator;
+mod closed_server;
 mod devices;
 mod directory;
 mod export_and_deletion;
+mod invitations;
 pub(crate) mod key_directory;
+mod passkeys;
 mod people;
 mod sign_on;
 mod tokens;

@@ -30,6 +30,7 @@ const FIRST: &[&str] = &[
     "POST /v1/groups/{group}/members",
     "PUT /v1/groups/{group}/members/{user}",
     "POST /v1/groups/{group}/link",
+    "POST /v1/groups/preview",
     "POST /v1/groups/join",
 ];
 /// Calls that make other calls impossible.
@@ -146,6 +147,10 @@ fn calls(document: &Value) -> Vec<(String, Method, &str, &Value)> {
     for (path, item) in document["paths"].as_object().unwrap() {
         // The tests of the media service send the calls on its own port.
         let own = item.as_object().unwrap().iter().filter(|(_, call)| call["servers"].is_null());
+        // No example has a valid secret or signature. `accounts::{invitations, passkeys}` send these.
+        let own = own.filter(|(_, call)| {
+            !matches!(call["tags"][0].as_str(), Some("invitations" | "passkeys"))
+        });
         for (method, operation) in own {
             let method: Method = method.to_uppercase().parse().unwrap();
             calls.push((format!("{method} {path}"), method, path.as_str(), operation));

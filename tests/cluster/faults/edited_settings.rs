@@ -42,6 +42,7 @@ auth.old_secrets = ["another-secret-another-secret-another-secret"]
 auth.open_registration = false
 auth.login = false
 auth.directory = false
+auth = { invite = "users", passkey_domain = "localhost" }
 auth.token_days = 1
 auth.session_days = 1
 auth.issuer = { public_key = "DIR/key.pem" }

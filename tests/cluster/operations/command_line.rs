@@ -125,7 +125,7 @@ async fn dev_offers_invented_people_with_conversations() {
     let port = ports.port();
     let dev = Dev::start(&dir.path().join("dev"), port, &["--nodes", "1"]);
     let url = format!("http://127.0.0.1:{port}");
-    assert_eq!(dev.says("open "), format!("open {url}"));
+    assert_eq!(dev.says("open "), format!("open {url}").replace("127.0.0.1", "localhost"));
     let offered = web::get(&format!("{url}/chat/demo.json")).await.unwrap().body;
     let accounts = offered["accounts"].as_array().unwrap();
     assert_eq!(accounts.len(), 2);

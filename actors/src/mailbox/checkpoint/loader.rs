@@ -21,6 +21,7 @@ use crate::mailbox::key_directory::KeyDirectory;
 use crate::mailbox::ledger::{Ledger, Row};
 use crate::mailbox::log::Log;
 use crate::mailbox::rules::Mailbox;
+use crate::mailbox::sign_in::SignIn;
 use crate::mailbox::subscriptions::Subscriptions;
 use crate::mailbox::user_settings::UserSettings;
 use crate::message::Entry;
@@ -53,23 +54,27 @@ struct Level2Parts {
 struct OptionalParts {
     subscriptions: Subscriptions,
     keys: KeyDirectory,
+    sign_in: SignIn,
 }
 
 impl OptionalParts {
-    fn read(bytes: &[u8]) -> Result<Self, BadBytes> {
-        if bytes.is_empty() {
-            return Ok(Self::default());
-        }
-        let (subscriptions, rest) = codec::decode_start(bytes)?;
-        if rest.is_empty() {
-            return Ok(Self { subscriptions, ..Self::default() });
-        }
-        let (mut keys, rest): (KeyDirectory, _) = codec::decode_start(rest)?;
-        if !rest.is_empty() {
-            keys.long = codec::decode(rest)?;
-        }
-        Ok(Self { subscriptions, keys })
+    fn read(mut bytes: &[u8]) -> Result<Self, BadBytes> {
+        let subscriptions = take_optional(&mut bytes)?;
+        let mut keys: KeyDirectory = take_optional(&mut bytes)?;
+        keys.long = take_optional(&mut bytes)?;
+        let sign_in = if bytes.is_empty() { SignIn::default() } else { codec::decode(bytes)? };
+        Ok(Self { subscriptions, keys, sign_in })
     }
+}
+
+/// Decodes the next part of a head. Returns an empty part at the end of the head.
+fn take_optional<T: DeserializeOwned + Default>(bytes: &mut &[u8]) -> Result<T, BadBytes> {
+    if bytes.is_empty() {
+        return Ok(T::default());
+    }
+    let (part, rest) = codec::decode_start(bytes)?;
+    *bytes = rest;
+    Ok(part)
 }
 
 /// Decodes a head with its trailing parts. A head without a level can be in one of several formats.
@@ -267,6 +272,7 @@ impl Loader {
             access: access.into(),
             subscriptions: optional.subscriptions,
             keys: optional.keys.into(),
+            sign_in: optional.sign_in.into(),
         };
         Ok((mailbox, stored))
     }

@@ -30,7 +30,7 @@ impl Mailbox {
         effects.extend(groups.map(|group| leave_envelope(&group, &self.owner)));
         (self.user_settings, self.access) = (Sparse::default(), Sparse::default());
         self.subscriptions = Subscriptions::default();
-        self.keys = Sparse::default();
+        (self.keys, self.sign_in) = (Sparse::default(), Sparse::default());
         (self.settled, self.arrived) = (TimeIndex::default(), TimeIndex::default());
         self.ledger.forget(usize::MAX, self.log.head());
         self.cids.forget_all();

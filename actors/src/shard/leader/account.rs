@@ -28,6 +28,7 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
     let mailbox = state.mailbox(user).ok_or(Refusal::NotFound)?;
     let (directory, knows_long) = (mailbox.keys(), state.level() >= keys::LONG_LEVEL);
     Ok(match question {
+        Question::SignIn(query) => mailbox.answer_sign_in(*query)?,
         Question::Blocked => Answer::Blocked(mailbox.blocked()),
         Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
         Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),

@@ -96,6 +96,7 @@ impl ShardLeader {
             Question::Access
             | Question::Credentials
             | Question::Directory(directory::Request::Entry)
+            | Question::SignIn(_)
             | Question::Blocked
             | Question::Settings
             | Question::DeviceChain
@@ -128,6 +129,7 @@ impl ShardLeader {
             | Question::People(_)
             | Question::Keys(_)
             | Question::Revoke(_)
+            | Question::ChangeSignIn(_)
             | Question::Subscribe { .. }
             | Question::EndSubscription(_)
             | Question::LogIn { .. }
@@ -180,6 +182,7 @@ const fn asks_of_the_owner(question: &Question) -> bool {
             | Question::Conversations { .. }
             | Question::History(_)
             | Question::Open
+            | Question::SignIn(_)
             | Question::Access
             | Question::Blocked
             | Question::Settings
@@ -193,6 +196,7 @@ const fn asks_of_the_owner(question: &Question) -> bool {
 fn change(question: Question, is_known: bool, epoch: Epoch) -> Result<Change, Question> {
     Ok(match question {
         Question::RemoveDevice { device, by } => Change::LogOutDevice { device, by },
+        Question::ChangeSignIn(call) => Change::SignIn { call, epoch },
         Question::Erase => Change::Erase,
         Question::Directory(directory::Request::Change(change)) => Change::Directory(change),
         Question::People(call) => Change::People(call),

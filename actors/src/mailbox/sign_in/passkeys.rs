@@ -1,0 +1,94 @@
+//! Passkeys of an account, and the challenges that they have answered.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::Timestamp;
+use crate::message::Refusal;
+use crate::message::sign_in::{Challenge, Passkey, Refused};
+
+/// Maximum number of passkeys of a user.
+pub(super) const PASSKEYS_MAX: usize = 16;
+/// Maximum number of answered challenges that have not expired. Only the owner can add one.
+pub(super) const CHALLENGES_MAX: usize = 64;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Passkeys {
+    all: Vec<Passkey>,
+    answered: Vec<Challenge>,
+}
+
+impl Passkeys {
+    pub(super) const fn new() -> Self {
+        Self { all: Vec::new(), answered: Vec::new() }
+    }
+
+    pub(super) fn all(&self) -> &[Passkey] {
+        &self.all
+    }
+
+    pub(super) fn replace_all(&mut self, passkey: Option<Passkey>) {
+        self.all = passkey.into_iter().collect();
+    }
+
+    pub(super) fn add(
+        &mut self,
+        passkey: Passkey,
+        challenge: Challenge,
+        now: Timestamp,
+    ) -> Result<(), Refusal> {
+        if self.answered.contains(&challenge) {
+            return Ok(());
+        }
+        if self.all.len() >= PASSKEYS_MAX {
+            return Err(Refused::TooManyPasskeys.into());
+        }
+        self.accept(challenge, now)?;
+        self.remove(&passkey.id);
+        self.all.push(passkey);
+        Ok(())
+    }
+
+    pub(super) fn record_use(
+        &mut self,
+        id: &[u8],
+        challenge: Challenge,
+        now: Timestamp,
+    ) -> Result<(), Refusal> {
+        let at = self.all.iter().position(|one| *one.id == *id).ok_or(Refused::UnknownPasskey)?;
+        if !self.answered.contains(&challenge) {
+            self.accept(challenge, now)?;
+            self.all[at].used_at = now;
+        }
+        Ok(())
+    }
+
+    /// Returns whether a passkey is the only one of a domain.
+    pub(super) fn is_last(&self, id: &[u8], domain: &str) -> bool {
+        self.all.iter().filter(|one| *one.domain == *domain).map(|one| &*one.id).eq([id])
+    }
+
+    pub(super) fn remove(&mut self, id: &[u8]) {
+        self.all.retain(|one| *one.id != *id);
+    }
+
+    pub(super) fn weight(&self) -> usize {
+        let passkeys: usize = self.all.iter().map(Passkey::weight).sum();
+        passkeys + self.answered.len() * size_of::<Challenge>()
+    }
+
+    /// Remembers a challenge until it expires.
+    fn accept(&mut self, challenge: Challenge, now: Timestamp) -> Result<(), Refusal> {
+        if self.answered.iter().any(|known| known.value == challenge.value) {
+            return Err(Refused::UsedChallenge.into());
+        }
+        if now >= challenge.expires_at {
+            return Err(Refused::ExpiredChallenge.into());
+        }
+        self.answered.retain(|known| now < known.expires_at);
+        if self.answered.len() >= CHALLENGES_MAX {
+            return Err(Refusal::Overloaded);
+        }
+        self.answered.push(challenge);
+        Ok(())
+    }
+}

@@ -1,0 +1,158 @@
+//! `rookery invite`: creates, lists and revokes invitations, and creates reset links.
+
+use std::io::IsTerminal;
+
+use actors::clock;
+use actors::ids::Timestamp;
+use actors::message::invitation::InvitationId;
+use clap::{ArgGroup, Args};
+use hyper::Method;
+use qrcode::render::unicode::Dense1x2;
+use qrcode::{EcLevel, QrCode};
+use rookery::rest::{InvitationList, InvitationState, InvitationSummary, NewLink};
+use serde_json::{Value, json};
+
+use super::admin::{AdminClient, AdminOptions, parse};
+use super::check::{self, plural};
+use super::status::align;
+use super::{Failure, Outcome, say, user};
+
+/// Path of the operators' invitations in the admin API.
+const INVITATIONS: &str = "/admin/invitations";
+
+/// Arguments of `rookery invite`.
+#[derive(Args)]
+#[command(group = ArgGroup::new("other")
+    .args(["list", "revoke", "reset"])
+    .conflicts_with_all(["group", "uses", "note"]))]
+pub(crate) struct Invite {
+    #[command(flatten)]
+    admin: AdminOptions,
+    /// Group that invited people join. The first of them creates it and is its admin. Later
+    /// invitations with the same title lead to the same group.
+    #[arg(long, value_name = "TITLE")]
+    group: Vec<String>,
+    /// Number of people who can use the link, 1 to 1000 [default: 1].
+    #[arg(long)]
+    uses: Option<u32>,
+    /// Lifetime of the link, 1 to 90 [default: 7, with --reset 1].
+    #[arg(long, conflicts_with_all = ["list", "revoke"])]
+    days: Option<u32>,
+    /// Reminder that --list shows.
+    #[arg(long)]
+    note: Option<String>,
+    /// List the invitations of operators.
+    #[arg(long)]
+    list: bool,
+    /// Revoke the invitation with this id.
+    #[arg(long, value_name = "ID")]
+    revoke: Option<String>,
+    /// Create a link with which this user replaces a forgotten password or a lost passkey.
+    #[arg(long, value_name = "USER")]
+    reset: Option<String>,
+    /// Print the result as JSON. Lists have one object per line.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Runs the command.
+pub(crate) async fn run(invite: Invite) -> Outcome {
+    let client = AdminClient::connect(&invite.admin).await?;
+    if invite.list {
+        return list(&client, invite.json).await;
+    }
+    if let Some(id) = &invite.revoke {
+        return revoke(&client, id, invite.json).await;
+    }
+    let Invite { group, uses, days, note, .. } = &invite;
+    let (path, body) = match &invite.reset {
+        Some(user) => (format!("{}/reset", user::path_of(user)?), json!({"days": days})),
+        None => {
+            (INVITATIONS.into(), json!({"groups": group, "uses": uses, "days": days, "note": note}))
+        }
+    };
+    let created = client.call(Method::POST, &path, Some(body)).await?;
+    if invite.json {
+        say(created);
+        return Ok(());
+    }
+    show(&invite, created)
+}
+
+/// Creates an invitation with the settings in `body`, and returns its link.
+pub(crate) async fn create(client: &AdminClient, body: Value) -> Result<NewLink, Failure> {
+    parse(client.call(Method::POST, INVITATIONS, Some(body)).await?)
+}
+
+/// Draws the QR code of a link on standard error, if that is a terminal.
+pub(crate) fn show_qr_code(link: &NewLink) {
+    if std::io::stderr().is_terminal()
+        && let Ok(code) = QrCode::with_error_correction_level(&link.url, EcLevel::L)
+    {
+        // Scanners need black on white, also in a dark terminal.
+        for line in code.render::<Dense1x2>().build().lines() {
+            eprintln!("\x1b[38;5;16;48;5;231m{line}\x1b[0m");
+        }
+    }
+}
+
+/// Prints a new link. Standard output gets only its address.
+fn show(invite: &Invite, created: Value) -> Outcome {
+    let link: NewLink = parse(created.clone())?;
+    let left = time_left(parse(created["expires_at"].clone())?);
+    show_qr_code(&link);
+    if let Some(user) = &invite.reset {
+        eprintln!("this link opens the account of {user}, once, within {left}:");
+    } else {
+        let InvitationSummary { id, uses, .. } = parse(created)?;
+        eprintln!("invitation {id} for {}, valid for {left}:", plural(uses.into(), "account"));
+    }
+    say(&link.url);
+    if invite.admin.config().map(check::load).transpose()?.is_some_and(|it| !it.http.chat) {
+        eprintln!("warning: browsers can open this link only with `chat = true` in [http]");
+    }
+    Ok(())
+}
+
+async fn list(client: &AdminClient, json: bool) -> Outcome {
+    let InvitationList { invitations } = parse(client.call(Method::GET, INVITATIONS, None).await?)?;
+    if json {
+        invitations.iter().for_each(|invitation| say(json!(invitation)));
+    } else {
+        let mut rows = vec![["id", "state", "used", "groups", "note"].map(str::to_owned)];
+        rows.extend(invitations.into_iter().map(row));
+        align(&rows).into_iter().for_each(say);
+    }
+    Ok(())
+}
+
+async fn revoke(client: &AdminClient, id: &str, json: bool) -> Outcome {
+    let wrong = || Failure::configuration("--revoke needs an id from `rookery invite --list`");
+    let id = InvitationId::parse(id).ok_or_else(wrong)?.to_string();
+    client.call(Method::DELETE, &format!("{INVITATIONS}/{id}"), None).await?;
+    match json {
+        true => say(json!({"id": id, "done": "revoked"})),
+        false => eprintln!("invitation {id} revoked"),
+    }
+    Ok(())
+}
+
+fn row(invitation: InvitationSummary) -> [String; 5] {
+    let state = match invitation.state {
+        InvitationState::Open => format!("open for {}", time_left(invitation.expires_at)),
+        InvitationState::Used => "used".to_owned(),
+        InvitationState::Expired => "expired".to_owned(),
+    };
+    let used = format!("{} of {}", invitation.used_by.len(), invitation.uses);
+    let titles: Vec<String> = invitation.groups.into_iter().map(|group| group.title).collect();
+    [invitation.id, state, used, titles.join(", "), invitation.note.unwrap_or_default()]
+}
+
+/// Returns the rounded time until a moment, such as `7 days`.
+fn time_left(until_ms: u64) -> String {
+    match Timestamp(until_ms).since(clock::wall()).as_secs() / 60 {
+        minutes @ 0..120 => format!("{minutes} min"),
+        minutes @ 120..2_160 => format!("{} hours", (minutes + 30) / 60),
+        minutes => format!("{} days", (minutes + 720) / 1_440),
+    }
+}

@@ -1,0 +1,302 @@
+//! Invitations: links that create accounts on a closed cluster and lead into groups.
+//!
+//! The inviter's mailbox stores the hash of each secret and counts its uses
+//! (`actors/src/mailbox/sign_in/invitations.rs`). The operators share a mailbox without an account.
+//! `uses` has the steps of a use, and `accounts::registration` creates the account between them.
+
+mod forms;
+pub(super) mod uses;
+
+use std::sync::Arc;
+
+use actors::ids::{GroupId, UserId};
+use actors::message::Refusal;
+use actors::message::group::Info;
+use actors::message::invitation::{Call, Invitation, InvitationId, Stage};
+use actors::message::sign_in::{self as model, Query, Refused};
+use actors::packet::{Answer, Question};
+use axum::body::Body;
+use axum::extract::{Path, State};
+use axum::http::{Request, StatusCode};
+use axum::routing::{delete, get};
+use axum::{Json, Router};
+use forms::{CreateInvitationRequest, InvitationPreview, Inviter, NewInvitation};
+use ulid::Ulid;
+use unicode_normalization::UnicodeNormalization;
+use uses::FoundInvitation;
+
+use super::authentication::{Authenticated, Caller};
+use super::links::{self, NewLink, SecretRequest};
+use super::problem::{Code, Problem};
+use super::{Rest, groups, input, sign_in};
+use crate::audit;
+use crate::config::Inviters;
+use crate::protocol::{group_links, names};
+
+pub use forms::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
+
+/// Length of the id of an operators' group. Users' groups have 22 characters, so no user can create
+/// such a group in advance.
+const GROUP_ID_CHARACTERS: usize = 21;
+
+/// Creates an invitation: a link with which people can register and join groups.
+///
+/// Fails with 403 `forbidden` if only operators may invite, or if the caller is no admin of one of
+/// the groups. Fails with 413 `too_large` if the caller has 10 open invitations.
+#[utoipa::path(
+    post,
+    path = "/v1/invitations",
+    operation_id = "create_invitation",
+    tag = "invitations",
+    request_body(
+        content = CreateInvitationRequest,
+        example = json!({"groups": ["XEQFQBPNY8S2KN2NMB33Y7"], "uses": 5, "days": 7}),
+    ),
+    responses((status = 201, description = "The invitation is valid.", body = NewInvitation)),
+    extensions(("x-codes" = json!(["forbidden", "not_found", "too_large"]))),
+)]
+pub(super) async fn create(
+    State(rest): State<Arc<Rest>>,
+    Authenticated(by): Authenticated,
+    request: Request<Body>,
+) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
+    if rest.inviters != Inviters::Users {
+        let detail = "only operators can invite on this cluster (`auth.invite`); ask the operator";
+        return Err(Problem::new(Code::Forbidden, detail));
+    }
+    create_for(&rest, &by, request).await
+}
+
+/// Lists the caller's invitations, the oldest first.
+#[utoipa::path(
+    get,
+    path = "/v1/invitations",
+    operation_id = "list_invitations",
+    tag = "invitations",
+    responses((status = 200, description = "The invitations.", body = InvitationList)),
+)]
+pub(super) async fn list(
+    State(rest): State<Arc<Rest>>,
+    Caller(by, _slot): Caller,
+) -> Result<Json<InvitationList>, Problem> {
+    list_for(&rest, &by).await
+}
+
+/// Revokes an invitation of the caller. Accounts that it has created stay.
+#[utoipa::path(
+    delete,
+    path = "/v1/invitations/{id}",
+    operation_id = "revoke_invitation",
+    tag = "invitations",
+    params(("id" = String, Path, description = "Id of the invitation.", example = "5d41402abc4b2a76")),
+    responses((status = 204, description = "The invitation is revoked.")),
+    extensions(("x-codes" = json!(["not_found"]))),
+)]
+pub(super) async fn revoke(
+    State(rest): State<Arc<Rest>>,
+    Path(id): Path<String>,
+    Caller(by, _slot): Caller,
+) -> Result<StatusCode, Problem> {
+    revoke_for(&rest, &by, &id).await
+}
+
+/// Describes an invitation without using it.
+///
+/// Fails with 404 `not_found` for an unknown or revoked link, and with 410 `gone` if it is `used` or
+/// `expired`, as `reason` tells.
+#[utoipa::path(
+    post,
+    path = "/v1/invitations/preview",
+    operation_id = "preview_invitation",
+    tag = "invitations",
+    request_body(content = SecretRequest, example = json!({"secret": "alice.5M3Q9ZK2V7T0C4W8XJ6RAB1DNE"})),
+    responses((status = 200, description = "The invitation is open.", body = InvitationPreview)),
+    security(()),
+    extensions(("x-codes" = json!(["not_found", "gone"]))),
+)]
+pub(super) async fn preview(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<Json<InvitationPreview>, Problem> {
+    let (bytes, _permit) = rest.body(request).await?;
+    let found = FoundInvitation::find(&rest, "secret", &links::secret_in(&bytes)?).await?;
+    found.check()?;
+    describe(&rest, &found, &found.invitation.groups).await
+}
+
+/// Joins the groups of an invitation with an existing account.
+///
+/// Takes a use only if the caller lacks one of the groups. Also completes a registration that was
+/// interrupted. The request can be repeated, and fails like the preview.
+#[utoipa::path(
+    post,
+    path = "/v1/invitations/accept",
+    operation_id = "accept_invitation",
+    tag = "invitations",
+    request_body(content = SecretRequest, example = json!({"secret": "alice.5M3Q9ZK2V7T0C4W8XJ6RAB1DNE"})),
+    responses((
+        status = 200,
+        description = "The invitation, with those of its groups that have the caller as a member.",
+        body = InvitationPreview,
+    )),
+    extensions(("x-codes" = json!(["not_found", "gone", "conflict"]))),
+)]
+pub(super) async fn accept(
+    State(rest): State<Arc<Rest>>,
+    Authenticated(user): Authenticated,
+    request: Request<Body>,
+) -> Result<Json<InvitationPreview>, Problem> {
+    let (bytes, _permit) = rest.body(request).await?;
+    let found = FoundInvitation::find(&rest, "secret", &links::secret_in(&bytes)?).await?;
+    let invitation = &found.invitation;
+    let mut joined = groups_with(&rest, &user, invitation).await?;
+    let needs_use = match invitation.stage_of(&user) {
+        Some(stage) => stage != Stage::Complete,
+        None => found.check().map(|()| joined.len() < invitation.groups.len())?,
+    };
+    if needs_use {
+        found.take(&user, Stage::Accepted).await?;
+        found.complete(&user).await?;
+        joined = groups_with(&rest, &user, invitation).await?;
+    }
+    describe(&rest, &found, &joined).await
+}
+
+/// Returns the routes of the admin API.
+pub(super) fn operator_routes() -> Router<Arc<Rest>> {
+    type Shared = State<Arc<Rest>>;
+    let list = async |State(rest): Shared| list_for(&rest, &UserId::of_operators()).await;
+    let create = async |State(rest): Shared, request: Request<Body>| {
+        create_for(&rest, &UserId::of_operators(), request).await
+    };
+    let revoke = async |State(rest): Shared, Path(id): Path<String>| {
+        revoke_for(&rest, &UserId::of_operators(), &id).await
+    };
+    Router::new()
+        .route("/admin/invitations", get(list).post(create))
+        .route("/admin/invitations/{id}", delete(revoke))
+}
+
+async fn create_for(
+    rest: &Rest,
+    owner: &UserId,
+    request: Request<Body>,
+) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
+    let (bytes, _permit) = rest.body(request).await?;
+    let form: CreateInvitationRequest<'_> = input::object(&bytes)?;
+    let ((link, hash), now) = (NewLink::create(rest, "invite", owner), rest.backend.now());
+    let mut invitation = form.invitation(owner, hash, now)?;
+    for group in form.groups()? {
+        let group = match owner.is_user() {
+            true => group_of_admin(rest, owner, &group).await?,
+            false => group_of_operators(&group)?,
+        };
+        if invitation.groups.iter().all(|(known, _)| *known != group.0) {
+            invitation.groups.push(group);
+        }
+    }
+    audit::about_invitation(invitation.id());
+    let summary = InvitationSummary::of(&invitation, now);
+    change(rest, owner, Call::Create(invitation)).await?;
+    Ok((StatusCode::CREATED, Json(NewInvitation { summary, link })))
+}
+
+async fn list_for(rest: &Rest, owner: &UserId) -> Result<Json<InvitationList>, Problem> {
+    Ok(Json(InvitationList { invitations: summaries(rest, owner).await? }))
+}
+
+/// Returns the invitations in a mailbox.
+pub(super) async fn summaries(
+    rest: &Rest,
+    owner: &UserId,
+) -> Result<Vec<InvitationSummary>, Refusal> {
+    let stored = match sign_in::query(rest, owner, Query::Invitations).await {
+        Ok(Answer::Invitations(stored)) => stored,
+        Ok(_) | Err(Refusal::NotFound) => Vec::new(),
+        Err(refusal) => return Err(refusal),
+    };
+    Ok(stored.iter().map(|one| InvitationSummary::of(one, rest.backend.now())).collect())
+}
+
+async fn revoke_for(rest: &Rest, owner: &UserId, id: &str) -> Result<StatusCode, Problem> {
+    let detail = "no such invitation; take its id from the list of your invitations";
+    let unknown = || Problem::new(Code::NotFound, detail).of("id");
+    let id = InvitationId::parse(id).ok_or_else(unknown)?;
+    audit::about_invitation(id);
+    match change(rest, owner, Call::Revoke(id)).await {
+        Ok(()) => Ok(StatusCode::NO_CONTENT),
+        Err(Refusal::NotFound | Refusal::SignIn(Refused::UnknownLink)) => Err(unknown()),
+        Err(refusal) => Err(refusal.into()),
+    }
+}
+
+async fn change(rest: &Rest, owner: &UserId, call: Call) -> Result<(), Refusal> {
+    sign_in::change(rest, owner, model::Call::Invitation(call)).await
+}
+
+async fn describe(
+    rest: &Rest,
+    found: &FoundInvitation<'_>,
+    groups: &[(GroupId, Box<str>)],
+) -> Result<Json<InvitationPreview>, Problem> {
+    let (owner, mut by) = (&found.owner, None);
+    let question = Question::Profile { by: owner.clone() };
+    if owner.is_user()
+        && let Answer::Profile(profile) = rest.backend.ask(owner, question, rest.timeout).await?
+    {
+        by = Some(Inviter { user: owner.to_string(), name: profile.name.map(String::from) });
+    }
+    Ok(Json(InvitationPreview {
+        id: found.invitation.id().to_string(),
+        by,
+        groups: InvitedGroup::list(groups),
+        uses: found.invitation.uses_max,
+        expires_at: found.invitation.expires_at.0,
+    }))
+}
+
+/// Returns id and title of a group, if the user is one of its admins.
+async fn group_of_admin(
+    rest: &Rest,
+    user: &UserId,
+    group: &str,
+) -> Result<(GroupId, Box<str>), Problem> {
+    let group = input::name("groups", names::group(group))?;
+    let refused = |refusal: Refusal| Problem::from(refusal).of("groups");
+    let info = group_info(rest, user, &group).await.map_err(refused)?;
+    if !info.members.contains(&(user.clone(), true)) {
+        return Err(refused(Refusal::NotAnAdmin));
+    }
+    Ok((group, info.title))
+}
+
+/// Returns id and title of the operators' group with a title. Operators reach no other groups.
+fn group_of_operators(title: &str) -> Result<(GroupId, Box<str>), Problem> {
+    let title = groups::title(title.trim()).map_err(|problem| problem.of("groups"))?;
+    let hash = group_links::hash(&title.to_lowercase().nfc().collect::<String>());
+    let id = Ulid::from_bytes(std::array::from_fn(|at| hash.0[at])).to_string();
+    Ok((GroupId::parse(&id[..GROUP_ID_CHARACTERS])?, title))
+}
+
+/// Returns the groups of an invitation that have a user as a member.
+async fn groups_with(
+    rest: &Rest,
+    user: &UserId,
+    invitation: &Invitation,
+) -> Result<Vec<(GroupId, Box<str>)>, Refusal> {
+    let mut joined = Vec::new();
+    for (group, _) in &invitation.groups {
+        match group_info(rest, user, group).await {
+            Ok(info) => joined.push((group.clone(), info.title)),
+            Err(Refusal::NotFound | Refusal::NotAMember) => {}
+            Err(refusal) => return Err(refusal),
+        }
+    }
+    Ok(joined)
+}
+
+async fn group_info(rest: &Rest, by: &UserId, group: &GroupId) -> Result<Info, Refusal> {
+    let question = Question::GroupInfo { by: by.clone() };
+    let answer = rest.backend.ask(&UserId::of_group(group), question, rest.timeout).await?;
+    answer.into_group().map(|(_, info, _)| *info).ok_or(Refusal::Unavailable)
+}

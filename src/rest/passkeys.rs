@@ -1,0 +1,290 @@
+//! Passkeys over HTTP: challenges, login, and the list of a user's passkeys.
+
+mod forms;
+
+use std::sync::Arc;
+
+use actors::ids::{UserId, millis};
+use actors::message::Refusal;
+use actors::message::sign_in::{Account, Call, Challenge, PASSKEY_MARK, Passkey, Refused};
+use axum::Json;
+use axum::body::Body;
+use axum::extract::{Path, State};
+use axum::http::header::AUTHORIZATION;
+use axum::http::{Request, StatusCode};
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use forms::{
+    AddPasskeyRequest, ChallengeRequest, ChallengeResponse, PasskeyList, PasskeyLoginRequest,
+};
+
+use super::accounts::reset::FoundReset;
+use super::accounts::{self, TokenResponse, registration};
+use super::authentication::Caller;
+use super::middleware::as_sent;
+use super::problem::{Code, Problem};
+use super::rate_limits::limited_address;
+use super::{Rest, input, peer_of, sign_in};
+use crate::audit;
+use crate::auth::is_mark;
+use crate::auth::passkeys::{
+    Assertion, Attestation, CHALLENGE_LIFE, CeremonyFailed, Purpose, RelyingParty, handle_of,
+};
+use crate::config::origin_of;
+
+pub(super) use forms::{NewPasskey, PasskeyAssertion, PasskeySummary, assertion, attestation};
+
+/// COSE ids of EdDSA, ES256 and RS256.
+const ALGORITHMS: [i32; 3] = [-8, -7, -257];
+
+/// Returns a challenge for `navigator.credentials`, valid once and for 10 minutes on any node.
+///
+/// The purpose `add` needs a token. For `register` and `reset`, the call fails as the later request
+/// would, so that the authenticator stores no useless passkey. Fails with 403 `forbidden` if the
+/// cluster has passkeys disabled.
+#[utoipa::path(
+    post,
+    path = "/v1/passkeys/challenge",
+    operation_id = "get_passkey_challenge",
+    tag = "passkeys",
+    request_body(content = ChallengeRequest, example = json!({"purpose": "login"})),
+    responses((status = 200, description = "Values for the authenticator.", body = ChallengeResponse)),
+    security((), ("bearer" = [])),
+    extensions(("x-codes" = json!(["forbidden", "unauthenticated", "conflict", "not_found", "gone"]))),
+)]
+pub(super) async fn challenge(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<Response, Problem> {
+    rest.relying_party()?;
+    let (from, headers) = (peer_of(&request).map(limited_address), request.headers().clone());
+    let (bytes, _permit) = rest.body(request).await?;
+    let form: ChallengeRequest<'_> = input::object(&bytes)?;
+    match input::text("purpose", form.purpose)?.as_str() {
+        "login" if !headers.contains_key(AUTHORIZATION) => begin(&rest, Purpose::Login, &[]),
+        "login" => {
+            let user = rest.user(&headers).await?;
+            begin(&rest, Purpose::Login, &local_account(&rest, &user).await?.passkeys)
+        }
+        "add" => {
+            let user = rest.user(&headers).await?;
+            begin(&rest, Purpose::Add(&user), &local_account(&rest, &user).await?.passkeys)
+        }
+        "register" => {
+            let user = input::name("user", UserId::parse(&input::text("user", form.user)?))?;
+            let secret = input::optional_text("invitation", form.invitation)?;
+            registration::check(&rest, &user, secret.as_deref(), from).await?;
+            begin(&rest, Purpose::Register(&user), &[])
+        }
+        "reset" => {
+            let found = FoundReset::find(&rest, &input::text("secret", form.secret)?).await?;
+            begin(&rest, found.purpose(), &[])
+        }
+        _ => Err(Problem::field("purpose", "must be `login`, `register`, `add` or `reset`")),
+    }
+}
+
+/// Logs a user in with a passkey and returns an access token.
+///
+/// Fails with 403 `forbidden`, and `reason` tells why: the passkey is `unknown`, the challenge is
+/// `used` or `expired`, or the answer is `invalid`. A locked account gets 403 without a reason.
+#[utoipa::path(
+    post,
+    path = "/v1/passkeys/login",
+    operation_id = "login_with_passkey",
+    tag = "passkeys",
+    request_body(
+        content = PasskeyLoginRequest,
+        example = json!({"device": "laptop", "passkey": {
+            "state": "q83v…", "id": "3q2-…", "client_data": "eyJ0…",
+            "authenticator_data": "SZYN…", "signature": "MEUC…", "user_handle": "YWxp…",
+        }}),
+    ),
+    responses((status = 200, description = "A new access token of the user.", body = TokenResponse)),
+    security(()),
+    extensions(("x-codes" = json!(["forbidden", "gone"]))),
+)]
+pub(super) async fn login(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<Response, Problem> {
+    let (bytes, _permit) = rest.body(request).await?;
+    let form: PasskeyLoginRequest<'_> = input::object(&bytes)?;
+    let mut login = accounts::device_login(form.device, form.label)?;
+    let assertion = assertion("passkey", form.passkey)?;
+    let user = assertion.user.clone();
+    audit::about(&user);
+    login.revocations = authenticate(&rest, &user, assertion).await?.revocations;
+    accounts::log_in(&rest, &user, login, StatusCode::OK).await
+}
+
+/// Lists the caller's passkeys, and tells whether the caller has a password.
+#[utoipa::path(
+    get,
+    path = "/v1/passkeys",
+    operation_id = "list_passkeys",
+    tag = "passkeys",
+    responses((status = 200, description = "The caller's ways to log in.", body = PasskeyList)),
+    extensions(("x-codes" = json!(["not_found"]))),
+)]
+pub(super) async fn list(
+    State(rest): State<Arc<Rest>>,
+    Caller(user, _slot): Caller,
+) -> Result<Response, Problem> {
+    let account = sign_in::account(&rest, &user).await?;
+    let issuer = account.password.as_deref().is_some_and(is_mark);
+    let password = !issuer && account.password.is_some_and(|hash| *hash != *PASSKEY_MARK);
+    let passkeys = account.passkeys.iter().map(PasskeySummary::of).collect();
+    Ok(Json(PasskeyList { password, issuer, passkeys }).into_response())
+}
+
+/// Adds a passkey to the caller's account. Requires the password or another passkey.
+///
+/// A stolen token alone therefore gives no lasting access. Fails with 403 `forbidden` for a wrong
+/// password or proof, and for a user of an external issuer. Fails with 413 `too_large` if the user
+/// has 16 passkeys.
+#[utoipa::path(
+    post,
+    path = "/v1/passkeys",
+    operation_id = "add_passkey",
+    tag = "passkeys",
+    request_body(
+        content = AddPasskeyRequest,
+        example = json!({
+            "passkey": {"state": "q83v…", "client_data": "eyJ0…", "attestation": "o2Nm…"},
+            "label": "Firefox on Linux", "password": "correct horse battery",
+        }),
+    ),
+    responses((status = 201, description = "The passkey is added.", body = PasskeySummary)),
+    extensions(("x-codes" = json!(["forbidden", "too_large", "not_found"]))),
+)]
+pub(super) async fn add(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<Response, Problem> {
+    let caller = rest.caller(request.headers()).await?;
+    let (user, origin) = (&caller.user, rest.origin_of(&request));
+    let (bytes, _permit) = rest.body(request).await?;
+    let form: AddPasskeyRequest<'_> = input::object(&bytes)?;
+    let (mut passkey, challenge) =
+        verify_new(&rest, Purpose::Add(user), attestation(form.passkey)?)?;
+    passkey.label = accounts::device_login(None, form.label)?.label;
+    if form.proof.is_some() {
+        authenticate(&rest, user, assertion("proof", form.proof)?).await?;
+    } else if !rest.tokens.may_reset(&caller) {
+        accounts::confirm(&rest, user, form.password, &origin).await?;
+    }
+    let summary = PasskeySummary::of(&passkey);
+    let call = Call::AddPasskey(passkey, challenge, caller.grant.clone());
+    sign_in::change(&rest, user, call).await?;
+    Ok((StatusCode::CREATED, Json(summary)).into_response())
+}
+
+/// Removes a passkey of the caller. Access tokens stay valid.
+///
+/// Fails with 409 `conflict` if the passkey is the caller's last way to log in.
+#[utoipa::path(
+    delete,
+    path = "/v1/passkeys/{id}",
+    operation_id = "remove_passkey",
+    tag = "passkeys",
+    params(("id" = String, Path, description = "Id of the passkey.", example = "3q2-7wABAgMEBQYHCAkKCw")),
+    responses((status = 204, description = "The caller has no passkey with this id.")),
+    extensions(("x-codes" = json!(["conflict", "forbidden", "not_found"]))),
+)]
+pub(super) async fn remove(
+    State(rest): State<Arc<Rest>>,
+    Path(id): Path<String>,
+    Caller(user, _slot): Caller,
+) -> Result<StatusCode, Problem> {
+    let (id, domain) = (forms::binary("id", &id)?.into(), rest.relying_party()?.domain().into());
+    let call = Call::RemovePasskey { id, domain, takes_passwords: rest.login };
+    sign_in::change(&rest, &user, call).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Verifies a new passkey.
+pub(super) fn verify_new(
+    rest: &Rest,
+    purpose: Purpose<'_>,
+    attestation: Attestation,
+) -> Result<(Passkey, Challenge), Problem> {
+    let party = rest.relying_party()?;
+    Ok(party.verify_new(purpose, attestation, &origins(rest, party), rest.backend.now())?)
+}
+
+/// Verifies that a passkey of `user` has answered a challenge, and uses the challenge up. Returns
+/// the account as it was before.
+pub(super) async fn authenticate(
+    rest: &Rest,
+    user: &UserId,
+    assertion: Assertion,
+) -> Result<Account, Problem> {
+    let party = rest.relying_party()?;
+    let account = match sign_in::account(rest, user).await {
+        // The answer must not reveal whether the account exists.
+        Err(Refusal::NotFound | Refusal::Gone) => return Err(Refused::UnknownPasskey.into()),
+        account => account?,
+    };
+    let passkey = account.passkeys.iter().find(|known| *known.id == *assertion.id);
+    let passkey =
+        passkey.filter(|known| assertion.user == *user && *known.domain == *party.domain());
+    let passkey = passkey.ok_or(Refused::UnknownPasskey)?;
+    let challenge = party.verify(assertion, passkey, &origins(rest, party), rest.backend.now())?;
+    sign_in::change(rest, user, Call::UsePasskey(passkey.id.clone(), challenge)).await?;
+    Ok(account)
+}
+
+fn begin(rest: &Rest, purpose: Purpose<'_>, known: &[Passkey]) -> Result<Response, Problem> {
+    let party = rest.relying_party()?;
+    let ceremony = party.begin(purpose, rest.backend.now())?;
+    let response = ChallengeResponse {
+        state: BASE64.encode(ceremony.state),
+        challenge: BASE64.encode(ceremony.challenge),
+        domain: party.domain().to_owned(),
+        timeout_ms: millis(CHALLENGE_LIFE),
+        algorithms: ALGORITHMS.to_vec(),
+        user: purpose.user().map(UserId::to_string),
+        user_handle: purpose.user().map(|user| BASE64.encode(handle_of(user))),
+        passkeys: known.iter().map(|passkey| BASE64.encode(&passkey.id)).collect(),
+    };
+    Ok(Json(response).into_response())
+}
+
+/// Returns the account of a user, unless the user belongs to an external issuer.
+async fn local_account(rest: &Rest, user: &UserId) -> Result<Account, Refusal> {
+    let account = sign_in::account(rest, user).await?;
+    if account.password.as_deref().is_some_and(is_mark) {
+        return Err(Refused::UserOfIssuer.into());
+    }
+    Ok(account)
+}
+
+/// Returns the origins of the pages that may use passkeys. Other subdomains may belong to others.
+fn origins(rest: &Rest, party: &RelyingParty) -> Vec<String> {
+    let mut urls = rest.nodes.as_ref().map_or_else(Vec::new, |nodes| nodes());
+    urls.extend([format!("https://{}", party.domain()), rest.chat_url.clone()]);
+    urls.extend(rest.cors_origins.iter().filter(|origin| *origin != "*").cloned());
+    urls.iter().map(|url| as_sent(&origin_of(url))).collect()
+}
+
+impl Rest {
+    fn relying_party(&self) -> Result<&RelyingParty, Problem> {
+        let detail =
+            "passkeys are disabled on this cluster (`auth.passkey_domain`); use a password";
+        self.passkeys.as_ref().ok_or_else(|| Problem::new(Code::Forbidden, detail))
+    }
+}
+
+impl From<CeremonyFailed> for Problem {
+    fn from(failed: CeremonyFailed) -> Self {
+        match failed {
+            CeremonyFailed::Expired => Refused::ExpiredChallenge.into(),
+            CeremonyFailed::Invalid(cause) => {
+                let detail = format!("invalid passkey: {cause}; begin again with a new challenge");
+                Self::new(Code::Forbidden, detail).of("passkey").because("invalid")
+            }
+        }
+    }
+}

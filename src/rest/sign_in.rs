@@ -1,0 +1,79 @@
+//! Sign-in: tells clients how this cluster lets people in, and asks mailboxes about credentials.
+
+use std::sync::Arc;
+
+use actors::ids::UserId;
+use actors::message::Refusal;
+use actors::message::sign_in::{Account, Call, Query};
+use actors::packet::{Answer, Question};
+use axum::Json;
+use axum::extract::State;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::Rest;
+use crate::config::Inviters;
+
+/// Ways to get an account and to log in.
+#[derive(Serialize, ToSchema)]
+pub(super) struct SignInOptions {
+    /// Whether everyone can create an account, without an invitation.
+    registration: bool,
+    /// Whether users can log in with a password.
+    password: bool,
+    /// Settings of passkeys, or `null` if they are disabled.
+    #[schema(required = true)]
+    passkeys: Option<PasskeyOptions>,
+    /// People who can create invitations: only `operators`, or also `users`.
+    invite: &'static str,
+    /// Whether users can search the directory of people.
+    directory: bool,
+}
+
+/// Settings of passkeys.
+#[derive(Serialize, ToSchema)]
+struct PasskeyOptions {
+    /// Relying party id. Passkeys work only on pages of this domain and its subdomains.
+    domain: String,
+}
+
+/// Returns the ways to get an account and to log in.
+#[utoipa::path(
+    get,
+    path = "/v1/sign-in",
+    operation_id = "get_sign_in_options",
+    tag = "accounts",
+    responses((status = 200, description = "Settings of this cluster.", body = SignInOptions)),
+    security(()),
+)]
+pub(super) async fn options(State(rest): State<Arc<Rest>>) -> Json<SignInOptions> {
+    let domain = rest.passkeys.as_ref().map(|party| party.domain().to_owned());
+    Json(SignInOptions {
+        registration: rest.open_registration,
+        password: rest.login,
+        directory: rest.directory,
+        passkeys: domain.map(|domain| PasskeyOptions { domain }),
+        invite: match rest.inviters {
+            Inviters::Operators => "operators",
+            Inviters::Users => "users",
+        },
+    })
+}
+
+/// Changes the credentials or links in a mailbox.
+pub(super) async fn change(rest: &Rest, owner: &UserId, call: Call) -> Result<(), Refusal> {
+    rest.backend.ask(owner, Question::ChangeSignIn(Box::new(call)), rest.timeout).await.map(drop)
+}
+
+/// Asks a mailbox about its credentials or links.
+pub(super) async fn query(rest: &Rest, owner: &UserId, query: Query) -> Result<Answer, Refusal> {
+    rest.backend.ask(owner, Question::SignIn(query), rest.timeout).await
+}
+
+/// Returns the credentials of an account.
+pub(super) async fn account(rest: &Rest, user: &UserId) -> Result<Account, Refusal> {
+    match query(rest, user, Query::Account).await? {
+        Answer::Account(account) => Ok(*account),
+        _ => Err(Refusal::Unavailable),
+    }
+}
