@@ -1,6 +1,7 @@
 // Tests that all screens work in another language: no text stays English, and the layout is mirrored.
 
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
 import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/invented-language.js";
@@ -9,7 +10,10 @@ const PHOTO = fileURLToPath(new URL("../chat/icon-192.png", import.meta.url));
 const PHONE = { width: 390, height: 800 };
 
 /** Latin letters in names of people, languages, devices and files, in addresses, and in codes of currencies and accounts. */
-const CONTENT = /\b(ann|bob)-\w+|\b(Ann|Bob|English|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|https?:\S+/g;
+const CONTENT =
+  /\b(ann|bob)-\w+|\b(Ann|Bob|English|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|_chat\.txt|https?:\S+/g;
+/** Title and initials of an imported chat until it is renamed. An import that continues in another language must send the same title. */
+const FIRST_TITLE = /^(Imported chat|IC)$/;
 
 const click = (page, name, role = "button") =>
   page
@@ -180,11 +184,29 @@ async function visitApproval(ann, laptop, visit) {
   await ann.getByRole("button", { name: phrase("Not my device") }).waitFor();
 }
 
-async function visitGroup(ann, visit) {
+/** Imports a chat with a photo, a missing file, a note, and dates that do not tell day from month. */
+async function visitImport(ann) {
+  const textFile = (text) => ({ name: "_chat.txt", mimeType: "text/plain", buffer: Buffer.from(text) });
+  const photo = { name: "icon-192.png", mimeType: "image/png", buffer: await readFile(PHOTO) };
+  const lines = ["Bob joined", "Ann: α", "Bob: icon-192.png (file attached)", "Bob: <省略>"];
   await click(ann, "New conversation");
   await click(ann, /Import a chat/);
-  await field(ann, "Choose the file").waitFor({ state: "attached" });
-  await ann.reload();
+  await field(ann, "Choose the file").setInputFiles(textFile("ω"));
+  await ann.getByRole("dialog").getByRole("alert").waitFor();
+  const chat = textFile(lines.map((line) => `03/04/2024, 10:00 - ${line}\n`).join(""));
+  await field(ann, "Choose the file").setInputFiles([chat, photo]);
+  await ann.getByRole("group", { name: phrase("Order of day and month") }).waitFor();
+  await see(ann, "Import a chat");
+  await field(ann, "Name of the chat").fill("αρχείο");
+  await click(ann, "Import");
+  await ann.getByRole("button", { name: phrase("Invite people") }).waitFor();
+  await see(ann, "αρχείο");
+  await click(ann, "Open the chat");
+  await ann.getByRole("button", { name: /Open photo/ }).waitFor();
+  await click(ann, /Back/);
+}
+
+async function visitGroup(ann, visit) {
   await click(ann, "New conversation");
   await click(ann, /New group/);
   await field(ann, "Group name").fill("λίμνη");
@@ -192,6 +214,20 @@ async function visitGroup(ann, visit) {
   await ann.getByRole("checkbox", { name: "Bob" }).check();
   await click(ann, /Create group/);
   await visitInfo(ann, "λίμνη", ["Add people", "Invite link"]);
+}
+
+async function visitGroupCall(ann, bob) {
+  await click(bob, /λίμνη/, "link");
+  await click(bob, "Voice call");
+  await click(ann, "Decline");
+  await click(ann, /Join the call/);
+  await click(bob, "Mute");
+  await ann.getByRole("listitem", { name: /Bob.*microphone off/ }).waitFor();
+  await click(ann, "Make the call small");
+  await click(ann, "Hang up");
+  await messages(ann)
+    .getByText(/Voice call/)
+    .waitFor();
 }
 
 browserTest(
@@ -221,12 +257,14 @@ browserTest(
     await visitSearch(ann);
     await ann.goto(visit.url);
     await visitStories(ann);
+    await visitImport(ann);
     await visitGroup(ann, visit);
+    await visitGroupCall(ann, bob);
     await visitApproval(ann, await openDevice(), visit);
 
     assert.ok(found.includes("καλημέρα"), "the page has reported no texts");
     assert.deepEqual(
-      [...new Set(found)].filter((text) => /[a-z]{2}/i.test(text.replace(CONTENT, ""))),
+      [...new Set(found)].filter((text) => /[a-z]{2}/i.test(text.replace(CONTENT, "").replace(FIRST_TITLE, ""))),
       [],
     );
   },

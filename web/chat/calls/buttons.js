@@ -36,7 +36,9 @@ export class CallButtons extends LiveElement {
                 {
                   type: "button",
                   class: "button join-call",
-                  "aria-label": t("{count, plural, other {Join the call: # people}}", { count }),
+                  "aria-label": t("{count, plural, one {Join the call: # person} other {Join the call: # people}}", {
+                    count,
+                  }),
                   onclick: () => emit(this, "start-call", { conv, video: call.video }),
                 },
                 icon(call.video ? "video" : "phone"),
