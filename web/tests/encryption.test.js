@@ -217,7 +217,7 @@ browserTest(
     const phone = await (await visit.profile()).newPage();
     await phone.goto(visit.url);
     await signIn(phone, visit.user("bob"));
-    await phone.getByRole("button", { name: "Show digits" }).click();
+    await phone.getByRole("button", { name: "Show code" }).click();
     await phone.getByRole("button", { name: "I have no other device" }).click();
     await phone
       .getByRole("dialog", { name: "Have you lost all other devices?" })

@@ -181,7 +181,12 @@ async function visitApproval(ann, laptop, visit) {
   await see(laptop, "Approve this device");
   await ann.goto(visit.url);
   await click(ann, "Approve it");
-  await ann.getByRole("button", { name: phrase("Not my device") }).waitFor();
+  await click(ann, "Scan QR code");
+  await ann.waitForFunction(() => document.querySelector("qr-scanner video")?.videoWidth);
+  await see(ann, "Devices");
+  await field(ann, "Digits of .*").fill("1".repeat(24));
+  await click(ann, "Approve");
+  await ann.getByText(/not the digits/).waitFor();
 }
 
 /** Imports a chat with a photo, a missing file, a note, and dates that do not tell day from month. */

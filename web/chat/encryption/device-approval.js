@@ -1,17 +1,16 @@
-// Approval of a new device: its digits on the new device, and a field for them on the others.
+// Approval of a new device: its QR code and digits on the new device, and a form for them on the others.
 
-import { bdi, el, LiveElement } from "../ui/element.js";
+import { ApprovalForm } from "./approval-form.js";
+import { deviceCode } from "./device-code.js";
+import { el, LiveElement } from "../ui/element.js";
 import { checkRequests, encryption, requests } from "./encryption.js";
 import { icon } from "../ui/icon.js";
 import { refill } from "../ui/sheet-page.js";
 import { ask } from "../ui/sheet.js";
-import { reasonOf, toast, toastError } from "../ui/toast.js";
-import { t, tNodes } from "../i18n/translation.js";
+import { reasonOf, toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../e2ee/seal.js").Encryption} Encryption */
-
-/** Digits of a new device. */
-const DIGITS = 24;
 
 export class DeviceApproval extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
@@ -38,19 +37,22 @@ export class DeviceApproval extends LiveElement {
       this,
       ...(state === "waiting"
         ? digits
-          ? this.#ownDigits(running, digits)
+          ? this.#ownCode(running, digits)
           : this.#replacedNotice(running)
         : state === "failed"
           ? [el("p", { class: "hint" }, icon("lock-open"), el("span", { text: reasonOf(new Error(reason)) }))]
-          : asking.map(({ device, name }) => this.#requestForm(running, device, name))),
+          : asking.map((request) => this.#requestForm(running, request))),
     );
   }
 
   /** @param {Encryption} running @param {string} digits */
-  #ownDigits(running, digits) {
+  #ownCode(running, digits) {
+    const { user = "", device = "" } = this.chat.me.value ?? {};
     return [
-      el("h3", { text: t("Approve this device") }),
-      el("p", { text: t("Open Rookery on a device that you already use. It asks for these digits.") }),
+      el("h2", { text: t("Approve this device") }),
+      el("p", { text: t("Open Rookery on a device that you already use, choose “Approve it”, and scan this code.") }),
+      codePicture(deviceCode(user, device, digits)),
+      el("p", { text: t("Or enter these digits there:") }),
       digitBlocks(digits, t("Digits of this device")),
       el("p", { class: "note", text: t("Until then, this device cannot read your messages.") }),
       el("p", {
@@ -71,7 +73,7 @@ export class DeviceApproval extends LiveElement {
   #replacedNotice(running) {
     const user = this.chat.me.value?.user ?? "";
     return [
-      el("h3", { text: t("Another device has replaced your keys") }),
+      el("h2", { text: t("Another device has replaced your keys") }),
       el("p", {
         text: t("If that was not you, somebody knows your password. Change it, log out that device, and begin anew."),
       }),
@@ -94,57 +96,10 @@ export class DeviceApproval extends LiveElement {
     ];
   }
 
-  /** @param {Encryption} running @param {string} device @param {string} name */
-  #requestForm(running, device, name) {
-    const input = el("input", {
-      inputMode: "numeric",
-      autocomplete: "off",
-      placeholder: "0000 0000 0000 0000 0000 0000",
-      "aria-label": t("Digits of {device}", { device: name }),
-      "data-for": `digits ${device}`,
-      class: "digits-input",
-      dir: "ltr",
-    });
-    const error = el("p", { class: "error", role: "alert" });
-    const approve = el("button", { class: "button primary", text: t("Approve"), disabled: true });
-    input.addEventListener("input", () => {
-      input.value = inBlocks(input.value);
-      approve.disabled = onlyDigits(input.value).length !== DIGITS;
-      error.textContent = "";
-    });
-    return el(
-      "form",
-      {
-        onsubmit: async (/** @type {Event} */ event) => {
-          event.preventDefault();
-          approve.disabled = true;
-          try {
-            await running.approve(device, onlyDigits(input.value));
-            toast(
-              t("{device} is approved. Keep this page open until your earlier messages are there.", { device: name }),
-            );
-          } catch (problem) {
-            error.textContent = reasonOf(problem);
-            input.select();
-          }
-        },
-      },
-      el("h3", {}, ...tNodes("Is {device} your new device?", { device: bdi(name) })),
-      el("p", { text: t("Enter the digits that it shows. It can then read your messages.") }),
-      el("div", { class: "field" }, input),
-      error,
-      el(
-        "div",
-        { class: "pair" },
-        el("button", {
-          type: "button",
-          class: "button danger",
-          text: t("Not my device"),
-          onclick: () => void this.#refuse(device, name),
-        }),
-        approve,
-      ),
-    );
+  /** @param {Encryption} running @param {import("./device-code.js").Request} request */
+  #requestForm(running, request) {
+    const refuse = () => void this.#refuse(request.device, request.name);
+    return new ApprovalForm(running, this.chat.me.value?.user ?? "", request, refuse).element;
   }
 
   /** @param {string} device @param {string} name */
@@ -169,16 +124,16 @@ export class DeviceApproval extends LiveElement {
 }
 customElements.define("device-approval", DeviceApproval);
 
-/** @param {string} text */
-function onlyDigits(text) {
-  return text.replace(/\D/g, "");
-}
-
-/** Divides entered digits into blocks of four. @param {string} text */
-export function inBlocks(text) {
-  return onlyDigits(text)
-    .slice(0, DIGITS)
-    .replace(/(\d{4})(?=\d)/g, "$1 ");
+/** Returns a placeholder that becomes the QR code once its library is loaded. @param {string} code */
+function codePicture(code) {
+  const placeholder = el("div", { class: "qr-code" });
+  import("../ui/qr-code.js")
+    .then(({ qrPicture }) => placeholder.replaceWith(qrPicture(code, t("QR code of this device"))))
+    .catch((error) => {
+      console.warn("cannot show the QR code:", error);
+      placeholder.remove();
+    });
+  return placeholder;
 }
 
 /**

@@ -56,7 +56,7 @@ export class DeviceLine extends LiveElement {
     /** @type {[text?: string, label?: string, run?: () => void]} */
     const [text, label, run] =
       state === "waiting"
-        ? [t("This device is not approved yet."), t("Show digits"), open]
+        ? [t("This device is not approved yet."), t("Show code"), open]
         : state !== "active"
           ? []
           : isAsked
@@ -110,16 +110,15 @@ export class DeviceLine extends LiveElement {
     if (localStorage.getItem(EXPLAINED) === device || this.#explanation) return;
     const dialog = el(
       "dialog",
-      { class: "ask", "aria-label": t("Approve this device") },
+      { class: "ask", tabIndex: -1, "aria-label": t("Approve this device") },
       Object.assign(new DeviceApproval(), { chat: this.chat }),
       el(
         "div",
         { class: "ask-buttons" },
         el("button", {
           type: "button",
-          class: "button primary",
+          class: "button plain",
           text: t("Later"),
-          autofocus: true,
           onclick: () => dialog.close(),
         }),
       ),
@@ -133,6 +132,9 @@ export class DeviceLine extends LiveElement {
     document.body.append(dialog);
     // Not modal: a call that rings meanwhile must be above it.
     dialog.show();
+    // The focus on a button would scroll the code out of a small window.
+    dialog.focus();
+    dialog.scrollTop = 0;
   }
 }
 customElements.define("device-line", DeviceLine);

@@ -1,0 +1,122 @@
+// Tests that a new device is approved by its QR code. The camera shows a screenshot of that device.
+
+import assert from "node:assert/strict";
+import { renderSVG } from "uqr";
+import { AXE, checkAccessibility } from "./support/axe.js";
+import { approval, browserTest, enterPassword, ready } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
+
+const PHONE = { width: 390, height: 800 };
+
+/** Runs in a page: replaces the camera with a stream that shows `camera.picture` tilted, blurred and dim. */
+function installCamera() {
+  const camera = { picture: new Image(), tracks: [], failure: "" };
+  globalThis.camera = camera;
+  if (!navigator.mediaDevices) return;
+  navigator.mediaDevices.getUserMedia = async () => {
+    if (camera.failure) throw new DOMException("", camera.failure);
+    const canvas = Object.assign(document.createElement("canvas"), { width: 640, height: 640 });
+    const context = canvas.getContext("2d");
+    const stream = canvas.captureStream();
+    let frame = 0;
+    const draw = () => {
+      context.reset();
+      context.fillRect(0, 0, 640, 640);
+      context.filter = "blur(0.6px) contrast(0.6)";
+      context.translate(220, 20);
+      // No hand holds a camera still.
+      context.rotate(0.1 + (frame++ % 10) / 50);
+      context.drawImage(camera.picture, 0, 0);
+      if (stream.active) setTimeout(draw, 200);
+    };
+    draw();
+    camera.tracks.push(...stream.getTracks());
+    return stream;
+  };
+}
+
+const dataUrl = (type, content) => `data:${type};base64,${Buffer.from(content).toString("base64")}`;
+const pictureOf = (text) =>
+  dataUrl("image/svg+xml", renderSVG(text, { border: 4 }).replace("<svg", '<svg width="300" height="300"'));
+const holdUp = (page, picture) => page.evaluate((src) => void (globalThis.camera.picture.src = src), picture);
+const cameraIsOff = (page) =>
+  eventually(() => page.evaluate(() => globalThis.camera.tracks.every(({ readyState }) => readyState === "ended")));
+const press = (page, name) => page.getByRole("button", { name, exact: true }).click();
+const alert = (page, hasText) => page.getByRole("alert").filter({ hasText }).waitFor();
+
+async function openPage(visit) {
+  const context = await visit.profile({ viewport: PHONE });
+  await context.addInitScript({ path: AXE });
+  await context.addInitScript(installCamera);
+  const page = await context.newPage();
+  await page.goto(visit.url);
+  return page;
+}
+
+/** Signs in as Ann on a further device. Returns its page, a picture of its screen, its name and its digits. */
+async function newDevice(visit) {
+  const page = await openPage(visit);
+  const request = page.waitForRequest((each) => each.postData()?.includes("rookery device 1") ?? false);
+  await enterPassword(page, visit.user("ann"));
+  await page.getByRole("img", { name: "QR code of this device" }).evaluate((picture) => picture.decode());
+  return {
+    page,
+    screen: dataUrl("image/png", await approval(page).screenshot()),
+    device: /^add (\S+)/m.exec((await request).postDataJSON().body)[1],
+    digits: await page.getByRole("group", { name: "Digits of this device" }).textContent(),
+  };
+}
+
+browserTest("only its own QR code approves a device, and the digits replace a missing camera", async (visit) => {
+  const ann = await visit.register(await openPage(visit), "Ann");
+  const loaded = [];
+  ann.on("request", (request) => loaded.push(request.url()));
+  const hasScanner = () => loaded.some((url) => url.includes("qr-scanner"));
+  const laptop = await newDevice(visit);
+  await checkAccessibility(laptop.page, "code of a new device");
+  const code = `rookery-device-1 ${visit.user("ann")} ${laptop.device} ${laptop.digits}`;
+  const link = `${visit.url}/chat/#${encodeURIComponent(code)}`;
+  await ann.goto(link);
+  await ann.reload();
+  await ready(ann);
+  await press(ann, "Approve it");
+  await ann.getByRole("button", { name: "Scan QR code" }).waitFor();
+  assert.equal(hasScanner(), false);
+
+  await press(ann, "Scan QR code");
+  await holdUp(ann, pictureOf(link));
+  await alert(ann, "not the code of a new device");
+  assert.equal(hasScanner(), true);
+  await holdUp(ann, pictureOf(code.replace(visit.user("ann"), "bob")));
+  await alert(ann, "belongs to another account");
+  await checkAccessibility(ann, "scanner");
+  await holdUp(ann, pictureOf(code.slice(0, -1) + ((Number(code.at(-1)) + 1) % 10)));
+  await alert(ann, "does not match the keys");
+  assert.ok(await approval(laptop.page).isVisible());
+
+  await holdUp(ann, laptop.screen);
+  await press(ann, "Scan QR code");
+  await approval(laptop.page).waitFor({ state: "detached" });
+  await ann.getByRole("button", { name: "Not my device" }).waitFor({ state: "detached" });
+  await cameraIsOff(ann);
+
+  const tablet = await newDevice(visit);
+  await press(ann, "Scan QR code");
+  await alert(ann, "already used");
+  await press(ann, "Back");
+  await cameraIsOff(ann);
+
+  await press(ann, /^Devices/);
+  for (const [failure, reason] of [
+    ["NotFoundError", "No camera was found"],
+    ["NotAllowedError", "does not allow the camera"],
+  ]) {
+    await ann.evaluate((name) => void (globalThis.camera.failure = name), failure);
+    await press(ann, "Scan QR code");
+    await alert(ann, reason);
+  }
+  assert.ok(await approval(tablet.page).isVisible());
+  // The field has the focus.
+  await ann.keyboard.type(`${tablet.digits}\n`);
+  await approval(tablet.page).waitFor({ state: "detached" });
+});
