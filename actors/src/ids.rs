@@ -164,7 +164,7 @@ impl UserId {
         !self.0.contains(':')
     }
 
-    /// Parses the owner of a mailbox: a user name, `g:<group>` or `k:<user>`.
+    /// Parses the owner of a mailbox: a user name, or a name with a prefix such as `g:<group>`.
     pub fn parse_owner(name: &str) -> Result<Self, BadName> {
         match name.split_once(':') {
             Some(("n", hash)) => Self::parse(hash).map(|_| Self::of_name_record(hash)),

@@ -12,6 +12,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::Rest;
+use crate::auth::SignOn;
 use crate::config::Inviters;
 
 /// Ways to get an account and to log in.
@@ -28,6 +29,16 @@ pub(super) struct SignInOptions {
     invite: &'static str,
     /// Whether users can search the directory of people.
     directory: bool,
+    /// Settings of single sign-on, or `null` if it is disabled.
+    #[schema(required = true)]
+    sso: Option<SsoOptions>,
+}
+
+/// Settings of single sign-on.
+#[derive(Serialize, ToSchema)]
+struct SsoOptions {
+    /// Name of the identity provider for people.
+    label: String,
 }
 
 /// Settings of passkeys.
@@ -52,6 +63,7 @@ pub(super) async fn options(State(rest): State<Arc<Rest>>) -> Json<SignInOptions
         registration: rest.open_registration,
         password: rest.login,
         directory: rest.directory,
+        sso: SignOn::of(&rest.tokens).ok().map(|it| SsoOptions { label: it.label().to_owned() }),
         passkeys: domain.map(|domain| PasskeyOptions { domain }),
         invite: match rest.inviters {
             Inviters::Operators => "operators",

@@ -6,6 +6,7 @@ import { forgetSmallAvatars } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
 import { el } from "./ui/element.js";
 import { SignIn } from "./account/sign-in.js";
+import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
 import { TalkList } from "./list/talk-list.js";
 import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
@@ -68,12 +69,14 @@ const encryption = () =>
 const chat = openChat({
   url: location.origin,
   login,
+  signedOut: isBackFromProvider,
   seal: {
     close: async (conv, content) => (await encryption()).close(conv, content),
     open: async (message) => (await encryption()).open(message),
   },
 });
 keepStories(chat);
+watchSessionEnd(chat);
 
 /** Creates the elements of a signed-in user. */
 function layout() {

@@ -71,7 +71,8 @@ export class Client {
         { signal: this.#lifecycle.signal },
       );
     }
-    this.#lifecycle.start(options.login).catch((error) => this.signedOut(false, error));
+    if (options.signedOut) this.signedOut();
+    else this.#lifecycle.start(options.login).catch((error) => this.signedOut(false, error));
   }
 
   get tables() {

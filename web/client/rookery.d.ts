@@ -48,6 +48,8 @@ export interface ChatOptions {
   url: string | readonly string[];
   /** Default: the previous user of this browser. Without one, `link.value.state` is `"signed-out"`. */
   login?: Login;
+  /** Whether to wait for `signIn`, instead of opening the stored session. The stored data stays. */
+  signedOut?: boolean;
   /** Name of this device in the list of devices: `Firefox on Linux`. Default: the names of browser and system. */
   label?: string;
   /**

@@ -55,6 +55,8 @@ export class Visit {
   contexts = [];
   /** Clients of the library. @type {import("../../client/rookery.js").Chat[]} */
   clients = [];
+  /** Servers of the test that pages may open, besides the nodes. @type {Set<string>} */
+  otherHosts = new Set();
   /** Open sockets of each page. @type {Map<Page, Set<object>>} */
   sockets = new Map();
   #run = `${(++count).toString(36)}${Date.now().toString(36).slice(-5)}`;
@@ -95,6 +97,7 @@ export class Visit {
     );
     const check = (/** @type {string} */ address) => {
       const { protocol, host } = new URL(address);
+      if (this.otherHosts.has(host)) return;
       if (/^(http|ws)/.test(protocol) && !hosts.has(host)) this.faults.push(`request to another host: ${address}`);
     };
     context.on("request", (request) => check(request.url()));

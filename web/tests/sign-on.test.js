@@ -1,0 +1,190 @@
+// Tests of single sign-on with a real OpenID Connect provider.
+
+import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { AXE, checkAccessibility } from "./support/axe.js";
+import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
+import { IdentityProvider } from "./support/identity-provider.js";
+import { LANGUAGE, pagesWithLanguage, watchTexts } from "./support/invented-language.js";
+
+const provider = new IdentityProvider();
+const options = { settings: await provider.listen(), pages: await pagesWithLanguage() };
+
+const button = (page) => page.getByRole("button", { name: /Sign in with\s+Corp/ });
+const sees = (page, hasText) => messages(page).filter({ hasText }).waitFor();
+const refuses = (page, hasText) => page.getByRole("alert").filter({ hasText }).waitFor();
+
+async function newPhone(visit, more) {
+  provider.serve(visit.url);
+  visit.otherHosts.add(new URL(provider.url).host);
+  return (await visit.profile({ viewport: { width: 390, height: 800 }, ...more })).newPage();
+}
+
+async function logInAtProvider(page, subject) {
+  await page.getByLabel("Employee").fill(subject);
+  await page.getByRole("button", { name: "Continue" }).click();
+}
+
+async function addAccount(page) {
+  await page.getByRole("button", { name: "Settings" }).click();
+  await page.getByRole("button", { name: "Another account" }).click();
+  await button(page).click();
+}
+
+/** Changes the answer or the body of the next call of a step. */
+const intercept = (page, step, handler) => page.route(`**/v1/sso/${step}`, handler, { times: 1 });
+
+/** Replaces the stored token by the same one from two days ago. The chat must be closed. */
+async function passTwoDays(visit, page, token) {
+  const [, secret] = /token_secret = "(\w+)"/.exec(await readFile(join(visit.cluster.data, "cluster.toml"), "utf8"));
+  const [header, body] = token.split(".");
+  const claims = JSON.parse(Buffer.from(body, "base64url"));
+  const old = { ...claims, iat: claims.iat - 2 * 86_400, exp: claims.exp - 2 * 86_400 };
+  const signed = `${header}.${Buffer.from(JSON.stringify(old)).toString("base64url")}`;
+  const expired = `${signed}.${createHmac("sha256", secret).update(signed).digest("base64url")}`;
+  await page.evaluate(
+    async ([user, token]) => {
+      const result = (request) =>
+        new Promise((done) => request.addEventListener("success", () => done(request.result)));
+      const db = await result(indexedDB.open(`rookery ${location.host} ${user}`));
+      const store = db.transaction(db.objectStoreNames, "readwrite").objectStore(db.objectStoreNames[0]);
+      const [key, session] = await result(store.get(["self", "session"]));
+      store.put([key, { ...session, token }], ["self", key]);
+      await new Promise((done) => store.transaction.addEventListener("complete", done));
+    },
+    [claims.sub, expired],
+  );
+}
+
+browserTest(
+  "an employee follows a link, and keeps name, messages and keys after the session has ended",
+  async (visit) => {
+    provider.people.set("00u8X2", { name: "Eve Müller", preferred_username: "Eve", email: "em@corp.example" });
+    const bob = await visit.join("Bob");
+    const eve = await newPhone(visit);
+    const link = `${visit.url}/chat/#u:${visit.user("bob")}`;
+    await eve.goto(link);
+    await button(eve).click();
+    const issued = eve.waitForResponse("**/v1/sso/token");
+    await logInAtProvider(eve, "00u8X2");
+    const { token } = await (await issued).json();
+    await ready(eve);
+    assert.equal(eve.url(), link);
+    await say(eve, "first day");
+    await talkTo(bob, "eve");
+    await sees(bob, "first day");
+    await bob.getByRole("main").getByText("Eve Müller").first().waitFor();
+
+    // This page has the storage of the chat, but no script and no favicon.
+    await eve.goto(`${visit.url}/chat/icon.svg`);
+    await passTwoDays(visit, eve, token);
+    await say(bob, "during the night");
+    provider.people.set("00u8X2", { name: "Eve Smith", preferred_username: "esmith", email: "es@corp.example" });
+    await eve.goto(link);
+    await button(eve).click();
+    await sees(eve, "during the night");
+    await sees(eve, "first day");
+    await say(eve, "third day");
+    await sees(bob, "third day");
+    const account = JSON.parse(await visit.cluster.command("user", "show", "eve", "--json"));
+    assert.deepEqual([account.devices.length, account.mail], [1, "es@corp.example"]);
+
+    await visit.cluster.command("user", "lock", "eve");
+    await button(eve).click();
+    await refuses(eve, "account is locked");
+
+    // The provider has a session of Eve in this browser, and must ask nevertheless.
+    await visit.cluster.command("user", "unlock", "eve");
+    await button(eve).click();
+    await sees(eve, "third day");
+    await eve.getByRole("button", { name: /^Back/ }).click();
+    await addAccount(eve);
+    await eve.getByRole("button", { name: "Deny" }).click();
+    await eve.getByRole("button", { name: "Back to your chats" }).click();
+    await addAccount(eve);
+    provider.people.set("00u9Y3", { preferred_username: "eve" });
+    await logInAtProvider(eve, "00u9Y3");
+    await eve.getByRole("button", { name: "Settings" }).click();
+    await eve.getByText("@eve2").waitFor();
+  },
+  { ...options, hasServiceWorker: true, allowed: /status of 404 .*favicon/ },
+);
+
+browserTest(
+  "each failure is explained in the user's language, and the link of a group survives them all",
+  async (visit) => {
+    const host = await visit.plainClient("Ann");
+    const { group } = await host.call("POST /v1/groups", { cid: "g", title: "Corp", members: [] });
+    const { secret } = await host.call("POST /v1/groups/{group}/link", { group });
+    const page = await newPhone(visit, { locale: LANGUAGE });
+    const untranslated = [];
+    await page.exposeFunction("foundText", (text) => untranslated.push(text));
+    await page.goto(`${visit.url}/chat/#join/${secret}`);
+
+    provider.isDown = true;
+    await button(page).waitFor();
+    await page.evaluate(watchTexts);
+    await button(page).click();
+    await refuses(page, "not available at the moment");
+    provider.isDown = false;
+    await page.evaluate(await readFile(AXE, "utf8"));
+    await checkAccessibility(page, "single sign-on");
+    assert.deepEqual(
+      untranslated.filter((text) => /[a-z]/i.test(text.replace(/Corp|Rookery/g, ""))),
+      [],
+    );
+
+    await button(page).click();
+    await page.getByRole("button", { name: "Deny" }).click();
+    await refuses(page, "was cancelled");
+
+    await intercept(page, "code", async (route) => {
+      await provider.expire(route.request().postDataJSON().code);
+      await route.continue();
+    });
+    await button(page).click();
+    await logInAtProvider(page, "joe");
+    await refuses(page, "has expired");
+
+    for (const parameter of ["state", "nonce", "code_challenge"]) {
+      await intercept(page, "start", async (route) => {
+        const flow = await (await route.fetch()).json();
+        const url = new URL(flow.url);
+        url.searchParams.set(parameter, "x".repeat(43));
+        await route.fulfill({ json: { ...flow, url } });
+      });
+      await Promise.all([page.waitForEvent("load"), button(page).click()]);
+      await refuses(page, "has expired");
+    }
+
+    const [exchange] = await Promise.all([page.waitForRequest("**/v1/sso/code"), button(page).click()]);
+    await page.getByRole("dialog").getByRole("button", { name: /Join/ }).click();
+    await page.waitForURL(`**/#g:${group}`);
+    const used = exchange.postDataJSON();
+    for (const given of [used, { ...used, code: "guessed" }]) {
+      await assert.rejects(host.call("POST /v1/sso/code", given), { code: "unauthenticated" });
+    }
+  },
+  { ...options, allowed: /status of 503 .*\/v1\/sso\/start/ },
+);
+
+browserTest(
+  "without passwords and own tokens, the button is the only way in",
+  async (visit) => {
+    const file = join(visit.cluster.data, "cluster.toml");
+    const open = await readFile(file, "utf8");
+    await visit.cluster.down();
+    await writeFile(file, open.replace("open_registration = true", "login = false\nown_tokens = false"));
+    await visit.cluster.up();
+    const page = await newPhone(visit);
+    await page.goto(`${visit.url}/chat/?code=of-somebody-else&state=guessed`);
+    await refuses(page, "began in another tab");
+    assert.equal(await page.getByRole("textbox").count(), 0);
+    await button(page).click();
+    await logInAtProvider(page, "kim");
+    await ready(page);
+  },
+  options,
+);
