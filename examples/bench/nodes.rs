@@ -52,6 +52,11 @@ pub(crate) struct Memory {
 impl Nodes {
     /// Starts a cluster with default settings, and waits until it serves requests.
     pub(crate) async fn start(stage: &Stage, count: usize) -> anyhow::Result<Self> {
+        Self::with_auth(stage, count, "").await
+    }
+
+    /// Starts a cluster with further lines in the section `[auth]`.
+    pub(crate) async fn with_auth(stage: &Stage, count: usize, auth: &str) -> anyhow::Result<Self> {
         let dir = TempDir::with_prefix_in("nodes-", &stage.out)?;
         let ports: Vec<Block> =
             (0..count.div_ceil(NODES_MAX.into())).map(|_| Block::reserve()).collect();
@@ -59,7 +64,7 @@ impl Nodes {
             |(name, addresses): (char, _)| Node { name: name.into(), addresses, process: None };
         let addresses = ports.iter().flat_map(Block::nodes).take(count);
         let nodes: Vec<Node> = ('a'..).zip(addresses).map(node).collect();
-        fs::write(dir.path().join(CONFIG), settings(&nodes, dir.path())?)?;
+        fs::write(dir.path().join(CONFIG), settings(&nodes, dir.path(), auth)?)?;
         let mut cluster = Self { nodes, dir, _ports: ports };
         for index in 0..count {
             cluster.launch(stage, index)?;
@@ -228,10 +233,10 @@ impl Nodes {
     }
 }
 
-fn settings(nodes: &[Node], dir: &Path) -> Result<String, std::fmt::Error> {
+fn settings(nodes: &[Node], dir: &Path, auth: &str) -> Result<String, std::fmt::Error> {
     let mut text = format!(
         "[cluster]\nname = \"{NAME}\"\ncookie = \"{SECRET}\"\n\n[auth]\ntoken_secret = \
-         \"{SECRET}\"\n"
+         \"{SECRET}\"\n{auth}\n"
     );
     for node in nodes {
         let data = toml::Value::String(dir.join(&node.name).to_string_lossy().into_owned());

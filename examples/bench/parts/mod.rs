@@ -3,6 +3,7 @@
 mod backup;
 mod comparison;
 mod connections;
+mod directory;
 mod events;
 mod failures;
 mod file_limits;
@@ -38,6 +39,8 @@ pub(crate) enum Part {
     Idle,
     /// Logins, and 10,000 clients that reconnect at once.
     Storm,
+    /// Search for people among 100,000 accounts.
+    Directory,
     /// Loss of a node under load.
     Failover,
     /// Restart of all nodes in turn, at full load.
@@ -54,7 +57,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// Parts of `--all`, in the order of measurement.
-    pub(crate) const ALL: [Self; 13] = [
+    pub(crate) const ALL: [Self; 14] = [
         Self::Throughput,
         Self::Latency,
         Self::Offline,
@@ -63,6 +66,7 @@ impl Part {
         Self::Events,
         Self::Idle,
         Self::Storm,
+        Self::Directory,
         Self::Failover,
         Self::Restart,
         Self::Compare,
@@ -84,6 +88,7 @@ impl Part {
             Self::Events => "Events per message",
             Self::Idle => "Idle users",
             Self::Storm => "Logins and reconnect storm",
+            Self::Directory => "Directory",
             Self::Failover => "Loss of a node",
             Self::Restart => "Rolling restart",
             Self::Compare => "Comparison with ejabberd",
@@ -144,6 +149,12 @@ impl Part {
                  resume and catch up. *Storm*: all users are disconnected at once and reconnect\n\
                  at once."
             }
+            Self::Directory => {
+                "One node with 100,000 accounts, or 5,000 with `--quick`. It restarts before the\n\
+                 searches, so the mailboxes are on disk. Each time is the median of 50 requests\n\
+                 over HTTP, for pages of 50 people. *Beside searches*: another client repeats\n\
+                 the worst case without a pause."
+            }
             Self::Failover => {
                 "`kill -9` of the node that leads the most shards, while 50 pairs send at a\n\
                  fixed rate to three nodes. Each figure is the longest time that a sender\n\
@@ -187,6 +198,7 @@ impl Part {
             Self::Events => events::events(stage).await,
             Self::Idle => connections::idle(stage).await,
             Self::Storm => failures::storm(stage).await,
+            Self::Directory => directory::directory(stage).await,
             Self::Failover => failures::failover(stage).await,
             Self::Restart => failures::restart(stage).await,
             Self::Compare => comparison::compare(stage).await,
