@@ -1,10 +1,11 @@
-// Page of the settings for privacy: the audience of the presence, and blocked people.
+// Page of the settings for privacy: the audience of the presence, the directory, and blocked people.
 
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";
 import { refill } from "../ui/sheet-page.js";
-import { attempt, radioRow } from "./settings-controls.js";
+import { signInOptions } from "../ui/sign-in-options.js";
+import { attempt, radioRow, switchRow } from "./settings-controls.js";
 
 /** @import { SettingsSheet } from "./settings-sheet.js" */
 
@@ -22,6 +23,7 @@ export async function openPrivacyPage(sheet) {
   const { chat } = sheet;
   const page = el("div", {});
   sheet.showPage(t("Privacy"), page);
+  const directory = directorySection(chat);
   // After a failure, the page says that the setting needs a connection.
   let { lastSeen } = await chat.settings().catch(() => ({ lastSeen: undefined }));
   const show = () =>
@@ -41,6 +43,7 @@ export async function openPrivacyPage(sheet) {
             ),
           )
         : el("p", { class: "note padded", text: t("This setting needs a connection.") }),
+      directory,
       el("h3", { class: "heading", text: t("Blocked people") }),
       ...blockedRows(),
     );
@@ -64,4 +67,29 @@ export async function openPrivacyPage(sheet) {
         })
       : [el("p", { class: "note padded", text: t("Nobody. To block somebody, open their profile.") })];
   sheet.watch(chat.blocked, show);
+}
+
+/** Returns the switch for the directory. The section stays empty on a server without one. @param {SettingsSheet["chat"]} chat */
+function directorySection(chat) {
+  const section = el("div", {});
+  const heading = el("h3", { class: "heading", text: t("Who can find you") });
+  const show = (/** @type {boolean} */ isListed) => {
+    const change = async (/** @type {boolean} */ listed) => {
+      const isDone = await attempt(() => chat.call("PUT /v1/settings/directory", { listed }));
+      show(isDone ? listed : isListed);
+    };
+    const text = t("Everyone on this server can find you by your name. Otherwise they need your exact user name.");
+    refill(
+      section,
+      heading,
+      switchRow("search", t("List me in the directory"), text, isListed, (on) => void change(on)),
+    );
+  };
+  const load = async () => {
+    if ((await signInOptions()).directory) show((await chat.call("GET /v1/settings/directory", {})).listed);
+  };
+  load().catch(() =>
+    refill(section, heading, el("p", { class: "note padded", text: t("This setting needs a connection.") })),
+  );
+  return section;
 }

@@ -1,4 +1,4 @@
-// Sheet that begins a conversation: with a known person, by user name, in a group, or with oneself.
+// Sheet that begins a conversation: with a person, in a group, or with oneself.
 
 import { t } from "../i18n/translation.js";
 import { el, emit } from "../ui/element.js";
@@ -10,11 +10,14 @@ import { closeSheet, sheetBar } from "../ui/sheet.js";
 export class NewTalkSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
+  /** `words`: entered at the beginning. @type {{ words?: string }} */
+  detail = {};
 
   connectedCallback() {
     const { chat } = this;
     const picker = Object.assign(new PeoplePicker(), {
       chat,
+      words: this.detail.words ?? "",
       lead: el(
         "ul",
         { class: "list" },

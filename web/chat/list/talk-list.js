@@ -5,6 +5,7 @@ import { avatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { signInOptions } from "../ui/sign-in-options.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
 import { authorOf } from "../messages/message-text.js";
 import { labelled, TICKS } from "../messages/message-row.js";
@@ -36,6 +37,8 @@ export class TalkList extends LiveElement {
   #back = el("button", { type: "button", class: "icon-button", "aria-label": t("Back to all chats") }, icon("back"));
   #list = el("ul", { class: "talks" });
   #more = el("div", { class: "more" });
+  /** People of the directory, below an empty list. @type {HTMLElement | undefined} */
+  #suggested;
   /** Its module loads after the list. */
   #stories = document.createElement("story-strip");
 
@@ -57,8 +60,9 @@ export class TalkList extends LiveElement {
       },
       icon("pen"),
     );
+    const header = el("header", { class: "bar" }, this.#ownAvatar, this.#back, this.#title, add);
     this.replaceChildren(
-      el("header", { class: "bar" }, this.#ownAvatar, this.#back, this.#title, add),
+      header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search)),
       el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more),
     );
@@ -99,6 +103,14 @@ export class TalkList extends LiveElement {
         this.#ownAvatar.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 36 })),
       );
     });
+    // A narrow window shows the list in the place of the conversation, so the list is its main landmark.
+    const narrow = matchMedia("(width < 700px)");
+    const setRole = () => {
+      this.role = narrow.matches ? "main" : null;
+      header.role = narrow.matches ? "none" : null;
+    };
+    setRole();
+    this.listen(narrow, "change", setRole);
     // `14:05` becomes `Yesterday` at midnight.
     this.repeat(600_000, () => this.#rows.forEach((row) => row.showTime()));
   }
@@ -174,9 +186,10 @@ export class TalkList extends LiveElement {
     this.#ownAvatar.hidden = this.#archive;
     const archived = all.filter((each) => each.archived);
     const more = [];
-    if (this.#filter) more.push(this.#searchEntry());
+    if (this.#filter) more.push(this.#searchEntry(), this.#peopleEntry());
     else if (!this.#archive && archived.length) more.push(this.#archiveEntry(archived));
-    if (!all.length && !this.#filter && this.chat.link.value.state === "live") more.push(this.#empty());
+    if (!all.length && !this.#filter && this.chat.link.value.state === "live")
+      more.push(this.#empty(), this.#suggestions());
     this.#more.replaceChildren(...more);
   }
 
@@ -189,6 +202,33 @@ export class TalkList extends LiveElement {
       icon("search"),
       el("span", { class: "item-text", text: t("Search messages for “{words}”", { words }) }),
     );
+  }
+
+  /** The words may be those of an encrypted message, so the cluster gets them only after this choice. */
+  #peopleEntry() {
+    const words = this.#search.value.trim();
+    return el(
+      "button",
+      { type: "button", class: "item accent", onclick: () => emit(this, "open-sheet", { name: "new-talk", words }) },
+      icon("person"),
+      el("span", { class: "item-text", text: t("Find people called “{words}”", { words }) }),
+    );
+  }
+
+  #suggestions() {
+    if (this.#suggested) return this.#suggested;
+    const section = el("div", { class: "suggested" });
+    const fill = async () => {
+      if (!(await signInOptions()).directory) return;
+      const { suggestedPeople } = await import("./suggested-people.js");
+      section.append(...(await suggestedPeople(this.chat)));
+    };
+    fill().catch(() => {
+      // The list works without suggestions. Its next change asks again.
+      this.#suggested = undefined;
+    });
+    this.#suggested = section;
+    return section;
   }
 
   /** @param {readonly Conversation[]} archived */

@@ -1,16 +1,18 @@
-// List of people to choose from: known people, and everyone else by their exact user name.
+// List of people to choose from: known people, the server's directory, and everyone else by their exact user name.
 
 import { avatar } from "../ui/avatar.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { moveInList } from "../ui/sheet.js";
 import { t } from "../i18n/translation.js";
+import { PeopleSearch } from "./people-search.js";
+import { hasWords, searchWords } from "./search-words.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
-/** @typedef {{ user: string, title: string, avatar?: string }} Known */
+/** @typedef {import("./people-search.js").Person} Known */
 
-/** User names. */
-const USER = /^[a-z0-9._-]{1,64}$/;
+/** Time without a key after which the cluster is asked, in milliseconds. */
+const PAUSE_MS = 250;
 /** Groups whose members are suggested. */
 const GROUPS = 20;
 
@@ -24,11 +26,17 @@ export class PeoplePicker extends LiveElement {
   without = new Set();
   /** Element above the people, shown while nothing was entered. @type {HTMLElement | undefined} */
   lead;
+  /** Text of the search field at the beginning. */
+  words = "";
   /** @type {Map<string, Known>} */
   chosen = new Map();
 
-  /** People that were found by their user name. @type {Map<string, Known>} */
-  #found = new Map();
+  /** Search for the present text. @type {PeopleSearch | undefined} */
+  #remote;
+  /** People of the previous search. They fill the list until the answer arrives. @type {Known[]} */
+  #earlier = [];
+  /** @type {Map<string, HTMLElement>} */
+  #rows = new Map();
   #search = el("input", {
     type: "search",
     placeholder: t("Name or user name"),
@@ -36,33 +44,38 @@ export class PeoplePicker extends LiveElement {
     autocapitalize: "none",
     autocomplete: "off",
     spellcheck: false,
+    maxLength: 256,
     // On a phone, the keyboard would hide the people.
     autofocus: matchMedia("(hover: hover)").matches,
   });
   #chips = el("ul", { class: "chips", "aria-label": t("Chosen people") });
   #list = el("ul", { class: "list", "aria-label": t("People") });
   #note = el("p", { class: "note", role: "status" });
-  #shown = "";
+  #more = el("button", {
+    type: "button",
+    class: "button plain",
+    text: t("Show more people"),
+    onclick: () => void this.#showMore(),
+  });
   #timer = 0;
 
   connectedCallback() {
-    this.#search.addEventListener("input", () => {
-      this.#show();
-      this.#lookUp();
-    });
+    this.#search.value = this.words;
+    this.#search.addEventListener("input", () => this.#startSearch());
     this.addEventListener("keydown", (event) => this.#handleKey(event));
     this.replaceChildren(
       el("label", { class: "search-field" }, icon("search"), this.#search),
       this.#chips,
       ...(this.lead ? [this.lead] : []),
       this.#list,
+      this.#more,
       this.#note,
     );
     const groups = this.chat.conversations.value.filter(({ conv }) => conv.startsWith("g:")).slice(0, GROUPS);
     for (const { conv } of groups) {
       this.watch(this.chat.talk(/** @type {`g:${string}`} */ (conv)).group, () => this.#show());
     }
-    this.#show();
+    this.#startSearch();
   }
 
   /** @override */
@@ -71,34 +84,90 @@ export class PeoplePicker extends LiveElement {
     clearTimeout(this.#timer);
   }
 
+  /** Shows the people who are known to match, and asks the cluster for others after a pause. */
+  #startSearch() {
+    clearTimeout(this.#timer);
+    const text = this.#search.value.trim();
+    const remote = new PeopleSearch(this.chat, text, () => {
+      if (remote === this.#remote) this.#show();
+    });
+    this.#earlier = this.#people();
+    this.#remote = remote;
+    const isKnown = (/** @type {string} */ user) => !this.#offers(user) || knownPeople(this.chat).has(user);
+    this.#timer = window.setTimeout(() => void remote.start(isKnown), text ? PAUSE_MS : 0);
+    this.#show();
+  }
+
+  /** @param {string} user */
+  #offers(user) {
+    return user !== this.chat.me.value?.user && !this.without.has(user);
+  }
+
+  /** Returns the people who match: known people before strangers, and in both parts the exact user name first. */
+  #people() {
+    const words = searchWords(this.#search.value);
+    const { exact, listed = [], isLoading } = this.#remote ?? {};
+    const found = [...(exact ? [exact] : []), ...(isLoading && !listed.length ? this.#earlier : listed)];
+    const known = knownPeople(this.chat);
+    const people = new Map(known);
+    for (const person of [...found, ...this.chosen.values()]) people.set(person.user, person);
+    const rank = (/** @type {Known} */ { user }) => (known.has(user) ? 0 : 2) + (user === words.join(".") ? 0 : 1);
+    return [...people.values()]
+      .filter((person) => this.#offers(person.user) && hasWords(person, words))
+      .sort((one, other) => rank(one) - rank(other));
+  }
+
   #show() {
-    const words = this.#search.value.toLowerCase().replace(/^@/, "").split(/\s+/).filter(Boolean);
-    const people = [...new Map([...knownPeople(this.chat), ...this.#found])]
-      .map(([, person]) => person)
-      .filter(
-        ({ user, title }) =>
-          !this.without.has(user) && words.every((word) => ` ${title} ${user}`.toLowerCase().includes(word)),
-      );
+    const words = searchWords(this.#search.value);
+    const people = this.#people();
     if (this.lead) this.lead.hidden = words.length > 0;
+    this.#note.textContent = this.#noteFor(words, people.length);
+    this.#more.hidden = !this.#remote?.next;
+    this.#showRows(people);
+  }
+
+  /** Rows that stay keep their elements, so that an answer takes away neither the focus nor a tap. @param {Known[]} people */
+  #showRows(people) {
+    const before = this.#rows;
+    this.#rows = new Map();
+    for (const person of people) {
+      const key = `${person.user} ${person.title}`;
+      this.#rows.set(key, before.get(key) ?? el("li", {}, this.#row(person)));
+    }
+    for (const [key, row] of before) if (!this.#rows.has(key)) row.remove();
+    let place = this.#list.firstElementChild;
+    for (const row of this.#rows.values()) {
+      if (row === place) place = place.nextElementSibling;
+      else this.#list.insertBefore(row, place);
+    }
+  }
+
+  /** @param {string[]} words @param {number} count Number of people in the list. */
+  #noteFor(words, count) {
+    const { isLoading, failure, hasDirectory, next } = this.#remote ?? {};
     const me = this.chat.me.value?.user ?? "";
-    let note = "";
-    if (!people.length && !words.length) note = t("Ask others for their user name. Yours is “{user}”.", { user: me });
-    else if (!people.length && words.join(" ") === me) note = t("This is your own user name.");
-    else if (!people.length && !USER.test(words.join(" ")))
-      note = t("None of your contacts has this name. Find others by their user name.");
-    this.#note.textContent = note;
-    const now = people.map(({ user, title }) => `${user} ${title}`).join("\n");
-    if (now === this.#shown) return;
-    this.#shown = now;
-    this.#list.replaceChildren(...people.map((person) => el("li", {}, this.#row(person))));
+    if (isLoading) return "";
+    if (failure === "rate_limited") return t("Too many requests. Try again later.");
+    if (failure && this.chat.link.value.state !== "live") return t("People cannot be searched without a connection.");
+    if (failure) return t("The search is not available at the moment. Try the exact user name.");
+    if (count || next) return "";
+    if (!words.length) return t("Ask others for their user name. Yours is “{user}”.", { user: me });
+    if (words.join(".") === me) return t("This is your own user name.");
+    if (hasDirectory) return t("Nobody was found. For people who are not listed, enter the exact user name.");
+    if (words.length === 1) return t("No user is called “{user}”.", { user: words[0] ?? "" });
+    return t("None of your contacts has this name. Find others by their user name.");
+  }
+
+  async #showMore() {
+    const [remote, count] = [this.#remote, this.#rows.size];
+    await remote?.loadMore();
+    const first = this.#list.children[count]?.querySelector("button, input");
+    if (remote === this.#remote && first instanceof HTMLElement) first.focus();
   }
 
   /** @param {Known} person */
   #row(person) {
-    const content = [
-      avatar({ title: person.title, id: person.user, avatar: person.avatar, size: 44 }),
-      el("span", { class: "item-text" }, el("b", {}, bdi(person.title)), el("small", {}, bdi(`@${person.user}`))),
-    ];
+    const content = personNodes(person);
     if (!this.many) {
       return el("button", { type: "button", class: "item", onclick: () => this.#choose(person) }, ...content);
     }
@@ -143,7 +212,7 @@ export class PeoplePicker extends LiveElement {
     );
     if (on && this.#search.value) {
       this.#search.value = "";
-      this.#show();
+      this.#startSearch();
       this.#search.focus();
     }
     this.#choose(person);
@@ -152,30 +221,6 @@ export class PeoplePicker extends LiveElement {
   /** @param {Known} person */
   #choose(person) {
     this.dispatchEvent(new CustomEvent("choose", { detail: person }));
-  }
-
-  /** Asks the cluster for the person whose exact user name was entered. */
-  #lookUp() {
-    clearTimeout(this.#timer);
-    const user = this.#search.value.trim().toLowerCase().replace(/^@/, "");
-    if (!USER.test(user) || this.without.has(user) || this.#found.has(user)) return;
-    if (user === this.chat.me.value?.user || knownPeople(this.chat).has(user)) return;
-    this.#timer = window.setTimeout(async () => {
-      /** @type {Known | undefined} */
-      let person;
-      let problem = t("No user is called “{user}”.", { user });
-      try {
-        const { name, avatar: image } = await this.chat.call("GET /v1/users/{user}/profile", { user });
-        person = { user, title: name || user, avatar: image ?? undefined };
-      } catch (error) {
-        const { code } = /** @type {{ code?: string }} */ (error);
-        if (code !== "not_found") problem = t("People cannot be searched without a connection.");
-      }
-      if (user !== this.#search.value.trim().toLowerCase().replace(/^@/, "")) return;
-      if (person) this.#found.set(user, person);
-      this.#show();
-      if (!person && !this.#list.firstChild) this.#note.textContent = problem;
-    }, 250);
   }
 
   /** @param {KeyboardEvent} event */
@@ -193,6 +238,14 @@ export class PeoplePicker extends LiveElement {
   }
 }
 customElements.define("people-picker", PeoplePicker);
+
+/** Returns picture, name and user name for the row of a person. @param {Known} person */
+export function personNodes({ user, title, avatar: image }) {
+  return [
+    avatar({ title, id: user, avatar: image, size: 44 }),
+    el("span", { class: "item-text" }, el("b", {}, bdi(title)), el("small", {}, bdi(`@${user}`))),
+  ];
+}
 
 /**
  * People from conversations, the newest first, and then members of the user's groups.
