@@ -45,9 +45,24 @@ export interface Encryption extends Seal {
    * the user's messages of the last 30 days again, unless `resend` is false: ask the user before.
    */
   verify(user: string, on?: boolean, options?: { resend?: boolean }): Promise<void>;
+  /**
+   * Returns the last part of an invitation link for one person, which must reach no node. `until` is the end of the
+   * invitation. This device marks the first user who answers as verified. Undefined: this device is not approved.
+   */
+  createProof(id: string, until: number): Promise<string | undefined>;
+  /** Accepts no answer for a revoked invitation. */
+  forgetProof(id: string): Promise<void>;
+  /** Compares the inviter's keys with the proof in a link. If they agree, marks them as verified and answers the inviter. */
+  checkProof(inviter: string, proof: string): Promise<ProofResult>;
   /** Ends the encryption. `close` is the method that encrypts a message. */
   stop(): void;
 }
+
+/**
+ * `different`: the nodes serve other keys than the link names, so warn the user. `unchecked`: the proof is incomplete, this
+ * device is not approved, or the user has not yet agreed with changed keys of the inviter.
+ */
+export type ProofResult = "compared" | "different" | "unchecked";
 
 /** Stable name of an English reason, for translations. Errors of this module have it as `reasonCode`, except rare ones. */
 export type SealReasonCode =

@@ -1,7 +1,8 @@
 // Encryption of a chat: connects the parts for the signed-in user. `seal.d.ts` describes the interface.
 //
 // Each device has its own keys in `vault.js`. A user's devices sign a list of each other (`device-chain.js`): `own-device.js`
-// keeps this device in it, and `device-directory.js` checks the lists of other users.
+// keeps this device in it, and `device-directory.js` checks the lists of other users. `link-proofs.js` compares two
+// lists by an invitation link.
 //
 // `outbound.js` encrypts a message for the devices that `readers.js` names. Each direction of a conversation has its own MLS
 // group (`streams.js`, `mls.js`). Other readers mean a new group, whose invitations use `foreign-key-packages.js`.
@@ -23,6 +24,7 @@ import { Expiry } from "./expiry.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { queue } from "./limiter.js";
+import { ANSWER, LinkProofs } from "./link-proofs.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
 import { Readers } from "./readers.js";
@@ -92,6 +94,7 @@ class Session {
     this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, () =>
       this.earlier.schedule(),
     );
+    this.proofs = new LinkProofs(this.device, this.vault, this.directory);
     this.restores = new Restores(chat, this.device, this.vault, this.directory);
     this.expiry = new Expiry(chat, this.device, this.vault, this.directory.clock);
   }
@@ -224,12 +227,14 @@ class Encryption {
   /** @param {Events["message"]} message */
   async open(message) {
     const { kind = "" } = message;
-    const { conversations, device, earlier, marks, inbound } = await this.#ready();
+    const { conversations, device, earlier, marks, inbound, proofs } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
     if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
-    return inbound.open(message).catch((error) => earlier.recover(message, error));
+    const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
+    if (content?.kind !== ANSWER) return content;
+    await proofs.receive(message.from, content.body, message.at);
   }
 
   /** @param {string} device @param {string} digits */
@@ -309,6 +314,23 @@ class Encryption {
     await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
     // A question of this user may have waited for the agreement.
     earlier.schedule();
+  }
+
+  /** @param {string} id @param {number} until */
+  async createProof(id, until) {
+    return (await this.#ready()).proofs.create(id, until);
+  }
+
+  /** @param {string} id */
+  async forgetProof(id) {
+    await (await this.#ready()).proofs.forget(id);
+  }
+
+  /** @param {string} inviter @param {string} proof */
+  async checkProof(inviter, proof) {
+    const { result, answer } = await (await this.#ready()).proofs.check(inviter, proof);
+    if (answer) await this.#chat.talk(`u:${inviter}`).send({ kind: ANSWER, body: answer });
+    return result;
   }
 
   stop() {

@@ -104,3 +104,47 @@ test("a chat is encrypted from the first message on, and a new device joins it",
   await laptop.chat.signOut();
   assert.deepEqual(await laptop.store.read("self", { from: "", to: "\uffff" }), []);
 });
+
+/** Opens the chats of new users. */
+const enterAll = (...names) => Promise.all(names.map((name) => enter(`${name}-${crypto.randomUUID()}`)));
+const hasCompared = async (one, other) => (await one.encryption.contact(other.chat.user)).verified;
+const tomorrow = () => Date.now() + 86_400_000;
+
+/** Follows a link, and waits until the inviter has read all that the newcomer has sent. */
+async function follow(newcomer, inviter, proof) {
+  const result = await newcomer.encryption.checkProof(inviter.chat.user, proof);
+  const { mid } = await newcomer.chat.talk(`u:${inviter.chat.user}`).send("Here I am");
+  await until(inviter.chat.talk(`u:${newcomer.chat.user}`).messages, (all) => all.some((each) => each.mid === mid));
+  return result;
+}
+
+test("the proof in an invitation compares the keys of the inviter and of one newcomer", { skip }, async () => {
+  const [ann, bob, eve] = await enterAll("ann", "bob", "eve");
+  const proof = await ann.encryption.createProof("first", tomorrow());
+  assert.equal(await follow(bob, ann, proof), "compared");
+  assert.deepEqual([await hasCompared(ann, bob), await hasCompared(bob, ann)], [true, true]);
+
+  const revoked = await ann.encryption.createProof("revoked", tomorrow());
+  await ann.encryption.forgetProof("revoked");
+  const expired = await ann.encryption.createProof("expired", 0);
+  const guessed = (await ann.encryption.createProof("open", tomorrow())).slice(0, 22).padEnd(43, "A");
+  for (const [name, other] of Object.entries({ used: proof, revoked, expired, guessed })) {
+    await follow(eve, ann, other);
+    assert.equal(await hasCompared(ann, eve), false, name);
+  }
+});
+
+test("a proof marks neither other keys than it names, nor changed ones", { skip }, async () => {
+  const [ann, bob] = await enterAll("ann", "bob");
+  const old = await ann.encryption.createProof("old", tomorrow());
+  assert.equal(await follow(bob, ann, old.slice(0, -1)), "unchecked");
+
+  const laptop = await enter(ann.chat.user);
+  assert.equal(await laptop.encryption.createProof("unapproved", tomorrow()), undefined);
+  await laptop.encryption.beginAnew();
+  await until(laptop.encryption.device, ({ state }) => state === "active");
+  assert.equal(await bob.encryption.checkProof(ann.chat.user, old), "different");
+  const fresh = await laptop.encryption.createProof("fresh", tomorrow());
+  assert.equal(await bob.encryption.checkProof(ann.chat.user, fresh), "unchecked");
+  assert.equal(await hasCompared(bob, ann), false);
+});
