@@ -27,10 +27,12 @@ const SHEETS = {
   forward: () => import("./conversation/forward-sheet.js"),
   group: () => import("./people/group-sheet.js"),
   import: () => import("./archive/import-sheet.js"),
+  invitations: () => import("./people/invitations-sheet.js"),
   "new-group": () => import("./people/new-group-sheet.js"),
   "new-talk": () => import("./list/new-talk-sheet.js"),
   payment: () => import("./payments/sheet.js"),
   person: () => import("./people/person-sheet.js"),
+  reset: () => import("./account/reset-sheet.js"),
   search: () => import("./list/search-sheet.js"),
   settings: () => import("./account/settings-sheet.js"),
   "story-audience": () => import("./stories/audience-sheet.js"),
@@ -213,6 +215,13 @@ function open(conv) {
   }
 }
 
+/** On a phone, the conversation can take the focus only after it has moved in. */
+async function focusInput() {
+  await viewing;
+  await Promise.allSettled(place.getAnimations().map(({ finished }) => finished));
+  view?.escape();
+}
+
 window.addEventListener("unhandledrejection", ({ reason }) => {
   if (isMissingModule(reason)) offerReload();
 });
@@ -232,8 +241,9 @@ document.addEventListener("load-avatar", (event) => {
     });
 });
 document.addEventListener("open-talk", (event) => {
-  const { conv, mid } = /** @type {CustomEvent} */ (event).detail;
+  const { conv, mid, focusesInput } = /** @type {CustomEvent} */ (event).detail;
   open(conv);
+  if (focusesInput) void focusInput();
   if (mid) setTimeout(() => void view?.reveal(mid), 0);
 });
 document.addEventListener("new-story", () => {

@@ -128,4 +128,5 @@ const fingerprintOf = async (entry) => (await hash(utf8(entry))).subarray(0, HAS
 const signedText = (inviter, newcomer) => utf8(`rookery invitation 1\n${inviter}${newcomer}`);
 
 /** @param {Bytes} key */
-const importKey = (key) => crypto.subtle.importKey("raw", key, { name: "HMAC", hash: "SHA-256" }, false, ["sign", "verify"]);
+const importKey = (key) =>
+  crypto.subtle.importKey("raw", key, { name: "HMAC", hash: "SHA-256" }, false, ["sign", "verify"]);

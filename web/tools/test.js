@@ -13,7 +13,16 @@ import { parseArgs } from "node:util";
 const web = fileURLToPath(new URL("../", import.meta.url));
 
 /** Folders with tests. Those with a browser come first, because they take longest. */
-const FOLDERS = ["tests", "tests/calls", "e2ee/tests", "client/tests", "chat/tests", "operator/tests", "tools/tests"];
+const FOLDERS = [
+  "tests",
+  "tests/accounts",
+  "tests/calls",
+  "e2ee/tests",
+  "client/tests",
+  "chat/tests",
+  "operator/tests",
+  "tools/tests",
+];
 /** Files that take longest, in this order. They start first, so that both processes end at about the same time. */
 const LONGEST = [
   "encryption",

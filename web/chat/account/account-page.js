@@ -1,77 +1,99 @@
-// Page of the settings that changes the password or deletes the account.
+// Page of the settings that changes the password and the passkeys, or deletes the account.
 
 import { t } from "../i18n/translation.js";
 import { forgetInvites } from "../people/invite-links.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { ask, closeSheet } from "../ui/sheet.js";
-import { toast } from "../ui/toast.js";
+import { refill } from "../ui/sheet-page.js";
+import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
+import { reasonOf, toast } from "../ui/toast.js";
+import { passkeyList } from "./passkey-list.js";
+import { confirmWithPasskey } from "./passkeys.js";
 import { attempt } from "./settings-controls.js";
+import { passkeyErrorOf } from "./sign-in-errors.js";
+import { hiddenUserField } from "./sign-in-fields.js";
 
-/** @import { Refusal } from "../../client/rookery.js" */
+/** @import { Chat } from "../../client/rookery.js" */
 /** @import { SettingsSheet } from "./settings-sheet.js" */
 
 /** @param {SettingsSheet} sheet */
 export function openAccountPage(sheet) {
-  const field = (/** @type {string} */ label, /** @type {"current-password" | "new-password"} */ autocomplete) => {
-    const input = el("input", {
-      type: "password",
-      autocomplete,
-      required: true,
-      minLength: autocomplete === "new-password" ? 8 : 1,
-    });
-    return { input, row: el("label", { class: "field" }, el("span", { text: label }), input) };
-  };
-  const old = field(t("Current password"), "current-password");
-  const next = field(t("New password"), "new-password");
-  const error = el("p", { class: "error", role: "alert" });
-  const user = sheet.chat.me.value?.user ?? "";
-  const back = sheet.showPage(
-    t("Account"),
-    el(
-      "form",
-      {
-        onsubmit: async (/** @type {Event} */ event) => {
-          event.preventDefault();
-          error.textContent = "";
-          try {
-            await sheet.chat.changePassword(old.input.value, next.input.value);
-            toast(t("Password changed. Other devices must sign in again."));
-            back();
-          } catch (problem) {
-            const { code, message } = /** @type {Refusal} */ (problem);
-            error.textContent = code === "forbidden" ? t("The current password is wrong.") : message;
-            old.input.select();
-          }
-        },
-      },
-      // Password managers need the name of the account.
-      el("input", {
-        type: "text",
-        name: "user",
-        autocomplete: "username",
-        value: user,
-        readOnly: true,
-        hidden: true,
-      }),
-      old.row,
-      next.row,
-      el("p", { class: "note", text: t("At least 8 characters.") }),
-      error,
-      el("button", { class: "button primary wide", text: t("Change password") }),
-    ),
-    el(
-      "section",
-      { class: "card" },
+  const { chat } = sheet;
+  const user = chat.me.value?.user ?? "";
+  const page = el("div", {}, el("p", { class: "note padded", text: t("Loading …") }));
+  const back = sheet.showPage(t("Account"), page);
+  const show = async () => {
+    const [options, credentials] = await Promise.all([
+      signInOptions(),
+      // An older node knows only passwords. Without a connection, the form reports that.
+      chat.call("GET /v1/passkeys", {}).catch(() => ({ password: true, passkeys: [], issuer: false })),
+    ]);
+    const hasPasskeys = credentials.passkeys.length > 0;
+    const password = credentials.password && options.password;
+    const isLocal = password || hasPasskeys;
+    const canUsePasskeys = offersPasskeys(options);
+    refill(
+      page,
+      credentials.issuer &&
+        el("p", { class: "inset", text: t("You sign in through another service, so you have no password here.") }),
+      isLocal && options.password && passwordForm(chat, password, hasPasskeys && canUsePasskeys, back),
+      isLocal &&
+        (hasPasskeys || canUsePasskeys) &&
+        passkeyList(chat, { ...credentials, password }, canUsePasskeys, show),
       el(
-        "button",
-        { type: "button", class: "item danger", onclick: () => void deleteAccount(sheet, user) },
-        icon("trash"),
-        el("span", { class: "item-text" }, el("b", { text: t("Delete account") })),
+        "section",
+        { class: "card" },
+        el(
+          "button",
+          { type: "button", class: "item danger", onclick: () => void deleteAccount(sheet, user) },
+          icon("trash"),
+          el("span", { class: "item-text" }, el("b", { text: t("Delete account") })),
+        ),
       ),
-    ),
+    );
+  };
+  void show();
+}
+
+/**
+ * Returns the form for a new password. The old one confirms the change, or else a passkey.
+ *
+ * @param {Chat} chat @param {boolean} hasPassword @param {boolean} hasPasskey @param {() => void} done
+ */
+function passwordForm(chat, hasPassword, hasPasskey, done) {
+  const old = el("input", { type: "password", autocomplete: "current-password", required: !hasPasskey });
+  const next = el("input", { type: "password", autocomplete: "new-password", required: true, minLength: 8 });
+  const error = el("p", { class: "error", role: "alert" });
+  const submit = async (/** @type {Event} */ event) => {
+    event.preventDefault();
+    error.textContent = "";
+    try {
+      if (old.value) await chat.changePassword(old.value, next.value);
+      else await chat.call("POST /v1/password", { proof: await confirmWithPasskey(chat), new: next.value });
+      toast(t("Password changed. Other devices must sign in again."));
+      done();
+    } catch (problem) {
+      const isWrong = old.value && Object(problem).code === "forbidden";
+      error.textContent = isWrong
+        ? t("The current password is wrong.")
+        : (passkeyErrorOf(problem) ?? reasonOf(problem));
+      old.select();
+    }
+  };
+  return el(
+    "form",
+    { class: "inset", onsubmit: submit },
+    hiddenUserField(chat.me.value?.user ?? ""),
+    hasPassword
+      ? el("label", { class: "field" }, el("span", { text: t("Current password") }), old)
+      : el("p", { text: t("Your account has no password. You can add one as a second way to sign in.") }),
+    hasPassword && hasPasskey && el("p", { class: "note", text: t("Leave it empty to confirm with a passkey.") }),
+    el("label", { class: "field" }, el("span", { text: t("New password") }), next),
+    el("p", { class: "note", text: t("At least 8 characters.") }),
+    error,
+    el("button", { class: "button primary wide", text: hasPassword ? t("Change password") : t("Set password") }),
   );
-  old.input.focus();
 }
 
 /** @param {SettingsSheet} sheet @param {string} user */

@@ -44,7 +44,7 @@ export async function logOut(sheet) {
 export async function logOutOthers(sheet) {
   const choices = [{ value: "out", label: t("Log out others"), danger: true }];
   const text = t(
-    "All other devices must sign in again with your password. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
+    "All other devices must sign in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
   );
   if (!(await ask({ title: t("Log out all other devices?"), text, choices }))) return;
   if (await attempt(() => sheet.chat.logoutOthers())) toast(t("All other devices are logged out."));
@@ -54,7 +54,7 @@ export async function logOutOthers(sheet) {
 export async function logOutEverywhere(sheet) {
   const choices = [{ value: "out", label: t("Log out everywhere"), danger: true }];
   const text = t(
-    "All devices, also this one, must sign in again with your password. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
+    "All devices, also this one, must sign in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
   );
   if (!(await ask({ title: t("Log out on all devices?"), text, choices }))) return;
   if (!(await attempt(() => sheet.chat.logoutEverywhere({ keepData: true })))) return;

@@ -1,19 +1,22 @@
-// Sign-in page: signs in, creates accounts, and offers the invented accounts of a demonstration.
+// Sign-in page: signs in, creates accounts, and offers the invented accounts of a demonstration. For an opened link,
+// `link-pages.js` fills the page.
 
-import { avatar } from "../ui/avatar.js";
 import { demoAccounts, offerOther, recordLogin } from "../demo/demo.js";
-import { bdi, el, emit } from "../ui/element.js";
-import { otherWays } from "./sign-in-ways.js";
-import { signInOptions } from "../ui/sign-in-options.js";
 import { t, tNodes } from "../i18n/translation.js";
+import { avatar } from "../ui/avatar.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
+import { pendingLink } from "../ui/pending-link.js";
+import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
+import { toastError } from "../ui/toast.js";
+import { errorOf } from "./sign-in-errors.js";
+import { faultOf, nameField, passwordField, textButton, userField } from "./sign-in-fields.js";
+import { otherWays } from "./sign-in-ways.js";
+import { userFrom } from "./user-names.js";
 
-/** @typedef {import("../../client/rookery.js").Chat} Chat */
-/** @typedef {import("../demo/demo.js").Account} Account */
-
-/** Names of users, as the cluster accepts them. */
-const USER = "[a-z0-9._\\-]{1,64}";
-/** Latin letters that Unicode does not divide into a letter and its mark. @type {Record<string, string>} */
-const LETTERS = { ı: "i", ß: "ss", æ: "ae", œ: "oe", ø: "o", ð: "d", đ: "d", ł: "l", þ: "th" };
+/** @import { Chat } from "../../client/rookery.js" */
+/** @import { Account } from "../demo/demo.js" */
+/** @import { Part } from "../i18n/translation.js" */
+/** @typedef {(Node | false | undefined)[]} Content */
 
 const EVICTED = t(
   "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. Another device of yours can then bring your messages back.",
@@ -23,47 +26,36 @@ const LOGGED_OUT = t(
   "You were logged out, for example because of a new password. Sign in again: the messages that are stored on this device are kept.",
 );
 
+/** A session of an identity provider ends each day. */
+const SESSION_ENDED = t("Your session has ended. Sign in again: the messages that are stored on this device are kept.");
+
 /** Fires `shown` when the form is there, and `signed-in` after a success. */
-export class SignIn extends HTMLElement {
+export class SignIn extends LiveElement {
   /** @type {Chat} Set before the element is connected. */
   chat = /** @type {any} */ (undefined);
   /** Resolves when the last attempt has ended. A new account has its name then. @type {Promise<unknown>} */
   attempt = Promise.resolve();
+  /** Link to show. The page itself takes the pending one. @type {import("../ui/pending-link.js").PendingLink | undefined} */
+  link;
+  /** Set before anything is shown. @type {import("../ui/sign-in-options.js").SignInOptions} */
+  options = /** @type {any} */ (undefined);
+  /** Present form. `showForm` replaces it. */
+  form = el("form");
+  /** Buttons of `sign-in-ways.js`. */
+  ways = el("div", { class: "welcome-ways" });
   #creates = false;
-  #form = el("form");
   #error = el("p", { class: "error", role: "alert" });
+  /** @type {readonly Account[]} */
+  #accounts = [];
 
   async connectedCallback() {
     this.className = "welcome";
     // Accounts that appear later would move the form below the mouse.
-    const [accounts, options] = await Promise.all([demoAccounts(), signInOptions()]);
+    [this.#accounts, this.options] = await Promise.all([demoAccounts(), signInOptions()]);
     if (!this.isConnected) return;
-    this.replaceChildren(
-      el(
-        "main",
-        { class: "welcome-card" },
-        el("span", { class: "logo" }),
-        el("h1", { text: t("Welcome to Rookery") }),
-        this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
-        this.chat.link.value.refusal?.code === "unauthenticated" &&
-          el("p", { class: "note", role: "status", text: LOGGED_OUT }),
-        accounts.length > 0 && this.#demoSection(accounts),
-        el(
-          "div",
-          { class: "segments", role: "group", "aria-label": t("Account") },
-          ...[false, true].map((creates) =>
-            el("button", {
-              type: "button",
-              text: creates ? t("Create account") : t("Sign in"),
-              onclick: () => this.#show(creates),
-            }),
-          ),
-        ),
-        this.#form,
-        el("div", { class: "welcome-ways" }, ...otherWays(this, options)),
-      ),
-    );
-    this.#show(false);
+    if (this.#isWholePage) this.listen(window, "hashchange", () => void this.open());
+    await this.open();
+    this.ways.append(...otherWays(this, this.options));
     emit(this, "shown");
     if (this.chat.link.value.refusal?.reasonCode === "no_storage") {
       this.#error.textContent = t(
@@ -72,120 +64,147 @@ export class SignIn extends HTMLElement {
     }
   }
 
+  get #isWholePage() {
+    return this.parentElement === document.body;
+  }
+
+  /** Shows the page for the link, or else the usual one. */
+  async open() {
+    if (this.#isWholePage) this.link = pendingLink();
+    const { link } = this;
+    const show =
+      link && (await import("./link-pages.js").then(({ loadLinkPage }) => loadLinkPage(this, link), toastError));
+    if (link !== this.link) return;
+    if (show) show();
+    else this.showStart({ notice: this.#isWholePage && contactNotice() });
+  }
+
+  /** @param {Part[]} title @param {Content} content */
+  showCard(title, ...content) {
+    this.replaceChildren(
+      el(
+        this.#isWholePage ? "main" : "div",
+        { class: "welcome-card" },
+        el("span", { class: "logo" }),
+        el("h1", {}, ...title),
+        ...content,
+      ),
+    );
+  }
+
   /**
-   * Shows the form for an existing or a new account. Each is an element of its own, so that password managers can tell
-   * them apart. The names stay.
+   * Shows the usual page, with user name and password.
    *
-   * @param {boolean} creates
+   * @param {{ title?: Part[], notice?: Content[0], creates?: boolean, create?: () => void }} [variant] `creates`: whether to
+   *   begin with the form for a new account. `create` shows another page in the place of that form.
    */
+  showStart({ title, notice, creates = false, create = () => this.#show(true) } = {}) {
+    const { password, passkeys, registration } = this.options;
+    const forgotten = password ? t("Forgot password?") : t("Lost your passkey?");
+    const help = () => import("./sign-in-help.js");
+    this.showCard(
+      title ?? [t("Welcome to Rookery")],
+      notice,
+      this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
+      this.chat.link.value.refusal?.code === "unauthenticated" &&
+        el("p", { class: "note", role: "status", text: this.options.sso ? SESSION_ENDED : LOGGED_OUT }),
+      !title && this.#accounts.length > 0 && this.#demoSection(this.#accounts),
+      (password || registration) &&
+        el(
+          "div",
+          { class: "segments", role: "group", "aria-label": t("Account") },
+          el("button", { type: "button", text: t("Sign in"), onclick: () => this.#show(false) }),
+          el("button", { type: "button", text: t("Create account"), onclick: create }),
+        ),
+      this.form,
+      this.ways,
+      el(
+        "div",
+        { class: "welcome-help" },
+        (password || !!passkeys) && textButton(forgotten, async () => (await help()).explainReset(forgotten)),
+        this.#isWholePage && !title && textButton(t("I have a link"), async () => (await help()).askForLink()),
+      ),
+    );
+    this.#show(creates);
+  }
+
+  /**
+   * Replaces the form. Each is an element of its own, so that password managers can tell them apart.
+   *
+   * @param {{ fields: Content, label?: string, submit?: () => void, after?: Content }} parts `label`: text of the main button.
+   */
+  showForm({ fields, label, submit, after = [] }) {
+    const button = !!label && el("button", { class: "button primary wide", text: label });
+    const form = el("form", { class: "welcome-form", noValidate: true }, ...fields, this.#error, button, ...after);
+    form.addEventListener("submit", (event) => {
+      event.preventDefault();
+      submit?.();
+    });
+    this.#error.textContent = "";
+    this.form.replaceWith(form);
+    this.form = form;
+    if (matchMedia("(hover: hover)").matches)
+      [...form.querySelectorAll("input")].find(({ hidden }) => !hidden)?.focus();
+  }
+
+  /** Shows the form for an existing or a new account. The names stay. @param {boolean} creates */
   #show(creates) {
-    const before = new FormData(this.#form);
+    const before = new FormData(this.form);
     this.#creates = creates;
     for (const [index, button] of this.querySelectorAll(".segments button").entries()) {
       button.setAttribute("aria-pressed", String(creates === (index === 1)));
     }
-    const user = el("input", {
-      name: "user",
-      autocomplete: "username",
-      autocapitalize: "none",
-      spellcheck: false,
-      required: true,
-      pattern: USER,
-      dir: "ltr",
-      title: t("Letters a to z, digits, dots and dashes"),
-      value: before.get("user") ?? "",
-    });
-    user.addEventListener("change", () => {
-      user.value = userFrom(user.value, "@._-");
-    });
-    const name =
-      creates &&
-      el("input", {
-        name: "name",
-        autocomplete: "name",
-        maxLength: 60,
-        required: true,
-        value: before.get("name") ?? "",
+    if (creates && !this.options.registration) {
+      const text = t("You need an invitation for this server. Ask a member or its operator for a link.");
+      return this.showForm({ fields: [el("p", { class: "welcome-lead", role: "status", text })] });
+    }
+    const passkey =
+      offersPasskeys(this.options) &&
+      el("button", {
+        type: "button",
+        class: "button wide",
+        text: creates ? t("Use a passkey instead") : t("Use a passkey"),
+        onclick: () => this.#usePasskey(),
       });
-    if (name) suggestUserName(name, user);
-    const form = el(
-      "form",
-      {
-        class: "welcome-form",
-        noValidate: true,
-        onsubmit: (/** @type {Event} */ event) => {
-          event.preventDefault();
-          this.#submit();
-        },
-      },
-      name && el("label", { class: "field" }, el("span", { text: t("Your name") }), name),
-      el(
-        "label",
-        { class: "field" },
-        el("span", { text: t("User name") }),
-        user,
-        creates && el("p", { class: "note", text: t("Others find you by this name.") }),
-      ),
-      this.#passwordField(creates),
-      this.#error,
-      el("button", { class: "button primary wide", text: creates ? t("Create account") : t("Sign in") }),
-    );
-    this.#error.textContent = "";
-    this.#form.replaceWith(form);
-    this.#form = form;
-    if (matchMedia("(hover: hover)").matches) (name || user).focus();
+    if (!creates && !this.options.password) return this.showForm({ fields: [], after: [passkey] });
+    const name = creates && nameField(before.get("name"));
+    const names = [name, userField(before.get("user"), name)];
+    if (passkey && !this.options.password)
+      return this.showForm({ fields: names, label: t("Create account"), submit: () => this.#usePasskey() });
+    this.showForm({
+      fields: [...names, passwordField(creates)],
+      label: creates ? t("Create account") : t("Sign in"),
+      submit: () => this.#submit(),
+      after: [passkey],
+    });
   }
 
-  /** @param {boolean} creates */
-  #passwordField(creates) {
-    const input = el("input", {
-      type: "password",
-      name: "password",
-      required: true,
-      minLength: creates ? 8 : 1,
-      autocomplete: creates ? "new-password" : "current-password",
-      id: "password",
-    });
-    const show = el("button", {
-      type: "button",
-      text: t("Show"),
-      "aria-pressed": "false",
-      "aria-label": t("Show password"),
-    });
-    show.addEventListener("click", () => {
-      const shown = input.type === "password";
-      input.type = shown ? "text" : "password";
-      show.textContent = shown ? t("Hide") : t("Show");
-      show.setAttribute("aria-pressed", String(shown));
-      input.focus();
-    });
-    return el(
-      "div",
-      { class: "field" },
-      el("label", { for: "password", text: t("Password") }),
-      el("div", { class: "with-button" }, input, show),
-      creates && el("p", { class: "note", text: t("At least 8 characters.") }),
-    );
+  #values() {
+    const fields = new FormData(this.form);
+    return {
+      name: fields.get("name")?.toString().trim(),
+      user: userFrom(String(fields.get("user") ?? ""), "@._-"),
+      password: String(fields.get("password") ?? ""),
+    };
   }
 
-  async #submit() {
-    const form = this.#form;
-    const fields = new FormData(form);
-    const user = userFrom(String(fields.get("user")), "@._-");
-    const name = String(fields.get("name") ?? "").trim();
-    const password = String(fields.get("password"));
-    const wrong =
-      this.#creates && !name
-        ? ["name", t("Enter your name.")]
-        : !new RegExp(`^${USER}$`).test(user)
-          ? ["user", user ? t("Use only letters a to z, digits, dots and dashes.") : t("Enter your user name.")]
-          : !password
-            ? ["password", t("Enter your password.")]
-            : this.#creates && password.length < 8
-              ? ["password", t("This password is too short. Use at least 8 characters.")]
-              : undefined;
-    if (wrong) return this.#showError(wrong[1] ?? "", wrong[0]);
-    await this.#signIn({ user, password, name });
+  #submit() {
+    const values = this.#values();
+    const fault = faultOf(values, this.#creates);
+    if (fault) this.showError(...fault);
+    else void this.#signIn({ ...values, name: values.name ?? "" });
+  }
+
+  #usePasskey() {
+    const creates = this.#creates;
+    const { name = "", user } = this.#values();
+    const fault = creates && faultOf({ name, user }, true);
+    if (fault) return this.showError(...fault);
+    const signIn = async () => {
+      const { register, signInWithPasskey } = await import("./passkeys.js");
+      await (creates ? register(this.chat, { user, name }) : signInWithPasskey(this.chat));
+    };
+    void this.run(signIn, (error) => errorOf(error, user, creates));
   }
 
   /** @param {Account} account */
@@ -221,7 +240,7 @@ export class SignIn extends HTMLElement {
       emit(this, "signed-in");
       return true;
     } catch (error) {
-      if (this.isConnected) this.#showError(...explain(error));
+      if (this.isConnected) this.showError(...explain(error));
       return false;
     } finally {
       this.#setBusy(false);
@@ -238,12 +257,12 @@ export class SignIn extends HTMLElement {
    * @param {string} text
    * @param {string} [field] Name of the input to correct.
    */
-  #showError(text, field) {
+  showError(text, field) {
     // Beside the field, as the text does not always name it.
-    if (field) this.#form.querySelector(`.field:has([name="${field}"])`)?.after(this.#error);
-    else this.#form.lastElementChild?.before(this.#error);
+    if (field) this.form.querySelector(`.field:has([name="${field}"])`)?.after(this.#error);
+    else this.form.querySelector(".primary")?.before(this.#error);
     this.#error.textContent = text;
-    for (const input of this.#form.querySelectorAll("input")) {
+    for (const input of this.form.querySelectorAll("input")) {
       input.setAttribute("aria-invalid", String(input.name === field));
       if (input.name === field) {
         input.focus();
@@ -283,69 +302,15 @@ export class SignIn extends HTMLElement {
 }
 customElements.define("sign-in", SignIn);
 
-/**
- * Text and field for a refused attempt.
- *
- * @param {unknown} error
- * @param {string} user
- * @param {boolean} creates
- * @returns {[text: string, field?: string]}
- */
-function errorOf(error, user, creates) {
-  /** @type {Partial<import("../../client/rookery.js").Refusal>} */
-  const { code, message = "", retryAfterMs = 0 } = Object(error);
-  switch (code) {
-    case "conflict":
-      return [t("The user name “{user}” is taken. Choose another one.", { user }), "user"];
-    case "unauthenticated":
-      return creates
-        ? [t("The user name “{user}” is taken. Choose another one.", { user }), "user"]
-        : [t("Wrong user name or password."), "password"];
-    case "forbidden":
-      return [creates ? t("This server does not accept new accounts. Ask its operator for one.") : message];
-    case "gone":
-      return [t("This account was deleted."), "user"];
-    case "rate_limited":
-      return [
-        t("{seconds, plural, other {Too many attempts. Try again in {seconds} seconds.}}", {
-          seconds: Math.max(1, Math.ceil(retryAfterMs / 1000)),
-        }),
-      ];
-    case "unavailable":
-      return [t("The server cannot be reached. Check your connection and try again.")];
-    default:
-      return [message || t("This did not work. Try again.")];
-  }
-}
-
-/**
- * Makes a user name of any text: `Mia Bergström` becomes `mia.bergstrom`.
- *
- * @param {string} text
- * @param {string} [keep] Further characters that stay as they are. A leading `@` is always removed.
- */
-function userFrom(text, keep = "") {
-  const plain = text
-    .normalize("NFD")
-    .replace(/\p{M}/gu, "")
-    .trim()
-    .toLowerCase()
-    .replace(/[ıßæœøðđłþ]/g, (letter) => LETTERS[letter] ?? "");
-  if (keep) return plain.replace(/^@/, "").replace(/\s+/g, ".");
-  return plain.replace(/[^a-z0-9]+/g, ".").replace(/^\.|\.$/g, "");
-}
-
-/**
- * Fills in the user name from the name until the user changes it.
- *
- * @param {HTMLInputElement} name
- * @param {HTMLInputElement} user
- */
-function suggestUserName(name, user) {
-  let suggested = user.value;
-  name.addEventListener("input", () => {
-    if (user.value !== suggested) return;
-    suggested = userFrom(name.value).slice(0, 64);
-    user.value = suggested;
-  });
+/** Says whose personal link the visitor has followed. Only signed-in users can read the person's name. */
+function contactNotice() {
+  const user = /^#u(?::|%3a)([\w.-]{1,64})$/i.exec(location.hash)?.[1];
+  return (
+    !!user &&
+    el(
+      "p",
+      { class: "welcome-lead" },
+      ...tNodes("Sign in or create an account to write to {user}.", { user: bdi(`@${user}`) }),
+    )
+  );
 }

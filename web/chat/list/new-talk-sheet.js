@@ -3,7 +3,7 @@
 import { t } from "../i18n/translation.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { shareOwnLink } from "../people/invite-links.js";
+import { inviteByLink } from "../people/invite-links.js";
 import { PeoplePicker } from "../people/people-picker.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
 
@@ -29,7 +29,10 @@ export class NewTalkSheet extends HTMLElement {
           closeSheet(this);
           emit(document.body, "new-story");
         }),
-        entry("link", t("Invite by link"), () => void shareOwnLink(chat)),
+        entry("link", t("Invite by link"), () => {
+          closeSheet(this);
+          void inviteByLink(chat);
+        }),
         entry("star", t("Notes to yourself"), () => this.#open(chat.me.value?.user ?? "")),
         entry("import", t("Import a chat"), () => {
           closeSheet(this);

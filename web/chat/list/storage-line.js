@@ -3,6 +3,7 @@
 import { t } from "../i18n/translation.js";
 import { isPublicAccount } from "../demo/demo.js";
 import { el, LiveElement } from "../ui/element.js";
+import { isInstalled, isIos } from "../ui/platform.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
@@ -64,16 +65,15 @@ customElements.define("storage-line", StorageLine);
 
 /** Returns the way to keep the messages in this browser. Empty if there is nothing to do. @param {boolean} isKept */
 function adviceFor(isKept) {
-  if (matchMedia("(display-mode: standalone)").matches) return "";
-  const { userAgent, maxTouchPoints } = navigator;
-  // All browsers on iOS delete the data of unused pages. An iPad calls itself a Mac.
-  if (/iPhone|iPad/.test(userAgent) || (/Macintosh/.test(userAgent) && maxTouchPoints > 1)) {
+  if (isInstalled()) return "";
+  // All browsers on iOS delete the data of unused pages.
+  if (isIos()) {
     return t(
       "This browser may delete your chats after a week without a visit. Install Rookery: tap Share, then Add to Home Screen.",
     );
   }
   if (isKept) return "";
-  return /Firefox/.test(userAgent)
+  return /Firefox/.test(navigator.userAgent)
     ? t("This browser may delete your chats. To keep them, allow persistent storage for this page.")
     : t("This browser may delete your chats. To keep them, install Rookery from the browser’s menu.");
 }

@@ -256,7 +256,7 @@ export class TalkList extends LiveElement {
         type: "button",
         class: "button plain",
         text: t("Invite by link"),
-        onclick: () => void import("../people/invite-links.js").then(({ shareOwnLink }) => shareOwnLink(this.chat)),
+        onclick: () => void import("../people/invite-links.js").then(({ inviteByLink }) => inviteByLink(this.chat)),
       }),
     );
   }

@@ -6,7 +6,8 @@ import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionCard } from "../encryption/encryption-card.js";
 import { GalleryCard } from "../media/gallery.js";
 import { icon } from "../ui/icon.js";
-import { copyLink, forgetInvite, inviteAddress, shareLink, storedInvite, storeInvite } from "./invite-links.js";
+import { forgetInvite, inviteAddress, linkButtons, storedInvite, storeInvite } from "./invite-links.js";
+import { signInOptions } from "../ui/sign-in-options.js";
 import { openMenu } from "../ui/menu.js";
 import { PeoplePicker } from "./people-picker.js";
 import { largeButton, muteButton, profileHead } from "./profile-head.js";
@@ -368,28 +369,7 @@ export class GroupSheet extends LiveElement {
         }),
         address ? el("output", { class: "address", dir: "ltr", text: address }) : null,
         address
-          ? el(
-              "div",
-              { class: "pair" },
-              el(
-                "button",
-                { type: "button", class: "button primary", onclick: () => copyLink(address) },
-                icon("copy"),
-                t("Copy link"),
-              ),
-              "share" in navigator
-                ? el(
-                    "button",
-                    {
-                      type: "button",
-                      class: "button",
-                      onclick: () => void shareLink({ url: address }),
-                    },
-                    icon("forward"),
-                    t("Share"),
-                  )
-                : null,
-            )
+          ? linkButtons(address)
           : el("button", {
               type: "button",
               class: "button primary",
@@ -420,6 +400,23 @@ export class GroupSheet extends LiveElement {
     };
     show();
     showPage(this, t("Invite link"), () => this.#showHome(), page);
+    void this.#offerInvitation(page);
+  }
+
+  /** The link of a group creates no account on a closed server. @param {HTMLElement} page */
+  async #offerInvitation(page) {
+    const { registration, invite } = await signInOptions();
+    if (registration) return;
+    const open = () => emit(this, "open-sheet", { name: "invitations", conv: this.detail.conv });
+    page.after(
+      el(
+        "div",
+        { class: "inset" },
+        el("p", { class: "note", text: t("This link works only for people who have an account here.") }),
+        invite === "users" &&
+          el("button", { type: "button", class: "button", text: t("Invite new people"), onclick: open }),
+      ),
+    );
   }
 
   /** @param {Group} group */

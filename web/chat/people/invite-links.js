@@ -1,16 +1,45 @@
-// Links for others: `/chat/#u:ann` opens a conversation with a person, and `/chat/#join/SECRET` joins a group. Secrets are
-// kept on the device that created them.
+// Links for others: `/chat/#u:ann` opens a conversation with a person, and `ui/pending-link.js` lists those with a secret.
+// Secrets are kept on the device that created them.
 
-import { emit } from "../ui/element.js";
-import { ask } from "../ui/sheet.js";
-import { copy, toast } from "../ui/toast.js";
+import { el, emit } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { addressOf, hideLink, pendingLink } from "../ui/pending-link.js";
+import { signInOptions } from "../ui/sign-in-options.js";
+import { copy, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 
 /** @param {string} secret */
 export function inviteAddress(secret) {
-  return new URL(`/chat/#join/${secret}`, location.href).href;
+  return addressOf({ kind: "join", secret });
+}
+
+/** Opens the user's invitations if the server permits them, and shares the user's own link otherwise. @param {Chat} chat */
+export async function inviteByLink(chat) {
+  if ((await signInOptions()).invite === "users") emit(document.body, "open-sheet", { name: "invitations" });
+  else await shareOwnLink(chat);
+}
+
+/** Returns the buttons that copy and share a link. @param {string} address */
+export function linkButtons(address) {
+  return el(
+    "div",
+    { class: "pair" },
+    el(
+      "button",
+      { type: "button", class: "button primary", onclick: () => copyLink(address) },
+      icon("copy"),
+      t("Copy link"),
+    ),
+    "share" in navigator &&
+      el(
+        "button",
+        { type: "button", class: "button", onclick: () => void shareLink({ url: address }) },
+        icon("forward"),
+        t("Share"),
+      ),
+  );
 }
 
 /**
@@ -26,7 +55,7 @@ export async function shareOwnLink(chat) {
 }
 
 /** Offers a link to other apps. @param {ShareData} link */
-export async function shareLink(link) {
+async function shareLink(link) {
   await navigator.share(link).catch((error) => {
     // The browser also rejects when the user closes its dialog.
     if (error.name !== "AbortError") console.warn("cannot share a link:", error);
@@ -89,53 +118,45 @@ export function forgetInvite(chat, conv) {
   localStorage.removeItem(storageKey(chat, conv));
 }
 
+/** Returns the links of the invitations that were created here, by their ids. @param {Chat} chat @returns {Record<string, string>} */
+export function storedInvitations(chat) {
+  return JSON.parse(localStorage.getItem(storageKey(chat, "invitations")) ?? "{}");
+}
+
+/** @param {Chat} chat @param {Record<string, string>} addresses */
+export function storeInvitations(chat, addresses) {
+  localStorage.setItem(storageKey(chat, "invitations"), JSON.stringify(addresses));
+}
+
 /** Removes the secrets of all users from this device. */
 export function forgetInvites() {
   for (const key of Object.keys(localStorage)) if (key.startsWith("invite:")) localStorage.removeItem(key);
 }
 
 /**
- * Joins groups by the links that are opened in this tab. A link that was opened before signing in waits until then.
+ * Follows the links that are opened in this tab. A link that was opened before signing in waits until then.
  *
  * @param {Chat} chat
  */
 export function followInvites(chat) {
-  let secret = "";
-  let asking = false;
-  const take = () => {
-    const found = /^#join[/=]([\w-]+)$/.exec(location.hash);
-    if (found?.[1]) {
-      secret = found[1];
-      // The secret does not stay in the address, where others could see it.
-      history.replaceState(history.state, "", location.pathname);
-    }
-    join();
-  };
-  const join = async () => {
-    if (!secret || asking || !chat.me.value || chat.link.value.state !== "live") return;
-    asking = true;
-    const choices = [{ value: "join", label: t("Join") }];
-    const text = t("Members will see your name and can write to you.");
-    const answer = await ask({ title: t("You are invited to a group"), text, choices });
-    const invited = secret;
-    secret = "";
-    asking = false;
-    if (!answer) return;
+  let isFollowing = false;
+  const follow = async () => {
+    const link = pendingLink();
+    if (!link || chat.link.value.state !== "live") return;
+    hideLink();
+    if (isFollowing) return;
+    isFollowing = true;
     try {
-      const { conv } = await chat.joinGroup(invited);
-      emit(document.body, "open-talk", { conv });
-    } catch (error) {
-      toast(reason(/** @type {import("../../client/rookery.js").Refusal} */ (error)));
+      await (await import("./link-follower.js")).followLink(chat, link);
+    } finally {
+      isFollowing = false;
     }
+    // Another link may have been opened meanwhile.
+    await follow();
   };
-  addEventListener("hashchange", take);
-  chat.link.subscribe(() => void join());
-  take();
-}
-
-/** @param {import("../../client/rookery.js").Refusal} error */
-function reason({ code, message }) {
-  if (code === "not_found") return t("This invite link is no longer valid. Ask for another one.");
-  if (code === "forbidden") return t("An admin has removed you from this group. Ask them to add you.");
-  return code === "too_large" ? t("This group is full.") : message;
+  addEventListener("hashchange", () => follow().catch(toastError));
+  chat.link.subscribe(({ isErased }) => {
+    if (isErased) forgetInvites();
+    follow().catch(toastError);
+  });
 }

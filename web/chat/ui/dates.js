@@ -17,6 +17,9 @@ const dayOfYear = new Intl.DateTimeFormat(locale, { weekday: "short", day: "nume
 const fullDay = new Intl.DateTimeFormat(locale, { day: "numeric", month: "long", year: "numeric" });
 const shortDay = new Intl.DateTimeFormat(locale, { day: "2-digit", month: "2-digit", year: "2-digit" });
 
+/** Day, month and year, also for a time in the future. @param {number} at */
+export const fullDate = (at) => fullDay.format(at);
+
 /** @param {number} at Milliseconds since 1970. */
 export function clockTime(at) {
   return clock.format(at);

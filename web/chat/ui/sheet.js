@@ -5,6 +5,7 @@ import { el } from "./element.js";
 import { icon } from "./icon.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../i18n/translation.js").Part} Part */
 
 /**
  * Shows the element `<{name}-sheet>` in a dialog. Its properties `chat` and `detail` are
@@ -86,13 +87,13 @@ export function sheetBar(title, ...buttons) {
 /**
  * Asks a question in the middle of the window. Resolves with the value of the chosen button, or `""` after Escape.
  *
- * @param {{ title: string, text?: string, choices: readonly { value: string, label: string, danger?: boolean }[],
+ * @param {{ title: string | Part[], text?: string, choices: readonly { value: string, label: string, danger?: boolean }[],
  *   content?: HTMLElement, ready?: () => boolean }} question The last choice is the main one. With fields in `content`,
  *   `ready` tells whether it can be chosen. Enter in a field chooses it.
  * @returns {Promise<string>}
  */
 export function ask({ title, text, choices, content, ready = () => true }) {
-  const buttons = [{ value: "", label: t("Cancel") }, ...choices].map((choice, index, all) =>
+  const buttons = [{ value: "", label: choices.length ? t("Cancel") : t("OK") }, ...choices].map((choice, index, all) =>
     el("button", {
       type: "button",
       class: `button${"danger" in choice && choice.danger ? " danger" : ""}${index === all.length - 1 ? " primary" : " plain"}`,
@@ -100,7 +101,7 @@ export function ask({ title, text, choices, content, ready = () => true }) {
       onclick: () => dialog.close(choice.value),
     }),
   );
-  const heading = el("h2", { text: title, id: `ask-${Date.now()}` });
+  const heading = el("h2", { id: `ask-${Date.now()}` }, ...[title].flat());
   const dialog = el(
     "dialog",
     { class: "ask", "aria-labelledby": heading.id },
@@ -128,4 +129,9 @@ export function ask({ title, text, choices, content, ready = () => true }) {
       resolve(dialog.returnValue);
     }),
   );
+}
+
+/** Shows a notice until the user closes it. @param {string | Part[]} title @param {string} text @param {HTMLElement} [content] */
+export async function tell(title, text, content) {
+  await ask({ title, text, content, choices: [] });
 }

@@ -37,3 +37,7 @@ async function loadOptions() {
   if (!answer.ok) throw new Error(`GET /v1/sign-in: status ${answer.status}`);
   return answer.json();
 }
+
+/** Whether passkeys work in this browser and at this address. @param {SignInOptions} options */
+export const offersPasskeys = ({ passkeys }) =>
+  !!passkeys && "PublicKeyCredential" in window && `.${location.hostname}`.endsWith(`.${passkeys.domain}`);

@@ -27,9 +27,9 @@ export const skip = existsSync(program)
  * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
  *
  * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
- * @param {string} [pages]
+ * @param {string} [pages] @param {string} [auth]
  */
-async function configure(data, nodes, port, settings, pages) {
+async function configure(data, nodes, port, settings, pages, auth = "open_registration = true") {
   const secret = () => randomBytes(32).toString("hex");
   const tables = [..."abcde".slice(0, nodes)].map(
     (name, index) => `[[node]]
@@ -49,7 +49,7 @@ cookie = "${secret()}"
 
 [auth]
 token_secret = "${secret()}"
-open_registration = true
+${auth}
 
 ${tables.join("\n")}
 [http]
@@ -65,10 +65,11 @@ ${settings}`,
  *
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
- * @param {{ isDefault?: boolean, previous?: string, pages?: string }} [how] `isDefault`: `dev` writes its own configuration, and
+ * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string }} [how] `isDefault`: `dev` writes its own configuration, and
  *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
+ *   `auth`: settings of `[auth]` in the place of the open registration.
  */
-export async function start(nodes, settings = "", { isDefault, previous, pages } = {}) {
+export async function start(nodes, settings = "", { isDefault, previous, pages, auth } = {}) {
   const nothing = async () => {};
   if (process.env.ROOKERY_URL) {
     return {
@@ -128,7 +129,7 @@ export async function start(nodes, settings = "", { isDefault, previous, pages }
     clearTimeout(late);
   };
 
-  if (!isDefault) await configure(data, nodes, port, settings, pages);
+  if (!isDefault) await configure(data, nodes, port, settings, pages, auth);
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {

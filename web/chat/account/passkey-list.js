@@ -1,0 +1,105 @@
+// Passkey list: the part of the account page that shows, adds and removes passkeys.
+
+import { withLabel } from "../../client/sign-in.js";
+import { t } from "../i18n/translation.js";
+import { fullDate } from "../ui/dates.js";
+import { bdi, el } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { ask } from "../ui/sheet.js";
+import { reasonOf } from "../ui/toast.js";
+import { confirmWithPasskey, createPasskey } from "./passkeys.js";
+import { passkeyErrorOf } from "./sign-in-errors.js";
+
+/** @import { Calls, Chat } from "../../client/rookery.js" */
+/** @typedef {Calls["GET /v1/passkeys"]["ok"]} Credentials */
+
+/** @param {Chat} chat @param {Credentials} credentials @param {boolean} canAdd @param {() => void} changed */
+export function passkeyList(chat, credentials, canAdd, changed) {
+  const error = el("p", { class: "error", role: "alert" });
+  const report = (/** @type {Promise<unknown>} */ change) => {
+    error.textContent = "";
+    change.then(changed, (problem) => {
+      error.textContent = credentialErrorOf(problem);
+    });
+  };
+  const isOnlyWay = !credentials.password && credentials.passkeys.length === 1;
+  const rows = credentials.passkeys.map(({ id, label, created_at: created }) => {
+    const name = label || t("Passkey");
+    return el(
+      "div",
+      { class: "item" },
+      icon("key"),
+      el(
+        "span",
+        { class: "item-text" },
+        el("b", {}, bdi(name)),
+        el("small", { text: t("Added on {date}", { date: fullDate(created) }) }),
+      ),
+      !isOnlyWay &&
+        el("button", {
+          type: "button",
+          class: "button small danger",
+          text: t("Remove"),
+          "aria-label": t("Remove the passkey {name}", { name }),
+          "data-for": id,
+          onclick: () => report(removePasskey(chat, id)),
+        }),
+    );
+  });
+  const text = isOnlyWay
+    ? t("This passkey is your only way to sign in. Add another one or a password, in case you lose it.")
+    : t("A passkey signs you in with your fingerprint, face or screen lock.");
+  return el(
+    "section",
+    { class: "card passkeys" },
+    el("h3", { text: t("Passkeys") }),
+    el("p", { class: "note", text }),
+    ...rows,
+    canAdd &&
+      el(
+        "button",
+        { type: "button", class: "item", "data-for": "add", onclick: () => report(addPasskey(chat, credentials)) },
+        icon("add"),
+        el("span", { class: "item-text" }, el("b", { text: t("Add a passkey") })),
+      ),
+    error,
+  );
+}
+
+/** Returns why a change of the passkeys has failed. @param {unknown} error */
+function credentialErrorOf(error) {
+  const { code, fault } = Object(error);
+  if (code === "forbidden" && fault.field === "password") return t("The current password is wrong.");
+  return passkeyErrorOf(error) ?? reasonOf(error);
+}
+
+/** The cluster wants more than the token, so that an unlocked device gives no lasting access. @param {Chat} chat @param {Credentials} credentials */
+async function addPasskey(chat, { password: hasPassword }) {
+  const input = el("input", {
+    type: "password",
+    autocomplete: "current-password",
+    "aria-label": t("Current password"),
+  });
+  const answer = await ask({
+    title: t("Add a passkey"),
+    text: hasPassword
+      ? t("Enter your password to confirm that it is you.")
+      : t("First confirm with a passkey that you have. Then create the new one."),
+    content: hasPassword ? el("div", { class: "field" }, input) : undefined,
+    ready: () => !hasPassword || !!input.value,
+    choices: [{ value: "add", label: t("Continue") }],
+  });
+  if (!answer) return;
+  const confirmation = hasPassword ? { password: input.value } : { proof: await confirmWithPasskey(chat) };
+  const challenge = await chat.call("POST /v1/passkeys/challenge", { purpose: "add" });
+  const passkey = await createPasskey(challenge, chat.person(challenge.user ?? "").value.name);
+  await chat.call("POST /v1/passkeys", { passkey, ...confirmation, ...withLabel({}) });
+}
+
+/** @param {Chat} chat @param {string} id */
+async function removePasskey(chat, id) {
+  const text = t("It can no longer sign you in. Devices that are signed in stay signed in.");
+  const choices = [{ value: "remove", label: t("Remove"), danger: true }];
+  if (await ask({ title: t("Remove this passkey?"), text, choices }))
+    await chat.call("DELETE /v1/passkeys/{id}", { id });
+}

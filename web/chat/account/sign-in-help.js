@@ -1,0 +1,46 @@
+// Sign-in help: the dialogs for a forgotten password, and for a link that was copied from another app.
+
+import { t } from "../i18n/translation.js";
+import { el } from "../ui/element.js";
+import { addressOf, parseLink } from "../ui/pending-link.js";
+import { ask, tell } from "../ui/sheet.js";
+
+/** @param {string} title */
+export function explainReset(title) {
+  return tell(
+    title,
+    t(
+      "Ask the person who runs this server for a reset link. With it, you choose a new password or passkey yourself. Open it where you have used Rookery before, because your messages are stored there.",
+    ),
+  );
+}
+
+/** An installed app on iOS has no address bar, and no link opens it. */
+export async function askForLink() {
+  const input = el("input", {
+    autocomplete: "off",
+    autocapitalize: "none",
+    spellcheck: false,
+    dir: "ltr",
+    "aria-label": t("Link"),
+  });
+  const error = el("p", { class: "error", role: "alert" });
+  // The secret of another server must not reach this one.
+  const entered = () =>
+    input.value.toLowerCase().includes(`//${location.host}/`) ? parseLink(input.value) : undefined;
+  input.addEventListener("input", () => {
+    error.textContent =
+      input.value && !entered()
+        ? t("Paste the whole link. It begins with {address}", { address: location.origin })
+        : "";
+  });
+  const answer = await ask({
+    title: t("Paste your link"),
+    text: t("It can be an invitation or a reset link."),
+    content: el("div", { class: "field" }, input, error),
+    ready: () => !!entered(),
+    choices: [{ value: "open", label: t("Open") }],
+  });
+  const link = entered();
+  if (answer && link) location.replace(addressOf(link));
+}

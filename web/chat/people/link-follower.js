@@ -1,0 +1,98 @@
+// Link follower: finishes the pending link of a signed-in user. It joins the groups, opens the conversation, and compares keys.
+
+import { encryption } from "../encryption/encryption.js";
+import { t, tNodes } from "../i18n/translation.js";
+import { bdi, el, emit } from "../ui/element.js";
+import { finishLink, recordProgress } from "../ui/pending-link.js";
+import { ask, tell } from "../ui/sheet.js";
+import { reasonOf, toast } from "../ui/toast.js";
+import { deadLinkText, invitationTitle, loadPreview } from "./link-preview.js";
+
+/** @import { Chat } from "../../client/rookery.js" */
+/** @import { PendingLink } from "../ui/pending-link.js" */
+
+/** Resolves when the link is finished, declined or refused. @param {Chat} chat @param {PendingLink} link */
+export async function followLink(chat, link) {
+  if (link.hasPassword && link.user === chat.me.value?.user) await tellUserName(link);
+  let isRepeated;
+  do {
+    isRepeated = await useLink(chat, link).then(
+      () => false,
+      (error) => reportFailure(link, error),
+    );
+  } while (isRepeated);
+  finishLink(link);
+}
+
+/** @param {Chat} chat @param {PendingLink} link */
+async function useLink(chat, link) {
+  if (link.kind === "reset") return emit(document.body, "open-sheet", { name: "reset", link });
+  const user = chat.me.value?.user;
+  if (link.user !== user) {
+    if (!(await askToJoin(link, user))) return;
+    recordProgress(link, { user, hasPassword: false });
+  }
+  if (link.kind === "join") return emit(document.body, "open-talk", { conv: (await chat.joinGroup(link.secret)).conv });
+  // After a registration, this call completes any interrupted step.
+  const { by, groups } = await chat.call("POST /v1/invitations/accept", { secret: link.secret });
+  // The link names the inviter. A node could otherwise avoid the comparison by naming nobody.
+  const inviter = /^(.+)\./.exec(link.secret)?.[1];
+  const conv = groups[0] ? `g:${groups[0].group}` : inviter && `u:${inviter}`;
+  if (conv) emit(document.body, "open-talk", { conv, focusesInput: true });
+  if (inviter && link.proof) await compareKeys({ user: inviter, name: by?.name }, link.proof);
+}
+
+/** @param {PendingLink} link @param {string} [user] */
+async function askToJoin(link, user) {
+  const preview = await loadPreview(link);
+  if (preview.by?.user === user) {
+    toast(t("This is your own invitation. Send it to the person you want to invite."));
+    return false;
+  }
+  const hasGroups = link.kind === "join" || preview.groups.length > 0;
+  if (!hasGroups && !preview.by) {
+    toast(t("You have an account, so you do not need this invitation."));
+    return false;
+  }
+  return ask({
+    title: invitationTitle(link, preview),
+    text: hasGroups ? t("Members will see your name and can write to you.") : undefined,
+    choices: [{ value: "join", label: hasGroups ? t("Join") : t("Open chat") }],
+  });
+}
+
+/** The page has chosen the user name, and a password is of no use without it. @param {PendingLink} link */
+async function tellUserName(link) {
+  await tell(
+    t("Your user name"),
+    t("You need it with your password to sign in again. You also find it in the settings."),
+    el("output", { class: "address", dir: "ltr", text: link.user }),
+  );
+  recordProgress(link, { hasPassword: false });
+}
+
+/** @param {{ user: string, name?: string | null }} inviter @param {string} proof */
+async function compareKeys({ user, name }, proof) {
+  for await (const running of encryption) {
+    if (!running) continue;
+    if ((await running.checkProof(user, proof)) !== "different") return;
+    return tell(
+      tNodes("The keys of {name} do not match the invitation", { name: bdi(name || user) }),
+      t(
+        "They may have a new phone, or somebody may read along. Compare the safety number before you write anything secret.",
+      ),
+    );
+  }
+}
+
+/** Returns whether the user wants another attempt. @param {PendingLink} link @param {unknown} error */
+async function reportFailure({ kind }, error) {
+  const title = t("The invitation did not work");
+  const { code, retry } = Object(error);
+  if (retry)
+    return !!(await ask({ title, text: reasonOf(error), choices: [{ value: "again", label: t("Try again") }] }));
+  const isRemoved = kind === "join" && code === "forbidden";
+  if (isRemoved) await tell(title, t("An admin has removed you from this group. Ask them to add you."));
+  else await tell(title, code === "too_large" ? t("This group is full.") : (deadLinkText(error) ?? reasonOf(error)));
+  return false;
+}

@@ -1,0 +1,36 @@
+// Phones: narrow browser profiles in the invented language, so that each test also finds untranslated and too wide texts.
+
+import assert from "node:assert/strict";
+import { AXE, checkAccessibility } from "../support/axe.js";
+import { LANGUAGE, phrase, watchTexts } from "../support/invented-language.js";
+
+/** Latin letters in the names, initials, addresses and messages of these tests. */
+const CONTENT = /https?:\S+|Chrome on \w+|\b(anna|ben|cleo|dora|emil|finn|user\d+|choir|hello|rookery|NY)\d*\b/gi;
+
+/** @param {import("../support/browser.js").Visit} visit @param {import("playwright-core").BrowserContextOptions} [options] */
+export async function openPhone(visit, options) {
+  const context = await visit.profile({ locale: LANGUAGE, viewport: { width: 390, height: 780 }, ...options });
+  await context.exposeFunction("foundText", (text) => {
+    if (/[a-z]{2}/i.test(text.replace(CONTENT, ""))) visit.faults.push(`not translated: ${text}`);
+  });
+  await context.addInitScript(watchTexts);
+  await context.addInitScript({ path: AXE });
+  return context.newPage();
+}
+
+/** Presses the last button whose name begins with a whole phrase. */
+export const press = (page, name) =>
+  page
+    .getByRole("button", { name: phrase(name) })
+    .last()
+    .click();
+
+/** Waits for a text, and checks the screen for barriers and for its width. */
+export async function see(page, text) {
+  await page.getByText(text).last().waitFor();
+  const isTooWide = await page
+    .locator("sign-in, dialog[open], .sheet-body")
+    .evaluateAll((boxes) => boxes.some((box) => box.scrollWidth > box.clientWidth + 1));
+  assert.equal(isTooWide, false, text);
+  await checkAccessibility(page, text);
+}
