@@ -76,6 +76,7 @@
 //! | [`codec`], [`clock`] | binary encoding, and the system's clocks |
 //! | [`ids`], [`inbox`] | identifiers, and channels from any thread to a session |
 //! | `file_system` | creation and flush of directories, free space |
+//! | [`register`] | small values that all nodes share |
 //! | [`rate_limit`] | the algorithm of all rate limits |
 //!
 //! # Design limits
@@ -111,6 +112,7 @@ pub mod node;
 pub mod packet;
 pub mod placement;
 pub mod rate_limit;
+pub mod register;
 pub mod restart;
 pub mod router;
 pub mod session;

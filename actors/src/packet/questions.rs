@@ -9,6 +9,7 @@ use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{CidUse, DeviceInfo, Entry, group, invitation, keys, people, sign_in};
+use crate::register::{self, Register};
 
 /// Request to the leader of a mailbox's shard, with exactly one answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -165,6 +166,11 @@ pub enum Question {
     ChangeSignIn(Box<sign_in::Call>),
     /// Search, read or change the directory of accounts. Since level 3.
     Directory(directory::Request),
+    /// To `register::SHARD`: read the register with this key. Since level 3.
+    GetRegister(Box<str>),
+    /// To `register::SHARD`: write a register. Refused with `Conflict` if it has another version
+    /// than the expected one. Since level 3.
+    SetRegister(Box<register::Write>),
 }
 
 impl From<directory::Change> for Question {
@@ -275,6 +281,8 @@ pub enum Answer {
     Invitations(Vec<invitation::Invitation>),
     /// Title of a group. Since level 3.
     Title(Box<str>),
+    /// Content of a register. Since level 3.
+    Register(Register),
 }
 
 impl Answer {

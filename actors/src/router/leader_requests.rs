@@ -14,6 +14,7 @@ use crate::message::{Accepted, CidUse, Refusal, Send, sign_in};
 use crate::packet::{
     Answer, LeaderRequest, Question, SessionPacket, ShardEvent, ShardRequest, StreamPosition,
 };
+use crate::register;
 
 /// Time before an unanswered request is repeated. Every request is safe to repeat.
 const REPEAT_AFTER: Duration = Duration::from_millis(400);
@@ -166,6 +167,7 @@ impl Router {
                     | Question::EndSubscription(_)
                     | Question::Signal(_)
                     | Question::ChangeMap(_) => 2,
+                    Question::GetRegister(_) | Question::SetRegister(_) => register::LEVEL,
                     Question::Keys(call) => call.level(),
                     Question::Group { call, .. } if call.level() > 2 => call.level(),
                     Question::SignIn(_) | Question::ChangeSignIn(_) => sign_in::LEVEL,

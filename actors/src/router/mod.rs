@@ -20,6 +20,7 @@ mod leader_requests;
 mod membership;
 mod peers;
 mod profile_cache;
+mod registers;
 mod signals;
 mod user_list;
 

@@ -18,6 +18,7 @@ use crate::mailbox::rules::{Effect, Policy};
 use crate::map::ClusterMap;
 use crate::message::Entry;
 use crate::packet::Envelope;
+use crate::register;
 
 /// One entry of the shard's Raft log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -94,6 +95,8 @@ pub enum Command {
     },
     /// Replaces the cluster map, unless the shard has the same or a higher version. Since level 2.
     Map(Box<ClusterMap>),
+    /// Writes a register, if it has the expected version. Since level 3.
+    SetRegister(Box<register::Write>),
 }
 
 impl Command {
@@ -109,7 +112,7 @@ impl Command {
     pub const fn is_awaited(&self) -> bool {
         match self {
             Self::Mailbox(_, change) => !change.is_progress(),
-            Self::Map(_) => true,
+            Self::Map(_) | Self::SetRegister(_) => true,
             Self::Receive { .. } | Self::Taken { .. } | Self::Policy(_) | Self::Level { .. } => {
                 false
             }
@@ -136,6 +139,7 @@ impl Command {
             Self::Receive { envelopes, .. } => {
                 envelopes.iter().map(super::outbox::weight).sum::<usize>() + FIXED
             }
+            Self::SetRegister(write) => FIXED + write.weight(),
             _ => FIXED,
         }
     }

@@ -3,6 +3,7 @@
 //! ```text
 //! level 1:   wall time | expiry clock | policy | outbox | applied envelopes
 //! level 2:   header (see `level`) | `ExpiryClock` | policy | outbox | applied envelopes | map, if any
+//! level 3:   as level 2 up to the applied envelopes | `Option` of the map | registers
 //! ```
 
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use crate::codec::{self, BadBytes};
 use crate::level::{self, Payload};
 use crate::mailbox::rules::Policy;
 use crate::map::ClusterMap;
+use crate::register::{self, Registers};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Head {
@@ -24,6 +26,8 @@ pub(super) struct Head {
     pub(super) applied: AppliedEnvelopes,
     /// Newest cluster map. Only `map::SHARD` has one, from the first change on.
     pub(super) map: Option<Arc<ClusterMap>>,
+    /// Values that all nodes share. Only `register::SHARD` has any.
+    pub(super) registers: Registers,
 }
 
 impl Default for Head {
@@ -35,6 +39,7 @@ impl Default for Head {
             outbox: Outbox::default(),
             applied: AppliedEnvelopes::default(),
             map: None,
+            registers: Registers::default(),
         }
     }
 }
@@ -42,12 +47,14 @@ impl Default for Head {
 impl Head {
     /// Encodes the head in the format of its level.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let Self { level, clock, policy, outbox, applied, map } = self;
+        let Self { level, clock, policy, outbox, applied, map, registers } = self;
         if *level < 2 {
             return level::encode(*level, &(clock.wall, clock.age, policy, outbox, applied));
         }
         let mut bytes = level::encode(*level, &(clock, policy, outbox, applied));
-        if let Some(map) = map {
+        if *level >= register::LEVEL {
+            codec::append(&mut bytes, &(map, registers));
+        } else if let Some(map) = map {
             codec::append(&mut bytes, map);
         }
         bytes
@@ -59,13 +66,17 @@ impl Head {
         if level < 2 {
             let (wall, cautious, policy, outbox, applied) = codec::decode_whole(bytes)?;
             let clock = ExpiryClock::first(wall, cautious);
-            return Ok(Self { level, clock, policy, outbox, applied, map: None });
+            return Ok(Self { level, clock, policy, outbox, applied, ..Self::default() });
+        }
+        if level >= register::LEVEL {
+            let (clock, policy, outbox, applied, map, registers) = codec::decode_whole(bytes)?;
+            return Ok(Self { level, clock, policy, outbox, applied, map, registers });
         }
         let ((clock, policy, outbox, applied), map) = match codec::decode_whole(bytes) {
             Ok(head) => (head, None),
             Err(_) => codec::decode_whole(bytes).map(|(head, map)| (head, Some(map)))?,
         };
-        Ok(Self { level, clock, policy, outbox, applied, map })
+        Ok(Self { level, clock, policy, outbox, applied, map, ..Self::default() })
     }
 
     /// Takes a map with a higher version. Returns whether the head has this map.

@@ -5,6 +5,7 @@
 
 mod directory;
 mod expiry;
+mod fuzzing;
 mod memory;
 mod purge;
 #[cfg(test)]
@@ -29,6 +30,7 @@ use crate::message::group::Call;
 use crate::message::{Refusal, keys};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::Envelope;
+pub(crate) use fuzzing::{fuzz, seeds};
 
 /// Size of the outbox, in bytes, from which a shard refuses to change the members of a group. One
 /// such change can add a megabyte, and each checkpoint contains the whole outbox.
@@ -148,7 +150,8 @@ impl State {
                 Command::Taken { .. }
                 | Command::Policy(_)
                 | Command::Level { .. }
-                | Command::Map(_) => {}
+                | Command::Map(_)
+                | Command::SetRegister(_) => {}
             }
         }
         missing.into_iter().collect()
@@ -274,6 +277,10 @@ impl State {
                 self.head.rise(level);
                 Outcome::Done
             }
+            Command::SetRegister(write) => match self.head.registers.set(*write) {
+                true => Outcome::Done,
+                false => Outcome::Refused(Refusal::Conflict),
+            },
             Command::Map(map) => match self.head.change_map(*map) {
                 true => Outcome::Done,
                 false => Outcome::Refused(Refusal::Conflict),
@@ -476,23 +483,4 @@ impl State {
     pub const fn shard(&self) -> ShardId {
         self.shard
     }
-}
-
-/// For fuzzing: decodes bytes as a checkpoint head and as a log entry. Returns whether either was
-/// valid.
-pub(crate) fn fuzz(bytes: &[u8]) -> bool {
-    let state = State::restore(ShardId(0), 1, (1, 1), bytes, BTreeMap::new());
-    let batch = Batch::decode(bytes);
-    state.map(|state| state.weight()).is_ok() || batch.is_ok()
-}
-
-/// For fuzzing: a valid checkpoint head and a valid log entry.
-pub(crate) fn seeds() -> Vec<Vec<u8>> {
-    let command = Command::Taken { by: ShardId(2), upto: 9 };
-    let (wall, commands) = (Timestamp(1 << 40), vec![command, Command::level(2)]);
-    let batch = Batch { wall, commands, ..Batch::default() };
-    let mut head = Head::default();
-    let old = head.encode();
-    head.rise(level::NEWEST);
-    vec![old, head.encode(), batch.encode(level::OLDEST), batch.encode(level::NEWEST)]
 }

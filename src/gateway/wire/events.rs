@@ -146,6 +146,7 @@ impl From<Answer> for Body {
             | Answer::Account(_)
             | Answer::Invitations(_)
             | Answer::Title(_)
+            | Answer::Register(_)
             | Answer::Backup(_) => Self::Done,
         }
     }

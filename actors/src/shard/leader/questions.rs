@@ -12,6 +12,7 @@ use crate::message::Refusal;
 use crate::packet::{
     Answer, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
 };
+use crate::register;
 use crate::shard::replica::Replica;
 use crate::shard::state::{Command, State};
 
@@ -114,6 +115,10 @@ impl ShardLeader {
             Question::Sessions => Ok(Answer::Sessions(Vec::new())),
             Question::Backup(_) => Err(Refusal::Unavailable),
             Question::ChangeMap(map) => return self.change_map(replica, map, requester, out),
+            Question::GetRegister(key) => read_register(replica, &key),
+            Question::SetRegister(write) => {
+                return self.set_register(replica, write, requester, out);
+            }
             Question::Users { after, limit } => Ok(users(replica, after.as_ref(), limit.into())),
             Question::Directory(directory::Request::Search(search)) => {
                 state.search_directory(&search).map(Box::new).map(Answer::Matches)
@@ -136,6 +141,23 @@ impl ShardLeader {
             | Question::Password { .. } => Err(Refusal::Unavailable),
         };
         out.push(Output::answer(requester, answer));
+    }
+
+    fn set_register(
+        &mut self,
+        replica: &mut Replica,
+        write: Box<register::Write>,
+        requester: Requester,
+        out: &mut Vec<Output>,
+    ) {
+        if replica.state().level() < register::LEVEL {
+            return out.push(Output::refusal(requester, Refusal::Upgrading));
+        }
+        if write.weight() > register::BYTES_MAX {
+            return out.push(Output::refusal(requester, Refusal::MailboxFull));
+        }
+        let reply = PendingReply::Confirmation(requester);
+        self.replies.propose(replica, Command::SetRegister(write), reply, out);
     }
 
     fn change_map(
@@ -276,6 +298,14 @@ pub(super) const fn is_refused_to_unknown(ask: &ShardRequest) -> bool {
         ),
         _ => false,
     }
+}
+
+fn read_register(replica: &Replica, key: &str) -> Result<Answer, Refusal> {
+    let head = &replica.state().head;
+    if head.level < register::LEVEL {
+        return Err(Refusal::Upgrading);
+    }
+    Ok(Answer::Register(head.registers.get(key)))
 }
 
 fn group_info(
