@@ -134,6 +134,13 @@ groups:
         annotations:
           summary: "the certificate file of {{ $labels.instance }} lacks a name of the node"
 
+      - alert: CertificateOrderFails
+        expr: rookery_certificate_failing_names > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot get or renew a certificate"
+
       - alert: CertificateEnds
         expr: rookery_certificate_end_seconds - time() < 14 * 86400
         for: 1h

@@ -6,6 +6,7 @@
 //! Never     guesses: an unknown key is an error, and secrets have no defaults.
 //! Fails by  returning all errors of the file at once, each with line and key.
 
+mod acme;
 mod admin;
 mod auth;
 mod check;
@@ -35,6 +36,7 @@ use serde::Deserialize;
 
 use paths::Bases;
 
+pub use acme::Acme;
 pub use admin::Admin;
 pub use auth::{Auth, Inviters, Issuer};
 pub use check::is_log_filter;
@@ -89,6 +91,8 @@ pub struct Config {
     pub media: Media,
     /// Certificate for the connections of clients; `None` if they are not encrypted here.
     pub tls: Option<Tls>,
+    /// Authority that issues the certificates, instead of `tls`.
+    pub acme: Option<Acme>,
     /// Relay for calls; `None` without one.
     pub turn: Option<Turn>,
     /// Worker threads, shutdown and log.
@@ -411,6 +415,9 @@ impl Config {
         let page = problem::Page::new(file, text);
         let mut reading = page.read()?;
         if let Some(config) = &mut reading.config {
+            if config.acme.is_some() {
+                config.nodes.iter_mut().for_each(Node::use_one_public_port);
+            }
             check::drop_colliding_defaults(&mut config.nodes);
             if config.tls.is_some() {
                 config.nodes.iter_mut().for_each(Node::encrypt);

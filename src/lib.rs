@@ -28,6 +28,7 @@
 //! | [`pages`] | serves the web chat, the JavaScript client library and the operator's page |
 //! | [`push`] | notifies a push service about devices with unacknowledged messages |
 //! | [`auth`] | passwords, tokens, external token issuers |
+//! | [`acme`] | gets and renews certificates |
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
 //! | `traffic` | metrics of messages |
@@ -46,6 +47,7 @@
 //! - No message is confirmed before it is durable.
 //! - A process runs one node only, because actor registries are global to the process.
 
+pub mod acme;
 pub mod admin;
 pub mod audit;
 pub mod auth;

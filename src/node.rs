@@ -1,5 +1,6 @@
 //! Node: starts the components of one node, and stops them in reverse order with deadlines.
 
+mod certificates;
 mod decommission;
 mod drain;
 mod error;
@@ -9,6 +10,7 @@ mod listeners;
 mod options;
 mod push;
 mod readiness;
+mod redirect;
 mod socket_tokens;
 mod status;
 mod test_faults;
@@ -31,10 +33,10 @@ use crate::auth::Tokens;
 use crate::config::{self, Config};
 use crate::gateway::{self, ConnectionRegistry, GatewayEnv, Sessions};
 use crate::http;
-use crate::http::tls::Tls;
 use crate::pages;
 use crate::push::WebPush;
 use crate::rest::{self, Rest};
+use certificates::Certificates;
 use drain::NodeDrain;
 use files::Files;
 use listeners::Listeners;
@@ -70,9 +72,8 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     test_faults::set_wall_clock();
     let (me, own) = config.node(name).map(|(id, node)| (id, node.clone()))?;
     let tokens = Tokens::of(&config)?;
-    let tls = config.tls.as_ref().map(Tls::open).transpose()?;
-    let tls = tls.map(|tls| tls.for_hosts(own.https_hosts()));
-    let listeners = Listeners::open(&config, &own, tls.as_ref())?;
+    let certificates = Certificates::open(&config, &own)?;
+    let listeners = Listeners::open(&config, &own, certificates.source())?;
     let links = listen(own.cluster_listen)?;
     let files = files::listen(&own)?;
     let recorder = Recorder::install().map_err(other)?;
@@ -92,22 +93,23 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let started = clock::monotonic();
     let registry = ConnectionRegistry::new(started);
     let sessions_supervisor = SessionsSupervisor::start(&node, &registry).await?;
-    let view =
-        Arc::new(View::new(config.clone(), &own, &node, Arc::clone(&registry), recorder.clone()));
+    let (sockets, metrics) = (Arc::clone(&registry), recorder.clone());
+    let view = View::new(config.clone(), &own, &node, sockets, metrics, certificates.clone());
+    let view = Arc::new(view);
     let incarnations = node.store().incarnation_store.clone();
     let backups = admin::Backups::open(&config, &own, node.router().clone(), incarnations);
     let mut background = vec![
         tokio::spawn(Arc::clone(&backups).keep()),
         tokio::spawn(view.clone().keep(node.store().journal.clone())),
-        tokio::spawn(reload_keys(Arc::clone(&tokens), tls.clone(), reload)),
-        tokio::spawn(watch(tls.clone())),
+        tokio::spawn(reload_keys(Arc::clone(&tokens), certificates.clone(), reload)),
+        tokio::spawn(certificates.keep(node.router().clone())),
         tokio::spawn(Senders::remove_ended(senders.take_ended(), node.router().clone())),
         tokio::spawn(test_faults::crash_on_signal(node.workers().clone())),
         tokio::spawn(recorder.upkeep()),
     ];
     let rest = Arc::new(rest(&config, &own, node.router(), &tokens));
     let files =
-        Files::start(&config, &own, &rest, node.router(), files, listeners.connections(), tls)?;
+        Files::start(&config, &own, &rest, node.router(), files, listeners.client_settings())?;
     view.add_media(files.media());
     let (drain, listening) = NodeDrain::new(&config, &node, &registry, &view);
     let decommission =
@@ -167,23 +169,16 @@ fn rest(config: &Config, own: &config::Node, router: &Router, tokens: &Arc<Token
 /// operator also asks for the certificate.
 async fn reload_keys(
     tokens: Arc<Tokens>,
-    tls: Option<Tls>,
+    certificates: Certificates,
     mut asked: mpsc::UnboundedReceiver<()>,
 ) {
     let when_asked = async {
         while asked.recv().await.is_some() {
-            tls.iter().for_each(Tls::look_now);
+            certificates.reload();
             tokens.reload().await;
         }
     };
     tokio::join!(tokens.watch(), when_asked);
-}
-
-/// Follows changes of the certificate, if there is one.
-async fn watch(tls: Option<Tls>) {
-    if let Some(tls) = tls {
-        tls.watch().await;
-    }
 }
 
 fn other(error: impl ToString) -> NodeError {

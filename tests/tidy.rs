@@ -38,6 +38,7 @@ const ACTORS: &[(&str, &[&str])] = &[
 const SHARED: &[&str] = &[
     "packet",
     "directory",
+    "register",
     "facts",
     "map",
     "placement",
@@ -58,13 +59,17 @@ const SERVER: &[(&str, &[&str])] = &[
     ("cli", &[]),
     (
         "node",
-        &["admin", "audit", "auth", "config", "gateway", "http", "media", "pages", "push", "rest"],
+        &[
+            "acme", "admin", "audit", "auth", "config", "gateway", "http", "media", "pages",
+            "push", "rest",
+        ],
     ),
     ("gateway", &["audit", "auth", "config", "protocol", "push", "traffic"]),
     ("admin", &["config", "rest"]),
     ("media", &["config", "http", "rest", "traffic"]),
     ("rest", &["audit", "auth", "config", "http", "protocol", "traffic"]),
     ("pages", &[]),
+    ("acme", &["config", "http"]),
     ("push", &["http"]),
     ("auth", &["audit", "config", "http"]),
     ("audit", &[]),

@@ -1,9 +1,9 @@
 //! Missing parts: reasons why a cluster is incomplete, for `rookery status` and the operator's page.
 
-use super::missing_files;
 use super::view::{
     ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
 };
+use super::{certificates, missing_files};
 
 /// Returns the reasons why a cluster is incomplete, the most severe first.
 #[must_use]
@@ -45,6 +45,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
     all.extend(view.problems.iter().map(different_setting));
     all.extend(view.nodes.iter().filter_map(wrong_certificate));
+    all.extend(certificates::missing(view));
     all
 }
 

@@ -8,6 +8,7 @@
 //! Fails by  showing the last known state of unreachable nodes, marked `down`.
 
 mod backup;
+mod certificates;
 mod drain;
 mod guard;
 mod metric_descriptions;
@@ -36,6 +37,7 @@ use crate::rest::{Code, Pending, Problem, Rest, audited, finish, health_routes, 
 use guard::{Subject, guard};
 
 pub use backup::{BackupView, Backups};
+pub use certificates::CertificateView;
 pub use drain::{Drain, StopInProgress, drain_routes};
 pub use guard::Guard;
 pub use missing_parts::{

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use actors::ids::{GroupId, UserId};
 use serde::{Deserialize, Serialize};
 
+use super::certificates::CertificateView;
+
 /// `GET /admin/cluster`
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ClusterView {
@@ -33,6 +35,9 @@ pub struct ClusterView {
     /// Stored photos and other files. Omitted while the node starts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<FilesView>,
+    /// Certificates of the answering node. Omitted without `[acme]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub certificates: Vec<CertificateView>,
     /// Clock of the answering node, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub time: u64,

@@ -25,6 +25,7 @@ pub(crate) fn run(path: &Path, json: bool) -> Outcome {
     let mut warnings: Vec<String> = config.warnings.iter().map(ToString::to_string).collect();
     warnings.extend(pages::warning(config.http.chat_files.as_deref()));
     warnings.extend(tls::warning(&config));
+    warnings.extend(rookery::acme::warning(&config));
     for warning in &warnings {
         eprintln!("warning: {warning}");
     }

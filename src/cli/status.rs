@@ -244,6 +244,7 @@ fn table(view: &ClusterView, url: &str) -> Vec<String> {
         lines.push(format!("shards without a leader: {}", lost.join(" ")));
     }
     lines.extend(file_lines(view));
+    lines.extend(view.certificates.iter().map(|certificate| certificate.summary(view.time)));
     if view.changing {
         lines.push("a change of the nodes is running: `rookery nodes wait` follows it".to_owned());
     }

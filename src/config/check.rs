@@ -1,5 +1,6 @@
 //! Check: validates the values of a configuration and reports conflicts between them.
 
+mod acme;
 mod admin;
 mod auth;
 mod http;
@@ -26,6 +27,7 @@ pub(super) fn check(config: &Config, page: &Page<'_>) -> Findings {
     storage(&mut findings, config);
     timing(&mut findings, config);
     log(&mut findings, config);
+    acme::check(&mut findings, config);
     admin::check(&mut findings, config);
     auth::check(&mut findings, &config.auth);
     auth::passkeys(&mut findings, &config.auth, &config.nodes);
@@ -157,7 +159,7 @@ fn addresses(node: &Node) -> impl Iterator<Item = (SocketAddr, &'static str)> {
         (node.admin_listen, "admin_listen"),
         (node.cluster_listen, "cluster_listen"),
     ];
-    always.into_iter().chain(media)
+    always.into_iter().chain(media).chain(node.redirect_listen.map(|it| (it, "redirect_listen")))
 }
 
 /// Checks that an address is a `host:port` to connect to: not 0.0.0.0 and not port 0.

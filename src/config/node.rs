@@ -28,6 +28,8 @@ pub struct Node {
     /// Addresses of the media service. `None` if the default port cannot be used: the node then runs
     /// without media.
     pub media: Option<MediaAddress>,
+    /// Address that redirects unencrypted requests to `url`.
+    pub redirect_listen: Option<SocketAddr>,
     /// Data directory. Absolute if the configuration was read from a file.
     pub data: PathBuf,
     /// Whether the admin API is encrypted.
@@ -45,6 +47,10 @@ pub struct MediaAddress {
     pub dial: String,
     /// Whether the file sets `media_listen`. If it does, the node does not run without media.
     pub is_explicit: bool,
+    /// Whether the file sets `media_url`.
+    has_explicit_url: bool,
+    /// Whether the file sets `media_dial`.
+    has_explicit_dial: bool,
 }
 
 /// A `[[node]]` section as written, before defaults are filled in.
@@ -60,6 +66,7 @@ struct NodeText {
     media_listen: Option<SocketAddr>,
     media_url: Option<String>,
     media_dial: Option<String>,
+    redirect_listen: Option<SocketAddr>,
     data: PathBuf,
 }
 
@@ -73,6 +80,8 @@ impl From<NodeText> for Node {
         let default = default.map(|port| SocketAddr::new(text.listen.ip(), port));
         let media = text.media_listen.or(default).map(|listen| MediaAddress {
             listen,
+            has_explicit_url: text.media_url.is_some(),
+            has_explicit_dial: text.media_dial.is_some(),
             url: text.media_url.map_or_else(
                 || format!("http://{}", reachable(listen, host_of_url(&url))),
                 |url| url.trim_end_matches('/').to_owned(),
@@ -85,6 +94,7 @@ impl From<NodeText> for Node {
             cluster_dial: dial,
             url: url.trim_end_matches('/').to_owned(),
             media,
+            redirect_listen: text.redirect_listen,
             name: text.name,
             listen: text.listen,
             cluster_listen: text.cluster_listen,
@@ -150,6 +160,21 @@ impl Node {
             hosts.map(|host| host.trim_matches(['[', ']']).into()).collect();
         hosts.dedup();
         hosts
+    }
+
+    /// Changes the default addresses for files: clients use `url`, and the media port is only in the
+    /// network of the nodes.
+    pub(super) fn use_one_public_port(&mut self) {
+        let Some(media) = self.media.as_mut().filter(|media| !media.has_explicit_url) else {
+            return;
+        };
+        media.url.clone_from(&self.url);
+        if !media.is_explicit {
+            media.listen.set_ip(self.cluster_listen.ip());
+        }
+        if !media.has_explicit_dial {
+            media.dial = reachable(media.listen, host_of(&self.cluster_dial));
+        }
     }
 
     /// Changes the default addresses for clients to `https`. On loopback, the admin API stays

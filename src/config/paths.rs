@@ -51,6 +51,9 @@ impl Bases {
             self.replace(&mut tls.certificate, "tls.certificate".to_owned(), None, findings);
             self.replace(&mut tls.key, "tls.key".to_owned(), None, findings);
         }
+        if let Some(file) = config.acme.as_mut().and_then(|acme| acme.root_certificate.as_mut()) {
+            self.replace(file, "acme.root_certificate".to_owned(), None, findings);
+        }
         let Some(issuer) = &mut config.auth.issuer else { return };
         for (path, name) in [(&mut issuer.jwks, "jwks"), (&mut issuer.public_key, "public_key")] {
             if let Some(path) = path {

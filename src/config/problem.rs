@@ -264,7 +264,7 @@ fn allowed(key: &str) -> Option<String> {
     }
     let name = key.rsplit('.').next().unwrap_or_default();
     match name {
-        "listen" | "admin_listen" | "cluster_listen" | "media_listen" => {
+        "listen" | "admin_listen" | "cluster_listen" | "media_listen" | "redirect_listen" => {
             Some("an IP address and a port, such as \"127.0.0.1:8080\"".to_owned())
         }
         "old_secrets" | "cors_origins" | "trusted_proxies" | "web_hosts" => {

@@ -3,6 +3,7 @@
 //! All clients speak HTTP/1.1 and follow no redirects. Callers set the timeouts of their requests.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,9 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Builder, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, RootCertStore};
 
 /// Client for `https://` and `http://`, with request bodies of type `B`.
 pub type HttpsClient<B> = Client<HttpsConnector<HttpConnector>, B>;
@@ -38,6 +42,28 @@ pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<Ht
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let connector = HttpsConnectorBuilder::new().with_provider_and_native_roots(provider)?;
     Ok(builder(keep_alive).build(connector.https_or_http().enable_http1().build()))
+}
+
+/// Returns a client that checks servers only with the CA certificates in a PEM file.
+pub(crate) fn https_trusting<B: Body<Data: Send> + Send>(
+    file: &Path,
+    keep_alive: KeepAlive,
+) -> io::Result<HttpsClient<B>> {
+    let failed = |why: String| io::Error::other(format!("{}: {why}", file.display()));
+    let text = std::fs::read(file).map_err(|error| failed(error.to_string()))?;
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&text).map_while(Result::ok));
+    if roots.is_empty() {
+        return Err(failed("no certificate in PEM format".to_owned()));
+    }
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let settings = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let connector = HttpsConnectorBuilder::new().with_tls_config(settings);
+    Ok(builder(keep_alive).build(connector.https_only().enable_http1().build()))
 }
 
 /// Returns a client without encryption.

@@ -6,24 +6,29 @@
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use hyper::rt::{Sleep, Timer};
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+
+use super::server::SEND_BUFFER;
 
 /// Connection of a client. Counts its reads, and first returns the bytes that were read ahead.
 pub(super) struct ClientStream {
     tcp: TcpStream,
     ahead: Vec<u8>,
     reads: Arc<AtomicUsize>,
+    /// Signal that the connection becomes a WebSocket. The next write clears it.
+    upgrades: Arc<AtomicBool>,
 }
 
 impl ClientStream {
     pub(super) fn new(tcp: TcpStream, ahead: Vec<u8>) -> Self {
-        Self { tcp, ahead, reads: Arc::default() }
+        Self { tcp, ahead, reads: Arc::default(), upgrades: Arc::default() }
     }
 
     /// Waits for the first byte, and leaves it unread. `None` if the client has closed the connection.
@@ -33,6 +38,22 @@ impl ClientStream {
         }
         let mut first = [0];
         Ok((self.tcp.peek(&mut first).await? == 1).then_some(first[0]))
+    }
+
+    /// Returns the flag to set before the answer that begins a WebSocket.
+    pub(super) fn upgrade_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.upgrades)
+    }
+
+    /// Returns the socket for a write. A WebSocket gets a small send buffer, which would slow down
+    /// files.
+    fn writer(&mut self) -> Pin<&mut TcpStream> {
+        if self.upgrades.load(Ordering::Relaxed) {
+            self.upgrades.store(false, Ordering::Relaxed);
+            // With a larger buffer, a slow client is only noticed later.
+            let _ = SockRef::from(&self.tcp).set_send_buffer_size(SEND_BUFFER);
+        }
+        Pin::new(&mut self.tcp)
     }
 
     /// Returns the timer for the request heads of this connection.
@@ -68,7 +89,7 @@ impl AsyncWrite for ClientStream {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.tcp).poll_write(cx, bytes)
+        self.writer().poll_write(cx, bytes)
     }
 
     fn poll_write_vectored(
@@ -76,7 +97,7 @@ impl AsyncWrite for ClientStream {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.tcp).poll_write_vectored(cx, slices)
+        self.writer().poll_write_vectored(cx, slices)
     }
 
     fn is_write_vectored(&self) -> bool {

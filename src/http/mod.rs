@@ -7,14 +7,20 @@
 //! Fails by  closing the connection.
 
 pub mod client;
+mod file_threads;
+mod handshake;
+mod http2;
 mod idle_timeout;
 mod proxies;
 mod proxy_protocol;
 mod server;
 pub mod tls;
 
+pub use file_threads::{FileService, FileServiceSlot};
+pub(crate) use handshake::server_config;
+pub use handshake::{CertificateSource, Hello};
 pub use proxies::TrustedProxies;
 pub use server::{
-    ConnectionLimit, ConnectionPermit, ListenerStage, Peer, ServerSettings, bind, bind_for_files,
-    serve,
+    ConnectionLimit, ConnectionPermit, ListenerStage, Peer, ServerSettings, bind, bind_for_clients,
+    bind_for_files, serve,
 };

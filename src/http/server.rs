@@ -1,10 +1,11 @@
-//! HTTP/1 server: accept loop, connection and header limits, and graceful shutdown.
+//! HTTP server: accept loop, connection and header limits, and graceful shutdown.
 
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::Router;
@@ -23,25 +24,30 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::timeout;
-use tower::Service;
 
+use super::file_threads::{Dispatcher, FileServiceSlot};
+use super::handshake::{self, CertificateSource};
+use super::http2;
 use super::idle_timeout::{ClientStream, HeadTimer};
 use super::proxies::TrustedProxies;
 use super::proxy_protocol::{self, Preamble};
-use super::tls::{HANDSHAKE, Tls};
 
 /// Length of the kernel's accept queue, in connections: enough for a storm of reconnects.
 const BACKLOG: i32 = 4_096;
-/// Size of the kernel's send buffer for a connection, in bytes. A small buffer reveals slow clients
+/// Size of the kernel's send buffer for a WebSocket, in bytes. A small buffer reveals slow clients
 /// early.
-const SEND_BUFFER: usize = 32 << 10;
+pub(super) const SEND_BUFFER: usize = 32 << 10;
+/// Maximum number of unsent bytes in the kernel for other client connections. With HTTP/2, each
+/// answer waits behind them.
+#[cfg(target_os = "linux")]
+const UNSENT_MAX: u32 = 64 << 10;
 /// Maximum size of a TCP segment, in bytes. Loopback, as used to a proxy, allows longer ones. One
 /// or two of those would fill the send buffer, and the receiver delays its acknowledgement for so
 /// few segments by 40 ms.
 const SEGMENT_MAX: u32 = 8 << 10;
 /// Maximum size of a parsed request head, in bytes. `request_context` refuses heads above half this
 /// size with a problem document.
-const HEAD_BYTES_MAX: usize = 32 << 10;
+pub(super) const HEAD_BYTES_MAX: usize = 32 << 10;
 /// Maximum number of request headers that are parsed.
 const HEADERS_MAX: usize = 128;
 /// Time within which a request head must arrive, counted from its first bytes.
@@ -55,7 +61,7 @@ const LINGER: Duration = Duration::from_millis(500);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Time after which a connection is closed if the client reads nothing of the sent data. hyper has
 /// no such timeout and would keep the answer in memory for ever.
-const STALLED: Duration = Duration::from_secs(30);
+pub(super) const STALLED: Duration = Duration::from_secs(30);
 /// Answer to a connection above the limit.
 const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 5\r\nConnection: close\r\n\
     Content-Type: application/problem+json\r\nContent-Length: 207\r\n\r\n\
@@ -107,10 +113,12 @@ pub struct ServerSettings {
     /// Maximum size of the read buffer of a connection, in bytes. Bodies arrive in parts up to this
     /// size.
     pub buffer_max: usize,
-    /// Certificate, if connections are encrypted.
-    pub tls: Option<Tls>,
+    /// Certificates, if connections are encrypted.
+    pub tls: Option<Arc<dyn CertificateSource>>,
     /// Routes that remain open to unencrypted connections.
     pub unencrypted: Option<Router>,
+    /// Service for files that shares the port.
+    pub files: FileServiceSlot,
 }
 
 impl ServerSettings {
@@ -135,6 +143,17 @@ pub fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     open(address, |socket| {
         // Accepted connections inherit the send buffer size and the segment size.
         socket.set_send_buffer_size(SEND_BUFFER)?;
+        socket.set_tcp_mss(SEGMENT_MAX)
+    })
+}
+
+/// Opens a listener for WebSockets and files. The system chooses the size of a send buffer until
+/// its connection becomes a WebSocket.
+pub fn bind_for_clients(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+    open(address, |socket| {
+        // Without this option, connections only use more memory of the kernel.
+        #[cfg(target_os = "linux")]
+        let _ = socket.set_tcp_notsent_lowat(UNSENT_MAX);
         socket.set_tcp_mss(SEGMENT_MAX)
     })
 }
@@ -230,8 +249,10 @@ fn admit(
     let _ = stream.set_nodelay(true);
     give_up_after(&stream, STALLED);
     let permit = ConnectionPermit(Arc::new(permit));
-    let client = Client { stream, peer, permit };
+    let dispatcher = Dispatcher::new(Arc::clone(&settings.files));
+    let client = Client { stream, peer, permit, dispatcher: dispatcher.clone() };
     let connection = connection(client, router.clone(), settings.clone(), stage.clone());
+    let connection = dispatcher.run(Box::pin(connection));
     let alive = alive.clone();
     tokio::spawn(async move {
         connection.await;
@@ -254,11 +275,12 @@ struct Client {
     stream: TcpStream,
     peer: SocketAddr,
     permit: ConnectionPermit,
+    dispatcher: Dispatcher,
 }
 
 /// Serves one connection until it ends or is upgraded.
 async fn connection(
-    Client { mut stream, peer, permit }: Client,
+    Client { mut stream, peer, permit, dispatcher }: Client,
     router: Router,
     settings: ServerSettings,
     stage: watch::Receiver<ListenerStage>,
@@ -286,58 +308,97 @@ async fn connection(
     };
     let peer = client.filter(|_| is_proxy).unwrap_or(peer);
     let stream = ClientStream::new(stream, ahead);
-    let timer = stream.timer(HEAD_TIMEOUT);
-    let http = Http { peer, permit, router, settings, idle_timeout, timer, stage };
-    let Some(tls) = http.settings.tls.clone() else { return http.serve(stream, leave).await };
-    match timeout(patience, stream.first()).await {
-        Ok(Ok(Some(HANDSHAKE))) => match tls.accept(stream).await {
-            Ok(stream) => http.serve(stream, leave).await,
-            Err(error) => tracing::debug!(%peer, %error, "handshake failed"),
-        },
-        Ok(Ok(Some(_))) => match http.settings.unencrypted.clone() {
-            Some(router) => Http { router, ..http }.serve(stream, leave).await,
-            None => refuse(stream).await,
-        },
-        Ok(Ok(None) | Err(_)) | Err(_) => {}
+    let ServerSettings { proxies, buffer_max, tls, unencrypted, .. } = settings;
+    let (timer, upgrades) = (stream.timer(HEAD_TIMEOUT), stream.upgrade_flag());
+    let http1 = Http1 { idle_timeout, buffer_max, timer, upgrades };
+    let handler = Handler { peer, permit, router, proxies, dispatcher, stage };
+    let served = async {
+        let Some(tls) = tls else { return http1.serve(stream, handler, leave).await };
+        let Some(first) = timeout(patience, stream.first()).await?? else { return Ok(()) };
+        if first != handshake::FIRST_BYTE {
+            let Some(router) = unencrypted else { return refuse(stream).await };
+            return http1.serve(stream, Handler { router, ..handler }, leave).await;
+        }
+        let mut stream = handshake::accept(&*tls, stream).await?;
+        match stream.get_ref().1.alpn_protocol() {
+            None | Some(handshake::HTTP_1) => http1.serve(stream, handler, leave).await,
+            Some(handshake::HTTP_2) => Box::pin(http2::serve(stream, handler, patience, leave))
+                .await
+                .map_err(io::Error::other),
+            // A certificate authority needs only the handshake.
+            Some(_) => timeout(LINGER, stream.shutdown()).await?,
+        }
+    };
+    if let Err(error) = served.await {
+        tracing::debug!(%peer, %error, "connection failed");
     }
 }
 
 /// Answers an unencrypted request, and closes the connection.
-async fn refuse(mut stream: ClientStream) {
+async fn refuse(mut stream: ClientStream) -> io::Result<()> {
     let exchange = async {
         stream.write_all(UNENCRYPTED).await?;
         stream.shutdown().await?;
         // With unread bytes, the system would close the connection before the answer arrives.
         tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
     };
-    let _ = timeout(LINGER, exchange).await;
+    timeout(LINGER, exchange).await?.map(drop)
 }
 
-/// Connection that is ready for requests.
-struct Http {
+/// Handler of the requests of one connection, for both versions of HTTP.
+pub(super) struct Handler {
     peer: SocketAddr,
     permit: ConnectionPermit,
     router: Router,
-    settings: ServerSettings,
-    idle_timeout: Duration,
-    timer: HeadTimer,
-    stage: watch::Receiver<ListenerStage>,
+    proxies: TrustedProxies,
+    pub(super) dispatcher: Dispatcher,
+    pub(super) stage: watch::Receiver<ListenerStage>,
 }
 
-impl Http {
+impl Handler {
+    /// Returns whether a request is a download on the connection of a single client.
+    pub(super) fn is_direct_download(&self, request: &Request<Incoming>) -> bool {
+        request.method() == Method::GET
+            && self.dispatcher.files_at(request.uri().path()).is_some()
+            && !self.proxies.trusts(self.peer.ip())
+    }
+
+    pub(super) fn answer(
+        &self,
+        request: Request<Incoming>,
+    ) -> impl Future<Output = Response> + Send + use<> {
+        let mut request = request.map(Body::new);
+        let client = self.proxies.client(self.peer, request.headers());
+        request.extensions_mut().insert(Peer(client));
+        request.extensions_mut().insert(self.permit.clone());
+        accept_options(&mut request);
+        self.dispatcher.call(&self.router, request)
+    }
+}
+
+/// Settings of a connection with HTTP/1.
+struct Http1 {
+    idle_timeout: Duration,
+    buffer_max: usize,
+    timer: HeadTimer,
+    /// See `ClientStream::upgrade_flag`.
+    upgrades: Arc<AtomicBool>,
+}
+
+impl Http1 {
     /// Answers requests until the connection ends or is upgraded, or until `leave` ends.
-    async fn serve<S>(self, stream: S, leave: Pin<&mut (dyn Future<Output = ()> + Send)>)
+    async fn serve<S>(
+        self,
+        stream: S,
+        handler: Handler,
+        leave: impl Future<Output = ()>,
+    ) -> io::Result<()>
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
-        let Self { peer, permit, router, settings, idle_timeout, timer, stage } = self;
-        let ServerSettings { proxies, buffer_max, .. } = settings;
+        let Self { idle_timeout, buffer_max, timer, upgrades } = self;
         let service = service_fn(move |request: Request<Incoming>| {
-            let mut request = request.map(Body::new);
-            let client = proxies.client(peer, request.headers());
-            request.extensions_mut().insert(Peer(client));
-            request.extensions_mut().insert(permit.clone());
-            answer(router.clone(), request, stage.clone())
+            finish_answer(handler.answer(request), handler.stage.clone(), Arc::clone(&upgrades))
         });
         let connection = http1::Builder::new()
             .timer(timer)
@@ -357,22 +418,20 @@ impl Http {
                 connection.await
             }
         };
-        if let Err(error) = ended {
-            tracing::debug!(%peer, %error, "connection failed");
-        }
+        ended.map_err(io::Error::other)
     }
 }
 
-async fn answer(
-    mut router: Router,
-    mut request: Request<Body>,
+/// Prepares a connection with HTTP/1 for the time after an answer: as a WebSocket, or closed.
+async fn finish_answer(
+    answer: impl Future<Output = Response>,
     stage: watch::Receiver<ListenerStage>,
+    upgrades: Arc<AtomicBool>,
 ) -> Result<Response, Infallible> {
-    accept_options(&mut request);
-    // No `poll_ready` is needed: a router is always ready.
-    let mut response = router.call(request).await?;
-    let stays_open = *stage.borrow() == ListenerStage::Open;
-    if !stays_open && response.status() != StatusCode::SWITCHING_PROTOCOLS {
+    let mut response = answer.await;
+    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        upgrades.store(true, Ordering::Relaxed);
+    } else if *stage.borrow() != ListenerStage::Open {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)

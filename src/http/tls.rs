@@ -1,4 +1,4 @@
-//! TLS: encrypts the connections of clients and operators.
+//! TLS: the certificate in the files of `[tls]`, for clients and operators.
 //!
 //! Owns      the certificate in use.
 //! Promises  new connections use a changed certificate within `LOOK_EVERY`. Open ones stay open.
@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use rustls::ServerConfig;
 use rustls::client::verify_server_name;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -19,21 +20,15 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Notify;
 use tokio::time::timeout;
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::server::TlsStream;
 use x509_parser::extensions::GeneralName;
 
+use super::handshake::{CertificateSource, Hello, server_config};
 use crate::config;
 
 /// Time between two looks at the files.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
-/// Time in which a client must complete the handshake.
-const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
-/// First byte of an encrypted connection: the type of a handshake record (RFC 8446, section 5.1).
-pub(crate) const HANDSHAKE: u8 = 22;
 
 /// The files of `[tls]` contain no usable certificate.
 #[derive(Debug, thiserror::Error)]
@@ -97,7 +92,7 @@ pub struct Tls {
     /// Signal that ends the pause before the next look at the files.
     asked: Arc<Notify>,
     current: Arc<CurrentCertificate>,
-    acceptor: TlsAcceptor,
+    server: Arc<ServerConfig>,
 }
 
 /// Certificate for new connections.
@@ -128,18 +123,12 @@ impl Tls {
     /// # Errors
     /// The files cannot be read, or do not belong together.
     pub fn open(files: &config::Tls) -> Result<Self, BadCertificate> {
-        let provider = Arc::new(aws_lc_rs::default_provider());
+        let provider = aws_lc_rs::default_provider();
         let unusable = |why| unusable(files, why);
         let current = Arc::new(CurrentCertificate(RwLock::new(read(files, &provider)?)));
         let resolver = Arc::clone(&current) as Arc<dyn ResolvesServerCert>;
-        let mut server = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(unusable)?
-            .with_no_client_auth()
-            .with_cert_resolver(resolver);
-        server.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let (files, acceptor) = (files.clone(), Arc::new(server).into());
-        Ok(Self { files, hosts: Vec::new(), asked: Arc::default(), current, acceptor })
+        let (files, server) = (files.clone(), Arc::new(server_config(resolver).map_err(unusable)?));
+        Ok(Self { files, hosts: Vec::new(), asked: Arc::default(), current, server })
     }
 
     /// Sets the hosts for which the certificate must be valid.
@@ -201,13 +190,12 @@ impl Tls {
         let (_, certificate) = x509_parser::parse_x509_certificate(current.cert.first()?).ok()?;
         Some(certificate.validity().not_after.timestamp())
     }
+}
 
-    /// Encrypts a connection.
-    pub(crate) async fn accept<S>(&self, stream: S) -> io::Result<TlsStream<S>>
-    where
-        S: AsyncRead + AsyncWrite + Unpin,
-    {
-        timeout(HANDSHAKE_WITHIN, self.acceptor.accept(stream)).await?
+#[async_trait]
+impl CertificateSource for Tls {
+    async fn select(&self, _hello: Hello) -> Option<Arc<ServerConfig>> {
+        Some(Arc::clone(&self.server))
     }
 }
 
@@ -288,8 +276,10 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
     use tokio_rustls::TlsConnector;
     use tokio_rustls::client;
+    use tokio_rustls::server::TlsStream;
 
     use super::*;
+    use crate::http::handshake::accept;
 
     /// Directory with a certificate for `localhost`.
     struct Files {
@@ -335,7 +325,7 @@ mod tests {
         let (near, far) = tokio::io::duplex(16 << 10);
         let name = ServerName::try_from("localhost").unwrap();
         let connector = TlsConnector::from(Arc::new(settings));
-        let (server, client) = tokio::join!(tls.accept(near), connector.connect(name, far));
+        let (server, client) = tokio::join!(accept(tls, near), connector.connect(name, far));
         Ok((server?, client?))
     }
 

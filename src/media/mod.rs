@@ -1,4 +1,4 @@
-//! Media: HTTP service for photos, videos and other files, on a port of its own.
+//! Media: HTTP service for photos, videos and other files, on its own port and on the client port.
 //!
 //! Owns      the listener, its threads, and the limits of users. `actors::files` owns the disk.
 //! Promises  an offset counts only bytes that all storage nodes have flushed. A file gets its id when
@@ -92,7 +92,6 @@ use policy::throttle::Throttle;
 use replication::backend::Store;
 use replication::census::CensusRunner;
 use replication::peer_client::{ClusterClock, NodeStatus};
-use replication::peer_server;
 use replication::peers::Peers;
 use replication::upload::RecentUploads;
 
@@ -104,7 +103,7 @@ pub use import::{Import, NotImported};
 pub use replication::census::{CensusResult, Roster};
 pub use replication::peers::Nodes;
 pub use replication::repair::RemoteNodes;
-pub use server::{Listener, Server};
+pub use server::{Listener, Server, unavailable_routes};
 
 /// Time between two updates of the metrics.
 const MEASURE_EVERY: Duration = Duration::from_secs(10);
@@ -243,8 +242,8 @@ impl Media {
         Ok((Arc::new(media), repair))
     }
 
-    /// Returns the routes of the media listener, for clients and for the other nodes.
-    fn router(self: &Arc<Self>) -> Router {
+    /// Returns the routes for clients.
+    fn client_routes(self: &Arc<Self>) -> Router {
         let uploads = Router::new()
             .route("/v1/uploads", post(tus::create).options(tus::options))
             .route(
@@ -265,10 +264,8 @@ impl Media {
         // Refusals get the headers of CORS, too. The outermost layer also changes answers to OPTIONS
         // requests, which the layer of CORS gives.
         let clients = rest::finish(uploads.merge(files));
-        let clients = rest::with_cors(clients, &self.rest, &headers::ALLOWED, &headers::EXPOSED)
-            .layer(from_fn_with_state(Arc::clone(self), tus::add_version));
-        // Nodes send each other no problem documents.
-        clients.merge(peer_server::routes(self))
+        rest::with_cors(clients, &self.rest, &headers::ALLOWED, &headers::EXPOSED)
+            .layer(from_fn_with_state(Arc::clone(self), tus::add_version))
     }
 
     fn status(&self) -> NodeStatus {

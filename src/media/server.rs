@@ -6,15 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::files::repair::Repair;
+use axum::Router;
+use axum::routing::any;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 
 use super::replication::peer_client::BUFFER;
 use super::replication::peer_server;
 use super::{Media, RemoteNodes};
-use crate::config::Config;
-use crate::http::tls::Tls;
-use crate::http::{self, ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies};
+use crate::http::{self, FileService, ListenerStage, ServerSettings};
+use crate::rest::{Code, Problem};
 
 /// Number of threads. They only move bytes: the disk and the hashes have threads of their own.
 const THREADS: usize = 2;
@@ -31,6 +32,24 @@ pub struct Listener(TcpListener);
 pub struct Server {
     runtime: Option<Runtime>,
     stage: watch::Sender<ListenerStage>,
+}
+
+/// Returns the answers of the client port to requests for files while the service does not run.
+/// With 404, a client would take its file for deleted.
+pub fn unavailable_routes() -> Router {
+    let refuse = any(async || {
+        let detail = "the media service of this node is not running; ask another node";
+        Problem::new(Code::Unavailable, detail)
+    });
+    Router::new()
+        .route("/v1/uploads", refuse.clone())
+        .route("/v1/uploads/{*rest}", refuse.clone())
+        .route("/v1/media/{*rest}", refuse)
+}
+
+/// Returns whether a path of the client port belongs to the service.
+fn has_path(path: &str) -> bool {
+    path.starts_with("/v1/uploads") || path.starts_with("/v1/media/")
 }
 
 impl Listener {
@@ -58,29 +77,31 @@ impl Server {
         Ok(Self { runtime: Some(runtime), stage: watch::Sender::new(ListenerStage::Open) })
     }
 
-    /// Serves clients and the other nodes, and repairs the files of this node.
+    /// Serves clients and the other nodes, and repairs the files of this node. `clients` has the
+    /// settings of the client port, which serves files from then on.
     pub fn serve(
         &self,
         media: &Arc<Media>,
         repair: Repair<RemoteNodes>,
         Listener(listener): Listener,
-        connections: ConnectionLimit,
-        tls: Option<Tls>,
-        config: &Config,
+        clients: ServerSettings,
     ) {
         let Some(runtime) = &self.runtime else { return };
+        let routes = media.client_routes();
+        let threads = runtime.handle().clone();
+        let _set_once =
+            clients.files.set(FileService { has_path, routes: routes.clone(), threads });
         let settings = ServerSettings {
-            connections,
-            idle_timeout: config.http.idle_timeout,
-            idle_timeout_direct: config.http.idle_timeout.min(IDLE),
-            proxies: TrustedProxies::new(config.http.proxy_networks()),
+            idle_timeout_direct: clients.idle_timeout.min(IDLE),
             buffer_max: BUFFER,
-            tls,
             // The other nodes sign their requests.
             unencrypted: Some(peer_server::routes(media)),
+            ..clients
         };
+        // Nodes send each other no problem documents.
+        let routes = routes.merge(peer_server::routes(media));
         let listening = self.stage.subscribe();
-        runtime.spawn(http::serve(listener, media.router(), settings, listening));
+        runtime.spawn(http::serve(listener, routes, settings, listening));
         runtime.spawn(Arc::clone(media).measure());
         runtime.spawn(Arc::clone(media).retry_silent());
         runtime.spawn(Arc::clone(media).clean_bucket());

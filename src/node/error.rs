@@ -8,6 +8,7 @@ use actors::archive::ArchiveError;
 use actors::node::{Health, StartError};
 use actors::store::StoreError;
 
+use crate::acme::BadRoots;
 use crate::auth::KeysRefused;
 use crate::config::UnknownNode;
 use crate::http::tls::BadCertificate;
@@ -24,6 +25,9 @@ pub enum NodeError {
     /// The certificate for the connections of clients cannot be used.
     #[error(transparent)]
     Certificate(#[from] BadCertificate),
+    /// The certificate authority cannot be checked.
+    #[error(transparent)]
+    Authority(#[from] BadRoots),
     /// The data directory was refused, or a component failed to start.
     #[error(transparent)]
     Start(#[from] StartError),
@@ -125,7 +129,7 @@ impl NodeError {
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
         match self {
-            Self::Unknown(_) | Self::Keys(_) | Self::Certificate(_) => 2,
+            Self::Unknown(_) | Self::Keys(_) | Self::Certificate(_) | Self::Authority(_) => 2,
             Self::Start(StartError::Shards { .. }) => 2,
             Self::Start(StartError::Removed) | Self::Duplicate { .. } => 3,
             Self::Start(StartError::Store(error)) => store_exit_code(error),

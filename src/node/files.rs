@@ -8,8 +8,7 @@ use axum::Router as Routes;
 
 use super::{NodeError, other, test_faults};
 use crate::config::{self, Config};
-use crate::http::ConnectionLimit;
-use crate::http::tls::Tls;
+use crate::http::ServerSettings;
 use crate::media::{self, Information, Listener, Media, MediaEnv, Server};
 use crate::rest::Rest;
 
@@ -53,8 +52,7 @@ impl Files {
         rest: &Arc<Rest>,
         router: &Router,
         listener: Option<Listener>,
-        connections: ConnectionLimit,
-        tls: Option<Tls>,
+        clients: ServerSettings,
     ) -> Result<Self, NodeError> {
         let without = Self { running: None, information: None };
         let Some((address, listener)) = own.media.as_ref().zip(listener) else {
@@ -77,7 +75,7 @@ impl Files {
             }
         };
         let server = Server::start().map_err(other)?;
-        server.serve(&media, repair, listener, connections, tls, config);
+        server.serve(&media, repair, listener, clients);
         Ok(Self { running: Some((server, media)), information: Some(information) })
     }
 
@@ -86,9 +84,9 @@ impl Files {
         self.running.as_ref().map(|(_, media)| Arc::clone(media))
     }
 
-    /// Returns the route with the address of the service, for the client listener.
+    /// Returns the routes for the client listener: address of the service, and refusals without it.
     pub(super) fn information(&self, rest: &Arc<Rest>) -> Routes {
-        media::information_routes(rest, self.information.clone())
+        media::information_routes(rest, self.information.clone()).merge(media::unavailable_routes())
     }
 
     /// Returns the calls of operators about files.

@@ -6,25 +6,33 @@
 
 use std::io;
 use std::net::TcpListener;
+use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router as Routes;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::{NodeError, listen};
+use super::{NodeError, listen, redirect};
 use crate::config::{self, Config};
-use crate::http::tls::Tls;
-use crate::http::{self, ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies};
+use crate::http::{
+    self, CertificateSource, ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies,
+};
 use crate::rest::{self};
 
 /// Maximum number of connections to the admin listener.
 const OPERATORS_MAX: u32 = 64;
+/// Maximum number of connections to `redirect_listen`.
+const REDIRECTS_MAX: u32 = 256;
+/// Time after which a connection to `redirect_listen` without a request is closed.
+const REDIRECT_IDLE: Duration = Duration::from_secs(5);
 
 /// Open listeners.
 pub(super) struct Listeners {
     clients: (TcpListener, ServerSettings),
     operator: (TcpListener, ServerSettings),
+    redirect: Option<(TcpListener, Routes)>,
 }
 
 /// Routes of the two listeners: for clients and for operators.
@@ -47,11 +55,11 @@ pub(super) struct RunningServers {
 }
 
 impl Listeners {
-    /// Opens both ports of a node.
+    /// Opens the ports of a node.
     pub(super) fn open(
         config: &Config,
         node: &config::Node,
-        tls: Option<&Tls>,
+        tls: Option<Arc<dyn CertificateSource>>,
     ) -> Result<Self, NodeError> {
         let clients = ServerSettings {
             connections: ConnectionLimit::new(config.limits.connections_max),
@@ -59,7 +67,8 @@ impl Listeners {
             idle_timeout_direct: config.http.idle_timeout,
             proxies: TrustedProxies::new(config.http.proxy_networks()),
             buffer_max: ServerSettings::SMALL,
-            tls: tls.cloned(),
+            tls: tls.clone(),
+            files: Arc::default(),
             unencrypted: None,
         };
         let operator = ServerSettings {
@@ -68,16 +77,23 @@ impl Listeners {
             idle_timeout_direct: config.http.idle_timeout,
             proxies: TrustedProxies::default(),
             buffer_max: ServerSettings::SMALL,
-            tls: tls.filter(|_| node.encrypts_admin).cloned(),
+            tls: tls.filter(|_| node.encrypts_admin),
+            files: Arc::default(),
             unencrypted: None,
         };
-        let clients = (listen(node.listen)?, clients);
-        Ok(Self { clients, operator: (listen(node.admin_listen)?, operator) })
+        let listener = http::bind_for_clients(node.listen)
+            .map_err(|source| NodeError::Listen { address: node.listen, source })?;
+        let redirect = node.redirect_listen.map(listen).transpose()?;
+        Ok(Self {
+            clients: (listener, clients),
+            operator: (listen(node.admin_listen)?, operator),
+            redirect: redirect.map(|listener| (listener, redirect::routes(&node.url))),
+        })
     }
 
-    /// Returns the limit of client connections. All ports for clients share it.
-    pub(super) fn connections(&self) -> ConnectionLimit {
-        self.clients.1.connections.clone()
+    /// Returns the settings of the client listener. The media port shares its limit of connections.
+    pub(super) fn client_settings(&self) -> ServerSettings {
+        self.clients.1.clone()
     }
 
     /// Answers on both ports until `serve`.
@@ -117,6 +133,15 @@ impl Listeners {
             servers.push(worker.spawn(server));
         }
         let (listener, operators) = self.operator;
+        if let Some((listener, routes)) = self.redirect {
+            let settings = ServerSettings {
+                connections: ConnectionLimit::new(REDIRECTS_MAX),
+                idle_timeout_direct: REDIRECT_IDLE,
+                tls: None,
+                ..operators.clone()
+            };
+            tokio::spawn(http::serve(listener, routes, settings, listening));
+        }
         let (operator_stage, listening) = watch::channel(ListenerStage::Open);
         let operator = tokio::spawn(http::serve(listener, operator, operators, listening));
         starting.stage.send_replace(ListenerStage::Closed);

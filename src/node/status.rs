@@ -25,6 +25,7 @@ use actors::router::{ProfilePurpose, Router, UserPage};
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
 
+use super::certificates::Certificates;
 use super::drain::Probes;
 use super::readiness::{NotReady, Readiness, ShardObservation};
 use crate::admin::{
@@ -60,6 +61,7 @@ pub(super) struct View {
     readiness: Mutex<Readiness>,
     probes: Mutex<Probes>,
     outages: Mutex<Outages>,
+    certificates: Certificates,
     recorder: Recorder,
     /// Last selected metrics of this node.
     metrics: Mutex<Metrics>,
@@ -76,6 +78,7 @@ impl View {
         node: &chat::Node,
         registry: Arc<ConnectionRegistry>,
         recorder: Recorder,
+        certificates: Certificates,
     ) -> Self {
         let (router, workers) = (node.router().clone(), node.workers().clone());
         let view = Self {
@@ -90,6 +93,7 @@ impl View {
             probes: Mutex::default(),
             outages: Mutex::default(),
             recorder,
+            certificates,
             metrics: Mutex::default(),
             media: OnceLock::new(),
             started: clock::wall(),
@@ -341,6 +345,7 @@ impl StatusSource for View {
             problems: self.problems(),
             missing: Vec::new(),
             files: None,
+            certificates: self.certificates.views(),
             time: clock::wall().0,
         };
         self.add_metrics(&map, &mut view);

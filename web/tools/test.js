@@ -17,6 +17,7 @@ const FOLDERS = [
   "tests",
   "tests/accounts",
   "tests/calls",
+  "tests/network",
   "e2ee/tests",
   "client/tests",
   "chat/tests",

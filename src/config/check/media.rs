@@ -84,14 +84,14 @@ fn one_node(findings: &mut Findings, key: &str, node: &Node, media: &MediaAddres
         findings.wrong(format!("{key}.media_url"), what);
     } else if is_here(host) && !is_here(from_url) {
         let what = format!(
-            "clients on other machines cannot reach {}; add it to your proxy, and set media_url",
+            "clients on other machines cannot reach {}; set media_url to the value of url",
             media.url
         );
         findings.unwise(format!("{key}.media_url"), what);
     } else if node.url.starts_with("https://") && media.url.starts_with("http://") {
         let what = format!(
-            "browsers refuse {} on pages that were loaded by https; add it to your proxy, and set \
-             media_url",
+            "browsers refuse {} on pages that were loaded by https; set media_url to the value \
+             of url",
             media.url
         );
         findings.unwise(format!("{key}.media_url"), what);

@@ -60,8 +60,8 @@ pub(crate) fn api_routes() -> OpenApiRouter<RouteState> {
 
 /// Returns the address of the media service, for uploads and downloads of files.
 ///
-/// The service has a port of its own. If the node runs without it, the answer is 503 `unavailable`:
-/// ask another node.
+/// The address can be that of this API. If the node runs without the service, the answer is 503
+/// `unavailable`: ask another node.
 #[utoipa::path(
     get,
     path = "/v1/media",

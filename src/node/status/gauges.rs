@@ -43,6 +43,7 @@ impl View {
         }
         self.record_shards(own);
         self.record_process();
+        self.certificates.record();
     }
 
     /// Updates the gauges for the replicas, the level and the clock.

@@ -65,6 +65,7 @@ fn served_with(
         buffer_max: ServerSettings::SMALL,
         tls: None,
         unencrypted: None,
+        files: Default::default(),
     };
     let done = tokio::spawn(serve(
         listener,

@@ -114,6 +114,8 @@ media.cdn_url = "http://127.0.0.1:SPARE"
 media.scan_url = "http://127.0.0.1:SPARE"
 turn = { urls = ["turn:127.0.0.1:SPARE"], secret = "a-secret-for-tests", ttl_s = 600 }
 tls = { certificate = "DIR/certificate.pem", key = "DIR/key.pem" }
+acme = { directory = "https://127.0.0.1:SPARE", contact = "a@example.org", root_certificate = "DIR/key.pem" }
+node.c.redirect_listen = "127.0.0.1:SPARE"
 media.bucket = { url = "s3://files", key_id = "key", secret = "secret", region = "eu-1", endpoint = "http://127.0.0.1:SPARE", direct = false }
 process.lanes = 4
 process.drain_timeout_s = 0
