@@ -3,7 +3,7 @@
 //! Owns      nothing; a `Config` is read once, at the start, and never changes.
 //! Promises  every number is in its range (`ranges`); no two nodes share a name, an address or a
 //!           data directory.
-//! Never     guesses: an unknown key is an error, and secrets have no defaults.
+//! Never     guesses: an unknown key is an error, and no secret has a fixed default.
 //! Fails by  returning all errors of the file at once, each with line and key.
 
 mod acme;
@@ -21,6 +21,7 @@ mod published_secrets;
 mod push;
 mod ranges;
 mod reader;
+mod secret;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -48,6 +49,7 @@ pub use node::{MediaAddress, Node};
 pub use problem::{ConfigError, Problem, Warning};
 pub use published_secrets::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
+pub use secret::Secret;
 pub use tls::Tls;
 pub use turn::Turn;
 
@@ -93,7 +95,7 @@ pub struct Config {
     pub tls: Option<Tls>,
     /// Authority that issues the certificates, instead of `tls`.
     pub acme: Option<Acme>,
-    /// Relay for calls; `None` without one.
+    /// Settings of the relay for calls; `None` for the defaults.
     pub turn: Option<Turn>,
     /// Worker threads, shutdown and log.
     #[serde(default)]
@@ -112,7 +114,8 @@ pub struct Cluster {
     /// Number of shards that users and groups are hashed to; fixed at the first start.
     #[serde(default = "shards")]
     pub shards: u16,
-    /// Secret by which nodes authenticate each other.
+    /// Secret by which nodes authenticate each other. A single node needs none.
+    #[serde(default = "Secret::missing")]
     pub cookie: Secret,
     /// Number of replicas of each shard; limited by the number of nodes.
     #[serde(default = "replicas")]
@@ -132,25 +135,6 @@ const fn shards() -> u16 {
 
 const fn replicas() -> u16 {
     3
-}
-
-/// A secret; its `Debug` output hides the text.
-#[derive(Clone, PartialEq, Eq, Deserialize)]
-#[serde(transparent)]
-pub struct Secret(String);
-
-impl Secret {
-    /// Returns the secret as text.
-    #[must_use]
-    pub fn reveal(&self) -> &str {
-        &self.0
-    }
-}
-
-impl std::fmt::Debug for Secret {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Secret")
-    }
 }
 
 /// Retention and size of mailboxes.
@@ -435,6 +419,9 @@ impl Config {
         reading.without_stand_ins(&mut findings);
         match reading.config {
             Some(mut config) if reading.misfits.is_empty() && findings.wrong.is_empty() => {
+                if config.cluster.cookie == Secret::missing() {
+                    config.cluster.cookie = config.auth.token_secret.derive("cluster.cookie");
+                }
                 config.warnings = page.warnings(findings.unwise);
                 Ok(config)
             }

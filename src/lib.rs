@@ -27,6 +27,7 @@
 //! | [`audit`] | log of logins, refusals and actions of operators |
 //! | [`pages`] | serves the web chat, the JavaScript client library and the operator's page |
 //! | [`push`] | notifies a push service about devices with unacknowledged messages |
+//! | [`relay`] | STUN and TURN for calls |
 //! | [`auth`] | passwords, tokens, external token issuers |
 //! | [`acme`] | gets and renews certificates |
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
@@ -61,6 +62,7 @@ pub mod node;
 pub mod pages;
 mod protocol;
 pub mod push;
+pub mod relay;
 pub mod rest;
 mod traffic;
 

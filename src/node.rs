@@ -35,6 +35,7 @@ use crate::gateway::{self, ConnectionRegistry, GatewayEnv, Sessions};
 use crate::http;
 use crate::pages;
 use crate::push::WebPush;
+use crate::relay::Relay;
 use crate::rest::{self, Rest};
 use certificates::Certificates;
 use drain::NodeDrain;
@@ -77,6 +78,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let links = listen(own.cluster_listen)?;
     let files = files::listen(&own)?;
     let recorder = Recorder::install().map_err(other)?;
+    let _relay = relay(&config, &own)?;
     let mut senders = Senders::start(&config)?;
     let starting = listeners.answer_while_starting().map_err(other)?;
     let node = tokio::select! {
@@ -107,7 +109,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         tokio::spawn(test_faults::crash_on_signal(node.workers().clone())),
         tokio::spawn(recorder.upkeep()),
     ];
-    let rest = Arc::new(rest(&config, &own, node.router(), &tokens));
+    let rest = Arc::new(rest(&config, &own, node.router(), &tokens).with_relay(&config, &own));
     let files =
         Files::start(&config, &own, &rest, node.router(), files, listeners.client_settings())?;
     view.add_media(files.media());
@@ -187,6 +189,13 @@ fn other(error: impl ToString) -> NodeError {
 
 fn listen(address: SocketAddr) -> Result<std::net::TcpListener, NodeError> {
     http::bind(address).map_err(|source| NodeError::Listen { address, source })
+}
+
+/// Starts the relay for calls, if the node has one.
+fn relay(config: &Config, own: &config::Node) -> Result<Option<Relay>, NodeError> {
+    let Some(address) = own.turn_listen else { return Ok(None) };
+    let relay = Relay::start(config, own, address);
+    relay.map(Some).map_err(|source| NodeError::Listen { address, source })
 }
 
 /// Returns the calls of operators about the drain and the nodes.

@@ -105,6 +105,9 @@ fn level_max(module: &str) -> Level {
     } else if module.starts_with("ractor_cluster::node") {
         // It warns whenever a connection ends, also at normal starts. The links report real problems.
         Level::ERROR
+    } else if library == "stun_types" {
+        // It warns about each malformed packet, which everybody can send.
+        Level::ERROR
     } else if TALKATIVE.contains(&library) {
         Level::WARN
     } else {

@@ -36,7 +36,10 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     if let Err(error) = fsync {
         tracing::warn!(%error, "cannot make sled's writes durable: a power cut can lose data");
     }
-    raise_file_limit(config.limits.connections_max);
+    // Each allocation of the relay has a port, and can have a connection.
+    let relay =
+        own.turn_listen.map(|_| 2 * config.turn.clone().unwrap_or_default().allocations_max);
+    raise_file_limit(config.limits.connections_max + relay.unwrap_or_default());
     // Threads that cannot start would end the process with a panic.
     actors::store::check_resources(&own.data).map_err(|error| Failure::new(error.to_string()))?;
     let (reload_keys, reload) = mpsc::unbounded_channel();

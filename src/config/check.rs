@@ -34,9 +34,7 @@ pub(super) fn check(config: &Config, page: &Page<'_>) -> Findings {
     http::check(&mut findings, &config.http);
     push::check(&mut findings, &config.push);
     media::check(&mut findings, config);
-    if let Some(turn) = &config.turn {
-        turn::check(&mut findings, turn);
-    }
+    turn::check(&mut findings, config);
     findings
 }
 
@@ -82,7 +80,13 @@ fn cluster(findings: &mut Findings, config: &Config, page: &Page<'_>) {
         findings.unwise("cluster.replicas", what);
     }
     let cookie = cluster.cookie.reveal();
-    if !(16..=256).contains(&cookie.len()) {
+    if cookie.is_empty() {
+        if nodes > 1 || config.nodes.iter().any(|node| node.expects_peers) {
+            let what = "is required, except for a single node without cluster_listen; generate one \
+                        with `openssl rand -hex 32`";
+            findings.wrong("cluster.cookie", what);
+        }
+    } else if !(16..=256).contains(&cookie.len()) {
         let what = format!("must be 16 to 256 bytes, not {}", cookie.len());
         findings.wrong("cluster.cookie", what);
     }
@@ -110,6 +114,10 @@ fn nodes(findings: &mut Findings, config: &Config) {
     }
     for (i, node) in (1..).zip(&config.nodes) {
         one_node(findings, &format!("node[{i}]"), node);
+        if config.nodes.len() > 1 && !node.expects_peers {
+            let what = "is required with several nodes; set the IP address and port for the others";
+            findings.wrong(format!("node[{i}].cluster_listen"), what);
+        }
     }
     clashes(findings, &config.nodes);
     if config.nodes.len() == 2 {
@@ -159,7 +167,9 @@ fn addresses(node: &Node) -> impl Iterator<Item = (SocketAddr, &'static str)> {
         (node.admin_listen, "admin_listen"),
         (node.cluster_listen, "cluster_listen"),
     ];
-    always.into_iter().chain(media).chain(node.redirect_listen.map(|it| (it, "redirect_listen")))
+    let redirect = node.redirect_listen.map(|it| (it, "redirect_listen"));
+    let turn = node.turn_listen.map(|it| (it, "turn_listen"));
+    always.into_iter().chain(media).chain(redirect).chain(turn)
 }
 
 /// Checks that an address is a `host:port` to connect to: not 0.0.0.0 and not port 0.

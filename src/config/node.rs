@@ -1,6 +1,6 @@
 //! Node: the sections `[[node]]` of `cluster.toml`.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use actors::map::{Contact, MediaContact};
@@ -21,6 +21,8 @@ pub struct Node {
     pub admin_listen: SocketAddr,
     /// Address for the other nodes.
     pub cluster_listen: SocketAddr,
+    /// Whether the file sets `cluster_listen`, which only a single node may leave out.
+    pub expects_peers: bool,
     /// `host:port` at which the other nodes reach this node.
     pub cluster_dial: String,
     /// URL at which clients reach this node, without a slash at the end.
@@ -30,6 +32,10 @@ pub struct Node {
     pub media: Option<MediaAddress>,
     /// Address that redirects unencrypted requests to `url`.
     pub redirect_listen: Option<SocketAddr>,
+    /// Address of STUN and the relay for calls, UDP and TCP; `None` without them.
+    pub turn_listen: Option<SocketAddr>,
+    /// Public address of the relay; `None` for that of the host in `url`.
+    pub turn_address: Option<IpAddr>,
     /// Data directory. Absolute if the configuration was read from a file.
     pub data: PathBuf,
     /// Whether the admin API is encrypted.
@@ -60,13 +66,15 @@ struct NodeText {
     name: String,
     listen: SocketAddr,
     admin_listen: Option<SocketAddr>,
-    cluster_listen: SocketAddr,
+    cluster_listen: Option<SocketAddr>,
     cluster_dial: Option<String>,
     url: Option<String>,
     media_listen: Option<SocketAddr>,
     media_url: Option<String>,
     media_dial: Option<String>,
     redirect_listen: Option<SocketAddr>,
+    turn_listen: Option<SocketAddr>,
+    turn_address: Option<IpAddr>,
     data: PathBuf,
 }
 
@@ -74,8 +82,10 @@ impl From<NodeText> for Node {
     fn from(text: NodeText) -> Self {
         // A port above 65535 becomes 0, which `check` refuses.
         let admin = text.listen.port().checked_add(100).unwrap_or_default();
+        let links = text.listen.port().checked_add(200).unwrap_or_default();
+        let cluster_listen = text.cluster_listen.unwrap_or(([127, 0, 0, 1], links).into());
         let url = text.url.unwrap_or_else(|| format!("http://{}", text.listen));
-        let dial = text.cluster_dial.unwrap_or_else(|| text.cluster_listen.to_string());
+        let dial = text.cluster_dial.unwrap_or_else(|| cluster_listen.to_string());
         let default = text.listen.port().checked_add(MEDIA_PORT);
         let default = default.map(|port| SocketAddr::new(text.listen.ip(), port));
         let media = text.media_listen.or(default).map(|listen| MediaAddress {
@@ -97,7 +107,10 @@ impl From<NodeText> for Node {
             redirect_listen: text.redirect_listen,
             name: text.name,
             listen: text.listen,
-            cluster_listen: text.cluster_listen,
+            cluster_listen,
+            expects_peers: text.cluster_listen.is_some(),
+            turn_listen: text.turn_listen,
+            turn_address: text.turn_address,
             data: text.data,
             encrypts_admin: false,
         }
@@ -133,6 +146,16 @@ impl Node {
     pub fn admin_url(&self) -> String {
         let scheme = if self.encrypts_admin { "https" } else { "http" };
         format!("{scheme}://{}", self.admin_listen)
+    }
+
+    /// Returns the host at which clients reach the relay. IPv6 addresses have brackets.
+    #[must_use]
+    pub fn turn_host(&self) -> String {
+        match self.turn_address {
+            Some(IpAddr::V4(ip)) => ip.to_string(),
+            Some(IpAddr::V6(ip)) => format!("[{ip}]"),
+            None => host_of_url(&self.url).to_owned(),
+        }
     }
 
     /// Returns the name and the addresses, for the cluster map.

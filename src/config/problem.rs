@@ -264,9 +264,8 @@ fn allowed(key: &str) -> Option<String> {
     }
     let name = key.rsplit('.').next().unwrap_or_default();
     match name {
-        "listen" | "admin_listen" | "cluster_listen" | "media_listen" | "redirect_listen" => {
-            Some("an IP address and a port, such as \"127.0.0.1:8080\"".to_owned())
-        }
+        "listen" | "admin_listen" | "cluster_listen" | "media_listen" | "redirect_listen"
+        | "turn_listen" => Some("an IP address and a port, such as \"127.0.0.1:8080\"".to_owned()),
         "old_secrets" | "cors_origins" | "trusted_proxies" | "web_hosts" => {
             Some("a list of texts in quotes".to_owned())
         }

@@ -70,7 +70,11 @@ fn secrets(config: &Config) -> Vec<(String, &Secret, &'static str)> {
         ("auth.token_secret", Some(&config.auth.token_secret), NEW_TOKEN_SECRET),
         ("admin.token", config.admin.token.as_ref(), NEW_ADMIN_TOKEN),
         ("push.secret", config.push.secret.as_ref(), NEW_PUSH_SECRET),
-        ("turn.secret", config.turn.as_ref().map(|turn| &turn.secret), NEW_TURN_SECRET),
+        (
+            "turn.secret",
+            config.turn.as_ref().and_then(|turn| turn.secret.as_ref()),
+            NEW_TURN_SECRET,
+        ),
         (
             "media.bucket.secret",
             config.media.bucket.as_ref().map(|it| &it.secret),
@@ -89,6 +93,7 @@ fn open_address(node: &Node) -> Option<&'static str> {
         ("listen", node.listen.ip().is_loopback()),
         ("admin_listen", node.admin_listen.ip().is_loopback()),
         ("cluster_listen", node.cluster_listen.ip().is_loopback()),
+        ("turn_listen", node.turn_listen.is_none_or(|turn| turn.ip().is_loopback())),
         ("cluster_dial", is_here(host_of(&node.cluster_dial))),
         ("url", is_here(host_of_url(&node.url))),
         ("media_listen", media.is_none_or(|media| media.listen.ip().is_loopback())),
@@ -130,6 +135,7 @@ mod tests {
             "listen='0.0.0.0:1'",
             "admin_listen='10.0.0.1:3'",
             "cluster_listen='[::]:2'",
+            "turn_listen='0.0.0.0:5'",
             "cluster_dial='a.example:2'",
             "url='https://localhost.example'",
             "media_listen='0.0.0.0:4'",

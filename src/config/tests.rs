@@ -384,15 +384,15 @@ fn placeholders_cause_no_errors() {
         "the first [[node]]: must be a section that begins with [[node]], not 2",
         "the second [[node]]: missing field `name`",
         "the second [[node]]: missing field `listen`",
-        "the second [[node]]: missing field `cluster_listen`",
         "the second [[node]]: missing field `data`",
+        "cluster_listen of the second [[node]]: is required with several nodes",
         "push.url: invalid type: integer `5`",
         "push.web: must be true or false",
         "push.web_hosts: must be a list of texts in quotes, not 1",
         "raft: must be a section that begins with [raft], not 3",
         "link.probe_ms: must be a whole number",
         "cluster: missing field `name`",
-        "cluster: missing field `cookie`",
+        "cluster.cookie: is required",
     ];
     wrongs(text, &wanted);
     // An error that no placeholder can replace ends the search and is reported.

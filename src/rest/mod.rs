@@ -229,7 +229,7 @@ impl Rest {
             permits: Arc::new(Semaphore::new(limits.http_requests_in_flight_max as usize)),
             copies: account_data::Copies::default(),
             links: GroupLinks::new(config.http.group_link_url.as_deref()),
-            turn: config.turn.as_ref().map(turn::Turn::new),
+            turn: turn::Turn::new(config, None),
         }
     }
 

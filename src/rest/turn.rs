@@ -1,29 +1,27 @@
-//! Relay for calls: short-lived credentials for the operator's TURN server.
+//! Relay for calls: short-lived credentials for the relay of a node or another TURN server.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use actors::clock;
 use actors::ids::UserId;
-use aws_lc_rs::hmac;
 use axum::Json;
 use axum::extract::State;
 use axum::http::header::CACHE_CONTROL;
 use axum::response::{IntoResponse, Response};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::Rest;
 use super::authentication::Caller;
 use super::problem::{Code, Problem};
-use crate::config;
+use crate::config::{self, Config};
+use crate::relay::Credentials;
 
 /// Secret and addresses of the relay.
 pub(super) struct Turn {
     urls: Vec<String>,
-    key: hmac::Key,
+    key: Credentials,
     ttl: Duration,
 }
 
@@ -41,18 +39,26 @@ pub(super) struct TurnResponse {
     ttl_s: u64,
 }
 
+impl Rest {
+    /// Sends clients to the relay of this node, if it has one.
+    #[must_use]
+    pub fn with_relay(self, config: &Config, own: &config::Node) -> Self {
+        Self { turn: Turn::new(config, Some(own)), ..self }
+    }
+}
+
 impl Turn {
-    pub(super) fn new(settings: &config::Turn) -> Self {
-        let secret = settings.secret.reveal().as_bytes();
-        let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret);
-        Self { urls: settings.urls.clone(), key, ttl: settings.ttl }
+    /// Returns the relay for the clients of a node; `None` if the cluster has none.
+    pub(super) fn new(config: &Config, own: Option<&config::Node>) -> Option<Self> {
+        let (urls, ttl) = (config.turn_urls(own), config.turn.clone().unwrap_or_default().ttl);
+        (!urls.is_empty()).then(|| Self { urls, key: Credentials::new(&config.turn_secret()), ttl })
     }
 
     /// Returns credentials for a user, which the relay checks with the shared secret.
     fn credentials(&self, user: &UserId, now_s: u64) -> TurnResponse {
         let ttl_s = self.ttl.as_secs();
         let username = format!("{}:{user}", now_s + ttl_s);
-        let credential = STANDARD.encode(hmac::sign(&self.key, username.as_bytes()));
+        let credential = self.key.password(&username);
         TurnResponse { urls: self.urls.clone(), username, credential, ttl_s }
     }
 }
@@ -73,7 +79,8 @@ pub(super) async fn get(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let without = "this cluster has no relay for calls; the operator can add one in `[turn]`";
+    let without =
+        "this cluster has no relay for calls; the operator can set `turn_listen` or `[turn]`";
     let turn = rest.turn.as_ref().ok_or_else(|| Problem::new(Code::NotFound, without))?;
     let credentials = turn.credentials(&user, clock::wall().0 / 1_000);
     Ok(([(CACHE_CONTROL, "no-store")], Json(credentials)).into_response())
@@ -85,8 +92,8 @@ mod tests {
 
     #[test]
     fn credentials_are_those_that_a_relay_expects() {
-        let settings = "urls = [\"turn:127.0.0.1:3478\"]\nsecret = \"north\"\nttl_s = 600";
-        let turn = Turn::new(&toml::from_str(settings).unwrap());
+        let key = Credentials::new(&serde_json::from_str("\"north\"").unwrap());
+        let turn = Turn { urls: Vec::new(), key, ttl: Duration::from_secs(600) };
         let given = turn.credentials(&UserId::parse("bob").unwrap(), 1_700_000_000);
         // printf 1700000600:bob | openssl dgst -sha1 -hmac north -binary | base64
         assert_eq!(

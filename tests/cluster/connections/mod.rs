@@ -7,5 +7,6 @@ mod keepalive;
 mod msgpack;
 mod overload;
 mod rate_limits;
+mod relay;
 mod slow_clients;
 mod tls;

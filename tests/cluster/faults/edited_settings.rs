@@ -112,6 +112,8 @@ media.hot_after = 1
 media.edge_mib = 0
 media.cdn_url = "http://127.0.0.1:SPARE"
 media.scan_url = "http://127.0.0.1:SPARE"
+node.c = { turn_listen = "127.0.0.1:SPARE", turn_address = "127.0.0.1" }
+turn = { allowed_peers = [], allocations_max = 1, allocations_per_user = 1, user_mib_per_second = 1 }
 turn = { urls = ["turn:127.0.0.1:SPARE"], secret = "a-secret-for-tests", ttl_s = 600 }
 tls = { certificate = "DIR/certificate.pem", key = "DIR/key.pem" }
 acme = { directory = "https://127.0.0.1:SPARE", contact = "a@example.org", root_certificate = "DIR/key.pem" }

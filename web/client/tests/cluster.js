@@ -27,9 +27,9 @@ export const skip = existsSync(program)
  * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
  *
  * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
- * @param {string} [pages] @param {string} [auth]
+ * @param {{ pages?: string, auth?: string, hasRelay?: boolean }} how
  */
-async function configure(data, nodes, port, settings, pages, auth = "open_registration = true") {
+async function configure(data, nodes, port, settings, { pages, auth = "open_registration = true", hasRelay }) {
   const secret = () => randomBytes(32).toString("hex");
   const tables = [..."abcde".slice(0, nodes)].map(
     (name, index) => `[[node]]
@@ -39,6 +39,7 @@ admin_listen = "127.0.0.1:${port + 100 + index}"
 cluster_listen = "127.0.0.1:${port + 200 + index}"
 url = "http://127.0.0.1:${port + index}"
 data = ${JSON.stringify(join(data, name))}
+${hasRelay && index === 0 ? `turn_listen = "127.0.0.1:${port + 4}"` : ""}
 `,
   );
   await writeFile(
@@ -65,11 +66,13 @@ ${settings}`,
  *
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
- * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string }} [how] `isDefault`: `dev` writes its own configuration, and
+ * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean }} [how]
+ *   `isDefault`: `dev` writes its own configuration, and
  *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
  *   `auth`: settings of `[auth]` in the place of the open registration.
+ *   `hasRelay`: the first node relays calls, at the port of a fifth node.
  */
-export async function start(nodes, settings = "", { isDefault, previous, pages, auth } = {}) {
+export async function start(nodes, settings = "", { isDefault, previous, pages, auth, hasRelay } = {}) {
   const nothing = async () => {};
   if (process.env.ROOKERY_URL) {
     return {
@@ -129,7 +132,7 @@ export async function start(nodes, settings = "", { isDefault, previous, pages, 
     clearTimeout(late);
   };
 
-  if (!isDefault) await configure(data, nodes, port, settings, pages, auth);
+  if (!isDefault) await configure(data, nodes, port, settings, { pages, auth, hasRelay });
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {
