@@ -36,6 +36,11 @@ pub(crate) struct AdminOptions {
 }
 
 impl AdminOptions {
+    /// Returns the options for the nodes of a configuration file.
+    pub(crate) fn of_file(config: &Path) -> Self {
+        Self { config: Some(config.to_owned()), url: Vec::new() }
+    }
+
     /// Returns the given configuration file, or that of `rookery dev` if it exists.
     pub(crate) fn config(&self) -> Option<&Path> {
         let default = Path::new(DEV_CONFIG);

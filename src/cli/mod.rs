@@ -27,6 +27,7 @@ mod progress;
 mod restore;
 mod restore_data;
 mod secrets;
+mod setup;
 mod signals;
 mod snapshots;
 mod status;
@@ -107,6 +108,13 @@ enum Command {
         verbatim_doc_comment
     )]
     Dev(Dev),
+    /// Set up this machine as a chat server: configuration, certificate, service and backup.
+    ///
+    /// First checks the name, the ports, the clock and the disk. Ends with a link by which people
+    /// join. Can be repeated, and never overwrites secrets. With this command you accept the terms of
+    /// the certificate authority, by default Let's Encrypt.
+    #[command(after_help = "Example: rookery setup chat.example.org")]
+    Setup(setup::Options),
     /// Run one node of a cluster in the foreground.
     ///
     /// Logs to standard error. The environment variable RUST_LOG sets the log level, such as
@@ -354,6 +362,7 @@ struct Token {
 pub(crate) fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Dev(dev) => run_dev(dev),
+        Command::Setup(options) => block_on(setup::run(options)),
         Command::Node(node) => node::run(&node.config, &node.name, node.exit_with_stdin),
         Command::Check { config, json } => check::run(&config, json),
         Command::Secrets { config, json } => secrets::run(&config, json),

@@ -10,5 +10,6 @@ mod monitoring;
 mod operator_page;
 mod published_secrets;
 mod rolling_restart;
+mod setup;
 pub(crate) mod stored_formats;
 mod upgrade;

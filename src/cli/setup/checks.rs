@@ -1,0 +1,207 @@
+//! Checks of name, ports, clock and disk. They change nothing, and each failure has a remedy.
+
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
+use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
+
+use actors::clock;
+use hyper::header::DATE;
+use rookery::config::{Config, Node};
+use rookery::{pages, relay};
+use rustix::fs::Access;
+
+use super::{Configuration, Options};
+use crate::cli::{Failure, Outcome, http};
+
+/// Maximum error of the clock, in seconds.
+const CLOCK_ERROR_MAX_S: u64 = 300;
+/// A time before this program was written, in seconds since the Unix epoch: the start of 2026.
+const EARLIEST_S: u64 = 1_767_225_600;
+/// Time that the certificate authority has to tell its time.
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// Free space for the first messages and files, beyond `media.free_min_mib`, in bytes.
+const ROOM_MIN: u64 = 256 << 20;
+
+/// Finding of a passed check, or cause and remedy of a failed one.
+type Verdict = Result<String, String>;
+
+/// Runs all checks, and reports all failures at once.
+pub(super) async fn run(
+    options: &Options,
+    configuration: &Configuration,
+    is_running: bool,
+) -> Outcome {
+    let (config, node) = (&configuration.config, configuration.node());
+    let verdicts = [
+        name(options, node).await,
+        if is_running { Ok("the node is running".into()) } else { ports(node) },
+        judge_clock(authority_time(config).await, clock::wall().0 / 1_000),
+        disk(&node.data, config.media.free_min + ROOM_MIN),
+    ];
+    let mut failures = Vec::new();
+    for verdict in verdicts {
+        match verdict {
+            Ok(finding) => options.tell(format!("ok  {finding}")),
+            Err(failure) => failures.push(failure),
+        }
+    }
+    failures.extend(pages::warning(config.http.chat_files.as_deref()));
+    if failures.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::new(format!("{}\nnothing was changed", failures.join("\n"))))
+}
+
+async fn name(options: &Options, node: &Node) -> Verdict {
+    let name = options.domain.name.as_str();
+    if let Some(address) = options.address.or(node.turn_address) {
+        return Ok(format!("{name} has the given address {address} (not looked up)"));
+    }
+    let found = tokio::net::lookup_host((name, 0)).await.into_iter().flatten();
+    let found: Vec<IpAddr> = found.map(|address| address.ip()).collect();
+    let is_public_authority = options.acme_directory.is_none();
+    let leads_here = |ip| options.behind_nat || relay::is_of_this_machine(ip);
+    judge_name(name, &found, |ip| !is_public_authority || relay::is_public(ip), leads_here)
+}
+
+/// Requires that the authority can reach all addresses of a name, and that they lead to this machine.
+fn judge_name(
+    name: &str,
+    found: &[IpAddr],
+    is_reachable: impl Fn(IpAddr) -> bool,
+    leads_here: impl Fn(IpAddr) -> bool,
+) -> Verdict {
+    let Some(first) = found.first() else {
+        return Err(format!(
+            "{name} has no address\n  to do: at your DNS provider, add an A record with the public \
+             address of this machine. It can take some minutes to appear"
+        ));
+    };
+    if let Some(ip) = found.iter().find(|ip| !is_reachable(**ip)) {
+        return Err(format!(
+            "{name} points to {ip}, which the internet cannot reach\n  to do: correct the DNS \
+             record. If only /etc/hosts or your own network has this address, give the public one with --address"
+        ));
+    }
+    if let Some(ip) = found.iter().find(|ip| !leads_here(**ip)) {
+        let record = if ip.is_ipv4() { "A" } else { "AAAA" };
+        return Err(format!(
+            "{name} points to {ip}, which is no address of this machine\n  to do: correct the {record} \
+             record. If a router or a cloud forwards that address to this machine, add --behind-nat"
+        ));
+    }
+    Ok(format!("{name} points to {first}"))
+}
+
+fn ports(node: &Node) -> Verdict {
+    let media = node.media.as_ref().map(|media| media.listen);
+    let mut chat = [node.listen, node.admin_listen, node.cluster_listen]
+        .into_iter()
+        .chain(media)
+        .chain(node.redirect_listen);
+    let chat =
+        chat.find_map(|at| Some(port_failure(at, &TcpListener::bind(at).err()?, "--listen")));
+    let calls = node.turn_listen.and_then(|at| {
+        let error = TcpListener::bind(at).and_then(|_| UdpSocket::bind(at)).err()?;
+        Some(port_failure(at, &error, "--turn-port"))
+    });
+    let failures: Vec<String> = chat.into_iter().chain(calls).collect();
+    if failures.is_empty() { Ok("the ports are free".into()) } else { Err(failures.join("\n")) }
+}
+
+fn port_failure(address: SocketAddr, error: &io::Error, option: &str) -> String {
+    let port = address.port();
+    let remedy = match error.kind() {
+        ErrorKind::AddrInUse => format!(
+            "stop the program that `ss -tulpn sport = :{port}` shows, or use {option}. To keep a web \
+             server, see docs/operations/network.md"
+        ),
+        ErrorKind::PermissionDenied => {
+            format!(
+                "run this command with sudo, or forward port {port} to one above 1023 and use {option}"
+            )
+        }
+        _ => "give an address of this machine with --listen".into(),
+    };
+    format!("cannot listen on {address}: {error}\n  to do: {remedy}")
+}
+
+/// Returns the time of the certificate authority, in seconds since the Unix epoch. The node reports
+/// an authority that does not answer.
+async fn authority_time(config: &Config) -> Option<u64> {
+    let request = http::pool().ok()?.get(config.acme.as_ref()?.directory.parse().ok()?);
+    let response = tokio::time::timeout(ANSWER_WITHIN, request).await.ok()?.ok()?;
+    let time = httpdate::parse_http_date(response.headers().get(DATE)?.to_str().ok()?).ok()?;
+    Some(time.duration_since(UNIX_EPOCH).ok()?.as_secs())
+}
+
+fn judge_clock(authority_s: Option<u64>, now_s: u64) -> Verdict {
+    let shown = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(now_s));
+    let fault = match authority_s.map(|time| time.abs_diff(now_s)) {
+        Some(..=CLOCK_ERROR_MAX_S) => return Ok("the clock is right".into()),
+        Some(error) => format!("{} minutes from the time of the certificate authority", error / 60),
+        None if now_s < EARLIEST_S => "in the past".into(),
+        None => return Ok(format!("the clock shows {shown} (not compared)")),
+    };
+    Err(format!(
+        "the clock shows {shown}, which is {fault}\n  to do: run `timedatectl set-ntp true`"
+    ))
+}
+
+fn disk(data: &Path, needed: u64) -> Verdict {
+    let existing = data.ancestors().find(|path| path.exists()).unwrap_or(data);
+    let shown = existing.display();
+    // The dot fails for a file that is no directory.
+    let stats = rustix::fs::access(existing.join("."), Access::WRITE_OK)
+        .and_then(|()| rustix::fs::statvfs(existing))
+        .map_err(|error| {
+            format!(
+                "cannot write to {shown}: {error}\n  to do: choose another directory with --dir"
+            )
+        })?;
+    let free = stats.f_bavail.saturating_mul(stats.f_frsize);
+    if free < needed {
+        return Err(format!(
+            "the disk of {shown} has {} MiB free, and photos need {} MiB\n  to do: free some space, \
+             or mount a larger disk there",
+            free >> 20,
+            needed >> 20
+        ));
+    }
+    Ok(format!("{} GiB of disk are free", free >> 30))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_address_of_the_name_must_lead_here() {
+        let [own, other, hosts] =
+            ["11.0.0.1", "2a00::1", "127.0.1.1"].map(|ip| ip.parse::<IpAddr>().unwrap());
+        let judge =
+            |found: &[IpAddr]| judge_name("a.test", found, relay::is_public, |ip| ip != other);
+        assert_eq!(judge(&[own]).unwrap(), "a.test points to 11.0.0.1");
+        assert!(judge(&[]).unwrap_err().contains("add an A record"));
+        assert!(judge(&[own, other]).unwrap_err().contains("correct the AAAA record"));
+        assert!(judge(&[hosts]).unwrap_err().contains("/etc/hosts"));
+    }
+
+    #[test]
+    fn a_wrong_clock_is_refused() {
+        let now = EARLIEST_S + 1;
+        assert!(judge_clock(Some(now + 300), now).is_ok() && judge_clock(None, now).is_ok());
+        for (authority, now) in [(Some(now + 301), now), (Some(now - 301), now), (None, 0)] {
+            assert!(judge_clock(authority, now).unwrap_err().contains("timedatectl"));
+        }
+    }
+
+    #[test]
+    fn a_small_disk_is_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("not/yet");
+        assert!(disk(&data, 0).is_ok());
+        assert!(disk(&data, u64::MAX).unwrap_err().contains("free some space"));
+    }
+}

@@ -1,0 +1,77 @@
+//! Domain: the public name of a server, as people type or paste it.
+
+use std::str::FromStr;
+
+/// Default port of https.
+pub(super) const HTTPS: u16 = 443;
+
+/// DNS name in lower case, and the port that browsers use.
+#[derive(Debug, Clone)]
+pub(super) struct Domain {
+    pub(super) name: String,
+    pub(super) port: u16,
+}
+
+impl Domain {
+    pub(super) fn url(&self) -> String {
+        match self.port {
+            HTTPS => format!("https://{}", self.name),
+            port => format!("https://{}:{port}", self.name),
+        }
+    }
+}
+
+impl FromStr for Domain {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        const NO_NAME: &str = "must be a DNS name such as chat.example.org, without a path; \
+                               certificate and passkeys do not work with an IP address";
+        if !text.is_ascii() {
+            return Err("write an international name in its ASCII form, which begins with xn--");
+        }
+        let text = text.trim().to_ascii_lowercase();
+        let text =
+            text.trim_start_matches("https://").trim_start_matches("http://").trim_end_matches('/');
+        let (name, port) = match text.split_once(':') {
+            Some((name, port)) => {
+                (name, port.parse().ok().filter(|port| *port > 0).ok_or(NO_NAME)?)
+            }
+            None => (text, HTTPS),
+        };
+        let name = name.trim_end_matches('.');
+        let is_label = |label: &str| {
+            (1..=63).contains(&label.len())
+                && label.trim_matches('-') == label
+                && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        };
+        let has_letter = name.bytes().any(|byte| byte.is_ascii_alphabetic());
+        let is_name = name.len() <= 253 && has_letter && name.split('.').all(is_label);
+        is_name.then(|| Self { name: name.to_owned(), port }).ok_or(NO_NAME)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pasted_names_are_accepted_and_others_refused() {
+        for text in ["chat.test", " HTTPS://Chat.Test/ ", "http://chat.test.", "chat.test:443"] {
+            assert_eq!(text.parse::<Domain>().unwrap().url(), "https://chat.test");
+        }
+        for text in [
+            "",
+            "..",
+            "127.0.0.1",
+            "[::1]",
+            "a.test/chat",
+            "*.test",
+            "a\".test",
+            "ü.test",
+            "a.test:0",
+        ] {
+            assert!(text.parse::<Domain>().is_err(), "{text}");
+        }
+    }
+}

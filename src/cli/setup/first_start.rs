@@ -1,0 +1,122 @@
+//! First start: waits for the node and its certificate, and creates the first invitation.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use actors::clock;
+use hyper::Method;
+use rookery::admin::{AdminTokens, CertificateView};
+use rookery::config::Node;
+use rookery::rest::NewLink;
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use super::{Configuration, Layout, service};
+use crate::cli::admin::{AdminClient, AdminOptions};
+use crate::cli::{Failure, http, invite};
+
+/// Title of the group that the first invitation leads into.
+pub(super) const GROUP: &str = "Everyone";
+
+/// Note that marks the invitations of this command.
+const NOTE: &str = "rookery setup";
+/// Time for the start of the node, and again for its certificate.
+const DEADLINE: Duration = Duration::from_secs(120);
+/// Time in which a running node answers.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// Time between two questions to the node.
+const PAUSE: Duration = Duration::from_millis(200);
+/// Longest wait for the repetition of a failed order, in milliseconds.
+const RETRY_WITHIN_MS: u64 = 15_000;
+
+/// Returns whether the node of an existing configuration runs. Another cluster refuses the token.
+pub(super) async fn is_running(configuration: &Configuration) -> bool {
+    if configuration.is_new() {
+        return false;
+    }
+    let tokens = AdminTokens::of(&configuration.config);
+    let call = http::Call {
+        method: Method::GET,
+        path: "/admin/users?limit=1",
+        token: Some(tokens.newest()),
+        body: None,
+    };
+    let answer = http::send(&configuration.node().admin_url(), call, ANSWER_WITHIN).await;
+    answer.is_ok_and(|(status, _)| !status.is_client_error())
+}
+
+/// Waits until the node serves clients.
+pub(super) async fn ready(layout: &Layout, node: &Node) -> Result<AdminClient, Failure> {
+    let url = node.admin_url();
+    let wait = async {
+        while !http::get(&url, "/readyz", ANSWER_WITHIN)
+            .await
+            .is_ok_and(|(status, _)| status.is_success())
+        {
+            sleep(PAUSE).await;
+        }
+    };
+    timeout(DEADLINE, wait).await.map_err(|_| {
+        Failure::new(format!(
+            "the node is not ready\n  to do: read its log, for the service with `journalctl -u \
+             rookery@{}`, and repeat the command",
+            node.name
+        ))
+    })?;
+    AdminClient::connect(&AdminOptions::of_file(&layout.config)).await
+}
+
+/// Waits for the certificate, and returns its end. `service` names a node that has run as a service
+/// before: it repeats a failed order at once.
+pub(super) async fn certificate(
+    admin: &AdminClient,
+    service: Option<&str>,
+) -> Result<String, Failure> {
+    let state = async || admin.cluster().await.map(|view| view.certificates.into_iter().next());
+    let mut outdated = None;
+    if let Some(node) = service
+        && let Some(CertificateView { end: None, error: Some(_), next_order, .. }) = state().await?
+    {
+        service::reload(node)?;
+        outdated = next_order;
+    }
+    let deadline = clock::monotonic() + DEADLINE;
+    let cause = loop {
+        let is_final =
+            |next: u64| Some(next) != outdated && next > clock::wall().0 + RETRY_WITHIN_MS;
+        match state().await? {
+            Some(CertificateView { end: Some(end), .. }) => {
+                return Ok(httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(end)));
+            }
+            Some(CertificateView { error: Some(error), next_order: Some(next), .. })
+                if is_final(next) =>
+            {
+                break error;
+            }
+            state if clock::monotonic() > deadline => {
+                break state
+                    .and_then(|state| state.error)
+                    .unwrap_or_else(|| "the order is not complete".into());
+            }
+            _ => sleep(PAUSE).await,
+        }
+    };
+    Err(Failure::new(format!(
+        "no certificate yet: {cause}\n  to do: let TCP port 443 of the domain through all firewalls and \
+         routers to this node, and repeat the command. The node keeps running and trying"
+    )))
+}
+
+/// Creates an invitation, unless the server has an account. Revokes those of earlier runs.
+pub(super) async fn invitation(admin: &AdminClient, uses: u16) -> Result<Option<NewLink>, Failure> {
+    let accounts = admin.call(Method::GET, "/admin/users?limit=1", None).await?;
+    if accounts["users"].get(0).is_some() {
+        return Ok(None);
+    }
+    let earlier = admin.call(Method::GET, "/admin/invitations", None).await?;
+    let earlier = earlier["invitations"].as_array().into_iter().flatten();
+    for id in earlier.filter(|it| it["note"] == NOTE).filter_map(|it| it["id"].as_str()) {
+        admin.call(Method::DELETE, &format!("/admin/invitations/{id}"), None).await?;
+    }
+    let request = json!({"groups": [GROUP], "uses": uses, "days": 7, "note": NOTE});
+    invite::create(admin, request).await.map(Some)
+}

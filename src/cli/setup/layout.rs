@@ -1,0 +1,82 @@
+//! Layout: the paths of an installation, as a service of the system or in one directory.
+
+use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use super::Options;
+use crate::cli::{Failure, Outcome};
+
+/// Absolute paths of an installation.
+pub(super) struct Layout {
+    /// Root of the system; `None` without a service.
+    pub(super) root: Option<PathBuf>,
+    /// The running program.
+    pub(super) program: PathBuf,
+    pub(super) config: PathBuf,
+    pub(super) data: PathBuf,
+    pub(super) audit_log: PathBuf,
+    pub(super) backups: PathBuf,
+}
+
+impl Layout {
+    pub(super) fn of(options: &Options) -> Result<Self, Failure> {
+        let can_install =
+            rustix::process::geteuid().is_root() && Path::new("/run/systemd/system").is_dir();
+        let system = (can_install && options.dir.is_none()).then(|| PathBuf::from("/"));
+        let root = options.root.clone().or(system);
+        let base =
+            root.as_deref().or(options.dir.as_deref()).unwrap_or(options.domain.name.as_ref());
+        let base = std::path::absolute(base).map_err(cannot("find", base))?;
+        let paths = match root {
+            Some(_) => [
+                "etc/rookery/cluster.toml",
+                "var/lib/rookery/a",
+                "var/log/rookery/audit.jsonl",
+                "var/backups/rookery",
+            ],
+            None => ["cluster.toml", "data", "audit.jsonl", "backups"],
+        };
+        let [config, data, audit_log, backups] = paths.map(|path| base.join(path));
+        let program = std::env::current_exe().map_err(cannot("find", "rookery".as_ref()))?;
+        Ok(Self { root: root.and(Some(base)), program, config, data, audit_log, backups })
+    }
+}
+
+/// Writes a file atomically and durably, with its directory.
+pub(super) fn write(file: &Path, content: &[u8], mode: u32) -> Outcome {
+    let directory = file.parent().unwrap_or(file);
+    let fresh = file.with_extension(format!("{}.new", std::process::id()));
+    let write = || {
+        DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
+        let mut out = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&fresh)?;
+        out.write_all(content)?;
+        out.set_permissions(Permissions::from_mode(mode))?;
+        out.sync_all()?;
+        fs::rename(&fresh, file)?;
+        File::open(directory)?.sync_all()
+    };
+    // The first error is the cause.
+    write().inspect_err(|_| drop(fs::remove_file(&fresh))).map_err(cannot("write", file))
+}
+
+/// Returns the conversion of an error with a file.
+pub(super) fn cannot(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Failure {
+    move |error| {
+        Failure::new(format!(
+            "cannot {verb} {}: {error}; correct this, and repeat the command",
+            path.display()
+        ))
+    }
+}
+
+/// Returns a path as one word of a shell.
+pub(super) fn quoted(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    if text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        text.into_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}

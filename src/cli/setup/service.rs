@@ -1,0 +1,93 @@
+//! Service: user, program and units of systemd for the node and its nightly backup.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::layout::{self, Layout, cannot};
+use crate::cli::{Failure, Outcome};
+
+/// Path of the program in the packages and in their units.
+const PACKAGED: &str = "/usr/bin/rookery";
+/// Unit of the node, with its path. The packages have their own.
+const NODE_UNIT: (&str, &str) =
+    ("etc/systemd/system/rookery@.service", include_str!("../../../packaging/rookery@.service"));
+/// Other files, with their paths.
+const FILES: [(&str, &str); 3] = [
+    (
+        "etc/systemd/system/rookery-backup.service",
+        include_str!("../../../packaging/rookery-backup.service"),
+    ),
+    (
+        "etc/systemd/system/rookery-backup.timer",
+        include_str!("../../../packaging/rookery-backup.timer"),
+    ),
+    ("etc/logrotate.d/rookery", include_str!("../../../packaging/rookery.logrotate")),
+];
+
+/// Installs the missing parts below `root`, and starts the node and the timer.
+pub(super) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool) -> Outcome {
+    if run("id", &["rookery"]).is_err() {
+        run(
+            "useradd",
+            &[
+                "--system",
+                "--user-group",
+                "--home-dir=/var/lib/rookery",
+                "--shell=/usr/sbin/nologin",
+                "rookery",
+            ],
+        )?;
+    }
+    give(&root.join("etc/rookery"), "root:rookery", 0o755)?;
+    give(&layout.config, "root:rookery", 0o640)?;
+    fs::create_dir_all(&layout.backups).map_err(cannot("create", &layout.backups))?;
+    give(&layout.backups, "rookery:rookery", 0o700)?;
+    let program = install_program(root, &layout.program, is_running)?;
+    let has_unit = program == Path::new(PACKAGED)
+        && root.join("usr/lib/systemd/system/rookery@.service").exists();
+    for (path, text) in FILES.into_iter().chain((!has_unit).then_some(NODE_UNIT)) {
+        let (path, text) = (root.join(path), text.replace(PACKAGED, &program.to_string_lossy()));
+        if !path.exists() {
+            layout::write(&path, text.as_bytes(), 0o644)?;
+        }
+    }
+    run("systemctl", &["daemon-reload"])?;
+    run("systemctl", &["enable", "--now", &format!("rookery@{node}"), "rookery-backup.timer"])
+}
+
+/// Makes a node repeat a failed order of its certificate.
+pub(super) fn reload(node: &str) -> Outcome {
+    run("systemctl", &["reload", &format!("rookery@{node}")])
+}
+
+/// Returns the program for the service. Copies one from elsewhere, because the service cannot read
+/// home directories. The program of a running node stays: its replacement is an upgrade.
+fn install_program(root: &Path, own: &Path, is_running: bool) -> Result<PathBuf, Failure> {
+    let copy = root.join("usr/local/bin/rookery");
+    if own == Path::new(PACKAGED) || own == copy {
+        return Ok(own.to_owned());
+    }
+    if !(is_running && copy.exists()) {
+        layout::write(&copy, &fs::read(own).map_err(cannot("read", own))?, 0o755)?;
+    }
+    Ok(copy)
+}
+
+fn give(path: &Path, owner: &str, mode: u32) -> Outcome {
+    run("chown", &[owner, &path.to_string_lossy()])?;
+    fs::set_permissions(path, Permissions::from_mode(mode)).map_err(cannot("protect", path))
+}
+
+fn run(program: &str, arguments: &[&str]) -> Outcome {
+    let cause = match Command::new(program).args(arguments).output() {
+        Ok(output) if output.status.success() => return Ok(()),
+        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().replace('\n', "\n  "),
+        Err(error) => error.to_string(),
+    };
+    Err(Failure::new(format!(
+        "`{program} {}` failed: {cause}\n  to do: correct this, and repeat the command",
+        arguments.join(" ")
+    )))
+}
