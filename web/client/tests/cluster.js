@@ -66,17 +66,21 @@ ${settings}`,
  *
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
- * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean }} [how]
+ * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean, url?: string }} [how]
  *   `isDefault`: `dev` writes its own configuration, and
  *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
  *   `auth`: settings of `[auth]` in the place of the open registration.
- *   `hasRelay`: the first node relays calls, at the port of a fifth node.
+ *   `hasRelay`: the first node relays calls, at the port of a fifth node. `url`: replaces `ROOKERY_URL`.
  */
-export async function start(nodes, settings = "", { isDefault, previous, pages, auth, hasRelay } = {}) {
+export async function start(
+  nodes,
+  settings = "",
+  { isDefault, previous, pages, auth, hasRelay, url: known = process.env.ROOKERY_URL } = {},
+) {
   const nothing = async () => {};
-  if (process.env.ROOKERY_URL) {
+  if (known) {
     return {
-      urls: process.env.ROOKERY_URL.split(","),
+      urls: known.split(","),
       data: "",
       output: () => "",
       kill: nothing,

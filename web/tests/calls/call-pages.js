@@ -3,12 +3,11 @@
 import assert from "node:assert/strict";
 import { talkTo } from "../support/browser.js";
 
-/** @import { Page } from "playwright-core" */
+/** @import { BrowserContext, Page } from "playwright-core" */
 /** @import { Visit } from "../support/browser.js" */
 
-/** Opens a page that keeps its connections as `connections`. @param {Visit} visit @param {RTCConfiguration} [more] */
-export async function open(visit, more) {
-  const context = await visit.profile();
+/** Makes the pages of a profile keep their connections as `connections`. @param {BrowserContext} context @param {RTCConfiguration} [more] */
+export async function keepConnections(context, more) {
   await context.addInitScript((/** @type {RTCConfiguration | undefined} */ added) => {
     const { RTCPeerConnection: Original } = window;
     /** @type {RTCPeerConnection[]} */
@@ -22,6 +21,12 @@ export async function open(visit, more) {
       }
     };
   }, more);
+}
+
+/** Opens a page that keeps its connections. @param {Visit} visit @param {RTCConfiguration} [more] */
+export async function open(visit, more) {
+  const context = await visit.profile();
+  await keepConnections(context, more);
   const page = await context.newPage();
   await page.goto(visit.url);
   return page;
