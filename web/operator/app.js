@@ -1,5 +1,7 @@
-// Operator's page: reads the state of the cluster every second while the page is visible, and shows it.
+// Operator's page: shows the cluster, its people or the form for the token. Reads the state of the cluster every second
+// while it is visible. People are read only on demand, because the audit log records each request.
 
+import { adminToken, HttpError, reason, request } from "./admin-api.js";
 import { Chart } from "./chart.js";
 import { byId, setText } from "./element.js";
 import { addEvents, changes } from "./events.js";
@@ -8,6 +10,9 @@ import { latency, number } from "./format.js";
 import { Health, level, title } from "./health.js";
 import { showLoad, showRefusals } from "./load.js";
 import { showNodes } from "./nodes.js";
+import { AccountList } from "./people/account-list.js";
+import { openAuditLog } from "./people/audit-log.js";
+import { loadInvitations, openInvitationForm } from "./people/invitations.js";
 import { query, showPlace } from "./search.js";
 import { Shards } from "./shards.js";
 
@@ -17,8 +22,6 @@ import { Shards } from "./shards.js";
 const EVERY = 1_000;
 /** Timeout of a request, in milliseconds. */
 const WITHIN = 5_000;
-/** Key of the admin token in the storage of this tab. */
-const TOKEN = "admin-token";
 
 const rate = (/** @type {number | undefined} */ value) => (value === undefined ? "–" : `${number(value)}/s`);
 const charts = [
@@ -38,6 +41,7 @@ const charts = [
 const figures = new Figures();
 const health = new Health(byId("health"));
 const shards = new Shards(byId("shards"));
+const accounts = new AccountList();
 const tokenForm = /** @type {HTMLFormElement} */ (byId("token-form"));
 const tokenField = /** @type {HTMLInputElement} */ (byId("token"));
 const nameField = /** @type {HTMLInputElement} */ (byId("name"));
@@ -49,35 +53,8 @@ let answered = Date.now();
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let next;
 
-/** Refusal of a request. */
-class HttpError extends Error {
-  /**
-   * @param {number} status
-   * @param {string} detail
-   */
-  constructor(status, detail) {
-    super(detail);
-    this.status = status;
-  }
-}
-
-/**
- * Requests a resource of the admin API.
- *
- * @param {string} path
- */
-async function get(path) {
-  const token = sessionStorage.getItem(TOKEN);
-  /** @type {HeadersInit} */
-  const headers = token ? { authorization: `Bearer ${token}` } : {};
-  const answer = await fetch(path, { headers, cache: "no-store", signal: AbortSignal.timeout(WITHIN) });
-  const body = await answer.json();
-  if (!answer.ok) throw new HttpError(answer.status, body.detail ?? `HTTP status ${answer.status}`);
-  return body;
-}
-
-/** @param {unknown} error */
-const reason = (error) => (error instanceof HttpError ? error.message : "This node does not answer.");
+const get = (/** @type {string} */ path) => request("GET", path, { within: WITHIN });
+const wantsPeople = () => location.hash === "#people";
 
 /** @param {Cluster} latest */
 function show(latest) {
@@ -101,10 +78,12 @@ function show(latest) {
 async function refresh() {
   clearTimeout(next);
   try {
-    show(await get("/admin/cluster"));
+    const latest = await get("/admin/cluster");
+    if (wantsPeople()) return;
+    show(latest);
     setView("content");
   } catch (error) {
-    if (error instanceof HttpError && error.status === 401) return askForToken();
+    if (wantsPeople() || (error instanceof HttpError && error.status === 401)) return;
     health.lost(reason(error), cluster, answered);
     byId("content").classList.add("stale");
     setView("content");
@@ -114,8 +93,35 @@ async function refresh() {
   if (!document.hidden) next = setTimeout(refresh, EVERY);
 }
 
-/** @param {"content" | "token"} view */
+/** Shows the part of the page that the address names. */
+function route() {
+  clearTimeout(next);
+  closeDialogs();
+  byId("to-cluster").ariaCurrent = wantsPeople() ? null : "page";
+  byId("to-people").ariaCurrent = wantsPeople() ? "page" : null;
+  if (wantsPeople()) showPeople();
+  else refresh();
+}
+
+function showPeople() {
+  document.title = "People";
+  if (adminToken.value === null) return askForToken();
+  setView("people");
+  accounts.load();
+  loadInvitations();
+  get("/admin/cluster").then(
+    (latest) => setText(byId("cluster"), latest.cluster),
+    (error) => console.warn("cannot read the name of the cluster:", error),
+  );
+}
+
+function closeDialogs() {
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+}
+
+/** @param {"content" | "people" | "token"} view */
 function setView(view) {
+  byId("people").hidden = view !== "people";
   byId("content").hidden = view !== "content";
   byId("search").hidden = view !== "content";
   if (view !== "content") byId("found").hidden = true;
@@ -123,8 +129,9 @@ function setView(view) {
 }
 
 function askForToken() {
-  const wasWrong = sessionStorage.getItem(TOKEN) !== null;
-  sessionStorage.removeItem(TOKEN);
+  const wasWrong = adminToken.value !== null;
+  adminToken.forget();
+  closeDialogs();
   byId("token-error").textContent = wasWrong ? "The node refused this token." : "";
   setView("token");
   tokenField.focus();
@@ -132,10 +139,18 @@ function askForToken() {
 
 tokenForm.addEventListener("submit", (event) => {
   event.preventDefault();
-  sessionStorage.setItem(TOKEN, tokenField.value.trim());
+  adminToken.remember(tokenField.value.trim());
   tokenField.value = "";
-  refresh();
+  route();
 });
+adminToken.addEventListener("refused", askForToken);
+byId("forget-token").addEventListener("click", () => {
+  adminToken.forget();
+  // The reload also removes the loaded names.
+  location.reload();
+});
+byId("audit-log").addEventListener("click", () => openAuditLog());
+byId("invite").addEventListener("click", openInvitationForm);
 
 byId("search").addEventListener("submit", async (event) => {
   event.preventDefault();
@@ -147,7 +162,8 @@ byId("search").addEventListener("submit", async (event) => {
 
 document.addEventListener("visibilitychange", () => {
   if (document.hidden) clearTimeout(next);
-  else refresh();
+  else if (!wantsPeople()) refresh();
 });
+addEventListener("hashchange", route);
 byId("charts").append(...charts.map(({ element }) => element));
-refresh();
+route();

@@ -50,6 +50,11 @@ export function clock(ms) {
   return today ? time : `${at.toLocaleDateString([], { day: "numeric", month: "short" })}, ${time}`;
 }
 
+/** @param {number} ms */
+export function dateAndTime(ms) {
+  return new Date(ms).toLocaleString([], { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" });
+}
+
 /**
  * @param {number} count
  * @param {string} noun

@@ -88,11 +88,11 @@ export class Visit {
     });
     context.setDefaultTimeout(DEADLINE);
     this.contexts.push(context);
-    // Passkeys need a name, and files have a port of their own.
+    // Passkeys need a name. The operator's page and the files have ports of their own.
     const hosts = new Set(
       this.cluster.urls.flatMap((url) => {
         const { host, hostname, port } = new URL(url);
-        return [host, `localhost:${port}`, `${hostname}:${Number(port) + 300}`];
+        return [host, `localhost:${port}`, `${hostname}:${Number(port) + 100}`, `${hostname}:${Number(port) + 300}`];
       }),
     );
     const check = (/** @type {string} */ address) => {
