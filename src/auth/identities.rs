@@ -245,7 +245,7 @@ async fn claim(
 }
 
 /// Copies the claims of a token into an empty profile. A failure only leaves the profile empty.
-async fn describe(name: &UserId, identity: &Identity, mailboxes: &dyn Mailboxes) {
+pub(super) async fn describe(name: &UserId, identity: &Identity, mailboxes: &dyn Mailboxes) {
     let new = identity.profile.clone();
     if new.is_empty() {
         return;

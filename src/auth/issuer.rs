@@ -140,6 +140,9 @@ impl Issuer {
         // Some providers write this claim as a text.
         let is_unverified = claims.get("email_verified") == Some(&Value::Bool(false))
             || text("email_verified") == Some("false");
+        if is_unverified && user_claim == "email" && self.provider.is_some() {
+            return Err(Cause::UnverifiedMail);
+        }
         Ok(Identity {
             is_recorded: !sources.is_empty(),
             readable: readable_names::of_claims(sources.into_iter().filter_map(text)),
@@ -150,7 +153,7 @@ impl Issuer {
 
     /// Returns whether a claim for the user name, the display name or the mail address is missing.
     pub(super) fn lacks_details(&self, claims: &Map<String, Value>) -> bool {
-        let others = [self.settings.name_claim.as_str(), "email"];
+        let others = [self.settings.name_claim.as_str(), "email", "email_verified"];
         let mut wanted = self.settings.user_name_claims().into_iter().chain(others);
         wanted.any(|claim| !claims.contains_key(claim))
     }

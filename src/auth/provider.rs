@@ -27,7 +27,7 @@ use super::keys::KeysRefused;
 use super::refusals::{Cause, Quoted};
 use crate::config::{self, Secret};
 
-/// Maximum number of requests that wait for the provider. Each has one connection.
+/// Maximum number of requests of one step that wait for the provider. Each has one connection.
 const WAITING_MAX: usize = 64;
 
 /// Beginning of a flow.
@@ -85,7 +85,10 @@ pub(super) struct Provider {
     client_id: String,
     client_secret: Option<Secret>,
     http: IssuerHttp,
-    waiting: Semaphore,
+    /// Slots of `start`. A burst of new flows must not fail those that are nearly complete.
+    starts: Semaphore,
+    /// Slots of `identify`.
+    exchanges: Semaphore,
 }
 
 /// Answer of the token endpoint (RFC 6749, sections 5.1 and 5.2).
@@ -108,13 +111,14 @@ impl Provider {
             client_id: client_id.clone(),
             client_secret: settings.client_secret.clone(),
             http: IssuerHttp::new().map_err(malformed)?,
-            waiting: Semaphore::new(WAITING_MAX),
+            starts: Semaphore::new(WAITING_MAX),
+            exchanges: Semaphore::new(WAITING_MAX),
         }))
     }
 
     /// Begins a flow. The provider decides whether `redirect_uri` is permitted.
     pub(super) async fn start(&self, redirect_uri: &str) -> Result<Authorization, SignOnRefused> {
-        let _slot = self.waiting.try_acquire().map_err(|_| SignOnRefused::Busy)?;
+        let _slot = self.starts.try_acquire().map_err(|_| SignOnRefused::Busy)?;
         let endpoints = self.discover().await?;
         let (state, verifier) = (random_text(), random_text());
         let query = form(&[
@@ -139,7 +143,7 @@ impl Provider {
         issuer: &Issuer,
         now: impl Fn() -> Timestamp,
     ) -> Result<Identity, SignOnRefused> {
-        let _slot = self.waiting.try_acquire().map_err(|_| SignOnRefused::Busy)?;
+        let _slot = self.exchanges.try_acquire().map_err(|_| SignOnRefused::Busy)?;
         let endpoints = self.discover().await?;
         let answer = self.exchange(code, &endpoints).await?;
         let id_token = answer.id_token.unwrap_or_default();

@@ -120,6 +120,8 @@ pub(super) enum Cause {
     OtherAudience { found: Quoted, expected: String },
     #[error("its claim `aud` or `azp` is {found:?}, but auth.issuer.client_id is {expected:?}")]
     OtherClient { found: Quoted, expected: String },
+    #[error("its claim `email_verified` is false, and auth.issuer.user_claim is \"email\"")]
+    UnverifiedMail,
     #[error("its claim `sub` is no user name: {0:?}")]
     BadUser(Quoted),
     #[error("it has expired {} s ago", .ago.as_secs())]

@@ -15,6 +15,7 @@ use rand::Rng;
 use super::{IssuedToken, NewLogin, SigningFailed, TokenSource, Tokens, VerifiedToken};
 use crate::audit;
 use crate::auth::claims::{Claims, TICKET};
+use crate::auth::identities::describe;
 use crate::auth::issuer::Issuer;
 use crate::auth::provider::{Authorization, AuthorizationCode, Provider, SignOnRefused};
 use crate::auth::{Mailboxes, access_of};
@@ -70,6 +71,8 @@ impl<'a> SignOn<'a> {
         if access.is_locked() {
             return Err(Refusal::Locked.into());
         }
+        // An interrupted login, or a token without a name, can have created the account.
+        describe(&user, &identity, mailboxes).await;
         if let Some(Ok(mail)) = identity.mail.as_deref().map(MailAddress::parse) {
             // The address only helps operators to find the account. The next login sets it again.
             let _set_later = mailboxes.ask(&user, Change::Mail(Some(mail)).into()).await;
@@ -87,7 +90,8 @@ impl<'a> SignOn<'a> {
         self.tokens.encode(&claims, grant)
     }
 
-    /// Binds the login of a ticket to a device. Only the same device can repeat this step.
+    /// Binds the login of a ticket to a device. Once the mailbox has recorded that device, no other
+    /// one can use the ticket. Concurrent uses share one login, and are revoked together.
     /// [`Tokens::renew`] issues the token for the result.
     pub async fn redeem(
         &self,

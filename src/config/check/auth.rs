@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::super::node::host_of_url;
 use super::super::problem::Findings;
-use super::super::{Auth, Issuer, Node};
+use super::super::{Auth, Inviters, Issuer, Node};
 use super::is_url;
 
 /// Maximum number of `auth.old_secrets`.
@@ -27,7 +27,7 @@ pub(super) fn check(findings: &mut Findings, auth: &Auth) {
     }
     if let Some(of) = &auth.issuer {
         issuer(findings, of);
-        sign_on(findings, of);
+        sign_on(findings, auth, of);
     }
 }
 
@@ -142,8 +142,8 @@ fn issuer(findings: &mut Findings, issuer: &Issuer) {
     }
 }
 
-/// Checks that the settings of single sign-on are complete.
-fn sign_on(findings: &mut Findings, issuer: &Issuer) {
+/// Checks that the settings of single sign-on are complete and safe.
+fn sign_on(findings: &mut Findings, auth: &Auth, issuer: &Issuer) {
     if issuer.client_id.is_none() {
         if issuer.client_secret.is_some() || issuer.label.is_some() {
             let what =
@@ -151,6 +151,14 @@ fn sign_on(findings: &mut Findings, issuer: &Issuer) {
             findings.wrong("auth.issuer", what);
         }
         return;
+    }
+    if matches!(issuer.user_claim.as_str(), "email" | "preferred_username" | "name") {
+        let what = "can pass to another person, who then gets the account; use a permanent id";
+        findings.unwise("auth.issuer.user_claim", what);
+    }
+    if matches!(auth.invite, Inviters::Users) {
+        let what = "lets users create accounts that the identity provider does not control";
+        findings.unwise("auth.invite", what);
     }
     match issuer.issuer.as_deref() {
         Some(url) if !is_url(url) || url.contains("/.well-known/") => {

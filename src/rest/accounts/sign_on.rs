@@ -161,7 +161,7 @@ pub(in crate::rest) async fn exchange(
 ///
 /// The token and its renewals end a day after the login, unless the operator has set another time.
 /// The same device can repeat the request. Fails with 401 `unauthenticated` if the ticket has
-/// expired, or if another device has used the ticket.
+/// expired, or if another device is logged in with the ticket.
 #[utoipa::path(
     post,
     path = "/v1/sso/token",

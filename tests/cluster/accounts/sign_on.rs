@@ -172,12 +172,24 @@ async fn readable_names_never_change_and_take_over_no_account() {
     assert_eq!(company.user(named("s2", "ann")).await, "eve2");
     assert_eq!(company.bearer_user(json!({"sub": "s7"})).await, "mia");
 
+    company.user(json!({"sub": "4711", "name": "Otto Lenz"})).await;
+    let otto = company.sign(&json!({"sub": "4711"}), "");
+    assert_eq!(company.call(Method::GET, "/v1/profile", &otto).await.body["name"], "Otto Lenz");
     let unverified = json!({"sub": "s1", "email": "boss@example.org", "email_verified": false});
     company.user(unverified).await;
     let search = format!("{}/admin/users?q=example.org", company.cluster.admin_url("a"));
     let found = web::call(Method::GET, &search, Some(&company.cluster.admin_token()), None).await;
     let found = found.unwrap().body["users"].clone();
     assert_eq!((&found[0]["user"], &found[1]), (&json!("eve.miller"), &Value::Null));
+}
+
+#[tokio::test]
+async fn an_unverified_mail_address_identifies_nobody() {
+    let company = Company::start("auth.issuer.user_claim = 'email'").await;
+    assert_eq!(company.user(json!({"sub": "s1", "email": "ann@example.org"})).await, "ann");
+    let other = json!({"sub": "s2", "email": "ann@example.org"});
+    let refused = company.log_in(other, json!({"sub": "s2", "email_verified": false})).await;
+    assert_eq!(refused.status, 500, "{refused:?}");
 }
 
 #[tokio::test]
