@@ -75,7 +75,9 @@ export class DeviceApproval extends LiveElement {
     return [
       el("h2", { text: t("Another device has replaced your keys") }),
       el("p", {
-        text: t("If that was not you, somebody knows your password. Change it, log out that device, and begin anew."),
+        text: t(
+          "If that was not you, somebody can sign in to your account. Change your password or passkeys, log out that device, and begin anew.",
+        ),
       }),
       el(
         "div",
@@ -108,7 +110,7 @@ export class DeviceApproval extends LiveElement {
       !(await ask({
         title: t("Log out {device}?", { device: name }),
         text: t(
-          "If that device is online, it deletes its messages. Somebody else may know your password. Change it under Settings, Account.",
+          "If that device is online, it deletes its messages. Somebody else may be able to sign in to your account. Change your password or passkeys under Settings, Account.",
         ),
         choices: [{ value: "out", label: t("Log out"), danger: true }],
       }))
