@@ -727,10 +727,54 @@ export type AddMembersRequest = {
   users: UserId[];
 };
 
+/** New passkey, and the caller's password or the answer of another passkey. */
+export type AddPasskeyRequest = {
+  /** Name of the passkey for people. */
+  label?: DeviceLabel | null;
+  /** New passkey, for a challenge with the purpose `add`. */
+  passkey: NewPasskey;
+  /** Current password. Required without `proof`. */
+  password?: string | null;
+  /** Answer of one of the caller's passkeys to a challenge with the purpose `login`. */
+  proof?: PasskeyAssertion | null;
+};
+
 /** Next entry of the caller's device chain. */
 export type AppendToChainRequest = {
   /** Signed text of at most 1 KiB. The page about encryption describes the form. */
   entry: string;
+};
+
+/** Purpose of a challenge. */
+export type ChallengeRequest = {
+  /** Secret of an invitation, for `register`. */
+  invitation?: string | null;
+  /** `login` to use a passkey, also as a proof. `register`, `add` or `reset` to create one. */
+  purpose: string;
+  /** Secret of a reset link. Required for `reset`. */
+  secret?: string | null;
+  /** Name of the new user. Required for `register`. */
+  user?: UserId | null;
+};
+
+/** Values for `navigator.credentials`. Ask for a discoverable credential with user verification and without attestation. Binary values are base64url. */
+export type ChallengeResponse = {
+  /** COSE algorithms for `pubKeyCredParams`. */
+  algorithms: number[];
+  /** Value of `challenge`. */
+  challenge: string;
+  /** Value of `rp.id` or `rpId`. */
+  domain: string;
+  /** Ids of the caller's passkeys, for `excludeCredentials` or `allowCredentials`. Empty without a token. */
+  passkeys: string[];
+  /** Signed state. Return it with the answer of the authenticator. */
+  state: string;
+  /** Lifetime of the challenge, in milliseconds. */
+  timeout_ms: number;
+  /** Value of `user.name`. Missing for `login`. */
+  user?: string;
+  /** Value of `user.id`: the user name, padded with zero bytes. Missing for `login`. */
+  user_handle?: string;
 };
 
 /** Current and new password of the caller. */
@@ -741,6 +785,8 @@ export type ChangePasswordRequest = {
   new: string;
   /** Current password, at most 256 bytes. Not needed on the day on which an operator made the token. */
   old?: string;
+  /** Answer of one of the caller's passkeys to a challenge with the purpose `login`. Replaces `old`. */
+  proof?: PasskeyAssertion | null;
 };
 
 /** Conversation of the caller with a user or a group. */
@@ -787,6 +833,18 @@ export type HttpCreateGroupRequest = {
   members?: UserId[] | null;
   /** Title of the group. */
   title: GroupTitle;
+};
+
+/** Settings of a new invitation. */
+export type CreateInvitationRequest = {
+  /** Lifetime in days, 1 to 90. The default is 7. */
+  days?: number | null;
+  /** Groups that invited people join, at most 8. The caller must be an admin of each. */
+  groups?: GroupId[] | null;
+  /** Reminder for the caller's list, at most 256 bytes. Invited people do not see it. */
+  note?: string | null;
+  /** Number of people who can use the invitation, 1 to 100. The default is 1. */
+  uses?: number | null;
 };
 
 /** Result of an account deletion. */
@@ -876,6 +934,10 @@ export type ExportLine = {
   type: "blocked";
   /** Name of the blocked user. */
   user: UserId;
+} | PasskeySummary & {
+  type: "passkey";
+} | InvitationSummary & {
+  type: "invitation";
 } | {
   /** Id of the group. */
   group: GroupId;
@@ -910,6 +972,65 @@ export type Information = {
   size_max: number;
   /** Address of the media service of this node. Paths such as `/v1/uploads` follow. */
   url: string;
+};
+
+/** Invitations that are open or have closed recently, without revoked ones. */
+export type InvitationList = {
+  /** The invitations, the oldest first. */
+  invitations: InvitationSummary[];
+};
+
+/** Invitation, as invited people see it. */
+export type InvitationPreview = {
+  /** User who invites, or `null` for an operator. */
+  by: Inviter | null;
+  /** End of the validity, in milliseconds since the Unix epoch. */
+  expires_at: number;
+  /** Groups that invited people join. */
+  groups: InvitedGroup[];
+  /** Id of the invitation. */
+  id: string;
+  /** Number of people who can use the invitation in all. */
+  uses: number;
+};
+
+/** State of an invitation. */
+export type InvitationState = "open" | "used" | "expired";
+
+/** Invitation, as the inviter sees it. */
+export type InvitationSummary = {
+  /** Time of creation, in milliseconds since the Unix epoch. */
+  created_at: number;
+  /** End of the validity, in milliseconds since the Unix epoch. */
+  expires_at: number;
+  /** Groups that invited people join. */
+  groups: InvitedGroup[];
+  /** Id of the invitation. The id is no secret. */
+  id: string;
+  /** Reminder of the inviter. Missing if there is none. */
+  note?: string;
+  /** Whether the invitation can be used. */
+  state: InvitationState;
+  /** Users who have used the invitation. */
+  used_by: UserId[];
+  /** Number of people who can use the invitation in all. */
+  uses: number;
+};
+
+/** Group to which a link leads. */
+export type InvitedGroup = {
+  /** Id of the group. */
+  group: GroupId;
+  /** Title of the group. */
+  title: string;
+};
+
+/** User who has created an invitation. */
+export type Inviter = {
+  /** Display name. Missing if the user has none. */
+  name?: string;
+  /** Name of the user. */
+  user: UserId;
 };
 
 /** New expiry date of a file. */
@@ -992,6 +1113,85 @@ export type MessagesResponse = {
   next?: number;
 };
 
+/** New invitation with its link. */
+export type NewInvitation = InvitationSummary & NewLink;
+
+/** New link. The cluster stores only a hash, so no call returns the link again. */
+export type NewLink = {
+  /** QR code of `url` without its border: a text for each row, with `1` for dark and `0` for light. */
+  qr: string[];
+  /** Secret of the link. */
+  secret: string;
+  /** Address of the web chat with the secret, for people. */
+  url: string;
+};
+
+/** Result of `navigator.credentials.create`. All values are base64url. */
+export type NewPasskey = {
+  /** Value of `response.attestationObject`. */
+  attestation: string;
+  /** Value of `response.clientDataJSON`. */
+  client_data: string;
+  /** Field `state` of the challenge. */
+  state: string;
+};
+
+/** Result of `navigator.credentials.get`. All values are base64url. */
+export type PasskeyAssertion = {
+  /** Value of `response.authenticatorData`. */
+  authenticator_data: string;
+  /** Value of `response.clientDataJSON`. */
+  client_data: string;
+  /** Value of `rawId`. */
+  id: string;
+  /** Value of `response.signature`. */
+  signature: string;
+  /** Field `state` of the challenge. */
+  state: string;
+  /** Value of `response.userHandle`. */
+  user_handle: string;
+};
+
+/** Ways in which a user can log in. */
+export type PasskeyList = {
+  /** Whether the user logs in at an external issuer, and so can have no password or passkey. */
+  issuer: boolean;
+  /** Passkeys, the oldest first. */
+  passkeys: PasskeySummary[];
+  /** Whether the user has a password. */
+  password: boolean;
+};
+
+/** Answer of a passkey, and the device that logs in. */
+export type PasskeyLoginRequest = {
+  /** Device of the client. Only this device can use the token. */
+  device?: DeviceId | null;
+  /** Name of the device for people, which the list of devices shows. */
+  label?: DeviceLabel | null;
+  /** Answer to a challenge with the purpose `login`. */
+  passkey: PasskeyAssertion;
+};
+
+/** Settings of passkeys. */
+export type PasskeyOptions = {
+  /** Relying party id. Passkeys work only on pages of this domain and its subdomains. */
+  domain: string;
+};
+
+/** Passkey of a user. */
+export type PasskeySummary = {
+  /** Time of creation, in milliseconds since the Unix epoch. */
+  created_at: number;
+  /** Domain of the passkey. The passkey works only while the cluster has this domain. */
+  domain: string;
+  /** Credential id, as base64url. */
+  id: string;
+  /** Name for people. Missing if the passkey has none. */
+  label?: string;
+  /** Time of the last use, in milliseconds since the Unix epoch. */
+  used_at: number;
+};
+
 /** Online status of a user, as the caller may see it. */
 export type HttpPresenceResponse = {
   /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds. `null` if the time is unknown or hidden from the caller. */
@@ -1010,6 +1210,8 @@ export type Problem = {
   detail: string;
   /** Name of the wrong field, parameter or header. Missing if the error concerns none. */
   field?: string;
+  /** Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or `invalid`. Missing in other errors. */
+  reason?: string;
   /** Id of the request in the server's log, the same as in the header `X-Request-Id`. */
   request_id?: string;
   /** Whether the same request can succeed later. */
@@ -1036,14 +1238,20 @@ export type HttpProfileResponse = {
   user: UserId;
 };
 
-/** User name and password of a new account. */
+/** User name and password or passkey of a new account. */
 export type RegisterRequest = {
   /** Device of the client. Only this device can use the token. Recommended: the token then ends when the user removes the device. */
   device?: DeviceId | null;
+  /** Secret of an invitation. Required if the cluster has registration disabled. */
+  invitation?: string | null;
   /** Name of the device for people, which the list of devices shows. */
   label?: DeviceLabel | null;
-  /** Password of the new user: at least 8 characters, at most 256 bytes. */
-  password: string;
+  /** Display name for the profile, at most 128 bytes. */
+  name?: string | null;
+  /** Passkey of the new user, for a challenge with the purpose `register`. */
+  passkey?: NewPasskey | null;
+  /** Password of the new user: at least 8 characters, at most 256 bytes. Required without `passkey`. */
+  password?: string;
   /** Name of the new user. The name cannot be changed later. */
   user: UserId;
 };
@@ -1056,6 +1264,36 @@ export type ReplaceKeysRequest = {
   long?: string | null;
   /** Packages that are given out once each: at most 32, in Base64, of at most 4 KiB. */
   single: string[];
+};
+
+/** Account of a reset link. */
+export type ResetPreview = {
+  /** End of the link's validity, in milliseconds since the Unix epoch. */
+  expires_at: number;
+  /** Name of the user. */
+  user: UserId;
+};
+
+/** Secret of a reset link, and the new password or passkey. */
+export type ResetRequest = {
+  /** Device of the client. Only this device can use the token. */
+  device?: DeviceId | null;
+  /** Whether all other access tokens of the user stay valid. The default is `false`. */
+  keep_others?: boolean | null;
+  /** Name of the device and of the passkey for people. */
+  label?: DeviceLabel | null;
+  /** New passkey, for a challenge with the purpose `reset`. */
+  passkey?: NewPasskey | null;
+  /** New password: at least 8 characters, at most 256 bytes. Required without `passkey`. */
+  password?: string | null;
+  /** Secret of the link. */
+  secret: string;
+};
+
+/** Secret of a link. */
+export type SecretRequest = {
+  /** Secret of the link. */
+  secret: string;
 };
 
 /** Message to send. */
@@ -1084,6 +1322,22 @@ export type HttpSetMemberRoleRequest = {
   role: MemberRole;
 };
 
+/** Ways to get an account and to log in. */
+export type SignInOptions = {
+  /** Whether users can search the directory of people. */
+  directory: boolean;
+  /** People who can create invitations: only `operators`, or also `users`. */
+  invite: string;
+  /** Settings of passkeys, or `null` if they are disabled. */
+  passkeys: PasskeyOptions | null;
+  /** Whether users can log in with a password. */
+  password: boolean;
+  /** Whether everyone can create an account, without an invitation. */
+  registration: boolean;
+  /** Settings of single sign-on, or `null` if it is disabled. */
+  sso: SsoOptions | null;
+};
+
 /** Link to a file that needs no token. */
 export type SignedLink = {
   /** End of the link, in milliseconds since the Unix epoch. */
@@ -1100,6 +1354,12 @@ export type SsoCodeRequest = {
   redirect_uri: string;
   /** Secret from the answer of `POST /v1/sso/start`. */
   verifier: string;
+};
+
+/** Settings of single sign-on. */
+export type SsoOptions = {
+  /** Name of the identity provider for people. */
+  label: string;
 };
 
 /** Beginning of a login at the identity provider. */
@@ -1409,6 +1669,8 @@ export interface Calls {
   "POST /v1/groups": { given: HttpCreateGroupRequest; ok: CreateGroupResponse };
   /** Joins a group by the secret of its link. */
   "POST /v1/groups/join": { given: JoinGroupRequest; ok: CreateGroupResponse };
+  /** Returns the group of a link, without joining it. */
+  "POST /v1/groups/preview": { given: JoinGroupRequest; ok: InvitedGroup };
   /** Returns a group and its members. Only for members. */
   "GET /v1/groups/{group}": { given: {
     /** Id of the group. */
@@ -1473,6 +1735,19 @@ export interface Calls {
     /** Id of the group. */
     group: GroupId;
   }; ok: GroupReceiptsResponse };
+  /** Lists the caller's invitations, the oldest first. */
+  "GET /v1/invitations": { given: {}; ok: InvitationList };
+  /** Creates an invitation: a link with which people can register and join groups. */
+  "POST /v1/invitations": { given: CreateInvitationRequest; ok: NewInvitation };
+  /** Joins the groups of an invitation with an existing account. */
+  "POST /v1/invitations/accept": { given: SecretRequest; ok: InvitationPreview };
+  /** Describes an invitation without using it. */
+  "POST /v1/invitations/preview": { given: SecretRequest; ok: InvitationPreview };
+  /** Revokes an invitation of the caller. Accounts that it has created stay. */
+  "DELETE /v1/invitations/{id}": { given: {
+    /** Id of the invitation. */
+    id: string;
+  }; ok: void };
   /** Logs a user in with a password and returns an access token. */
   "POST /v1/login": { given: LoginRequest; ok: TokenResponse };
   /** Revokes the access token of this request, or all tokens of the user. */
@@ -1538,7 +1813,20 @@ export interface Calls {
   }; ok: HttpMessage };
   /** Returns the OpenAPI document of the HTTP API. */
   "GET /v1/openapi.json": { given: {}; ok: {} };
-  /** Changes the caller's password. Requires the current password. */
+  /** Lists the caller's passkeys, and tells whether the caller has a password. */
+  "GET /v1/passkeys": { given: {}; ok: PasskeyList };
+  /** Adds a passkey to the caller's account. Requires the password or another passkey. */
+  "POST /v1/passkeys": { given: AddPasskeyRequest; ok: PasskeySummary };
+  /** Returns a challenge for `navigator.credentials`, valid once and for 10 minutes on any node. */
+  "POST /v1/passkeys/challenge": { given: ChallengeRequest; ok: ChallengeResponse };
+  /** Logs a user in with a passkey and returns an access token. */
+  "POST /v1/passkeys/login": { given: PasskeyLoginRequest; ok: TokenResponse };
+  /** Removes a passkey of the caller. Access tokens stay valid. */
+  "DELETE /v1/passkeys/{id}": { given: {
+    /** Id of the passkey. */
+    id: string;
+  }; ok: void };
+  /** Changes the caller's password. Requires the current password, or a passkey as `proof`. */
   "POST /v1/password": { given: ChangePasswordRequest; ok: void };
   /** Returns the caller's own profile. */
   "GET /v1/profile": { given: {}; ok: HttpProfileResponse };
@@ -1546,6 +1834,10 @@ export interface Calls {
   "PATCH /v1/profile": { given: UpdateProfileRequest; ok: HttpProfileResponse };
   /** Creates an account and logs the new user in. */
   "POST /v1/register": { given: RegisterRequest; ok: TokenResponse };
+  /** Uses a reset link: replaces the password and all passkeys, and logs the user in. */
+  "POST /v1/reset": { given: ResetRequest; ok: TokenResponse };
+  /** Describes a reset link without using it. */
+  "POST /v1/reset/preview": { given: SecretRequest; ok: ResetPreview };
   /** Returns the caller's privacy settings. */
   "GET /v1/settings": { given: {}; ok: SettingsResponse };
   /** Changes the caller's privacy settings. */
@@ -1554,6 +1846,8 @@ export interface Calls {
   "GET /v1/settings/directory": { given: {}; ok: DirectorySettingResponse };
   /** Leaves the directory, or returns to it. */
   "PUT /v1/settings/directory": { given: UpdateDirectorySettingRequest; ok: DirectorySettingResponse };
+  /** Returns the ways to get an account and to log in. */
+  "GET /v1/sign-in": { given: {}; ok: SignInOptions };
   /** Opens a WebSocket connection. */
   "GET /v1/socket": { given: {}; ok: void };
   /** Exchanges the code of the identity provider for the user's name and a ticket. */
