@@ -15,12 +15,9 @@ export async function checkAccessibility(page, view) {
     const violations = await page.evaluate(async () => {
       // Colours that are between two values would count as a low contrast.
       const isChange = (/** @type {Animation} */ animation) => animation instanceof CSSTransition;
-      await Promise.allSettled(
-        document
-          .getAnimations()
-          .filter(isChange)
-          .map(({ finished }) => finished),
-      );
+      const changes = () => document.getAnimations().filter(isChange);
+      // An inherited colour begins its transition after that of the parent.
+      while (changes().length > 0) await Promise.allSettled(changes().map(({ finished }) => finished));
       const { violations: found } = await /** @type {any} */ (globalThis).axe.run();
       return found.map(
         (/** @type {any} */ { id, help, nodes }) =>
