@@ -21,7 +21,7 @@ pub(super) fn render(nodes: u16, port: u16, data: &Path, secret: &str, cookie: &
     let mut text = format!(
         "# Written by `rookery dev`. The example cluster.toml describes all settings.\n\
          [cluster]\nname = \"dev\"\ncookie = {}\n\n\
-         [auth]\ntoken_secret = {}\nopen_registration = true\ndirectory = true\n",
+         [auth]\ntoken_secret = {}\nopen_registration = true\n",
         quoted(cookie),
         quoted(secret),
     );

@@ -197,7 +197,7 @@ impl DevLayout {
 }
 
 /// Beginning of the section `[auth]`, with the settings for the web chat.
-const AUTH: &str = "[auth]\ninvite = \"users\"\npasskey_domain = \"localhost\"\n";
+const AUTH: &str = "[auth]\ndirectory = true\ninvite = \"users\"\npasskey_domain = \"localhost\"\n";
 
 /// Section for the web chat, and for pages that a developer opens as files.
 fn http(demo: &[DemoAccount]) -> String {

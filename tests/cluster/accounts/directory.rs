@@ -68,9 +68,17 @@ impl Api {
     }
 }
 
-async fn start(nodes: u16, edit: &str) -> Cluster {
+/// Returns a stopped cluster with the directory, and with further settings.
+fn prepared(nodes: u16, edit: &str) -> Cluster {
     let cluster = Cluster::prepared(ROOKERY, nodes, "");
-    fs::write(cluster.config_file(), edited(&cluster, edit)).unwrap();
+    for edit in ["auth.directory = true", edit] {
+        fs::write(cluster.config_file(), edited(&cluster, edit)).unwrap();
+    }
+    cluster
+}
+
+async fn start(nodes: u16, edit: &str) -> Cluster {
+    let cluster = prepared(nodes, edit);
     cluster.start_all();
     cluster.ready().await;
     cluster
@@ -204,8 +212,7 @@ async fn the_directory_survives_a_lost_disk_a_restart_and_a_restore() {
     let backup = dir.path().to_str().unwrap();
     done(&cluster, &["backup", "--to", backup]).await;
     drop(cluster);
-    let restored = Cluster::prepared(ROOKERY, 1, "");
-    fs::write(restored.config_file(), edited(&restored, SETTINGS)).unwrap();
+    let restored = prepared(1, SETTINGS);
     done(&restored, &["restore", backup, "--name", "a"]).await;
     restored.start_all();
     restored.ready().await;
@@ -214,7 +221,7 @@ async fn the_directory_survives_a_lost_disk_a_restart_and_a_restore() {
 
 #[tokio::test]
 async fn accounts_of_an_earlier_release_appear_at_the_level_of_the_directory() {
-    let cluster = Cluster::prepared(ROOKERY, 1, "");
+    let cluster = prepared(1, "");
     let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/format_3");
     copy_directory(&recorded, &cluster.data("a")).unwrap();
     cluster.start_all();

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use testkit::client::schema_check::examples_of;
 use testkit::client::socket::Socket;
 use testkit::client::web::{self, Answer, call, call_with};
+use testkit::cluster::config_edit::edited;
 use testkit::cluster::{Cluster, User};
 
 use crate::program::ROOKERY;
@@ -171,7 +172,10 @@ fn calls(document: &Value) -> Vec<(String, Method, &str, &Value)> {
 async fn stage() -> (Cluster, String, String) {
     let settings = "[limits]\nhttp_requests_per_second = 10000\n\
                     [turn]\nurls = [\"turn:127.0.0.1:3478\"]\nsecret = \"a-secret-for-tests\"";
-    let cluster = Cluster::with(ROOKERY, 1, settings).await;
+    let cluster = Cluster::prepared(ROOKERY, 1, settings);
+    std::fs::write(cluster.config_file(), edited(&cluster, "auth.directory = true")).unwrap();
+    cluster.start_all();
+    cluster.ready().await;
     let url = cluster.first_url();
     let bob = web::register(&url, "bob").await;
     web::register(&url, "carol").await;
