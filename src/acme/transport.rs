@@ -75,5 +75,5 @@ fn retry_after_s(headers: &HeaderMap) -> Option<u64> {
 
 /// Returns the last cause of an error, such as "Connection refused".
 fn innermost(error: &dyn StdError) -> String {
-    error.source().map_or_else(|| error.to_string(), |cause| innermost(cause))
+    error.source().map_or_else(|| error.to_string(), innermost)
 }
