@@ -438,8 +438,18 @@ fn tree(arguments: &str) -> BTreeSet<String> {
 #[test]
 fn the_clients_among_the_examples_reuse_the_crates_of_the_nodes() {
     /// Small crates with more features for the encryption.
-    const DIFFERENT: &[&str] =
-        &["cipher", "const-oid", "crypto-common", "hybrid-array", "rand_chacha", "rookery-client"];
+    const DIFFERENT: &[&str] = &[
+        "cipher",
+        "const-oid",
+        "crypto-common",
+        "curve25519-dalek",
+        "ed25519",
+        "ed25519-dalek",
+        "hybrid-array",
+        "p384",
+        "rand_chacha",
+        "rookery-client",
+    ];
     let name = |line: &str| line.split(' ').next().unwrap_or_default().to_owned();
     let clients = tree("--package rookery-example-chat --package rookery-example-load");
     let clients: BTreeSet<String> = clients.iter().map(|line| name(line)).collect();
