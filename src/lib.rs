@@ -32,7 +32,7 @@
 //! | [`acme`] | gets and renews certificates |
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
-//! | `traffic` | metrics of messages |
+//! | `traffic_metrics` | metrics of messages |
 //! | `fuzzing` | entry points for the fuzz targets in `fuzz/` |
 //! | [`client`] | Rust client library, a crate of its own |
 //! | crate [`actors`] | chat logic: sessions, mailboxes, groups, shards, storage, node links |
@@ -64,7 +64,7 @@ mod protocol;
 pub mod push;
 pub mod relay;
 pub mod rest;
-mod traffic;
+mod traffic_metrics;
 
 pub use protocol::codes;
 pub use rookery_client as client;

@@ -15,7 +15,7 @@
 //!
 //! 1. **Each node reports its range.** The range goes from [`OLDEST`] to [`NEWEST`], or to
 //!    `cluster.level_max` if that is lower. It is among the facts of a node
-//!    (`router/admission.rs`). Nodes without a common level do not work together
+//!    (`router/node_admission.rs`). Nodes without a common level do not work together
 //!    (`facts/rules.rs`).
 //! 2. **Each node records the reports** in [`KnownLevels`]. An unreachable node has no report.
 //!    `router/peers.rs` keeps the list of nodes equal to the cluster map.

@@ -47,7 +47,7 @@
 //!
 //! A group has a mailbox, and its log holds the group's messages in one order. In a small group,
 //! each member's mailbox gets a copy. In a large group, it gets only references, and the messages
-//! are inserted at delivery ([`group`], [`router::group_messages`]).
+//! are inserted at delivery ([`group`], [`router::group_message_cache`]).
 //!
 //! # Modules, upper layers first
 //!

@@ -4,7 +4,7 @@ mod bootstrap;
 mod data_dir;
 mod introduction;
 mod map_sync;
-mod progress;
+mod peer_progress;
 mod restored_data;
 mod workers;
 
@@ -32,7 +32,7 @@ use crate::store::{MapStore, Store, StoreError, StoreOptions};
 use bootstrap::{PendingReplicas, Port, Replicas};
 use data_dir::DataDir;
 use map_sync::MapSync;
-use progress::Progress;
+use peer_progress::Progress;
 
 pub use workers::Workers;
 

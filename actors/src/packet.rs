@@ -5,21 +5,21 @@
 //! it writes to.
 
 pub mod backup;
+mod entry_fan_out;
 mod envelope;
 mod group_messages;
 mod heartbeat;
 mod presence;
 mod profiles;
-mod push;
 mod questions;
 mod signal;
 
+pub use entry_fan_out::Push;
 pub use envelope::{Envelope, EnvelopeKind};
 pub use group_messages::{Fetch, FetchReply};
 pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
-pub use push::Push;
 pub use questions::{Answer, Question, Requester};
 pub use signal::Signal;
 

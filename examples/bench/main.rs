@@ -13,9 +13,9 @@
 #![allow(clippy::print_stdout, reason = "a program for the command line")]
 
 mod ejabberd;
-mod events;
 mod figures;
 mod generator;
+mod kernel_counters;
 mod machine;
 mod nginx;
 mod nodes;

@@ -12,6 +12,7 @@ mod clock;
 mod commands;
 mod conversation;
 mod deleted_messages;
+mod disappearing_timers;
 mod encryption;
 mod files;
 mod paths;
@@ -19,7 +20,6 @@ mod pipe_mode;
 mod presence;
 mod restore;
 mod screen;
-mod timers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
@@ -40,9 +40,9 @@ use tokio::sync::mpsc;
 use self::commands::{Outcome, learn_titles};
 use self::conversation::{Conversation, Fate, Item, conversation_of};
 use self::deleted_messages::DELETED;
+use self::disappearing_timers::StoredTimers;
 use self::files::Transfers;
 use self::presence::Watch;
-use self::timers::StoredTimers;
 
 /// Terminal chat. Type /help in it to list all commands.
 #[derive(Parser, Clone)]
@@ -275,7 +275,7 @@ impl Chat {
             return None;
         }
         match event {
-            _ if timers::is_setting(&event) => self.follow_timer(&event),
+            _ if disappearing_timers::is_setting(&event) => self.follow_timer(&event),
             Event::Connected { node, .. } => {
                 self.backlog = Backlog::Arriving;
                 self.now(format!("connected to {node}"))

@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use rookery_client::{Connection, Event, Happened, Letter};
 use tokio::task::JoinSet;
 
-use crate::clients::Clients;
+use crate::shared_state::Clients;
 
 /// Group message and its progress.
 #[derive(Default)]

@@ -17,12 +17,12 @@
 //!
 //! Lines on standard error that begin with `mark` tell other programs the phase of the measurement.
 
-mod clients;
 mod clock;
 mod group;
-mod pages;
+mod history_readers;
 mod report;
 mod sender;
+mod shared_state;
 mod storm;
 mod tokens;
 
@@ -37,8 +37,8 @@ use hyper::Method;
 use rookery_client::{Connection, Event, Happened, http};
 use tokio::task::{JoinSet, LocalSet};
 
-use self::clients::Clients;
 use self::sender::Sender;
+use self::shared_state::Clients;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -183,7 +183,7 @@ fn main() -> ExitCode {
 fn run(arguments: Arguments) -> anyhow::Result<bool> {
     check(&arguments)?;
     group::check(&arguments)?;
-    pages::check(&arguments)?;
+    history_readers::check(&arguments)?;
     raise_file_limit();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(reach(&arguments.urls))?;
@@ -284,13 +284,13 @@ async fn pairs(clients: &Rc<Clients>) -> anyhow::Result<()> {
     });
     let senders = try_join_all(senders).await?;
     let readers = match clients.arguments.pages {
-        Some(_) => Some(pages::prepare(clients).await?),
+        Some(_) => Some(history_readers::prepare(clients).await?),
         None => None,
     };
     clients.opened.set(clients.now_us());
     let mut sending = JoinSet::new();
     if let Some(readers) = readers {
-        sending.spawn_local(pages::measure(readers));
+        sending.spawn_local(history_readers::measure(readers));
     }
     for (i, connection) in senders.into_iter().enumerate() {
         sending.spawn_local(Sender::new(Rc::clone(clients), i, connection).run());

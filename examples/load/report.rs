@@ -6,7 +6,7 @@ use std::io::Write as _;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use crate::clients::{Clients, Counts};
+use crate::shared_state::{Clients, Counts};
 
 impl Clients {
     /// Prints the results. Returns `false` if a message was lost, duplicated, out of order or

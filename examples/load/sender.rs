@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rookery_client::{Connection, Event, Happened, Letter};
 
-use crate::clients::{ACCEPTED, Clients, RECEIVED};
 use crate::receiver_name;
+use crate::shared_state::{ACCEPTED, Clients, RECEIVED};
 
 /// Sending user of a pair.
 pub(crate) struct Sender {

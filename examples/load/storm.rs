@@ -13,9 +13,9 @@ use serde::Serialize;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use crate::clients::{CONNECTING_MAX, Clients, LONGEST_US};
 use crate::clock;
 use crate::report::Percentiles;
+use crate::shared_state::{CONNECTING_MAX, Clients, LONGEST_US};
 
 /// Maximum time without a new connection before the measurement fails.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -1,6 +1,6 @@
 //! Missing files: reasons why photos and other files make a cluster incomplete, or a node needed.
 
-use super::missing_parts::{down, nodes, start};
+use super::cluster_problems::{down, nodes, start};
 use super::view::{ClusterView, FilesView, MissingView, NodeState, Part};
 
 /// Returns the troubles of the files, the most severe first.
@@ -43,7 +43,7 @@ pub(super) fn needed(view: &ClusterView, node: &str) -> Option<(String, String)>
     let is_drained =
         |other: &&super::NodeView| other.state == NodeState::Draining && other.name != node;
     let remedy = match view.nodes.iter().find(is_drained) {
-        Some(drained) => super::missing_parts::end_drain(&drained.name),
+        Some(drained) => super::cluster_problems::end_drain(&drained.name),
         None => remedy(view, files),
     };
     Some((reason, remedy))

@@ -9,14 +9,14 @@
 
 mod backup;
 mod certificates;
+mod cluster_problems;
 mod drain;
 mod guard;
 mod metric_descriptions;
+mod metrics_recorder;
 mod missing_files;
-mod missing_parts;
 mod nodes;
 mod nodes_view;
-mod recorder;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -38,14 +38,14 @@ use guard::{Subject, guard};
 
 pub use backup::{BackupView, Backups};
 pub use certificates::CertificateView;
-pub use drain::{Drain, StopInProgress, drain_routes};
-pub use guard::Guard;
-pub use missing_parts::{
+pub use cluster_problems::{
     at_risk, joining, leaderless, lost_majority, lost_without, missing, needed,
 };
+pub use drain::{Drain, StopInProgress, drain_routes};
+pub use guard::Guard;
+pub use metrics_recorder::{Recorder, RecorderTaken};
 pub use nodes::nodes_routes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
-pub use recorder::{Recorder, RecorderTaken};
 pub use token::AdminTokens;
 pub use view::{
     ClusterView, FilesView, LevelView, MetricsView, MissingView, NodeState, NodeView, Part,

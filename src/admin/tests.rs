@@ -22,7 +22,7 @@ use super::{
 use crate::auth::Tokens;
 use crate::config::Config;
 use crate::rest::{Code, Pending, Rest};
-use crate::traffic;
+use crate::traffic_metrics;
 
 struct FakeNode {
     ready: bool,
@@ -246,10 +246,10 @@ async fn web_pages_are_refused_and_scrapers_are_not() {
 fn messages_are_counted_by_result() {
     let (recorder, handle) = Recorder::local();
     metrics::with_local_recorder(&recorder, || {
-        traffic::answered(None, Duration::from_millis(4));
-        traffic::answered(Some(Code::Blocked), Duration::ZERO);
-        traffic::delivered(3);
-        traffic::delivered(0);
+        traffic_metrics::answered(None, Duration::from_millis(4));
+        traffic_metrics::answered(Some(Code::Blocked), Duration::ZERO);
+        traffic_metrics::delivered(3);
+        traffic_metrics::delivered(0);
         metrics::counter!("rookery_other_total").increment(1);
     });
     let selected: BTreeMap<String, f64> = handle.selected().into_iter().collect();

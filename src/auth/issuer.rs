@@ -11,9 +11,9 @@ use actors::message::people::{AVATAR_BYTES_MAX, NAME_BYTES_MAX, Profile, is_visi
 use jsonwebtoken::{Header, Validation};
 use serde_json::{Map, Value};
 
+use super::issuer_keys::{self, Keys, KeysRefused};
 use super::issuer_names::Identity;
 use super::key_source::KeySource;
-use super::keys::{self, Keys, KeysRefused};
 use super::provider::Provider;
 use super::refusals::Cause;
 use super::tokens::header_of;
@@ -76,7 +76,7 @@ impl Issuer {
         let source = KeySource::new(&settings)?;
         let (keys, seen) = match source.file() {
             Some(file) => {
-                let bytes = keys::read(file)?;
+                let bytes = issuer_keys::read(file)?;
                 (Keys::parse(source.form, file, &bytes)?, LastRead::Bytes(bytes))
             }
             None => (Keys::default(), LastRead::Nothing),

@@ -8,7 +8,7 @@ use hyper::header::{ACCEPT, LOCATION, USER_AGENT};
 use hyper::http::request::Builder;
 use hyper::{Request, Response};
 
-use super::keys::BYTES_MAX;
+use super::issuer_keys::BYTES_MAX;
 use crate::http::client::{self, HttpsClient, KeepAlive};
 
 /// Time in which a server must answer. Requests of users wait for it.

@@ -6,7 +6,7 @@ use hyper::Uri;
 
 use super::discovery::Endpoints;
 use super::issuer_http::IssuerHttp;
-use super::keys::{self, Form, KeysRefused};
+use super::issuer_keys::{self, Form, KeysRefused};
 use crate::config;
 
 /// Place of the public keys.
@@ -62,7 +62,7 @@ impl KeySource {
         let unreadable = |source| KeysRefused::Unreadable { path: self.place.clone(), source };
         let Some(server) = &self.server else {
             let path = self.place.clone();
-            let read = tokio::task::spawn_blocking(move || keys::read(&path)).await;
+            let read = tokio::task::spawn_blocking(move || issuer_keys::read(&path)).await;
             return read.map_err(|error| unreadable(std::io::Error::other(error)))?;
         };
         server.get().await.map_err(|why| unreadable(std::io::Error::other(why)))

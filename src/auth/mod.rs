@@ -18,9 +18,9 @@ mod discovery;
 mod identities;
 mod issuer;
 mod issuer_http;
+mod issuer_keys;
 mod issuer_names;
 mod key_source;
-mod keys;
 mod known_addresses;
 pub(crate) mod passkeys;
 mod passwords;
@@ -34,13 +34,13 @@ mod tokens;
 
 /// For fuzzing: parses bytes as a key file, in both formats. Returns whether one of them succeeded.
 pub(crate) fn fuzz(bytes: &[u8]) -> bool {
-    let read = |form| keys::Keys::parse(form, std::path::Path::new("keys"), bytes).is_ok();
-    read(keys::Form::Jwks) | read(keys::Form::Pem)
+    let read = |form| issuer_keys::Keys::parse(form, std::path::Path::new("keys"), bytes).is_ok();
+    read(issuer_keys::Form::Jwks) | read(issuer_keys::Form::Pem)
 }
 
 pub use access_cache::{AccessCache, access_of};
 pub use identities::{Mailboxes, is_mark};
-pub use keys::KeysRefused;
+pub use issuer_keys::KeysRefused;
 pub use known_addresses::KnownAddresses;
 pub use passwords::{PasswordRefused, Passwords, Verdict};
 pub use provider::{Authorization, AuthorizationCode, SignOnRefused};

@@ -22,8 +22,8 @@ use tokio::sync::Semaphore;
 use super::discovery::Endpoints;
 use super::issuer::Issuer;
 use super::issuer_http::{IssuerHttp, unexpected};
+use super::issuer_keys::KeysRefused;
 use super::issuer_names::Identity;
-use super::keys::KeysRefused;
 use super::refusals::{Cause, Quoted};
 use crate::config::{self, Secret};
 

@@ -15,7 +15,7 @@ use testkit::client::signer::{Signer, jwks};
 
 use super::claims::login_of;
 use super::issuer::{Issuer, ReloadOutcome};
-use super::keys::{self, Form, Keys};
+use super::issuer_keys::{self, Form, Keys};
 use super::{KeysRefused, TokenRefused, TokenSource, Tokens, VerifiedToken};
 use crate::config::Config;
 
@@ -281,7 +281,7 @@ fn a_new_file_brings_new_keys_and_a_broken_one_keeps_the_old() {
     let (one, two) = (Signer::new("k1", Algorithm::ES256), Signer::new("k2", Algorithm::ES256));
     let office = IssuerFixture::new(&jwks(&[&one]));
     let issuer = Issuer::open(office.config("jwks").auth.issuer.unwrap()).unwrap();
-    let reload = || issuer.reload(keys::read(&office.path()));
+    let reload = || issuer.reload(issuer_keys::read(&office.path()));
     let good = |signer: &Signer| {
         let token = signer.sign(&claims());
         issuer.verify_at(&token, &jsonwebtoken::decode_header(&token).unwrap(), NOW).is_ok()

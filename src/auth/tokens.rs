@@ -20,8 +20,8 @@ use rand::Rng;
 use super::claims::{Claims, login_of};
 use super::identities::{Identities, Mailboxes};
 use super::issuer::{Issuer, IssuerClaims};
+use super::issuer_keys::KeysRefused;
 use super::issuer_names::{self, Identity};
-use super::keys::KeysRefused;
 use super::refusals::{Cause, NotAdmitted, NotRenewed, RefusalLog, TokenRefused};
 use crate::config::Config;
 

@@ -25,7 +25,7 @@ use super::rules::Connection;
 use super::shrinking_stream::ShrinkingStream;
 use super::wire::{Encoder, Format, Greeting, Outgoing, Request, decode};
 use super::{GatewayEnv, VerifiedToken, audit_events};
-use crate::traffic;
+use crate::traffic_metrics;
 
 /// Size of the read buffer of an idle connection, in bytes.
 const READ_BUFFER: usize = 512;
@@ -343,7 +343,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                     Action::Unwatch(shard) => guard.env.backend.unwatch(guard.id, shard),
                     Action::Ping => pings = true,
                     Action::DeviceRemoved(..) => {}
-                    Action::Answered(refused, took) => traffic::answered(refused, took),
+                    Action::Answered(refused, took) => traffic_metrics::answered(refused, took),
                     Action::Close(why) => outgoings.close_reason = Some(why),
                 }
             }
@@ -380,7 +380,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         };
         match timeout(self.guard.env.limits.flush, write).await {
             Ok(Ok(())) => {
-                traffic::delivered(messages);
+                traffic_metrics::delivered(messages);
                 Ok(())
             }
             // Unsent frames also block the close frame. The node still tries to send it.

@@ -9,9 +9,8 @@
 //!           same `id`.
 //!
 //! The shard leader of a user decides which devices need a notice (`actors::shard::leader`). The
-//! operator's service gets plain `http`: a proxy on this machine can forward the requests by `https`.
+//! operator's service gets plain `webhook`: a proxy on this machine can forward the requests by `https`.
 
-mod http;
 mod rules;
 mod signature;
 mod subscription;
@@ -19,6 +18,7 @@ mod subscription;
 mod tests;
 mod vapid;
 mod web;
+mod webhook;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,9 +32,9 @@ use tokio::sync::mpsc;
 
 use rules::{Answer, Decision, NextStep, Queue};
 
-pub use http::BadAddress;
 pub use subscription::BadSubscription;
 pub use web::{EndedSubscription, NoWebPush, WebPush, WebSettings};
+pub use webhook::BadAddress;
 
 /// Capacity of the channel from the workers to a queue. Further notices are dropped.
 const UNDER_WAY_MAX: usize = 4_096;
@@ -55,7 +55,7 @@ pub type Notifier = Arc<dyn Fn(Notice) + Send + Sync>;
 
 /// Receiver of notices.
 enum Service {
-    Operator(Box<http::Service>),
+    Operator(Box<webhook::Service>),
     Browsers(Arc<WebPush>),
 }
 
@@ -90,7 +90,7 @@ impl Service {
 /// # Errors
 /// [`BadAddress`] if the URL is invalid.
 pub fn start(settings: &Settings) -> Result<Notifier, BadAddress> {
-    Ok(run(Service::Operator(Box::new(http::Service::new(settings)?))))
+    Ok(run(Service::Operator(Box::new(webhook::Service::new(settings)?))))
 }
 
 /// Starts a task on the current runtime that sends notices to browsers, until the returned function

@@ -9,9 +9,9 @@ use http_body_util::BodyExt;
 use hyper::HeaderMap;
 use proptest::prelude::*;
 
-use super::http::{Service, retry_after};
 use super::rules::{Answer, Decision, NextStep, Queue};
 use super::signature::{id, key, sign};
+use super::webhook::{Service, retry_after};
 use super::{Settings, start};
 
 const HOUR: Duration = Duration::from_secs(3_600);

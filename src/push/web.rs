@@ -19,10 +19,10 @@ use hyper::{Request, Uri};
 use tokio::sync::mpsc;
 use web_push_native::WebPushBuilder;
 
-use super::http::{AGENT, KEEP_ALIVE, body, exchange};
 use super::rules::Answer;
 use super::subscription::{BadSubscription, Subscription};
 use super::vapid::VapidKey;
+use super::webhook::{AGENT, KEEP_ALIVE, body, exchange};
 use crate::http::client::{self, HttpsClient};
 
 /// Time for which a push service keeps a notice for a browser that is not running.

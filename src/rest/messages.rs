@@ -22,7 +22,7 @@ use super::problem::{Code, Problem};
 use super::{Rest, input};
 use crate::protocol::draft::{Draft, DraftFields, Fault, FieldValue, InvalidField};
 use crate::protocol::schemas::{self, Conv, Mid};
-use crate::traffic;
+use crate::traffic_metrics;
 
 /// Device name of messages sent over HTTP.
 const DEVICE: &str = "http";
@@ -125,7 +125,7 @@ pub(super) async fn send(
 ) -> Result<Response, Problem> {
     let begun = clock::monotonic();
     let answer = answer(&rest, from, request).await;
-    traffic::answered(answer.as_ref().err().map(Problem::code), begun.elapsed());
+    traffic_metrics::answered(answer.as_ref().err().map(Problem::code), begun.elapsed());
     answer
 }
 

@@ -8,9 +8,9 @@
     reason = "a failed test panics"
 )]
 
-mod chat;
-mod program;
-mod sweep;
+mod offline_fixture;
+mod program_under_test;
+mod sweep_switch;
 
 mod acceptance;
 mod accounts;

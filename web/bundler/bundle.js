@@ -8,7 +8,7 @@ import { dirname, extname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { catalogueFiles, readCatalogues } from "./catalogues.js";
-import { APP, Groups } from "./groups.js";
+import { APP, Groups } from "./chunk-groups.js";
 import { licencesOf } from "./licences.js";
 import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 

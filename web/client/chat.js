@@ -12,7 +12,7 @@ import { Lifecycle } from "./lifecycle.js";
 import { live, register } from "./live.js";
 import { People } from "./people.js";
 import { search } from "./search.js";
-import { StorageState } from "./storage/state.js";
+import { StorageState } from "./storage/availability.js";
 import { Talks } from "./talks.js";
 
 /** @import * as rookery from "./rookery.js" */

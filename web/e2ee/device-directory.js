@@ -3,7 +3,7 @@
 import { ClusterClock } from "./cluster-clock.js";
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
-import { limiter } from "./limiter.js";
+import { limiter } from "./concurrency-limit.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */

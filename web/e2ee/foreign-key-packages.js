@@ -2,7 +2,7 @@
 
 import { withRetry } from "./device-directory.js";
 import { SealError } from "./error.js";
-import { limiter } from "./limiter.js";
+import { limiter } from "./concurrency-limit.js";
 import { readPackage } from "./mls.js";
 import { namesOf } from "./readers.js";
 

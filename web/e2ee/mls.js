@@ -39,7 +39,7 @@ import { leafWidth, toLeafIndex } from "ts-mls/treemath.js";
 import { decryptGroupInfo, decryptGroupSecrets, encryptGroupInfo, encryptGroupSecrets } from "ts-mls/welcome.js";
 import { ratchetTreeFromExtension } from "ts-mls/groupInfo.js";
 import { fromBase64, textOf, toBase64, toHex, utf8 } from "./encoding.js";
-import { withPauses } from "./pauses.js";
+import { withPauses } from "./event-loop-yield.js";
 
 /** @import { ClientState } from "ts-mls" */
 /** @import { KeyPackage as Package } from "ts-mls" */

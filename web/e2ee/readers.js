@@ -1,7 +1,7 @@
 // Readers of a conversation: the devices for which messages are encrypted.
 
 import { withRetry } from "./device-directory.js";
-import { step } from "./pauses.js";
+import { step } from "./event-loop-yield.js";
 import { isShared } from "./public-account.js";
 
 /** @import { Conv } from "../client/rookery.js" */

@@ -23,7 +23,7 @@ import { EncryptedConversations } from "./encrypted-conversations.js";
 import { Expiry } from "./expiry.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
-import { queue } from "./limiter.js";
+import { queue } from "./concurrency-limit.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";

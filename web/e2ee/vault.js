@@ -1,7 +1,7 @@
 // Vault: the stored keys of this device, which all tabs share.
 
 import { WriteQueue } from "../client/storage/write-queue.js";
-import { queue } from "./limiter.js";
+import { queue } from "./concurrency-limit.js";
 
 /** @import { Key, Store } from "../client/rookery.js" */
 /** @import { Failure } from "../client/storage/write-queue.js" */

@@ -1,10 +1,10 @@
 // Line chart of the last minutes, drawn as SVG.
 
 import { el, setText } from "./element.js";
-import { HISTORY_MS } from "./figures.js";
+import { HISTORY_MS } from "./rates.js";
 import { clock, duration } from "./format.js";
 
-/** @import { Point } from "./figures.js" */
+/** @import { Point } from "./rates.js" */
 
 /**
  * Line of a chart.

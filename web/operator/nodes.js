@@ -1,7 +1,7 @@
 // Shows a card for each node.
 
 import { el, setRows, setText } from "./element.js";
-import { sum } from "./figures.js";
+import { sum } from "./rates.js";
 import { duration, latency, number, size } from "./format.js";
 import { age } from "./health.js";
 

@@ -5,7 +5,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { WEB } from "../bundler/bundle.js";
-import { builtPages } from "./support/pages.js";
+import { builtPages } from "./support/built-bundle.js";
 
 const pages = await builtPages();
 const assets = await readdir(join(pages, "chat/assets"));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { browserTest, messages, say, talkTo } from "./support/browser.js";
-import { filesWith } from "./support/disks.js";
+import { filesWith } from "./support/disk-search.js";
 
 browserTest(
   "two new accounts write encrypted, and no disk has a word of it",

@@ -13,7 +13,7 @@ import {
   talkTo,
   UNREACHABLE,
 } from "./support/browser.js";
-import { filesWith } from "./support/disks.js";
+import { filesWith } from "./support/disk-search.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */

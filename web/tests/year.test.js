@@ -16,7 +16,7 @@ import {
   TICK,
   UNREACHABLE,
 } from "./support/browser.js";
-import { filesWith } from "./support/disks.js";
+import { filesWith } from "./support/disk-search.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */

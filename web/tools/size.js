@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-import { withStaticImports } from "../bundler/groups.js";
+import { withStaticImports } from "../bundler/chunk-groups.js";
 
 const folder = fileURLToPath(new URL("../client/", import.meta.url));
 

@@ -11,8 +11,8 @@
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 
-use super::contents::CONTENTS;
 use super::file_pool::{FileList, FilePool, POOL, listed};
+use super::table_of_contents::CONTENTS;
 use super::{
     ArchiveError, Snapshot, create_directory, create_file, failed, flush_directory, names_in,
     remove,
@@ -150,7 +150,7 @@ mod tests {
     use aws_lc_rs::digest::{SHA256, digest};
 
     use super::*;
-    use crate::archive::contents::tests::sample;
+    use crate::archive::table_of_contents::tests::sample;
     use crate::archive::{FileListWriter, verify_files};
     use crate::files::{FileId, MediaKey, Stored};
 

@@ -5,11 +5,11 @@
 //!
 //! 1. The leader of each shard gives its newest checkpoint, and from then on its log entries
 //!    (`crate::packet::backup`, `shard/worker/backup.rs`). No shard waits for this.
-//! 2. The leaders report how their envelopes move. `cut` chooses a log position for each shard, so
+//! 2. The leaders report how their envelopes move. `consistent_cut` chooses a log position for each shard, so
 //!    that all shards agree about their envelopes. Each saved log ends there.
 //! 3. New files go into the pool that all backups of a directory share (`file_pool`,
 //!    `backup_directory`).
-//! 4. The description with all checksums is written last (`contents`).
+//! 4. The description with all checksums is written last (`table_of_contents`).
 //!
 //! `restore` checks all of it (`verification`), and applies the logs to the checkpoints (`replay`).
 //! A restored node completes the work at its first start (`restore_state`).
@@ -30,8 +30,7 @@
 //! Fails by  an error that names the file, or the shards that are incomplete.
 
 mod backup_directory;
-mod contents;
-mod cut;
+mod consistent_cut;
 mod file_pool;
 mod offline_archive;
 mod pair_file;
@@ -39,6 +38,7 @@ mod replay;
 mod restore;
 mod restore_state;
 mod shard_copy;
+mod table_of_contents;
 mod verification;
 
 use std::fs::{self, File};
@@ -53,13 +53,13 @@ use crate::ids::ShardId;
 use crate::store::{DiskTrust, StoreError, StoreOptions};
 
 pub use backup_directory::{BackupDirectory, PruneReport, backups_in};
-pub use contents::{Contents, Kind, SavedFiles, SavedShard, Snapshot};
-pub use cut::consistent_cut;
+pub use consistent_cut::consistent_cut;
 pub use file_pool::{FileList, FileListWriter, FilePool};
 pub use offline_archive::{Loss, OfflineArchive, save};
 pub use restore::{Restore, Target};
 pub(crate) use restore_state::{RestoreState, RestoredCluster};
 pub use shard_copy::ShardCopy;
+pub use table_of_contents::{Contents, Kind, SavedFiles, SavedShard, Snapshot};
 pub use verification::{verify_files, verify_parts};
 
 /// Function that gets the numbers of finished and of all shards or files.

@@ -19,8 +19,8 @@ use super::connection::{
     EARLY_BYTES_MAX, FrameHandler, HandshakeLimits, OtherCookie, ReadHalf, Wire, WriteHalf, split,
 };
 use super::encryption::Tls;
-use super::lookup;
 use super::shared_state::SharedState;
+use super::unlinked_lookup;
 
 /// Maximum number of incoming connections that wait for authentication.
 pub(super) const WAITING_MAX: usize = 16;
@@ -208,7 +208,7 @@ async fn serve(
 ) {
     let mut first = [0];
     let Some(Ok(1)) = in_time(&mut early, stream.peek(&mut first)).await else { return };
-    if first == [lookup::MARK] {
+    if first == [unlinked_lookup::MARK] {
         let _asked_again =
             in_time(&mut early, shared.lookup.answer(stream, &*shared.inbound)).await;
     } else if let Ok(tls) = shared.begin(false) {

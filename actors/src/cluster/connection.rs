@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
-use super::cast::{self, Next};
+use super::cast_format::{self, Next};
 use super::encryption::Tls;
 
 /// Free space in the buffer before each read, in bytes.
@@ -118,7 +118,7 @@ impl ReadHalf {
     /// Removes the frames at the beginning of the buffer.
     fn take_frames(&mut self) {
         while self.foreign == 0 {
-            match cast::next(&self.buffer) {
+            match cast_format::next(&self.buffer) {
                 Some(Next::Frame(at)) => {
                     let mut frame = self.buffer.split_to(at.end).freeze();
                     frame.advance(at.start);
@@ -406,9 +406,9 @@ mod tests {
     async fn frames_wait_until_the_session_is_ready_and_keep_their_order() {
         let (mut near, mut far) = pair().await;
         let mut bytes = Vec::new();
-        cast::append(&mut bytes, 1, b"first");
+        cast_format::append(&mut bytes, 1, b"first");
         bytes.extend(PING);
-        cast::append(&mut bytes, 1, b"second");
+        cast_format::append(&mut bytes, 1, b"second");
         far.write_all(&bytes).await.unwrap();
         let mut message = [0; PING.len()];
         near.reading.read_exact(&mut message).await.unwrap();
@@ -417,7 +417,7 @@ mod tests {
         near.pass.send(()).unwrap();
         // A frame that arrives in several pieces, and a message after it.
         let mut third = Vec::new();
-        cast::append(&mut third, 1, &[7; 100_000]);
+        cast_format::append(&mut third, 1, &[7; 100_000]);
         third.extend(PING);
         let (sent, read) =
             tokio::join!(far.write_all(&third), near.reading.read_exact(&mut message));
@@ -435,9 +435,9 @@ mod tests {
         let mut expected = Vec::new();
         for _ in 0..ROUNDS {
             near.writing.write_all(&PING).await.unwrap();
-            wire.send(|out| cast::append(out, 1, &[9; 60_000])).unwrap();
+            wire.send(|out| cast_format::append(out, 1, &[9; 60_000])).unwrap();
             expected.extend(PING);
-            cast::append(&mut expected, 1, &[9; 60_000]);
+            cast_format::append(&mut expected, 1, &[9; 60_000]);
         }
         let mut read = vec![0; expected.len()];
         let reading = tokio::time::timeout(LONG / 3, far.read_exact(&mut read));

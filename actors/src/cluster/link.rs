@@ -14,7 +14,7 @@ use bytes::Bytes;
 use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, ActorStatus};
 use ractor_cluster::{NodeSessionMessage, RactorMessage};
 
-use super::cast;
+use super::cast_format;
 use super::connection::Wire;
 use super::dialer::dial;
 use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
@@ -446,7 +446,7 @@ impl State {
         } else if let Some(wire) = session.wire.upgrade() {
             let to = session.router.get_id().pid();
             // If the connection is broken, its session ends.
-            let _ = wire.send(|out| frames.for_each(|frame| cast::append(out, to, frame)));
+            let _ = wire.send(|out| frames.for_each(|frame| cast_format::append(out, to, frame)));
         }
     }
 }

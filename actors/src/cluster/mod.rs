@@ -18,7 +18,7 @@
 //! logs payloads, so keep it at `info` or above.
 
 mod accept_guard;
-mod cast;
+mod cast_format;
 mod connection;
 mod dialer;
 mod encryption;
@@ -26,13 +26,13 @@ pub mod frame;
 mod frame_receiver;
 mod link;
 mod links;
-mod lookup;
 pub mod rules;
 mod send_buffer;
 mod shared_state;
 mod substitute_heartbeat;
 #[cfg(test)]
 mod tests;
+mod unlinked_lookup;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -48,8 +48,8 @@ use tokio::sync::{oneshot, watch};
 use crate::ids::{BootId, NodeId};
 use crate::packet::{Beat, Packet};
 
-pub use lookup::Lookup;
 pub use rules::{Class, Timing};
+pub use unlinked_lookup::Lookup;
 
 /// Time that `stop` waits for hanging name lookups.
 const LOOKUP_PATIENCE: Duration = Duration::from_millis(100);

@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Weak};
 
-use super::cast;
+use super::cast_format;
 use super::connection::Wire;
 use super::frame::{self, Head, Kind, Rest};
 use super::link::clock;
@@ -46,7 +46,7 @@ fn beat(shared: &Arc<SharedState>) {
                 ..head
             };
             // If the connection is broken, its session ends.
-            let _ = wire.send(|out| cast::append(out, to, &frame::bare(&head, None)));
+            let _ = wire.send(|out| cast_format::append(out, to, &frame::bare(&head, None)));
         }
     }
 }

@@ -6,7 +6,7 @@
 //! Each reader decodes the fields that it knows and ignores all others, so programs of different
 //! versions understand each other. The number of a removed field is never used again.
 
-mod records;
+mod log_positions;
 pub mod rules;
 #[cfg(test)]
 mod tests;
@@ -22,7 +22,7 @@ use crate::codec;
 use crate::ids::{NodeId, Timestamp};
 use crate::map::{ClusterMap, Contact, Moves};
 
-pub use records::{Record, Records};
+pub use log_positions::{Record, Records};
 
 /// Number of shards.
 pub const SHARDS: Field<u64> = Field::new(1);

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use super::directory::hash;
+use super::directory_digest::hash;
 use super::error::io;
 use super::id::directory_name;
 use super::record::{self, Read};

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 
 use super::catalogue::Catalogue;
-use super::copies::Copies;
 use super::error::io;
 use super::fault_injection::{Fault, Faults};
+use super::local_copies::Copies;
 use super::reader::OpenFile;
 use super::repair::Summary;
 use super::threads::{Areas, Threads};

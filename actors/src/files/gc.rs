@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
-use super::copies::names;
+use super::local_copies::names;
 use super::record::{self, Read, Record, delete};
 use super::{DIRECTORIES, Disk, FilesError, UploadName};
 use crate::clock;

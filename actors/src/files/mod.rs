@@ -9,24 +9,24 @@
 //!           users and no names of files.
 //! Fails by  returning an error to the caller. A full or damaged disk stops no chat.
 
+mod backup_inventory;
 mod catalogue;
 pub mod census;
-mod copies;
-mod directory;
+mod copy_tally;
+mod directory_digest;
 mod disk;
 mod error;
 mod fault_injection;
 mod gc;
 mod hashes;
 mod id;
-mod inventory;
+mod local_copies;
 mod pace;
 mod reader;
 mod record;
 pub mod repair;
 pub mod rules;
 mod scrub;
-mod tally;
 #[cfg(test)]
 mod tests;
 mod threads;
@@ -35,14 +35,14 @@ mod uploads;
 use serde::{Deserialize, Serialize};
 
 pub use catalogue::{CatalogueEntry, Entries};
-pub use copies::has_stored;
+pub use copy_tally::Tally;
 pub use disk::{Disk, DiskOptions, Reader};
 pub use error::FilesError;
 pub use fault_injection::{Fault, Step};
 pub use hashes::BLOCK_BYTES;
 pub use id::{DIRECTORIES, FileId, MediaKey, Purpose, UploadName, directory_name};
+pub use local_copies::has_stored;
 pub use record::{Plan, Stored};
-pub use tally::Tally;
 
 /// Progress of an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,10 +10,10 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::FilesError;
-use super::copies::Copies;
 use super::error::io;
 use super::hashes::BLOCK_BYTES;
 use super::id::FileId;
+use super::local_copies::Copies;
 use super::record::{Record, Stored};
 
 /// Open file with the blocks that were checked since it was opened.

@@ -20,13 +20,13 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use super::copies::{Copies, record_path};
 use super::disk::free_space;
 use super::error::io;
 use super::fault_injection::{Faults, Step};
 use super::gc::is_abandoned;
 use super::hashes::Hashes;
 use super::id::{FileId, UploadName};
+use super::local_copies::{Copies, record_path};
 use super::record::{self, Plan, Read, Record, Stored, delete, flush_directory};
 use super::threads::Job;
 use super::{FilesError, Progress};

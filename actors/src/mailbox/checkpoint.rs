@@ -33,11 +33,11 @@ use super::conversation_index;
 use super::devices::Devices;
 use super::erasure::PurgeSchedule;
 use super::groups::Memberships;
+use super::lazy_box::{Empty as _, LazyBox};
 use super::log::SealedRun;
 use super::password::Password;
-use super::peers::Peers;
+use super::peer_counters::Peers;
 use super::rules::Mailbox;
-use super::sparse::{Empty as _, Sparse};
 use super::time_index::TimeIndex;
 use crate::codec::{self, BadBytes};
 use crate::group::{AccessRules, Group};
@@ -67,7 +67,7 @@ pub struct Changes {
 pub struct CheckpointIndex {
     chunks: u16,
     open_log: Option<Number>,
-    rows_of: Sparse<RowRuns>,
+    rows_of: LazyBox<RowRuns>,
 }
 
 impl CheckpointIndex {

@@ -10,8 +10,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::indexed_queue::{IndexedQueue, Keyed};
+use super::lazy_box::LazyBox;
 use super::rules::Now;
-use super::sparse::Sparse;
 use crate::ids::Timestamp;
 use crate::message::CidUse;
 
@@ -33,7 +33,7 @@ impl Keyed for Row {
 /// The owner's recent `cid`s, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cids {
-    rows: Sparse<IndexedQueue<Row>>,
+    rows: LazyBox<IndexedQueue<Row>>,
 }
 
 impl Cids {

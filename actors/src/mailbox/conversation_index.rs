@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::sparse::Empty;
+use super::lazy_box::Empty;
 use crate::ids::{Conversation, MessageId, Number, Timestamp, millis};
 use crate::message::{Entry, EntryKind};
 

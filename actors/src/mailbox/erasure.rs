@@ -28,7 +28,7 @@
 //!
 //! `message/erasure.rs` replaces the content of one entry. Entries in memory lose it at once. Runs
 //! on disk, cached runs and the messages of a large group pass `Mailbox::hide_erased` on their way
-//! to a reader (`erased_ids.rs`). `router/group_messages.rs` also clears its cache of group
+//! to a reader (`erased_ids.rs`). `router/group_message_cache.rs` also clears its cache of group
 //! messages.
 //!
 //! # A message disappears

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use memberships::adds_user;
 pub(super) use memberships::{Membership, Memberships};
 
-use super::ledger::{Ledger, Row};
+use super::dedup_ledger::{Ledger, Row};
 use super::rules::{Effect, Fanout, Mailbox, Now};
 use crate::group::{Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};

@@ -12,7 +12,7 @@ use std::sync::LazyLock;
 
 use hashbrown::HashTable;
 
-use super::sparse::{Empty, Sparse};
+use super::lazy_box::{Empty, LazyBox};
 
 static SEED: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
@@ -59,7 +59,7 @@ impl<T: PartialEq> PartialEq for IndexedQueue<T> {
 
 impl<T: Eq> Eq for IndexedQueue<T> {}
 
-impl<T: Keyed + 'static> Sparse<IndexedQueue<T>> {
+impl<T: Keyed + 'static> LazyBox<IndexedQueue<T>> {
     /// Removes old rows (`IndexedQueue::forget`). A queue that never had rows takes no memory for
     /// it.
     pub(super) fn forget(&mut self, most: usize, may_go: impl Fn(&T) -> bool) {

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use super::devices::DEVICES_MAX;
+use super::lazy_box::Empty;
 use super::rules::Mailbox;
-use super::sparse::Empty;
 use crate::ids::{DeviceId, UserId};
 use crate::message::Refusal;
 use crate::message::keys::{Call, ChainEntry, ENTRIES_MAX, Package, Packages};

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use super::erasure::PurgeSchedule;
-use super::sparse::Sparse;
+use super::lazy_box::LazyBox;
 use crate::ids::{Number, Timestamp};
 use crate::message::Entry;
 
@@ -49,7 +49,7 @@ pub struct Log {
     /// Entries in memory: the newest ones, up to `head`.
     pub(super) warm: VecDeque<Entry>,
     /// Content to remove.
-    pub(super) purge: Sparse<PurgeSchedule>,
+    pub(super) purge: LazyBox<PurgeSchedule>,
 }
 
 impl PartialEq for Log {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::lazy_box::Empty;
 use super::rules::{Effect, Mailbox, Now};
-use super::sparse::Empty;
 use crate::ids::DeviceId;
 use crate::message::Refusal;
 use crate::message::access::{Access, Grant, LoginId, Revocation};

@@ -2,7 +2,7 @@
 //!
 //! Owns      the send queue (`SendQueue`): proposals in flight, and acknowledgements waiting to be
 //!           merged. The mailbox's lasting content is part of the shard's replicated state
-//!           (`rules`, `log`, `ledger`, `cids`). Its disk format is in `checkpoint`.
+//!           (`rules`, `log`, `dedup_ledger`, `cids`). Its disk format is in `checkpoint`.
 //! Promises  proposes the messages of one session in the order in which they were sent. Answers
 //!           each proposal once, or reports that the session's stream is broken.
 //! Never     reads a message body, knows whether the user is online, or touches disk or network.
@@ -23,10 +23,10 @@
 //! | subject | modules |
 //! |---|---|
 //! | entries and their indexes | `log`, `conversation_index`, `time_index`, `backlog_size` |
-//! | repeated messages | `ledger`, `cids` |
-//! | delivery and reading | `devices`, `peers`, `receipts` |
+//! | repeated messages | `dedup_ledger`, `cids` |
+//! | delivery and reading | `devices`, `peer_counters`, `receipts` |
 //! | groups | `groups` |
-//! | account | `password`, `logins`, `user_settings`, `subscriptions`, `key_directory` |
+//! | account | `password`, `logins`, `user_settings`, `push_subscriptions`, `key_directory` |
 //! | deletion | `expiry`, [`erasure`] |
 //!
 //! `queries` and `history` only read it.
@@ -45,6 +45,7 @@ pub mod change;
 pub mod checkpoint;
 pub mod cids;
 pub mod conversation_index;
+pub mod dedup_ledger;
 pub mod devices;
 mod dispatch;
 pub mod erasure;
@@ -53,18 +54,17 @@ pub mod groups;
 pub mod history;
 mod indexed_queue;
 pub mod key_directory;
-pub mod ledger;
+mod lazy_box;
 pub mod log;
 mod logins;
 mod password;
-pub mod peers;
+pub mod peer_counters;
+mod push_subscriptions;
 mod queries;
 mod receipts;
 pub mod rules;
 pub mod send_queue;
 mod sign_in;
-mod sparse;
-mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod time_index;

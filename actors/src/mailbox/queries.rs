@@ -4,7 +4,7 @@ use super::cids::Cids;
 use super::devices::Device;
 use super::key_directory::KeyDirectory;
 use super::log::Log;
-use super::peers::Peer;
+use super::peer_counters::Peer;
 use super::rules::Mailbox;
 use super::sign_in::SignIn;
 use super::user_settings::UserSettings;

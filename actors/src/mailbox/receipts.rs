@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::groups::Membership;
-use super::peers::Peer;
+use super::peer_counters::Peer;
 use super::rules::{Effect, Mailbox, Now};
 use crate::group::Watermarks;
 use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};

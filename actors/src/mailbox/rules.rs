@@ -12,17 +12,17 @@ use serde::{Deserialize, Serialize};
 use super::backlog_size::BacklogSize;
 use super::cids::Cids;
 use super::conversation_index::ConversationIndex;
+use super::dedup_ledger::{Ledger, Row};
 use super::devices::Devices;
 use super::erasure::ErasedIds;
 use super::groups::Memberships;
 use super::key_directory::KeyDirectory;
-use super::ledger::{Ledger, Row};
+use super::lazy_box::LazyBox;
 use super::log::Log;
 use super::password::Password;
-use super::peers::Peers;
+use super::peer_counters::Peers;
+use super::push_subscriptions::Subscriptions;
 use super::sign_in::SignIn;
-use super::sparse::Sparse;
-use super::subscriptions::Subscriptions;
 use super::time_index::TimeIndex;
 use super::user_settings::UserSettings;
 use crate::group::{Group, Roster, Watermarks};
@@ -158,20 +158,20 @@ pub struct Mailbox {
     /// The group itself, if the owner is a group.
     pub(super) group: Option<Box<Group>>,
     /// Conversation of each entry.
-    pub(super) conversations: Sparse<ConversationIndex>,
+    pub(super) conversations: LazyBox<ConversationIndex>,
     /// Messages erased for everyone.
     pub(super) erasures: ErasedIds,
     /// Whether the account was erased.
     pub(super) erased: bool,
     /// The owner's profile, block list and privacy settings.
-    pub(super) user_settings: Sparse<UserSettings>,
+    pub(super) user_settings: LazyBox<UserSettings>,
     /// The owner's logins and revoked tokens.
-    pub(super) access: Sparse<Access>,
+    pub(super) access: LazyBox<Access>,
     pub(super) subscriptions: Subscriptions,
     /// Device chain and key packages, if the owner is a key directory.
-    pub(super) keys: Sparse<KeyDirectory>,
+    pub(super) keys: LazyBox<KeyDirectory>,
     /// The owner's passkeys, reset link and invitations.
-    pub(super) sign_in: Sparse<SignIn>,
+    pub(super) sign_in: LazyBox<SignIn>,
 }
 
 impl Mailbox {
@@ -193,14 +193,14 @@ impl Mailbox {
             cids: Cids::default(),
             memberships: Memberships::default(),
             group: None,
-            conversations: Sparse::default(),
+            conversations: LazyBox::default(),
             erasures: ErasedIds::default(),
             erased: false,
-            user_settings: Sparse::default(),
-            access: Sparse::default(),
+            user_settings: LazyBox::default(),
+            access: LazyBox::default(),
             subscriptions: Subscriptions::default(),
-            keys: Sparse::default(),
-            sign_in: Sparse::default(),
+            keys: LazyBox::default(),
+            sign_in: LazyBox::default(),
         }
     }
 

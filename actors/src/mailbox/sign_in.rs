@@ -9,9 +9,9 @@ use invitations::Invitations;
 use passkeys::Passkeys;
 use serde::{Deserialize, Serialize};
 
+use super::lazy_box::Empty;
 use super::password::Password;
 use super::rules::{Effect, ISSUER_MARK, Mailbox, Now};
-use super::sparse::Empty;
 use crate::message::Refusal;
 use crate::message::access::Revocation;
 use crate::message::sign_in::{

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::lazy_box::Empty;
 use super::rules::{Effect, Mailbox};
-use super::sparse::Empty;
 use crate::directory::AccountSummary;
 use crate::ids::{Conversation, Seq, UserId};
 use crate::message::Refusal;

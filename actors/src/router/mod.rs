@@ -8,26 +8,26 @@
 //!           repeats it.
 //! Fails by  nothing of its own, because it is only shared memory.
 
-mod admission;
 mod backup;
 pub mod cluster_clock;
 mod erase_message;
-pub mod group_messages;
+pub mod group_message_cache;
 mod heartbeats;
-mod inbound;
 mod leader_changes;
 mod leader_requests;
 mod membership;
+mod node_admission;
 mod peers;
 mod profile_cache;
 mod registers;
+mod session_events;
 mod signals;
 mod user_list;
 
-pub use admission::Introduction;
 pub use heartbeats::Peer;
-pub use inbound::Inbound;
+pub use node_admission::Introduction;
 pub use profile_cache::ProfilePurpose;
+pub use session_events::Inbound;
 pub use user_list::UserPage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -37,10 +37,10 @@ use std::time::{Duration, Instant};
 
 use ractor::ActorRef;
 
-use self::admission::Admission;
 use self::cluster_clock::ClusterClock;
-use self::group_messages::GroupMessageCache;
+use self::group_message_cache::GroupMessageCache;
 use self::membership::Membership;
+use self::node_admission::Admission;
 use self::peers::PeerAccess;
 use crate::clock::Clock;
 use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};

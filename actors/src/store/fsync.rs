@@ -9,10 +9,10 @@
 //! On other systems, sled always uses `fsync`.
 
 #[cfg(target_os = "linux")]
-mod filter;
+mod seccomp_filter;
 
 #[cfg(target_os = "linux")]
-pub use filter::{install_real_fsync, real_fsync_installed};
+pub use seccomp_filter::{install_real_fsync, real_fsync_installed};
 
 /// Does nothing, because only Linux needs a filter.
 #[cfg(not(target_os = "linux"))]

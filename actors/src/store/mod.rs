@@ -1,7 +1,7 @@
 //! Store: durable storage of one node.
 //!
 //! Owns      the data directory: `node.id` (identity), `births` (incarnation record),
-//!           `progress` (records of the other nodes), `map` (cluster map), `LOCK`, `journal/` (Raft
+//!           `peer_progress` (records of the other nodes), `map` (cluster map), `LOCK`, `journal/` (Raft
 //!           logs of all shards) and `state/` (their checkpoints).
 //!           Only one process uses it at a time.
 //! Promises  confirmed writes survive a power cut. Unreadable data is an error that names the file
@@ -39,8 +39,8 @@ mod identity;
 mod incarnations;
 mod journal;
 mod map;
+mod peer_progress;
 mod permissions;
-mod progress;
 mod resource_check;
 mod size;
 mod start_progress;
@@ -64,7 +64,7 @@ pub use journal::{
     Durability, Fatal, Journal, JournalOptions, JournalStats, LogStart, Record, Recovered, Written,
 };
 pub use map::MapStore;
-pub use progress::ProgressStore;
+pub use peer_progress::ProgressStore;
 pub use resource_check::check_resources;
 
 /// Minimum number of replicas with which a shard can restore a lost one.
@@ -433,14 +433,14 @@ impl Recovered {
 pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     let record = checkpoints::value_log::fuzz(bytes);
     let (image, log) = (checkpoints::layout::fuzz(bytes), journal::fuzz(bytes));
-    let own = identity::fuzz(bytes) || incarnations::fuzz(bytes) || progress::fuzz(bytes);
+    let own = identity::fuzz(bytes) || incarnations::fuzz(bytes) || peer_progress::fuzz(bytes);
     own || map::fuzz(bytes) || record || image || log
 }
 
 /// For fuzzing: returns valid files and values.
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let mut seeds = journal::seeds();
-    seeds.extend([identity::seed(), incarnations::seed(), progress::seed(), map::seed()]);
+    seeds.extend([identity::seed(), incarnations::seed(), peer_progress::seed(), map::seed()]);
     seeds.push(checkpoints::layout::seed());
     seeds
 }

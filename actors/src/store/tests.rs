@@ -12,14 +12,14 @@ use super::*;
 use crate::ids::NodeId;
 
 mod checkpoints;
-mod damage;
-mod damaged_data;
 mod directory;
 mod failures;
 mod incarnations;
 mod journal;
+mod journal_damage;
 mod key_list;
 mod permissions;
+mod set_aside_data;
 
 const WAIT: Duration = Duration::from_secs(120);
 

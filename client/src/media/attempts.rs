@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use hyper::Method;
 use serde::Deserialize;
 
-use super::exchange::Interruption;
+use super::http_requests::Interruption;
 use super::{Media, MediaError};
 use crate::clock::monotonic;
 use crate::reconnect::Backoff;

@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::attempts::Node;
-use super::exchange::{Interruption, Link, SILENCE_MAX, accepted, header, nothing};
 use super::format::{Opener, stored_length};
+use super::http_requests::{Interruption, Link, SILENCE_MAX, accepted, header, nothing};
 use super::transfer_handle::{self, Phase, Reporter, Transfer};
 use super::upload_source::Decompressor;
 use super::{Attachment, Media, MediaError};

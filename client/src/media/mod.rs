@@ -17,14 +17,14 @@
 //! | `upload`, `download` | transfers |
 //! | `transfer_handle` | handle of a running transfer |
 //! | `attempts` | choice of the node, retries |
-//! | `exchange` | HTTP requests with streamed bodies |
+//! | `http_requests` | HTTP requests with streamed bodies |
 //! | `plain_files` | files that are encrypted already |
 
 mod attachment;
 mod attempts;
 mod download;
-mod exchange;
 mod format;
+mod http_requests;
 #[cfg(feature = "encryption")]
 mod plain_files;
 #[cfg(test)]
@@ -156,7 +156,7 @@ impl Media {
     }
 }
 
-impl From<Failed> for exchange::Interruption {
+impl From<Failed> for http_requests::Interruption {
     fn from(failed: Failed) -> Self {
         match failed {
             Failed::Refused(fault) => Self::Refused(fault),

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::attempts::Node;
-use super::exchange::{Body, Interruption, Link, accepted, nothing};
+use super::http_requests::{Body, Interruption, Link, accepted, nothing};
 use super::{Media, MediaError};
 
 /// Timeout for the body of a response.

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::attempts::Node;
-use super::exchange::{Body, Interruption, Link, accepted, header, nothing};
+use super::http_requests::{Body, Interruption, Link, accepted, header, nothing};
 use super::transfer_handle::{self, Phase, Reporter, Transfer};
 use super::upload_source::{Content, UploadSource, prepare};
 use super::{Attachment, Media, MediaError};

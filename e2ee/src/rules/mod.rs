@@ -10,7 +10,6 @@
 //!           random numbers.
 //! Fails by  a refusal with a text for the user.
 
-mod changes;
 mod devices;
 mod earlier_answers;
 mod earlier_messages;
@@ -20,6 +19,7 @@ mod key_packages;
 mod memberships;
 mod outbound;
 mod readers;
+mod state_diff;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,7 +33,6 @@ use crate::mls::{Identity, Members, Secrets, Unusable, ValidPackage};
 use earlier_messages::Earlier;
 use memberships::Membership;
 
-pub(crate) use changes::Change;
 pub use devices::{Approval, ApproveError, Contact, Keys};
 pub use earlier_answers::split_answer;
 pub use earlier_messages::{Readable, Task};
@@ -41,6 +40,7 @@ pub use inbound::{Incoming, Opened, Unreadable};
 pub use key_packages::{Supply, Upload};
 pub use outbound::{Outgoing, Refusal, Sealed};
 pub use readers::{Readers, Unencrypted};
+pub(crate) use state_diff::Change;
 
 /// Time for which a device chain is used without asking a node again.
 const CHAIN_FRESH: Duration = Duration::from_secs(60 * 60);

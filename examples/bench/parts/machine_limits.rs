@@ -65,7 +65,7 @@ pub(crate) async fn floors(stage: &Stage) -> anyhow::Result<Found> {
     for (at, (what, unit)) in whats.into_iter().enumerate() {
         found.figures.push(Figure::new(what, unit, columns.take(at)));
     }
-    found.figures.extend(super::file_limits::figures(stage).await?);
+    found.figures.extend(super::file_step_costs::figures(stage).await?);
     Ok(found)
 }
 

@@ -4,9 +4,9 @@ mod backup;
 mod comparison;
 mod connections;
 mod directory;
-mod events;
 mod failures;
-mod file_limits;
+mod file_step_costs;
+mod kernel_events;
 mod machine_limits;
 mod media;
 mod messages;
@@ -195,7 +195,7 @@ impl Part {
             Self::Offline => messages::offline(stage).await,
             Self::Groups => messages::groups(stage).await,
             Self::Cpu => connections::cpu(stage).await,
-            Self::Events => events::events(stage).await,
+            Self::Events => kernel_events::events(stage).await,
             Self::Idle => connections::idle(stage).await,
             Self::Storm => failures::storm(stage).await,
             Self::Directory => directory::directory(stage).await,

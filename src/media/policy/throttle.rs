@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use actors::clock;
 use actors::rate_limit::charge;
 
-use crate::traffic;
+use crate::traffic_metrics;
 
 /// Minimum speed of all uploads together, in bytes per second.
 const SLOWEST: f64 = 16.0 * 1_048_576.0;
@@ -90,7 +90,7 @@ impl Throttle {
     /// Waits until an upload may continue with these bytes.
     pub(crate) async fn wait(&self, bytes: usize) {
         let now = clock::monotonic().saturating_duration_since(self.start);
-        let wait = self.take(bytes, now, traffic::accepted);
+        let wait = self.take(bytes, now, traffic_metrics::accepted);
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use testkit::capacity::{self, Load};
 use testkit::chaos::{Counts, FAULTS, Fault, KILLS, Plan, judge, run};
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Duration of the fault injection.
 const LASTS: Duration = Duration::from_secs(100);

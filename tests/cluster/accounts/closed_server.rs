@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use testkit::client::web::{self, Answer, PASSWORD};
 use testkit::cluster::Cluster;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 pub(super) struct ClosedServer {
     pub(super) cluster: Cluster,

@@ -16,7 +16,7 @@ use testkit::cluster::{Cluster, SECRET};
 use testkit::deadline::eventually;
 
 use crate::operations::backup::done;
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Client of a user or of the operator.
 struct Api {

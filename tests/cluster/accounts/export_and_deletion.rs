@@ -7,7 +7,7 @@ use testkit::client::socket::Socket;
 use testkit::client::web::call;
 use testkit::cluster::{Cluster, User};
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Checks that a deleted user can neither receive messages nor log in.
 async fn is_gone(cluster: &Cluster, gone: &User, other: &mut Socket, cid: &str) {

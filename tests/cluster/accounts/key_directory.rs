@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use testkit::client::web::{self, Answer};
 use testkit::cluster::{Cluster, User};
 
-use crate::program::{ROOKERY, shared};
+use crate::program_under_test::{ROOKERY, shared};
 
 /// Returns an entry of a device chain. Nodes do not check the signature.
 fn entry(user: &User, n: u64, previous: Option<&str>, change: &str) -> String {

@@ -22,7 +22,7 @@ use testkit::cluster::config_edit::edited_copy;
 use testkit::deadline::eventually;
 use tokio::net::TcpListener;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 const BACK: &str = "http://127.0.0.1/chat/";
 const CLIENT_SECRET: &str = "a secret & more";

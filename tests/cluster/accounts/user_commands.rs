@@ -13,7 +13,7 @@ use testkit::cluster::Cluster;
 use testkit::deadline::eventually;
 use tokio::time::{Instant, sleep_until};
 
-use crate::program::{ROOKERY, shared};
+use crate::program_under_test::{ROOKERY, shared};
 
 /// Runs `rookery user` with the configuration of a cluster, and this text as standard input.
 fn user(cluster: &Cluster, arguments: &[&str], input: &str) -> Output {

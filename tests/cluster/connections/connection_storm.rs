@@ -14,7 +14,7 @@ use testkit::cluster::{Cluster, User};
 use testkit::deadline::PATIENCE;
 use tokio::sync::watch;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Connects and authenticates, and retries until both succeed.
 async fn come_in(url: &str, user: &User) -> Socket {

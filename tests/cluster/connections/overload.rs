@@ -14,7 +14,7 @@ use testkit::cluster::{Cluster, User};
 use testkit::deadline::{PATIENCE, eventually};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Maximum number of messages in flight on the node. Users with many messages share seven eighths
 /// of it.

@@ -21,7 +21,7 @@ use turn_types::stun::message::{
     MessageWrite, MessageWriteExt, MessageWriteVec, Method,
 };
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Id of all requests.
 const ID: u128 = 7;

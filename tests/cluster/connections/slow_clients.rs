@@ -10,7 +10,7 @@ use testkit::client::traffic::Traffic;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::PATIENCE;
 
-use crate::program::{ROOKERY, shared};
+use crate::program_under_test::{ROOKERY, shared};
 
 /// Number of events that a node sends without an acknowledgement, as announced in `hello`.
 const WINDOW: u64 = 256;

@@ -26,7 +26,7 @@ use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::files::copies::answers;
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Variable with the address of the node, for a process of its own.
 const URL: &str = "ROOKERY_TEST_URL";

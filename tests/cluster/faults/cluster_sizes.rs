@@ -5,7 +5,7 @@ use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Starts a cluster and sends messages from the first to the last node.
 async fn check(nodes: u16) -> Cluster {

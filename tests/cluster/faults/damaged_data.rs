@@ -11,7 +11,7 @@ use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Returns all files below a directory, largest first.
 fn files(below: &Path) -> Vec<PathBuf> {

@@ -11,8 +11,8 @@ use testkit::cluster::config_edit::{edited, edited_copy};
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::program::ROOKERY;
-use crate::sweep;
+use crate::program_under_test::ROOKERY;
+use crate::sweep_switch;
 
 /// Accounts in shards of all nodes, with messages from each user to the next one.
 struct Accounts {
@@ -101,7 +101,7 @@ async fn all_nodes_have_all_shards(cluster: &Cluster) {
 
 #[tokio::test]
 async fn nodes_with_edited_replicas_lose_no_data() {
-    for edits in sweep::values([[1, 3, 1]], [[1, 3, 1], [3, 1, 3], [1, 2, 3]]) {
+    for edits in sweep_switch::values([[1, 3, 1]], [[1, 3, 1], [3, 1, 3], [1, 2, 3]]) {
         let cluster = start(edits[0]).await;
         let mut accounts = Accounts::create(&cluster).await;
         let (carol, dave) = (cluster.user("carol").await, cluster.user("dave").await);
@@ -154,7 +154,7 @@ async fn an_unmounted_disk_with_the_only_replica_of_a_shard_is_never_replaced() 
 
 #[tokio::test]
 async fn nodes_with_different_numbers_of_replicas_lose_no_data() {
-    for (replicas, odd) in sweep::values([(1, 3)], [(1, 3), (3, 1)]) {
+    for (replicas, odd) in sweep_switch::values([(1, 3)], [(1, 3), (3, 1)]) {
         let cluster = start(replicas).await;
         let accounts = Accounts::create(&cluster).await;
         let (carol, dave) =

@@ -11,9 +11,9 @@ use testkit::cluster::Cluster;
 use testkit::cluster::config_edit::edited_copy;
 use toml::{Table, Value};
 
-use crate::chat::{Chat, assert_nothing_moved};
-use crate::program::ROOKERY;
-use crate::sweep;
+use crate::offline_fixture::{Chat, assert_nothing_moved};
+use crate::program_under_test::ROOKERY;
+use crate::sweep_switch;
 
 /// Name of the node with the edited file.
 const ODD: &str = "c";
@@ -201,7 +201,9 @@ async fn nodes_with_edited_files_lose_no_data() {
     let (carol, dave) = (cluster.user("carol").await, cluster.user("dave").await);
     let traffic = Traffic::start(&carol, &cluster.urls(), &dave, &cluster.urls());
     traffic.goes_on(20).await;
-    for edit in sweep::values(edits().take(4).collect::<Vec<_>>(), edits().collect::<Vec<_>>()) {
+    for edit in
+        sweep_switch::values(edits().take(4).collect::<Vec<_>>(), edits().collect::<Vec<_>>())
+    {
         edit_and_restore(&chat, &traffic, edit).await;
     }
     traffic.finish().await;

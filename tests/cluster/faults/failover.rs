@@ -8,7 +8,7 @@ use testkit::client::traffic::Traffic;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Starts three nodes and creates two users. `leader` leads the shard of the recipient, and another
 /// node leads that of the sender.

@@ -13,7 +13,7 @@ use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
 use crate::files::copies::answers;
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Log message of a node that must not join the cluster yet.
 const WAITS: &str = "this node lost its data";

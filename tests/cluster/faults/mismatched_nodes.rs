@@ -17,7 +17,7 @@ use testkit::cluster::{Cluster, SECRET};
 use testkit::deadline::eventually;
 use tokio::time::Instant;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Writes a copy of the configuration with one text replaced.
 fn changed(cluster: &Cluster, from: &str, to: &str) -> PathBuf {

@@ -11,9 +11,9 @@ use testkit::cluster::Cluster;
 use testkit::cluster::disks::{SmallDisk, slowed};
 use testkit::cluster::resource_limits::Resource;
 
-use crate::chat::{Chat, assert_nothing_moved};
-use crate::program::ROOKERY;
-use crate::sweep;
+use crate::offline_fixture::{Chat, assert_nothing_moved};
+use crate::program_under_test::ROOKERY;
+use crate::sweep_switch;
 
 /// Time that a starved node runs after its start, unless it becomes ready or ends.
 const GRACE: Duration = Duration::from_secs(3);
@@ -46,7 +46,7 @@ async fn nodes_with_few_open_files_lose_no_data() {
     let _share = capacity::reserve(Load::Heavy);
     let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     chat.cluster.kill9_all();
-    for limit in sweep::values(vec![10, 22, 40, 56], 10..=64) {
+    for limit in sweep_switch::values(vec![10, 22, 40, 56], 10..=64) {
         let command = || Resource::Files.limited(limit, Path::new(ROOKERY.path));
         chat.survives(&format!("{limit} open files"), "raise the limit of open files", command)
             .await;
@@ -63,7 +63,7 @@ async fn nodes_with_few_threads_lose_no_data() {
     }
     let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     chat.cluster.kill9_all();
-    for limit in sweep::values(vec![1, 16, 20, 30], 1..=40) {
+    for limit in sweep_switch::values(vec![1, 16, 20, 30], 1..=40) {
         let command = || Resource::Threads.limited(limit, Path::new(ROOKERY.path));
         chat.survives(&format!("{limit} threads"), "raise the limit of threads", command).await;
         chat.recovers().await;
@@ -86,7 +86,7 @@ async fn nodes_with_full_disks_lose_no_data() {
     let mut chat = Chat::start(cluster).await;
     chat.cluster.kill9_all();
     let kib = [0, 4, 16, 64, 256, 1_024, 4_096, 16_384, 32_768, 65_536, 131_072];
-    for free in sweep::values([0, 1_024], kib) {
+    for free in sweep_switch::values([0, 1_024], kib) {
         for disk in &disks {
             disk.fill(free << 10).await.unwrap();
         }
@@ -103,7 +103,7 @@ async fn nodes_with_slow_disks_start_and_lose_no_data() {
     let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     chat.store(100, 20_000).await;
     for bytes_per_second in
-        sweep::values([1_000_000], [1_000_000, 2_000_000, 4_000_000, 16_000_000])
+        sweep_switch::values([1_000_000], [1_000_000, 2_000_000, 4_000_000, 16_000_000])
     {
         chat.cluster.kill9_all();
         chat.cluster.start_all();

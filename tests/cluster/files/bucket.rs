@@ -15,7 +15,7 @@ use testkit::deadline::eventually;
 
 use crate::files::transfers::{File, MIB, ask, copies, create, offset, patch, upload};
 use crate::operations::backup::{done, serves_files, uploads};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Mock of an object storage. Ends with the test.
 struct Storage {

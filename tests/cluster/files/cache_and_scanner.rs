@@ -18,7 +18,7 @@ use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
 use crate::files::transfers::{File, ask, copies, upload};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 const MIB: usize = 1 << 20;
 

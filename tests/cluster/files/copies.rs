@@ -8,7 +8,7 @@ use testkit::cluster::config_edit::edited;
 use testkit::deadline::eventually;
 
 use crate::files::transfers::{File, copies, upload};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Setting with which a node accepts no copies.
 pub(crate) const FULL_DISK: &str = "media.free_min_mib = 1073741824";

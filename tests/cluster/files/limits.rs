@@ -9,7 +9,7 @@ use testkit::cluster::Cluster;
 use testkit::cluster::config_edit::edited_copy;
 
 use crate::files::transfers::{File, ask};
-use crate::program::{ROOKERY, shared};
+use crate::program_under_test::{ROOKERY, shared};
 
 const MIB: usize = 1 << 20;
 

@@ -12,7 +12,7 @@ use testkit::client::mock_server;
 use testkit::cluster::Cluster;
 
 use crate::files::transfers::{File, MIB, create, offset, patch};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Mock of the bucket `b`, with the protocol of Amazon.
 #[derive(Default)]

@@ -19,7 +19,7 @@ use testkit::deadline::eventually;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 pub(crate) const MIB: usize = 1 << 20;
 

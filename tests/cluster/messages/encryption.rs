@@ -15,7 +15,7 @@ use testkit::deadline::PATIENCE;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 
-use crate::program::{ROOKERY, shared};
+use crate::program_under_test::{ROOKERY, shared};
 
 /// Client that encrypts its messages.
 struct Device {

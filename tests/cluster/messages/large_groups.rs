@@ -8,7 +8,7 @@ use testkit::client::socket::Socket;
 use testkit::client::web;
 use testkit::cluster::{Cluster, User};
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Number of passive members. They make the group large.
 const SILENT: usize = 30;

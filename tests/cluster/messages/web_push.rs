@@ -19,7 +19,7 @@ use testkit::client::web;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Request that the push service has received.
 #[derive(Debug, Clone)]

@@ -8,9 +8,9 @@ use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 
-use crate::chat::Chat;
+use crate::offline_fixture::Chat;
 use crate::operations::backup::{serves_files, uploads};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Saves these data directories to `to`. Returns the exit code, and the output with the errors.
 fn archive(data: &[&Path], to: &Path) -> (Option<i32>, String) {

@@ -13,9 +13,9 @@ use testkit::client::web;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::chat::Chat;
 use crate::files::transfers::{File, MIB, download, upload};
-use crate::program::ROOKERY;
+use crate::offline_fixture::Chat;
+use crate::program_under_test::ROOKERY;
 
 /// Runs a command with `--json` beside the clients of the test. Returns its exit code, its report
 /// and all its output.

@@ -14,7 +14,7 @@ use testkit::cluster::Cluster;
 use testkit::cluster::ports::Block;
 use testkit::deadline::{PATIENCE, eventually};
 
-use crate::program::{ROOKERY, shared};
+use crate::program_under_test::{ROOKERY, shared};
 
 /// A running `rookery dev`. It is killed when the test ends; its nodes then stop by themselves.
 struct Dev {

@@ -6,7 +6,7 @@ use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::deadline::eventually;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 #[tokio::test]
 async fn an_operator_empties_a_node_and_takes_it_back() {

@@ -9,7 +9,7 @@ use testkit::client::web;
 use testkit::cluster::{COOKIE, Cluster, SECRET};
 use testkit::deadline::eventually;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Text of the messages. It occurs nowhere else.
 const BODY: &str = "xylophone at the quiet harbour";

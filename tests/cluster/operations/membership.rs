@@ -18,7 +18,7 @@ use toml::Table;
 
 use crate::files::copies::{FULL_DISK, answers};
 use crate::files::transfers::{self, File};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Prepares five machines. Few shards keep the moves short.
 fn machines() -> Cluster {

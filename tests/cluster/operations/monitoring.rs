@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use testkit::client::socket::Socket;
 use testkit::client::web;
 
-use crate::program::shared;
+use crate::program_under_test::shared;
 
 const ALERTS: &str = include_str!("../../../ops/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../../ops/dashboard.json");

@@ -6,7 +6,7 @@ use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::deadline::eventually;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 #[tokio::test]
 async fn one_node_reports_the_figures_of_all_and_the_missing_parts() {

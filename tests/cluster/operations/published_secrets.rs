@@ -13,7 +13,7 @@ use testkit::cluster::{Cluster, User};
 
 use crate::files::copies::answers;
 use crate::files::transfers::{File, copies, download, upload};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 #[tokio::test]
 async fn published_secrets_are_refused_and_replaced_without_a_loss() {

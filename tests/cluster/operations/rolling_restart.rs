@@ -22,7 +22,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Load balancer that asks `readyz` of each node regularly.
 #[derive(Clone, Default)]

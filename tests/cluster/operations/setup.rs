@@ -13,7 +13,7 @@ use testkit::cluster::ports::{Addresses, Block};
 use testkit::cluster::{NodeProcess, probe};
 use testkit::deadline::{PATIENCE, eventually};
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Empty directory with ports. Calls use the port of the fourth node, the authority that of the fifth.
 struct Machine {

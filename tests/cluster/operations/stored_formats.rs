@@ -15,7 +15,7 @@ use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 const PASSWORD: &str = "correct horse";
 const OLDEST: u32 = 3;

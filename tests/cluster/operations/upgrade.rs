@@ -24,10 +24,10 @@ use testkit::cluster::disks::copy_directory;
 use testkit::deadline::eventually;
 
 use crate::accounts::key_directory::{call, publish};
-use crate::chat::Chat;
+use crate::offline_fixture::Chat;
 use crate::operations::backup;
 use crate::operations::stored_formats::{login, record, register};
-use crate::program::ROOKERY;
+use crate::program_under_test::ROOKERY;
 
 /// Path of the previous release. `.ci/build-previous` builds it.
 const PREVIOUS: &str = "ROOKERY_PREVIOUS";

@@ -1,7 +1,7 @@
 // Sheet that saves a conversation as a ZIP file.
 
 import { exportChat } from "./export.js";
-import { SafeNames } from "./files.js";
+import { SafeNames } from "./file-names.js";
 import { chooseTarget } from "./export-target.js";
 import { avatar } from "../ui/avatar.js";
 import { busyWith } from "../ui/busy-tabs.js";

@@ -6,7 +6,7 @@ import { asWritten } from "../messages/imported-messages.js";
 import { changeText } from "../messages/change-text.js";
 import { callOf, isUnreadable } from "../messages/message-text.js";
 import { requestLines } from "../payments/rules.js";
-import { SafeNames } from "./files.js";
+import { SafeNames } from "./file-names.js";
 import { FORMAT } from "./own-format.js";
 import { pageOf } from "./page.js";
 import { ZipWriter } from "./zip-writer.js";

@@ -6,7 +6,7 @@
 import { allMessages, sendOnce } from "../../client/archive.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { importOf } from "../messages/imported-messages.js";
-import { typeOf } from "./files.js";
+import { typeOf } from "./file-names.js";
 import { divideLongMessages, draftFor } from "./outgoing-messages.js";
 import { nameFor } from "./text-file.js";
 import { ArchiveError } from "./zip-reader.js";

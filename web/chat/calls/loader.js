@@ -6,7 +6,7 @@ import { toastError } from "../ui/toast.js";
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("./call.js").CallSignal} CallSignal */
-/** @typedef {import("./control.js").CallControl} CallControl */
+/** @typedef {import("./current-call.js").CallControl} CallControl */
 
 /** Handles calls of the user, and rings of others. @param {Chat} chat */
 export function receiveCalls(chat) {
@@ -15,7 +15,7 @@ export function receiveCalls(chat) {
   /** @type {Promise<CallControl> | undefined} */
   let loading;
   const load = () => {
-    loading ??= import("./control.js").then(({ CallControl }) => new CallControl(chat));
+    loading ??= import("./current-call.js").then(({ CallControl }) => new CallControl(chat));
     loading.catch(() => {
       // The callers report the failure. The next call tries again.
       loading = undefined;

@@ -63,7 +63,7 @@ async function start(chat) {
     const device = chat.me.value?.device ?? "";
     if (state === "active" && localStorage.getItem(ANNOUNCED) !== device) {
       localStorage.setItem(ANNOUNCED, device);
-      announcing = import("./announcement.js").then(
+      announcing = import("./new-device-announcement.js").then(
         ({ announce }) => announce(chat, running).then(() => true),
         () => {
           // Without the module, the next start of the page tries again.

@@ -3,7 +3,7 @@
 
 import { Nodes } from "../../client/http.js";
 import { isSilent, project } from "../../client/kinds.js";
-import { Preview } from "../../e2ee/preview.js";
+import { Preview } from "../../e2ee/notification-preview.js";
 import { readSnapshot } from "../../e2ee/row-snapshot.js";
 import { chooseLanguage } from "../i18n/language.js";
 import { t, useLanguage } from "../i18n/translation.js";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { SafeNames } from "../archive/files.js";
+import { SafeNames } from "../archive/file-names.js";
 import { divideLongMessages, draftFor } from "../archive/outgoing-messages.js";
 import { openArchive } from "../archive/reader.js";
 import { readOwnFormat } from "../archive/own-format.js";

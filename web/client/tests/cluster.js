@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import WebSocket from "ws";
 import { DEADLINE } from "../../tests/support/eventually.js";
-import { builtPages } from "../../tests/support/pages.js";
+import { builtPages } from "../../tests/support/built-bundle.js";
 import { openChat } from "../rookery.js";
 import { reservePorts } from "./ports.js";
 

@@ -13,7 +13,7 @@ import { reservePorts } from "../../client/tests/ports.js";
 import { flows, keepConnections, press } from "./call-pages.js";
 import { attach, photo } from "../support/attachments.js";
 import { browserTest, messages, say } from "../support/browser.js";
-import { filesWith } from "../support/disks.js";
+import { filesWith } from "../support/disk-search.js";
 import { eventually } from "../support/eventually.js";
 import { addAuthenticator, joinByLink } from "../support/invitations.js";
 import { servedCertificate, skip, startPebble } from "../support/pebble.js";

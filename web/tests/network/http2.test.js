@@ -13,7 +13,7 @@ import { chromium } from "playwright-core";
 import { skip } from "../../client/tests/cluster.js";
 import { enterPassword, skip as noBrowser, program, QUIET, ready } from "../support/browser.js";
 import { DEADLINE, eventually } from "../support/eventually.js";
-import { builtPages } from "../support/pages.js";
+import { builtPages } from "../support/built-bundle.js";
 import { lacking, writeCertificate } from "../support/programs.js";
 import { assertServed, logInBySocket, openSession, register, request, upload } from "./https-client.js";
 import { createSite } from "./site.js";

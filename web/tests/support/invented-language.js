@@ -1,7 +1,7 @@
 // Invented language: longer than English and right to left. Each phrase is in brackets, so any other text stands out.
 
 import { collectPhrases } from "../../tools/phrases.js";
-import { builtPages } from "./pages.js";
+import { builtPages } from "./built-bundle.js";
 
 /** Tag that browsers and Android use for such a language. */
 export const LANGUAGE = "ar-XB";

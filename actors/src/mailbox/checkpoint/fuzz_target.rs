@@ -3,7 +3,7 @@
 use super::{CheckpointIndex, Loader, Pair, entries, head_of, save};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Timestamp, UserId};
 use crate::mailbox::cids;
-use crate::mailbox::ledger::Row;
+use crate::mailbox::dedup_ledger::Row;
 use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
 use crate::message::group::Call;
 use crate::message::{Content, Extra, Send, people};

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{Changes, run_key};
 use crate::codec;
 use crate::ids::UserId;
-use crate::mailbox::sparse::Empty;
+use crate::mailbox::lazy_box::Empty;
 
 const RUN_BYTES: usize = 16 * 1024;
 

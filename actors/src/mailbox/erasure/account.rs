@@ -6,10 +6,10 @@
 //! cannot be mistaken for new ones.
 
 use crate::mailbox::groups::leave_envelope;
-use crate::mailbox::peers::Peers;
+use crate::mailbox::lazy_box::LazyBox;
+use crate::mailbox::peer_counters::Peers;
+use crate::mailbox::push_subscriptions::Subscriptions;
 use crate::mailbox::rules::{Effect, Mailbox};
-use crate::mailbox::sparse::Sparse;
-use crate::mailbox::subscriptions::Subscriptions;
 use crate::mailbox::time_index::TimeIndex;
 
 impl Mailbox {
@@ -28,9 +28,9 @@ impl Mailbox {
         // not wait for receipts of an erased member.
         let groups = self.memberships.leave_all();
         effects.extend(groups.map(|group| leave_envelope(&group, &self.owner)));
-        (self.user_settings, self.access) = (Sparse::default(), Sparse::default());
+        (self.user_settings, self.access) = (LazyBox::default(), LazyBox::default());
         self.subscriptions = Subscriptions::default();
-        (self.keys, self.sign_in) = (Sparse::default(), Sparse::default());
+        (self.keys, self.sign_in) = (LazyBox::default(), LazyBox::default());
         (self.settled, self.arrived) = (TimeIndex::default(), TimeIndex::default());
         self.ledger.forget(usize::MAX, self.log.head());
         self.cids.forget_all();

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{MessageId, Number};
 use crate::mailbox::indexed_queue::{IndexedQueue, Keyed};
-use crate::mailbox::sparse::Sparse;
+use crate::mailbox::lazy_box::LazyBox;
 
 /// An erased message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ impl Keyed for Row {
 /// The erased messages that the log may contain, in the order in which they were erased.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::mailbox) struct ErasedIds {
-    rows: Sparse<IndexedQueue<Row>>,
+    rows: LazyBox<IndexedQueue<Row>>,
 }
 
 impl ErasedIds {

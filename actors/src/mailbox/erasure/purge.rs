@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use crate::codec;
 use crate::ids::{Conversation, MessageId, Number, Timestamp};
+use crate::mailbox::lazy_box::Empty;
 use crate::mailbox::log::{Log, SealedRun};
 use crate::mailbox::rules::Mailbox;
-use crate::mailbox::sparse::Empty;
 use crate::message::{Entry, EntryKind, ErasureTarget};
 
 /// Parts of a log whose content must be removed, and the times at which that is due.

@@ -30,7 +30,7 @@
 //!    sender's shard gets the whole message, because the sender keeps a copy. `packet::envelope`
 //!    merges consecutive references into one envelope.
 //! 4. The group's leader sends the message itself once to each node that leads shards of members
-//!    (`Output::Show`, `Packet::GroupMessages`). `router::group_messages` caches it there.
+//!    (`Output::Show`, `Packet::GroupMessages`). `router::group_message_cache` caches it there.
 //! 5. Each member's mailbox logs the reference. `mailbox::log` stores consecutive references as one
 //!    entry.
 //! 6. The member's leader replaces the reference by the cached message, and connected devices get
@@ -75,7 +75,7 @@ use crate::ids::{Conversation, GroupId, MessageId, NodeId, Number, Seq, SessionI
 use crate::mailbox::log::page;
 use crate::message::{Entry, EntryKind, Refusal};
 use crate::packet::{Fetch, FetchReply};
-use crate::router::group_messages::{is_reference, missing_ranges};
+use crate::router::group_message_cache::{is_reference, missing_ranges};
 use crate::shard::replica::Replica;
 
 /// Maximum wait of a chat list for the last messages of large groups. Then the list is returned

@@ -12,6 +12,7 @@
 
 mod account;
 mod cid_questions;
+mod deferred_reads;
 mod disappearing;
 mod erase_message;
 mod expiry;
@@ -22,8 +23,6 @@ mod load_queue;
 mod log_pages;
 mod outcomes;
 mod outputs;
-mod own_questions;
-mod own_writes;
 mod pending_cids;
 mod pending_cursors;
 mod pending_replies;
@@ -32,6 +31,7 @@ mod push;
 mod questions;
 mod quota;
 mod read_reports;
+mod read_your_writes;
 pub mod retention;
 mod search;
 mod timers;
@@ -40,6 +40,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cid_questions::CidQuestions;
+use deferred_reads::DeferredReads;
 use disappearing::DisappearanceTimer;
 use expiry::ExpiryTimer;
 pub use group_fetch::Source;
@@ -47,7 +48,6 @@ use group_fetch::{FetchServer, PendingReaders};
 use group_send_queue::GroupSendQueue;
 use load_queue::LoadQueue;
 pub use outputs::{Output, PageRequest, RunPurpose};
-use own_questions::OwnQuestions;
 use pending_cids::PendingCids;
 use pending_cursors::PendingCursors;
 use pending_replies::{PendingReplies, PendingReply};
@@ -73,7 +73,7 @@ use crate::message::{Entry, Refusal, Resumed};
 use crate::packet::{
     Envelope, LeaderRequest, Question, Requester, ShardEvent, ShardRequest, Start,
 };
-use crate::router::group_messages::GroupMessageCache;
+use crate::router::group_message_cache::GroupMessageCache;
 use crate::user::rules as user;
 
 /// Minimum time since a device was last recorded as seen before an attachment records it again.
@@ -102,7 +102,7 @@ pub struct ShardLeader {
     /// Reports of read messages that may not be applied yet.
     read_reports: ReadReports,
     /// Lists and pages waiting for the earlier writes of their user.
-    own_questions: OwnQuestions,
+    deferred_reads: DeferredReads,
     /// Questions about chats and messages waiting for the disk.
     searches: SearchQueue,
     /// Group messages waiting until earlier ones have been sent to the members' shards.
@@ -132,7 +132,7 @@ impl ShardLeader {
             pending_cids: PendingCids::default(),
             cid_questions: CidQuestions::default(),
             read_reports: ReadReports::default(),
-            own_questions: OwnQuestions::default(),
+            deferred_reads: DeferredReads::default(),
             searches: SearchQueue::default(),
             group_send_queue: GroupSendQueue::default(),
             group_messages: GroupMessageCache::default(),
@@ -211,7 +211,7 @@ impl ShardLeader {
                 }
             }
             ShardRequest::Settled { ticket, copies } => {
-                self.own_questions.session_answered(ticket, copies);
+                self.deferred_reads.session_answered(ticket, copies);
                 self.continue_if_settled(replica, ticket, out);
             }
         }
@@ -437,7 +437,7 @@ impl ShardLeader {
             if replica.propose(command, Origin::Shard).is_err() {
                 self.outbox_sender.forget_proposed();
             }
-            for ticket in self.own_questions.tickets() {
+            for ticket in self.deferred_reads.tickets() {
                 self.continue_if_settled(replica, ticket, out);
             }
         }

@@ -20,7 +20,7 @@ use crate::ids::{Conversation, DeviceId, Epoch, Kind, Number, Timestamp, UserId,
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
-use crate::router::group_messages::GroupMessageCache;
+use crate::router::group_message_cache::GroupMessageCache;
 use crate::shard::state::State;
 
 /// Pause after the first notification of a conversation. It doubles with each further notification

@@ -86,7 +86,7 @@ impl ShardLeader {
                 return self.cid_questions.answer(state, &mut self.pending_cids, question, out);
             }
             Question::Conversations { .. } | Question::History(_) => {
-                return self.own_questions.push(asked, out);
+                return self.deferred_reads.push(asked, out);
             }
             Question::Groups => return self.own_question(replica, asked, out),
             Question::GroupLog { .. } => return self.search(replica, asked, out),

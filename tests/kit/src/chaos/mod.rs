@@ -18,5 +18,5 @@ mod run;
 pub use checker::Counts;
 pub use judgement::{Judgement, judge};
 pub use nemesis::{FAULTS, Fault, KILLS};
-pub use report::pen;
+pub use report::svg_elements;
 pub use run::{Plan, run};

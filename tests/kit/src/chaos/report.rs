@@ -1,8 +1,8 @@
 //! Report: results of a run as Markdown with pictures.
 
 mod figures;
-pub mod pen;
-mod svg;
+pub mod svg_elements;
+mod timeline_chart;
 
 use figures::{FaultEffect, Impacts, Kind, Spread, Way};
 pub(crate) use figures::{Figures, figures};
@@ -27,8 +27,8 @@ pub(crate) fn pictures(figures: &Figures) -> Vec<(String, String, String)> {
     let throughput = "Acknowledged messages and delivered events per second";
     let stalls = "Longest latency of the messages acknowledged in each second";
     vec![
-        ("throughput".into(), throughput.into(), svg::throughput(figures, throughput)),
-        ("stalls".into(), stalls.into(), svg::stalls(figures, stalls)),
+        ("throughput".into(), throughput.into(), timeline_chart::throughput(figures, throughput)),
+        ("stalls".into(), stalls.into(), timeline_chart::stalls(figures, stalls)),
     ]
 }
 

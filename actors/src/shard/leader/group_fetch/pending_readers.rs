@@ -11,7 +11,7 @@ use super::{Reader, Source};
 use crate::ids::{GroupId, Seq, SessionId, ShardId};
 use crate::message::Entry;
 use crate::packet::{Fetch, Requester};
-use crate::router::group_messages::MessageRange;
+use crate::router::group_message_cache::MessageRange;
 use crate::shard::leader::Output;
 use crate::shard::leader::search::WAITING_MAX;
 

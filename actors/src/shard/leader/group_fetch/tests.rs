@@ -18,7 +18,7 @@ use crate::message::{Content, Extra, Send};
 use crate::packet::{
     Answer, DetachReason, Envelope, EnvelopeKind, LeaderRequest, Question, ShardEvent, ShardRequest,
 };
-use crate::router::group_messages::GroupMessageCache;
+use crate::router::group_message_cache::GroupMessageCache;
 use crate::shard::leader::search::WAITING_MAX;
 use crate::shard::leader::{Quota, RunPurpose};
 use crate::shard::raft_log::{LogPosition, RaftLog};

@@ -1,0 +1,115 @@
+//! Peer counters: the message counters of the owner's conversations with single users.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::receipts::Marks;
+use crate::group::Watermarks;
+use crate::ids::{Seq, UserId};
+use crate::mutant::{Mutant, is_planted};
+
+/// Message counters between the owner and another user.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Peer {
+    /// Newest message from the other user.
+    pub received: Seq,
+    /// Newest message from the other user that reached a device of the owner.
+    pub delivered: Seq,
+    /// Newest message from the other user that the owner has read.
+    pub read: Seq,
+    /// Newest message to the other user.
+    pub sent: Seq,
+    /// Newest message of the owner that was delivered to the other user.
+    pub sent_delivered: Seq,
+    /// Newest message of the owner that the other user has read.
+    pub sent_read: Seq,
+}
+
+impl Peer {
+    /// Returns the progress of the conversation.
+    pub(super) const fn marks(&self) -> Marks {
+        Marks {
+            received: self.received,
+            had: Watermarks { delivered: self.delivered, read: self.read },
+            sent: Watermarks { delivered: self.sent_delivered, read: self.sent_read },
+        }
+    }
+}
+
+/// Counters for each user with whom the owner has exchanged messages.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Peers(BTreeMap<UserId, Peer>);
+
+impl Peers {
+    pub(super) fn get(&self, user: &UserId) -> Option<&Peer> {
+        self.0.get(user)
+    }
+
+    /// Counts a new message from a user, and returns its sequence number.
+    pub(super) fn count_received(&mut self, from: &UserId) -> Seq {
+        let peer = self.0.entry(from.clone()).or_default();
+        peer.received = peer.received.next();
+        peer.received
+    }
+
+    /// Counts a message of the owner. Returns whether it is the first one to this user.
+    pub(super) fn count_sent(&mut self, to: &UserId, seq: Seq) -> bool {
+        let peer = self.0.entry(to.clone()).or_default();
+        let is_first = peer.sent == Seq(0);
+        peer.sent = peer.sent.max(seq);
+        is_first
+    }
+
+    /// Marks the messages of a user up to `seq` as delivered. Returns the watermarks for a receipt
+    /// if they have moved.
+    pub(super) fn deliver(&mut self, from: &UserId, seq: Seq) -> Option<Watermarks> {
+        let peer = self.0.get_mut(from).filter(|peer| seq > peer.delivered)?;
+        if is_planted(Mutant::TicksStop) && peer.delivered > Seq(0) {
+            return None;
+        }
+        peer.delivered = seq;
+        Some(peer.marks().had)
+    }
+
+    /// Marks the messages of a user up to `seq` as read and delivered. Returns the watermarks for a
+    /// receipt if they have moved.
+    pub(super) fn read(&mut self, from: &UserId, seq: Seq) -> Option<Watermarks> {
+        let peer = self.0.get_mut(from).filter(|peer| !peer.marks().has_read(seq))?;
+        peer.read = seq.min(peer.received);
+        peer.delivered = peer.delivered.max(peer.read);
+        Some(peer.marks().had)
+    }
+
+    /// Applies a user's receipt for the owner's messages. Returns the watermarks if they have
+    /// moved.
+    pub(super) fn apply_receipt(&mut self, by: &UserId, new: Watermarks) -> Option<Watermarks> {
+        let peer = self.0.entry(by.clone()).or_default();
+        if new.delivered <= peer.sent_delivered && new.read <= peer.sent_read {
+            return None;
+        }
+        peer.sent_delivered = peer.sent_delivered.max(new.delivered);
+        peer.sent_read = peer.sent_read.max(new.read);
+        // Invariant: watermarks never decrease, and a message is delivered before it is read.
+        debug_assert!(peer.sent_read <= peer.sent_delivered);
+        Some(peer.marks().sent)
+    }
+
+    /// Returns the approximate memory size in bytes.
+    pub(super) fn weight(&self) -> usize {
+        const PEER: usize = 96;
+        self.0.len() * PEER
+    }
+
+    /// Panics if an invariant is broken.
+    pub(super) fn check(&self) {
+        for peer in self.0.values() {
+            assert!(
+                peer.read <= peer.delivered && peer.delivered <= peer.received,
+                "read <= delivered <= received"
+            );
+            assert!(peer.sent_read <= peer.sent_delivered, "read <= delivered for sent messages");
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! Read-your-writes: a list or page contains everything that its user was told before.
+//!
+//! The sender of a message gets the reply when the message is in the recipient's mailbox. The copy
+//! for the sender's own mailbox follows in an envelope. Reports of read messages are answered at
+//! once and stored a moment later, together with others. So a list or page takes three steps:
+//!
+//! 1. The user's sessions name the accepted messages whose copies have not come back to them. Their
+//!    answers come behind all earlier requests (`ShardEvent::Settle`, `ShardRequest::Settled`).
+//! 2. The leader waits until it has received these copies.
+//! 3. The leader applies what it has received for the user, and answers.
+//!
+//! `deferred_reads` holds a question during the first two steps. `pending_cids` and `read_reports`
+//! know the received changes that are not applied yet.
+
+use std::time::Duration;
+
+use super::pending_replies::PendingReply;
+use super::questions::MailboxQuestion;
+use super::{Output, ShardLeader};
+use crate::ids::{Conversation, DeviceId, Seq, UserId};
+use crate::mailbox::change::Change;
+use crate::message::Refusal;
+use crate::packet::{Answer, Question};
+use crate::shard::replica::{Origin, Replica};
+use crate::shard::state::Command;
+
+impl ShardLeader {
+    /// Records the report that a user has read a conversation up to `seq`, before it is proposed.
+    pub fn has_read(
+        &mut self,
+        user: &UserId,
+        conv: &Conversation,
+        seq: Seq,
+        device: Option<DeviceId>,
+    ) {
+        self.read_reports.record(user, conv, seq, device);
+    }
+
+    /// Records that this number of sessions was asked.
+    pub fn settling(
+        &mut self,
+        replica: &mut Replica,
+        ticket: u64,
+        sessions: usize,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
+        self.deferred_reads.sessions_asked(ticket, sessions, now);
+        self.continue_if_settled(replica, ticket, out);
+    }
+
+    /// Continues a question if all sessions have answered and all copies have arrived.
+    pub(super) fn continue_if_settled(
+        &mut self,
+        replica: &mut Replica,
+        ticket: u64,
+        out: &mut Vec<Output>,
+    ) {
+        let settled = self.deferred_reads.take_settled(ticket, replica.state(), &self.pending_cids);
+        if let Some(asked) = settled {
+            self.own_question(replica, asked, out);
+        }
+    }
+
+    /// Continues the questions that have waited too long.
+    pub(super) fn settle_overdue(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
+        for asked in self.deferred_reads.take_overdue(now) {
+            self.own_question(replica, asked, out);
+        }
+    }
+
+    /// Answers a user's question about the own mailbox, after everything that was received for the
+    /// user is applied.
+    pub(super) fn own_question(
+        &mut self,
+        replica: &mut Replica,
+        asked: MailboxQuestion,
+        out: &mut Vec<Output>,
+    ) {
+        // A session would attach again, so its questions are answered without this wait.
+        let is_list_of_groups = matches!(asked.question, Question::Groups);
+        let is_on_disk = replica.state().cold(&asked.user).is_some();
+        if is_on_disk || !self.pending_cids.is_complete() && !is_list_of_groups {
+            // The requester repeats the question.
+            return out.push(Output::not_leader(asked.requester.session, replica.shard()));
+        }
+        let reads = self.read_reports.unapplied(replica.state(), &asked.user);
+        if reads.is_empty() && !self.pending_cids.concerns(&asked.user) {
+            return self.answer_own(replica, asked, out);
+        }
+        let user = asked.user.clone();
+        for change in reads {
+            let _lost_with_the_question =
+                replica.propose(Command::Mailbox(user.clone(), change), Origin::Shard);
+        }
+        // This change has no effect, and is applied after all others.
+        let reply = PendingReply::OwnQuestion(Box::new(asked));
+        self.replies.propose_change(replica, user, Change::Expire, reply, out);
+        replica.release();
+    }
+
+    /// Answers a user's question about the own mailbox from the applied state.
+    pub(super) fn answer_own(
+        &mut self,
+        replica: &Replica,
+        asked: MailboxQuestion,
+        out: &mut Vec<Output>,
+    ) {
+        if !matches!(asked.question, Question::Groups) {
+            return self.search(replica, asked, out);
+        }
+        let mailbox = replica.state().mailbox(&asked.user);
+        let answer = mailbox.map(|mailbox| Answer::Groups(mailbox.groups()));
+        out.push(Output::answer(asked.requester, answer.ok_or(Refusal::NotFound)));
+    }
+}
+
+#[cfg(test)]
+mod tests;

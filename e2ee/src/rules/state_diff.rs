@@ -1,0 +1,128 @@
+//! State diff: differences between two states of the rules, so that the store writes only these.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::Rules;
+use super::earlier_messages::Earlier;
+
+/// New value of a part of the rules: `[["messages", "9f31…"], {…}]`. `null` deletes the part.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Change(Vec<String>, Value);
+
+impl Change {
+    /// Changes the JSON form of the rules. Returns false if the part cannot exist.
+    pub(crate) fn apply(self, rules: &mut Value) -> bool {
+        let Self(path, value) = self;
+        let Some((last, parents)) = path.split_last() else { return false };
+        let mut part = rules;
+        for name in parents {
+            let Value::Object(fields) = part else { return false };
+            part = fields.entry(name).or_insert_with(|| Map::new().into());
+        }
+        let Value::Object(fields) = part else { return false };
+        match value {
+            Value::Null => drop(fields.remove(last)),
+            value => drop(fields.insert(last.clone(), value)),
+        }
+        true
+    }
+}
+
+#[derive(Default)]
+struct Changes {
+    list: Vec<Change>,
+}
+
+type Result = std::result::Result<(), serde_json::Error>;
+
+impl Changes {
+    fn set(&mut self, path: &[&str], value: &impl Serialize) -> Result {
+        let path = path.iter().map(|name| (*name).to_owned()).collect();
+        self.list.push(Change(path, serde_json::to_value(value)?));
+        Ok(())
+    }
+
+    fn field<T: PartialEq + Serialize>(&mut self, path: &[&str], old: &T, new: &T) -> Result {
+        if old == new { Ok(()) } else { self.set(path, new) }
+    }
+
+    fn map<T: PartialEq + Serialize>(
+        &mut self,
+        path: &[&str],
+        old: &BTreeMap<String, T>,
+        new: &BTreeMap<String, T>,
+    ) -> Result {
+        let at = |key| [path, &[key]].concat();
+        let mut old = old.iter().peekable();
+        for (key, value) in new {
+            while let Some((deleted, _)) = old.next_if(|(other, _)| *other < key) {
+                self.set(&at(deleted), &Value::Null)?;
+            }
+            let before = old.next_if(|(other, _)| *other == key);
+            if before.is_none_or(|(_, before)| before != value) {
+                self.set(&at(key), value)?;
+            }
+        }
+        old.try_for_each(|(deleted, _)| self.set(&at(deleted), &Value::Null))
+    }
+}
+
+impl Rules {
+    /// Returns the stored parts that differ from an earlier state.
+    pub(crate) fn changes_since(
+        &self,
+        old: &Self,
+    ) -> std::result::Result<Vec<Change>, serde_json::Error> {
+        // Each stored field is named here, so that none can be forgotten.
+        #[rustfmt::skip]
+        let Self {
+            user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
+            requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
+        } = self;
+        let mut changes = Changes::default();
+        changes.field(&["user"], &old.user, user)?;
+        changes.field(&["device"], &old.device, device)?;
+        if !Arc::ptr_eq(&old.key, key) {
+            changes.set(&["key"], key)?;
+        }
+        changes.map(&["trust"], &old.trust, trust)?;
+        // A message changes few of the values that openmls stores for a group.
+        let mut before = old.groups.clone();
+        for (id, group) in groups {
+            if let Some(before) = before.get_mut(id) {
+                let values = (before.secrets.values(), group.secrets.values());
+                changes.map(&["groups", id, "secrets"], values.0, values.1)?;
+                before.secrets = group.secrets.clone();
+            }
+        }
+        changes.map(&["groups"], &before, groups)?;
+        changes.map(&["packages"], &old.packages, packages)?;
+        changes.field(&["upload"], &old.upload, upload)?;
+        changes.map(&["messages"], &old.messages, messages)?;
+        changes.map(&["members"], &old.members, members)?;
+        changes.map(&["memberships"], &old.memberships, memberships)?;
+        changes.map(&["requests"], &old.requests, requests)?;
+        changes.field(&["encrypted"], &old.encrypted, encrypted)?;
+        changes.field(&["epoch"], &old.epoch, epoch)?;
+        earlier.changes_since(&old.earlier, &mut changes)?;
+        Ok(changes.list)
+    }
+}
+
+impl Earlier {
+    fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
+        let Self { asked_all, missing, contents, files, erased, requests, answered, readable: _ } =
+            self;
+        changes.field(&["earlier", "asked_all"], &old.asked_all, asked_all)?;
+        changes.map(&["earlier", "missing"], &old.missing, missing)?;
+        changes.map(&["earlier", "contents"], &old.contents, contents)?;
+        changes.map(&["earlier", "files"], &old.files, files)?;
+        changes.map(&["earlier", "erased"], &old.erased, erased)?;
+        changes.map(&["earlier", "requests"], &old.requests, requests)?;
+        changes.map(&["earlier", "answered"], &old.answered, answered)
+    }
+}

@@ -1,0 +1,249 @@
+//! Cluster problems: reasons why a cluster is incomplete, for `rookery status` and the operator's page.
+
+use super::view::{
+    ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
+};
+use super::{certificates, missing_files};
+
+/// Returns the reasons why a cluster is incomplete, the most severe first.
+#[must_use]
+pub fn missing(view: &ClusterView) -> Vec<MissingView> {
+    let mut all = Vec::new();
+    let mut add = |part, nodes: &[&str], text, action| {
+        all.push(MissingView::new(part, nodes, text, action));
+    };
+    let down = down(view);
+    let start = start(&down);
+    if view.shards.is_empty() {
+        let action = "wait until the node has started, or read its log";
+        add(Part::Leaders, &[], "the node reports no shards".to_owned(), action.to_owned());
+    }
+    let lost = leaderless(view);
+    let has_lost_majority = lost_majority(view);
+    if let Some((text, action)) = has_lost_majority.clone() {
+        add(Part::Leaders, &emptied(view), text, action);
+    } else if lost > 0 {
+        add(Part::Leaders, &down, without_leader(lost), for_leaders(view));
+    }
+    let short = |count: usize| match count {
+        1 => "1 shard has too few replicas".to_owned(),
+        count => format!("{count} shards have too few replicas"),
+    };
+    let (copying, on) = joining(view);
+    if copying > 0 && has_lost_majority.is_none() {
+        let text = format!("still copying data to {}: {}", nodes(&on), short(copying));
+        let action = "wait until the copy is complete, and stop no node until then";
+        add(Part::Copies, &on, text, action.to_owned());
+    }
+    let without = short_of_replicas(view, &down);
+    if without > 0 {
+        let text = format!("no connection to {}: {}", nodes(&down), short(without));
+        let action = format!("{start}; stop no other node until then");
+        // The same action brings missing leaders back.
+        add(Part::Replicas, &down, text, if lost > 0 { String::new() } else { action });
+    }
+    all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
+    all.extend(view.problems.iter().map(different_setting));
+    all.extend(view.nodes.iter().filter_map(wrong_certificate));
+    all.extend(certificates::missing(view));
+    all
+}
+
+/// Place in the manual for disks that are lost for ever.
+const LOST_MAJORITY: &str = "see \"Lost majority\" in docs/operations/recovery.md";
+
+/// Returns the description and the remedy if shards cannot have a majority, because too many of
+/// their nodes run with empty data directories.
+#[must_use]
+pub fn lost_majority(view: &ClusterView) -> Option<(String, String)> {
+    let empty = emptied(view);
+    let lost = without_majority(view, &empty);
+    let (have, their) = if empty.len() == 1 { ("has", "its") } else { ("have", "their") };
+    let text = format!(
+        "lost majority: {} {have} started with empty disks, so {lost} of {} shards have lost the \
+         majority of their replicas",
+        nodes(&empty),
+        view.shards.len()
+    );
+    let action = format!(
+        "stop {}, mount {their} disks and start again; if the data is gone, {LOST_MAJORITY}",
+        nodes(&empty)
+    );
+    (lost > 0).then_some((text, action))
+}
+
+/// Returns the number of shards without a leader that have no majority without these nodes.
+fn without_majority(view: &ClusterView, gone: &[&str]) -> usize {
+    let lacks_it = |shard: &&ShardView| {
+        let gone = shard.replicas.iter().filter(|one| gone.contains(&one.node.as_str())).count();
+        shard.leader.is_none() && gone > 0 && gone * 2 >= shard.replicas.len()
+    };
+    view.shards.iter().filter(lacks_it).count()
+}
+
+fn without_leader(shards: usize) -> String {
+    format!(
+        "{shards} shard{} without a leader: a majority of the replicas must be up and connected",
+        if shards == 1 { "" } else { "s" }
+    )
+}
+
+/// Returns the action for shards without a leader.
+fn for_leaders(view: &ClusterView) -> String {
+    let (down, empty) = (down(view), emptied(view));
+    let start = start(&down);
+    if without_majority(view, &[&down[..], &empty[..]].concat()) == 0 {
+        return start;
+    }
+    let mount = match empty.as_slice() {
+        [] => String::new(),
+        empty => format!("; check the empty disk of {}", nodes(empty)),
+    };
+    format!("{start}{mount}; if the data is gone, {LOST_MAJORITY}")
+}
+
+/// Returns the action that brings nodes back.
+pub(super) fn start(down: &[&str]) -> String {
+    match down {
+        [] => "check the network between the nodes".to_owned(),
+        [one] => format!("start node {one}, or restore its network connection"),
+        more => format!("start the nodes {}, or restore their connections", more.join(", ")),
+    }
+}
+
+/// Returns the action that makes a draining node count again.
+pub(super) fn end_drain(node: &str) -> String {
+    format!("restart node {node}, or end its drain with `rookery drain {node} --undo`")
+}
+
+fn wrong_certificate(node: &NodeView) -> Option<MissingView> {
+    node.metric("rookery_certificate_wrong_names").filter(|names| *names > 0.0)?;
+    let text = format!(
+        "the certificate file of node {} is for another name than its `url` ({}) or `media_url`",
+        node.name, node.url
+    );
+    let action = "install a certificate with these names, or correct the addresses; `rookery check` \
+                  on that machine shows the names";
+    Some(MissingView::new(Part::Settings, &[&node.name], text, action.to_owned()))
+}
+
+fn different_setting(problem: &ProblemView) -> MissingView {
+    // The descriptions of other subjects contain the action.
+    let is_setting = problem.subject.contains('.') || problem.subject.starts_with("the order");
+    let action = "use the same value on all nodes, and restart the corrected node";
+    MissingView {
+        part: Part::Settings,
+        nodes: vec![problem.node.clone()],
+        text: problem.text.clone(),
+        action: if is_setting { action.to_owned() } else { String::new() },
+        since: None,
+    }
+}
+
+/// Returns the number of shards without a leader, as known to the node that answered.
+#[must_use]
+pub fn leaderless(view: &ClusterView) -> usize {
+    view.shards.iter().filter(|shard| shard.leader.is_none()).count()
+}
+
+/// Returns the number of shards with a replica that is restored after a lost disk, and the names of
+/// the nodes. Such a replica does not vote yet.
+#[must_use]
+pub fn joining(view: &ClusterView) -> (usize, Vec<&str>) {
+    let down = down(view);
+    let is_copied = |shard: &&ShardView, node: Option<&str>| {
+        shard.replicas.iter().any(|replica| {
+            let is_here = node.is_none_or(|node| node == replica.node);
+            replica.joining && is_here && !down.contains(&replica.node.as_str())
+        })
+    };
+    let on = |node: &&NodeView| view.shards.iter().any(|shard| is_copied(&shard, Some(&node.name)));
+    let names = view.nodes.iter().filter(on).map(|node| node.name.as_str()).collect();
+    (view.shards.iter().filter(|shard| is_copied(shard, None)).count(), names)
+}
+
+/// Returns the number of shards that have a leader and lose it with one more node. A shard without
+/// other replicas always counts.
+#[must_use]
+pub fn at_risk(view: &ClusterView) -> usize {
+    let down = down(view);
+    let is_at_risk = |shard: &&ShardView| {
+        let votes =
+            |replica: &&ReplicaView| !replica.joining && !down.contains(&replica.node.as_str());
+        let voting = shard.replicas.iter().filter(votes).count();
+        shard.leader.is_some() && voting.saturating_sub(1) * 2 <= shard.replicas.len()
+    };
+    view.shards.iter().filter(is_at_risk).count()
+}
+
+/// Number of log entries up to which a replica takes over within moments.
+const BEHIND_MAX: u64 = 1_000;
+
+/// Returns the shards that would lose their majority if a node stopped. Draining nodes count as
+/// stopped, because they soon will be, and replicas far behind their leader do not count.
+#[must_use]
+pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
+    let stays = |name: &str| {
+        let mut nodes = view.nodes.iter();
+        name != node && nodes.any(|other| other.name == name && other.state == NodeState::Up)
+    };
+    let is_lost = |shard: &&ShardView| {
+        let votes = |one: &&ReplicaView| {
+            !one.joining && one.behind.is_none_or(|behind| behind <= BEHIND_MAX) && stays(&one.node)
+        };
+        let voting = shard.replicas.iter().filter(votes).count();
+        shard.replicas.iter().any(|one| one.node == node) && voting * 2 <= shard.replicas.len()
+    };
+    view.shards.iter().filter(is_lost).map(|shard| shard.shard).collect()
+}
+
+/// Returns the reason why a node must not stop now, and the remedy. `None` if it can.
+#[must_use]
+pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
+    let (lost, of) = (lost_without(view, node), view.shards.len());
+    if lost.is_empty() {
+        return missing_files::needed(view, node);
+    }
+    let reason =
+        format!("without node {node}, {} of {of} shards would have no majority", lost.len());
+    let has_few = |shard: &ShardView| shard.replicas.len() < 3 && lost.contains(&shard.shard);
+    let others = |state| {
+        let others = view.nodes.iter().filter(move |other| other.name != node);
+        others.filter(move |other| other.state == state).map(|other| other.name.as_str())
+    };
+    let remedy = if let Some(drained) = others(NodeState::Draining).next() {
+        end_drain(drained)
+    } else if let Some(down) = others(NodeState::Down).next() {
+        format!("start node {down} first")
+    } else if view.shards.iter().any(has_few) {
+        "with fewer than 3 copies, choose a time at which the users can wait".to_owned()
+    } else {
+        "wait until the other nodes have caught up".to_owned()
+    };
+    Some((reason, remedy))
+}
+
+/// Returns the names of the nodes that run with an empty data directory instead of their earlier one.
+fn emptied(view: &ClusterView) -> Vec<&str> {
+    view.nodes.iter().filter(|node| node.empty).map(|node| node.name.as_str()).collect()
+}
+
+pub(super) fn down(view: &ClusterView) -> Vec<&str> {
+    let down = view.nodes.iter().filter(|node| node.state == NodeState::Down);
+    down.map(|node| node.name.as_str()).collect()
+}
+
+/// Returns the number of shards with a replica on a node that is down. Replicas that only lag behind
+/// do not count.
+fn short_of_replicas(view: &ClusterView, down: &[&str]) -> usize {
+    let short = view.shards.iter().filter(|shard| {
+        let is_down = |node: &str| down.contains(&node);
+        shard.replicas.is_empty() || shard.replicas.iter().any(|replica| is_down(&replica.node))
+    });
+    short.count()
+}
+
+/// Returns `node a`, or `nodes a, b`.
+pub(super) fn nodes(names: &[&str]) -> String {
+    format!("node{} {}", if names.len() == 1 { "" } else { "s" }, names.join(", "))
+}
