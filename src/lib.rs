@@ -28,7 +28,7 @@
 //! | [`pages`] | serves the web chat, the JavaScript client library and the operator's page |
 //! | [`push`] | notifies a push service about devices with unacknowledged messages |
 //! | [`relay`] | STUN and TURN for calls |
-//! | [`auth`] | passwords, tokens, external token issuers |
+//! | [`auth`] | passwords, passkeys, tokens, single sign-on, external token issuers |
 //! | [`acme`] | gets and renews certificates |
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |

@@ -62,8 +62,8 @@
 //! | [`user`] | delivery of a connected user's log to their sessions, and online presence |
 //! | [`incarnation`] | incarnation service: the valid data directory of each node |
 //! | [`store`] | data directory: journal in raft-engine, checkpoints in sled and a value log |
-//! | [`archive`] | a stopped cluster saved as plain files, and data directories made from it |
-//! | [`files`] | photos, films and other files: disk storage, choice of nodes, repair |
+//! | [`archive`] | archives and backups as plain files, and data directories made from them |
+//! | [`files`] | photos, videos and other files: disk storage, choice of nodes, repair |
 //! | [`cluster`] | links between nodes: own frames on connections that `ractor_cluster` authenticates |
 //! | [`restart`] | limit for the restarts of failed actors |
 //! | `fuzzing` | decoders of untrusted bytes, for `fuzz/` and `tests/fuzzing.rs` |

@@ -9,6 +9,9 @@
 //! The user handle is the user name, padded with zero bytes. It leads to the mailbox with the public
 //! key, and that mailbox accepts each challenge once. Signature counters are not compared, because
 //! synchronised passkeys have none.
+//!
+//! Other parts: `src/rest/passkeys.rs` (HTTP), `actors/src/mailbox/sign_in/passkeys.rs` (storage),
+//! `web/chat/account/passkeys.js` (browser).
 
 use std::fmt::Display;
 use std::num::NonZeroU32;

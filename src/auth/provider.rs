@@ -6,6 +6,9 @@
 //!           also holds with a provider that ignores PKCE.
 //! Never     stores or logs a token of the provider, or passes one to the client.
 //! Fails by  refusing new logins while the provider is unreachable.
+//!
+//! Other parts: `src/rest/accounts/sign_on.rs` (HTTP), `identities` (accounts),
+//! `web/chat/account/sign-on.js` (browser).
 
 use actors::ids::Timestamp;
 use actors::message::Refusal;

@@ -78,7 +78,7 @@ impl Documents {
         (name = "invitations", description = "Links that create an account, and links that replace a forgotten password."),
         (name = "passkeys", description = "Login without a password (WebAuthn)."),
         (name = "messages", description = "Sending messages, and reading conversations and stored messages."),
-        (name = "files", description = "Photos, films and other files. Except for `GET /v1/media`, these calls are sent to the address that this call returns."),
+        (name = "files", description = "Photos, videos and other files. Except for `GET /v1/media`, these calls are sent to the address that this call returns."),
         (name = "groups", description = "Groups, their members, roles and messages."),
         (name = "users", description = "Profiles, presence, privacy settings and blocking."),
         (name = "calls", description = "Relay for voice and video calls."),

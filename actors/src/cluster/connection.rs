@@ -2,7 +2,7 @@
 //! which exchanges frames.
 //!
 //! Frames do not pass through the library: `ReadHalf` removes them from its input, and the link
-//! adds them between its messages. See `cast` for the format.
+//! adds them between its messages. See `cast_format` for the format.
 
 use std::io;
 use std::ops::RangeInclusive;

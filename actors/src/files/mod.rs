@@ -1,4 +1,4 @@
-//! Files: storage of photos, films and other files on this node's disk.
+//! Files: storage of photos, videos and other files on this node's disk.
 //!
 //! Owns      the directory `media` in the data directory: uploads, stored files, damaged copies.
 //!           Also the catalogue of the files of all nodes.

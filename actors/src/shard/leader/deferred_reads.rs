@@ -1,5 +1,5 @@
 //! Deferred reads: users' requests for their own lists and pages, while they wait for the user's
-//! sessions and for copies of sent messages (`own_writes`).
+//! sessions and for copies of sent messages (`read_your_writes`).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
