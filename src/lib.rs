@@ -40,7 +40,7 @@
 //! # Design rules
 //!
 //! - The crate `actors` contains no HTTP, WebSocket, JSON or command line code. This crate accesses
-//!   no disk and no Raft directly.
+//!   neither the stored mailboxes nor Raft directly.
 //! - Files named `rules.rs` read no clock, draw no random numbers and never wait. So a simulation
 //!   can run whole clusters in one thread and repeat each run from its seed.
 //! - All nodes are equal. A client may connect to any of them.

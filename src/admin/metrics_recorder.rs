@@ -1,4 +1,4 @@
-//! Metrics recorder: collects the metrics of the process and exports them in the text format of Prometheus.
+//! Metrics recorder: collects the metrics of the process and exports them for Prometheus.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,7 +104,7 @@ impl Recorder {
         text.lines().filter_map(read).collect()
     }
 
-    /// Returns all metrics in the text format of Prometheus.
+    /// Returns all metrics for Prometheus.
     #[must_use]
     pub fn render(&self) -> String {
         self.0.run_upkeep();

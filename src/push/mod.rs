@@ -9,7 +9,7 @@
 //!           same `id`.
 //!
 //! The shard leader of a user decides which devices need a notice (`actors::shard::leader`). The
-//! operator's service gets plain `webhook`: a proxy on this machine can forward the requests by `https`.
+//! operator's service gets plain `http`: a proxy on this machine can forward the requests by `https`.
 
 mod rules;
 mod signature;

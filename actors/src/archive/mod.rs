@@ -5,8 +5,8 @@
 //!
 //! 1. The leader of each shard gives its newest checkpoint, and from then on its log entries
 //!    (`crate::packet::backup`, `shard/worker/backup.rs`). No shard waits for this.
-//! 2. The leaders report how their envelopes move. `consistent_cut` chooses a log position for each shard, so
-//!    that all shards agree about their envelopes. Each saved log ends there.
+//! 2. The leaders report how their envelopes move. `consistent_cut` chooses a log position for each
+//!    shard, so that all shards agree about their envelopes. Each saved log ends there.
 //! 3. New files go into the pool that all backups of a directory share (`file_pool`,
 //!    `backup_directory`).
 //! 4. The description with all checksums is written last (`table_of_contents`).

@@ -1,4 +1,4 @@
-//! Unlinked lookup: one request and one answer on the port of the links, between nodes without a link.
+//! Unlinked lookup: one request and answer on the port of the links, between nodes without a link.
 //!
 //! ```text
 //! request    `MARK` | TLS handshake | length u32 | bytes

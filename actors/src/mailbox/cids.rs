@@ -1,6 +1,6 @@
 //! Sender's message ids: detects a `cid` that the owner uses for two different messages.
 //!
-//! The recipient's mailbox recognises a retry (`dedup_ledger`). Only the sender's own mailbox can detect
+//! The recipient's mailbox recognises a retry (`dedup_ledger`). Only the sender's mailbox detects
 //! that a `cid` was already used for another recipient: it receives a copy of each message that its
 //! owner sends.
 

@@ -1,4 +1,4 @@
-//! Dedup ledger: deduplication records of received messages, kept for as long as a retry may arrive.
+//! Deduplication ledger: records of received messages, kept for as long as a retry may arrive.
 
 use std::collections::VecDeque;
 

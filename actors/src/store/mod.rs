@@ -1,7 +1,7 @@
 //! Store: durable storage of one node.
 //!
 //! Owns      the data directory: `node.id` (identity), `births` (incarnation record),
-//!           `peer_progress` (records of the other nodes), `map` (cluster map), `LOCK`, `journal/` (Raft
+//!           `progress` (records of the other nodes), `map` (cluster map), `LOCK`, `journal/` (Raft
 //!           logs of all shards) and `state/` (their checkpoints).
 //!           Only one process uses it at a time.
 //! Promises  confirmed writes survive a power cut. Unreadable data is an error that names the file

@@ -30,7 +30,7 @@ export class StoryQuote extends LiveElement {
     const text = !content
       ? t("Not available any more")
       : content.file
-        ? content.file.text || (formOf(content.file) === "video" ? t("Film") : t("Photo"))
+        ? content.file.text || (formOf(content.file) === "video" ? t("Video") : t("Photo"))
         : content.text.slice(0, 200);
     this.replaceChildren(
       el(

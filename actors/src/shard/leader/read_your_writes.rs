@@ -9,8 +9,8 @@
 //! 2. The leader waits until it has received these copies.
 //! 3. The leader applies what it has received for the user, and answers.
 //!
-//! `deferred_reads` holds a question during the first two steps. `pending_cids` and `read_reports`
-//! know the received changes that are not applied yet.
+//! `deferred_reads` holds a question during the first two steps. `pending_cids` and
+//! `pending_read_reports` know the received changes that are not applied yet.
 
 use std::time::Duration;
 

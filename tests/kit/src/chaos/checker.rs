@@ -15,7 +15,7 @@
 mod final_checks;
 mod groups;
 mod logs;
-mod messages;
+mod sent_message_index;
 #[cfg(test)]
 mod tests;
 
@@ -25,7 +25,7 @@ use std::io::BufRead;
 use crate::chaos::history::{Event, Line, Occurrence};
 use groups::{Change, Groups};
 use logs::{Log, Seen};
-use messages::{Message, MessagePosition, Messages, Users, hash};
+use sent_message_index::{Message, MessagePosition, Messages, Users, hash};
 
 /// Maximum number of described anomalies per kind. A frequent kind cannot displace a rare one.
 const TEXTS_PER_KIND: u64 = 10;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::groups::Fact;
 use super::logs::{Entry, Log, Place, Ranges, Seen};
-use super::messages::{Message, MessagePosition};
+use super::sent_message_index::{Message, MessagePosition};
 use super::{Kind, Pass, Verdict};
 
 /// Maximum difference between the clocks of nodes and clients, in microseconds.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::final_checks::absent;
 use super::logs::Place;
-use super::messages::{MessagePosition, Users};
+use super::sent_message_index::{MessagePosition, Users};
 use super::{Kind, Pass, Verdict};
 
 /// Entry of a group.

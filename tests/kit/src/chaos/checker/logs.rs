@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::messages::MessagePosition;
+use super::sent_message_index::MessagePosition;
 
 /// Entry number `n` of a user's log, with the time at which a device received it.
 #[derive(Clone, Copy)]

@@ -1,4 +1,4 @@
-//! Read reports: positions that users have reported as read, until they are applied.
+//! Pending read reports: positions that users have reported as read, until they are applied.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

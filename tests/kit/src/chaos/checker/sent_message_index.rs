@@ -1,4 +1,4 @@
-//! Messages: all sent messages in the order of sending, and the numbers of users.
+//! Sent message index: all sent messages in the order of sending, and the numbers of users.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
