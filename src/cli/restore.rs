@@ -291,6 +291,7 @@ fn consequences(contents: &Contents, keeps_epochs: bool) -> Vec<String> {
              locks, logouts, removed devices, deletions and blocked files"
         ),
         "repeat later locks, logouts and deletions: the audit log names them".to_owned(),
+        "invitations and reset links end: make new ones with `rookery invite`".to_owned(),
         "devices keep the messages that they have".to_owned(),
     ];
     if keeps_epochs && contents.kind == Kind::Backup {

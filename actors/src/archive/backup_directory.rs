@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 use super::file_pool::{FileList, FilePool, POOL, listed};
 use super::table_of_contents::CONTENTS;
 use super::{
-    ArchiveError, Snapshot, create_directory, create_file, failed, flush_directory, names_in,
-    remove,
+    ArchiveError, Snapshot, check_owner, create_directory, create_file, failed, flush_directory,
+    names_in, remove,
 };
 use crate::files::DIRECTORIES;
 
@@ -44,14 +44,21 @@ pub struct PruneReport {
 /// Returns the backups in a directory, oldest first. An archive or a single backup stands for itself.
 pub fn backups_in(dir: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
     let names = names_in(dir)?;
-    let has_parts = |dir: &PathBuf| [CONTENTS, "shard-0"].iter().any(|it| dir.join(it).exists());
-    if has_parts(&dir.to_owned()) {
+    if has_parts(dir)? {
         return Ok(vec![dir.to_owned()]);
     }
     let fits = |(found, form): (u8, u8)| found == form || form == b'0' && found.is_ascii_digit();
     let is_backup =
         |name: &&String| name.len() == NAME.len() && name.bytes().zip(NAME.bytes()).all(fits);
-    Ok(names.iter().filter(is_backup).map(|name| dir.join(name)).filter(has_parts).collect())
+    let dirs = names.iter().filter(is_backup).map(|name| dir.join(name));
+    dirs.filter_map(|dir| has_parts(&dir).map(|has| has.then_some(dir)).transpose()).collect()
+}
+
+/// Returns whether a path has parts of a backup. Fails if it cannot be read, because a restore
+/// would otherwise take an older backup without a warning.
+fn has_parts(dir: &Path) -> Result<bool, ArchiveError> {
+    let has = |part: &str| dir.join(part).try_exists().map_err(failed(dir));
+    Ok(!dir.is_file() && (has(CONTENTS)? || has("shard-0")?))
 }
 
 impl BackupDirectory {
@@ -62,6 +69,9 @@ impl BackupDirectory {
         let is_foreign = !has(LOCK) && (has(POOL) || has(UNFINISHED));
         if is_foreign || has("node.id") || backups_in(dir)? == [dir] {
             return Err(ArchiveError::Occupied(dir.to_owned()));
+        }
+        if dir.exists() {
+            check_owner(dir)?;
         }
         create_directory(dir)?;
         let lock = create_file(&dir.join(LOCK))?;
@@ -211,6 +221,16 @@ mod tests {
         fs::create_dir(&other).unwrap();
         (1..=3).for_each(|day| drop(back_up(dir.path(), day, 10, true)));
         assert!(other.exists());
+    }
+
+    #[test]
+    fn an_unreadable_backup_is_not_skipped() {
+        let dir = tempfile::tempdir().unwrap();
+        back_up(dir.path(), 1, 10, true);
+        // A link to itself is unreadable for root, too.
+        let newest = dir.path().join("2026-03-02T020000Z");
+        std::os::unix::fs::symlink(&newest, &newest).unwrap();
+        assert!(backups_in(dir.path()).unwrap_err().to_string().contains("2026-03-02"));
     }
 
     #[test]

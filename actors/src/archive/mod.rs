@@ -122,7 +122,7 @@ pub enum ArchiveError {
         .0.display()
     )]
     Unfinished(PathBuf),
-    /// Root would leave files that the node cannot read.
+    /// Root would leave files that the node or its nightly backup cannot read.
     #[error(
         "{} belongs to another user; run the command as this user, for example `sudo -u rookery …`",
         .0.display()
@@ -225,7 +225,7 @@ fn remove(path: &Path) -> Result<(), ArchiveError> {
     }
 }
 
-/// Refuses root in the data directory of another user, also in one that does not exist yet.
+/// Refuses root in the directory of another user, also in one that does not exist yet.
 fn check_owner(dir: &Path) -> Result<(), ArchiveError> {
     let full = std::path::absolute(dir).map_err(failed(dir))?;
     let nearest = full.ancestors().find_map(|dir| fs::metadata(dir).ok());
@@ -258,6 +258,7 @@ mod tests {
             return;
         }
         chown(dir.path(), Some(12_345), None).unwrap();
+        assert!(matches!(BackupDirectory::open(dir.path(), "nest"), Err(ArchiveError::Owner(_))));
         for dir in [dir.path(), &dir.path().join("new/data")] {
             assert!(matches!(check_owner(dir), Err(ArchiveError::Owner(_))), "{dir:?}");
         }
