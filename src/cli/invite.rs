@@ -48,7 +48,7 @@ pub(crate) struct Invite {
     #[arg(long, value_name = "ID")]
     revoke: Option<String>,
     /// Create a link with which this user replaces a forgotten password or a lost passkey.
-    #[arg(long, value_name = "USER")]
+    #[arg(long, value_name = "USER", value_parser = typed_user)]
     reset: Option<String>,
     /// Print the result as JSON. Lists have one object per line.
     #[arg(long)]
@@ -154,5 +154,14 @@ fn time_left(until_ms: u64) -> String {
         minutes @ 0..120 => format!("{minutes} min"),
         minutes @ 120..2_160 => format!("{} hours", (minutes + 30) / 60),
         minutes => format!("{} days", (minutes + 720) / 1_440),
+    }
+}
+
+/// Accepts a user name as pages show it and people type it, such as `@Ann`.
+fn typed_user(text: &str) -> Result<String, String> {
+    let name = text.trim().trim_start_matches('@').to_lowercase();
+    match actors::ids::UserId::parse(&name) {
+        Ok(_) => Ok(name),
+        Err(error) => Err(format!("{error}; `rookery user list NAME` finds the user name")),
     }
 }

@@ -200,7 +200,7 @@ async fn a_reset_link_sets_a_password_once_and_keeps_the_devices() {
     refused(guest.log_in("ann", PASSWORD).await, "401");
     ok(guest.log_in("ann", NEW).await);
 
-    let unused = server.invite(&["--reset", "ann"]);
+    let unused = server.invite(&["--reset", "@Ann"]);
     server.restart(DAY, "").await;
     refused(reset(&unused, NEW).await, "410 secret expired");
 
