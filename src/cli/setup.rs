@@ -42,11 +42,11 @@ pub(crate) struct Options {
     #[arg(long, value_name = "IP")]
     address: Option<IpAddr>,
     /// IP address and port for the chat [default: all addresses, port 443].
-    #[arg(long)]
+    #[arg(long, value_name = "IP:PORT")]
     listen: Option<SocketAddr>,
-    /// Port for calls, UDP and TCP.
-    #[arg(long, default_value_t = 3478, value_parser = clap::value_parser!(u16).range(1..))]
-    turn_port: u16,
+    /// Port for calls, UDP and TCP [default: 3478].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    turn_port: Option<u16>,
     /// Number of people who can join by the first invitation, 1 to 1000.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=1000))]
     uses: u16,
@@ -157,6 +157,7 @@ async fn finish(
         node.listen.port(),
         calls.unwrap_or_default()
     ));
+    options.tell(format!("ok  operator's page at {}", node.admin_url()));
     let Some(link) = first_start::invitation(&admin, options.uses).await? else {
         let config = quoted(&layout.config);
         options

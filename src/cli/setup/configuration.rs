@@ -5,6 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::Path;
 
 use rookery::config::{Config, Node};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use socket2::{Domain, Socket, Type};
 
 use super::Options;
@@ -15,6 +17,8 @@ use crate::cli::{Failure, Outcome, check};
 
 /// Name of the copy of `--acme-root`. The service cannot read home directories.
 const ROOT_CERTIFICATE: &str = "acme-root.pem";
+/// Standard port of STUN and TURN.
+const TURN_PORT: u16 = 3478;
 
 /// Valid configuration with one node.
 pub(super) struct Configuration {
@@ -29,6 +33,7 @@ impl Configuration {
     /// Reads the file of an earlier run, or composes a new one. Writes nothing.
     pub(super) fn prepare(options: &Options, layout: &Layout) -> Result<Self, Failure> {
         let (file, url) = (layout.config.display(), options.domain.url());
+        let root_certificate = options.acme_root.as_deref().map(read_certificate).transpose()?;
         let found = layout.config.exists().then(|| check::load(&layout.config)).transpose()?;
         if let Some(config) = found.filter(|config| !is_unused_example(config)) {
             let urls: Vec<&str> = config.nodes.iter().map(|node| node.url.as_str()).collect();
@@ -38,6 +43,12 @@ impl Configuration {
                      stop the node, move the file and {} away, and repeat the command",
                     urls.join(", "),
                     config.nodes[0].data.display()
+                )));
+            }
+            if let Some(setting) = contradicted(&config, options, root_certificate.as_deref()) {
+                return Err(Failure::configuration(format!(
+                    "`{setting}` in {file} differs from the option of this command\n  to do: edit \
+                     that setting, restart the node, and repeat the command"
                 )));
             }
             return Ok(Self { config, text: None, root_certificate: None });
@@ -54,8 +65,6 @@ impl Configuration {
                 "use --listen with a port from 1 up to 65000: the node also needs some above it",
             ));
         }
-        let read = |path: &Path| fs::read(path).map_err(cannot("read", path));
-        let root_certificate = options.acme_root.as_deref().map(read).transpose()?;
         let text = compose(options, layout);
         let config = Config::parse("the new configuration", &text).map_err(|error| {
             Failure::configuration(format!("{error}\n  to do: correct the options of this command"))
@@ -95,6 +104,36 @@ impl Configuration {
     }
 }
 
+fn read_certificate(path: &Path) -> Result<Vec<u8>, Failure> {
+    let text = fs::read(path).map_err(cannot("read", path))?;
+    if CertificateDer::from_pem_slice(&text).is_err() {
+        return Err(Failure::configuration(format!(
+            "{} has no certificate in PEM format\n  to do: correct --acme-root",
+            path.display()
+        )));
+    }
+    Ok(text)
+}
+
+/// Returns a setting of an existing file for which an option asks for another value.
+fn contradicted(config: &Config, options: &Options, root: Option<&[u8]>) -> Option<&'static str> {
+    fn differs<T: PartialEq>(given: Option<T>, stored: Option<T>) -> bool {
+        given.is_some() && given != stored
+    }
+    let (node, acme) = (&config.nodes[0], config.acme.clone().unwrap_or_default());
+    let stored_root = acme.root_certificate.as_ref().and_then(|file| fs::read(file).ok());
+    [
+        ("listen", differs(options.listen, Some(node.listen))),
+        ("turn_listen", differs(options.turn_port, node.turn_listen.map(|at| at.port()))),
+        ("turn_address", differs(options.address, node.turn_address)),
+        ("acme.directory", differs(options.acme_directory.as_ref(), Some(&acme.directory))),
+        ("acme.contact", differs(options.contact.as_ref(), acme.contact.as_ref())),
+        ("acme.root_certificate", differs(root, stored_root.as_deref())),
+    ]
+    .into_iter()
+    .find_map(|(setting, differs)| differs.then_some(setting))
+}
+
 /// Returns whether a file is the example that the package installs, and no node has run with it.
 fn is_unused_example(config: &Config) -> bool {
     let is_unused = |node: &Node| node.url.starts_with("http://127.0.0.1:") && !node.data.exists();
@@ -117,7 +156,7 @@ fn compose(options: &Options, layout: &Layout) -> String {
         &setting("listen", listen),
         &optional("redirect_listen", can_redirect.then(|| at(80))),
         &optional("admin_listen", is_standard.then_some("127.0.0.1:8180")),
-        &setting("turn_listen", at(options.turn_port)),
+        &setting("turn_listen", at(options.turn_port.unwrap_or(TURN_PORT))),
         &optional("turn_address", options.address),
         &setting("data", layout.data.display()),
         "\n[auth]\n",

@@ -109,6 +109,7 @@ fn a_dry_run_and_failed_checks_change_nothing() {
     );
     assert_eq!(fs::read_dir(machine.dir.path()).unwrap().count(), 0);
     machine.write("file", "");
+    machine.setup("chat.test --dir . --acme-root file", 2, &["no certificate in PEM format"]);
     machine.setup("chat.test --dir file/chat", 1, &["cannot write to", "use --listen"]);
     machine.write("data/node.id", "");
     machine.setup("chat.test --dir .", 2, &["has data, but its configuration is missing"]);
@@ -124,6 +125,7 @@ fn a_repetition_keeps_the_secrets() {
     assert_eq!(machine.mode("cluster.toml"), 0o600);
     machine.expect("check cluster.toml --json", 0, &["\"warnings\":[]"]);
     machine.setup("chat.test --dir . --json", 0, &["ok  kept", "\"running\":false"]);
+    machine.setup("chat.test --dir . --contact a@chat.test", 2, &["`acme.contact` in", "differs"]);
     machine.setup("other.test --dir .", 2, &["is for https://chat.test"]);
     assert_eq!(machine.read("cluster.toml"), text);
 }
