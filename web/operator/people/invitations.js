@@ -8,6 +8,9 @@ import { linkCard } from "./link-card.js";
 
 /** @import { Invitation } from "./answers.js" */
 
+/** Titles of the groups in the newest invitation. The form begins with them. @type {string[]} */
+let newestTitles = [];
+
 /** Shows the open invitations, and then the ended ones that people have used. */
 export async function loadInvitations() {
   /** @type {{ invitations: Invitation[] } | string} */
@@ -18,6 +21,7 @@ export async function loadInvitations() {
   const ended = answer.invitations.filter(({ state, used_by }) => state !== "open" && used_by.length);
   byId("invitations").replaceChildren(...[...open, ...ended].map(invitationRow));
   byId("no-invitations").hidden = open.length + ended.length > 0;
+  newestTitles = answer.invitations.at(-1)?.groups.map(({ title }) => title) ?? [];
   const titles = new Set(answer.invitations.flatMap(({ groups }) => groups.map(({ title }) => title)));
   byId("group-titles").replaceChildren(...[...titles].map((value) => el("option", { value })));
 }
@@ -61,7 +65,8 @@ function askToRevoke(id, name) {
 export function openInvitationForm() {
   const dialog = new Dialog();
   const note = el("input", { autocomplete: "off" });
-  const group = el("input", { autocomplete: "off", list: "group-titles" });
+  const titles = newestTitles.length ? newestTitles : [""];
+  const groups = titles.map((value) => el("input", { autocomplete: "off", list: "group-titles", value }));
   const uses = el("input", { type: "number", required: "", min: 1, max: 1_000, value: 1 });
   const days = el("input", { type: "number", required: "", min: 1, max: 90, value: 7 });
   const submit = (/** @type {Event} */ event) => {
@@ -69,7 +74,7 @@ export function openInvitationForm() {
     dialog.run(() =>
       createInvitation(dialog, {
         note: note.value.trim() || undefined,
-        groups: [group.value.trim()].filter(Boolean),
+        groups: groups.map(({ value }) => value.trim()).filter(Boolean),
         uses: uses.valueAsNumber,
         days: days.valueAsNumber,
       }),
@@ -81,7 +86,7 @@ export function openInvitationForm() {
       "form",
       { onsubmit: submit },
       el("div", { class: "line" }, el("label", {}, "Number of people", uses), el("label", {}, "Days valid", days)),
-      el("label", {}, "Group to join (optional)", group),
+      ...groups.map((group) => el("label", {}, "Group to join (optional)", group)),
       el("p", {
         class: "quiet",
         text: "The first person creates the group, and is its admin. Invitations with the same title lead to the same group.",

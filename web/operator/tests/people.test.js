@@ -168,6 +168,9 @@ browserTest(
     await page.reload();
     assert.match(await rows(page, "Invitations").textContent(), /Tenors.*Choir.*1 of 3 used.*@cem/);
     await checkAccessibility(page, "people");
+    await press(page, "Invite people");
+    assert.equal(await page.getByLabel("Group to join").inputValue(), "Choir");
+    await press(page, "Cancel");
     await press(page, "Revoke Tenors");
     await press(page, "Revoke");
     await page.getByText("No invitation of an operator is open.").waitFor();
