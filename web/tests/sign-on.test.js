@@ -185,6 +185,8 @@ browserTest(
     await button(page).click();
     await logInAtProvider(page, "kim");
     await ready(page);
+    for (const name of ["Settings", /^Account/, "Delete account"]) await page.getByRole("button", { name }).click();
+    await page.getByText("That login cannot get an account here again.").waitFor();
   },
   options,
 );

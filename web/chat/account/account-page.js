@@ -46,7 +46,7 @@ export function openAccountPage(sheet) {
         { class: "card" },
         el(
           "button",
-          { type: "button", class: "item danger", onclick: () => void deleteAccount(sheet, user) },
+          { type: "button", class: "item danger", onclick: () => void deleteAccount(sheet, user, credentials.issuer) },
           icon("trash"),
           el("span", { class: "item-text" }, el("b", { text: t("Delete account") })),
         ),
@@ -96,16 +96,23 @@ function passwordForm(chat, hasPassword, hasPasskey, done) {
   );
 }
 
-/** @param {SettingsSheet} sheet @param {string} user */
-async function deleteAccount(sheet, user) {
+/** @param {SettingsSheet} sheet @param {string} user @param {boolean} hasIssuer Whether another service signs the user in. */
+async function deleteAccount(sheet, user, hasIssuer) {
   const name = el("input", { autocomplete: "off", autocapitalize: "none", "aria-label": t("Your user name") });
+  const warning =
+    hasIssuer &&
+    el(
+      "p",
+      {},
+      el("b", { text: t("You sign in through another service. That login cannot get an account here again.") }),
+    );
   const answer = await ask({
     title: t("Delete your account?"),
     text: t(
       "Your messages are deleted from the server and from your connected devices. A device that is offline or logged out may keep its copy. You leave all groups, and nobody can write to you any more. This cannot be undone. Enter “{user}” to go on.",
       { user },
     ),
-    content: el("div", { class: "field" }, name),
+    content: el("div", {}, warning, el("div", { class: "field" }, name)),
     ready: () => name.value.trim() === user,
     choices: [{ value: "delete", label: t("Delete for ever"), danger: true }],
   });

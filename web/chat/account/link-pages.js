@@ -6,16 +6,20 @@ import { causeOf, deadLinkText, invitationTitle, loadPreview, server } from "../
 import { bdi, el } from "../ui/element.js";
 import { addressOf, finishLink, recordProgress } from "../ui/pending-link.js";
 import { isInstalled, isIos } from "../ui/platform.js";
+import { ask } from "../ui/sheet.js";
 import { offersPasskeys } from "../ui/sign-in-options.js";
 import { createPasskey, register, signInWithPasskey } from "./passkeys.js";
 import { errorOf } from "./sign-in-errors.js";
 import { faultOf, hiddenUserField, nameField, passwordField, textButton } from "./sign-in-fields.js";
-import { userNamesFor } from "./user-names.js";
+import { stemOf, userNamesFor } from "./user-names.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Part } from "../i18n/translation.js" */
 /** @import { PendingLink } from "../ui/pending-link.js" */
 /** @import { SignIn } from "./sign-in.js" */
+
+/** Ends an attempt that the user has given up. It has no text. */
+class Cancellation extends Error {}
 
 /** Loads the facts about a link. Returns a function that shows its page. @param {SignIn} page @param {PendingLink} link */
 export async function loadLinkPage(page, link) {
@@ -112,7 +116,8 @@ function showInvitation(page, link, title, withPasskey) {
     showCredentialForm(page, withPasskey, {
       fields: [nameField(link.name), hiddenUserField("")],
       labels: { passkey: t("Join with a passkey"), password: t("Join") },
-      send: (name, password) => registerInvited(page, link, name, password),
+      send: (name, password) =>
+        registerInvited(page, link, { name, password }, () => confirmNamesake(name, showSignIn)),
     });
     // Also on a phone, where this saves a tap.
     page.form.querySelector("input")?.focus();
@@ -122,11 +127,30 @@ function showInvitation(page, link, title, withPasskey) {
 }
 
 /**
+ * Resolves if the visitor is not the member with the same name. Members open their invitation again on a further device.
+ *
+ * @param {string} name @param {() => void} showSignIn Its form takes the user name from the present one.
+ */
+async function confirmNamesake(name, showSignIn) {
+  const answer = await ask({
+    title: tNodes("{name} is already here. Is that you?", { name: bdi(name) }),
+    text: t("If you have joined before, also on another device, sign in to that account."),
+    choices: [
+      { value: "namesake", label: t("I am somebody else") },
+      { value: "member", label: t("Sign in") },
+    ],
+  });
+  if (answer === "member") showSignIn();
+  if (answer !== "namesake") throw new Cancellation();
+}
+
+/**
  * Creates the account under the first free user name.
  *
- * @param {SignIn} page @param {PendingLink} link @param {string} name @param {string} [password]
+ * @param {SignIn} page @param {PendingLink} link @param {{ name: string, password?: string }} person
+ * @param {() => Promise<void>} confirmNumber Must resolve before a taken name gets a number.
  */
-async function registerInvited({ chat, form }, link, name, password) {
+async function registerInvited({ chat, form }, link, { name, password }, confirmNumber) {
   // A registration without an answer can have reserved the invitation for its user name, or created the account.
   const { user: unanswered, hasPassword: hadPassword } = link;
   for (const user of new Set([...(unanswered ? [unanswered] : []), ...userNamesFor(name)])) {
@@ -140,8 +164,9 @@ async function registerInvited({ chat, form }, link, name, password) {
       const mayExist = user === unanswered && !hadPassword && (isTaken || causeOf(error) === "used");
       if (mayExist && (await resumeWithPasskey(chat, link))) return;
       const isRefused = fault && !retry && user !== unanswered;
-      if (isTaken || isRefused) recordProgress(link, { user: undefined });
+      if (isTaken || isRefused) recordProgress(link, { user: undefined, name });
       if (!isTaken) throw error;
+      if (user === stemOf(name)) await confirmNumber();
     }
   }
   throw new Error(t("This did not work. Try again."));
@@ -219,7 +244,7 @@ function showCredentialForm(page, withPasskey, purpose) {
     else
       void page.run(
         () => send(name ?? "", password),
-        (error) => [deadLinkText(error) ?? errorOf(error)[0]],
+        (error) => [error instanceof Cancellation ? "" : (deadLinkText(error) ?? errorOf(error)[0])],
       );
   };
   const hasChoice = page.options.password && offersPasskeys(page.options);

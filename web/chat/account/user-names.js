@@ -26,9 +26,12 @@ export function userFrom(text, keep = "") {
   return plain.replace(/[^a-z0-9]+/g, ".").replace(/^\.|\.$/g, "");
 }
 
+/** Returns the user name for a person, without a number. @param {string} name */
+export const stemOf = (name) => userFrom(userFrom(name).slice(0, STEM_MAX));
+
 /** Returns the user names to try for a person, the best first. A name without Latin letters gives `user` and a number. @param {string} name */
 export function userNamesFor(name) {
-  const stem = userFrom(userFrom(name).slice(0, STEM_MAX));
+  const stem = stemOf(name);
   const numbers = DIGITS.map((digits) => Math.floor(10 ** (digits - 1) * (1 + 9 * Math.random())));
   return /[a-z]/.test(stem)
     ? [stem, ...numbers.map((number) => stem + number)]

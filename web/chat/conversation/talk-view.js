@@ -168,7 +168,7 @@ export class TalkView extends LiveElement {
         text: own
           ? t("Only you see the messages that you write here.")
           : group
-            ? t("This is the beginning of the group.")
+            ? t("Members do not see messages from before they joined.")
             : t("This is the beginning of your conversation."),
       }),
       Object.assign(new EncryptionNote(), { conv: this.conv }),

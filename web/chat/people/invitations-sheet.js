@@ -75,6 +75,7 @@ export class InvitationsSheet extends LiveElement {
         ),
       ),
       this.#groupChoices(),
+      el("p", { class: "note", text: t("Only the admins of a group can invite people into it.") }),
       error,
       button,
     );

@@ -10,6 +10,7 @@ import { deadLinkText, invitationTitle, loadPreview } from "./link-preview.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { PendingLink } from "../ui/pending-link.js" */
+/** @import { Preview } from "./link-preview.js" */
 
 /** Resolves when the link is finished, declined or refused. @param {Chat} chat @param {PendingLink} link */
 export async function followLink(chat, link) {
@@ -29,22 +30,33 @@ async function useLink(chat, link) {
   if (link.kind === "reset") return emit(document.body, "open-sheet", { name: "reset", link });
   const user = chat.me.value?.user;
   if (link.user !== user) {
-    if (!(await askToJoin(link, user))) return;
+    const preview = await loadPreview(link).catch((error) => {
+      if (link.kind !== "invite" || error.code !== "gone") throw error;
+    });
+    // An invitation that has ended still leads those who have used it to their conversation. Others are refused.
+    if (!preview) return void (await acceptInvitation(chat, link));
+    if (!(await agreesToFollow(chat, link, preview))) return;
     recordProgress(link, { user, hasPassword: false });
   }
   if (link.kind === "join") return emit(document.body, "open-talk", { conv: (await chat.joinGroup(link.secret)).conv });
-  // After a registration, this call completes any interrupted step.
-  const { by, groups } = await chat.call("POST /v1/invitations/accept", { secret: link.secret });
-  // The link names the inviter. A node could otherwise avoid the comparison by naming nobody.
-  const inviter = /^(.+)\./.exec(link.secret)?.[1];
-  const conv = groups[0] ? `g:${groups[0].group}` : inviter && `u:${inviter}`;
-  if (conv) emit(document.body, "open-talk", { conv, focusesInput: true });
-  if (inviter && link.proof) await compareKeys({ user: inviter, name: by?.name }, link.proof);
+  const inviter = await acceptInvitation(chat, link);
+  if (inviter && link.proof) await compareKeys(inviter, link.proof);
 }
 
-/** @param {PendingLink} link @param {string} [user] */
-async function askToJoin(link, user) {
-  const preview = await loadPreview(link);
+/** Joins the groups, and opens the conversation. Returns the inviter. @param {Chat} chat @param {PendingLink} link */
+async function acceptInvitation(chat, { secret }) {
+  // After a registration, this call completes any interrupted step.
+  const { by, groups } = await chat.call("POST /v1/invitations/accept", { secret });
+  // The link names the inviter. A node could otherwise avoid the comparison by naming nobody.
+  const inviter = /^(.+)\./.exec(secret)?.[1];
+  const conv = groups[0] ? `g:${groups[0].group}` : inviter && `u:${inviter}`;
+  if (conv) emit(document.body, "open-talk", { conv, focusesInput: true });
+  return inviter ? { user: inviter, name: by?.name } : undefined;
+}
+
+/** Asks the user, unless the link changes nothing. @param {Chat} chat @param {PendingLink} link @param {Preview} preview */
+async function agreesToFollow(chat, link, preview) {
+  const user = chat.me.value?.user;
   if (preview.by?.user === user) {
     toast(t("This is your own invitation. Send it to the person you want to invite."));
     return false;
@@ -54,11 +66,21 @@ async function askToJoin(link, user) {
     toast(t("You have an account, so you do not need this invitation."));
     return false;
   }
+  const isMember = preview.groups.length > 0 && (await isMemberOfAll(chat, preview));
+  // A comparison of keys needs the consent of a member, too.
+  if (isMember && !link.proof) return true;
+  const joins = hasGroups && !isMember;
   return ask({
     title: invitationTitle(link, preview),
-    text: hasGroups ? t("Members will see your name and can write to you.") : undefined,
-    choices: [{ value: "join", label: hasGroups ? t("Join") : t("Open chat") }],
+    text: joins ? t("Members will see your name and can write to you.") : undefined,
+    choices: [{ value: "join", label: joins ? t("Join") : t("Open chat") }],
   });
+}
+
+/** Only members can read a group. @param {Chat} chat @param {Preview} preview */
+async function isMemberOfAll(chat, { groups }) {
+  const reads = await Promise.allSettled(groups.map(({ group }) => chat.call("GET /v1/groups/{group}", { group })));
+  return reads.every(({ status }) => status === "fulfilled");
 }
 
 /** The page has chosen the user name, and a password is of no use without it. @param {PendingLink} link */

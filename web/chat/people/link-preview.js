@@ -23,17 +23,24 @@ export async function loadPreview({ kind, secret }) {
   return { groups: group ? [group] : [] };
 }
 
-/** Returns a heading such as *Anna invites you to Choir*. @param {PendingLink} link @param {Preview} preview */
+/** Returns a heading such as *Anna invites you to the group Choir*. @param {PendingLink} link @param {Preview} preview */
 export function invitationTitle({ kind }, { by, groups: list }) {
   const name = by ? bdi(by.name || by.user) : undefined;
   const groups = listNodes(
     list.map(({ title }) => bdi(title)),
     "conjunction",
   );
-  if (list.length > 0) {
+  const count = list.length;
+  if (count > 0) {
     return name
-      ? tNodes("{name} invites you to {groups}", { name, groups })
-      : tNodes("You are invited to {groups}", { groups });
+      ? tNodes(
+          "{count, plural, one {{name} invites you to the group {groups}} other {{name} invites you to the groups {groups}}}",
+          { count, name, groups },
+        )
+      : tNodes(
+          "{count, plural, one {You are invited to the group {groups}} other {You are invited to the groups {groups}}}",
+          { count, groups },
+        );
   }
   if (name) return tNodes("{name} invites you to chat", { name });
   return [kind === "join" ? t("You are invited to a group") : t("You are invited to Rookery")];

@@ -25,6 +25,16 @@ async function loseAnswer(route) {
   await route.abort();
 }
 
+/** Closes the group, and checks that a link opens it without a question. */
+async function reopensChoir(page, link) {
+  await press(page, "Back to the list");
+  await page.waitForURL(({ hash }) => !hash);
+  await page.goto(link);
+  await page.waitForURL(/#g:/);
+  await linkFinished(page);
+  await page.locator("talk-view header").getByText("Choir").waitFor();
+}
+
 async function isCompared(page, name) {
   await page.locator("talk-view header").getByRole("button", { name }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Encryption" }).click();
@@ -44,6 +54,7 @@ browserTest(
     await anna.route("**/v1/register", loseAnswer, { times: 1 });
     await joinByLink(anna, await operatorLink(visit), "Anna");
     await openInvitations(anna);
+    await anna.getByText("Only the admins of a group can invite").waitFor();
     const link = await createInvitation(anna);
     await see(anna, "1 person can join");
 
@@ -88,10 +99,10 @@ browserTest(
 browserTest(
   "people join a group with a taken name, or with an account, until the link is revoked",
   async (visit) => {
-    const cleo = await joinByLink(await openPhone(visit), await operatorLink(visit, "--group", "Choir"), "Cleo", {
-      password,
-    });
-    await cleo.goBack();
+    const first = await operatorLink(visit, "--group", "Choir");
+    const cleo = await joinByLink(await openPhone(visit), first, "Cleo", { password });
+    await reopensChoir(cleo, first);
+    await press(cleo, "Back to the list");
     await openInvitations(cleo);
     const personal = await createInvitation(cleo);
     await press(cleo, "Back");
@@ -107,6 +118,7 @@ browserTest(
     await see(other, "Enter your password");
     await other.locator("#password").fill("another password");
     await press(other, "Join");
+    await press(other, "I am somebody else");
     await see(other, "Your user name");
     assert.match(await other.locator("dialog output").innerText(), /^cleo\d\d$/);
     // A node that has replaced the keys would also hide the inviter.
@@ -120,9 +132,10 @@ browserTest(
     await other.goto(link);
     await other.getByRole("dialog", { name: "Choir" }).waitFor();
     await other.reload();
-    await see(other, "Cleo invites you to Choir");
+    await see(other, "Cleo invites you to the group Choir");
     await press(other, "Join");
     await other.locator("talk-view header").getByText("Choir").waitFor();
+    await other.getByText("Members do not see messages from before they joined").waitFor();
 
     await press(cleo, "Back");
     await see(cleo, "4 people can join");
@@ -197,12 +210,36 @@ browserTest(
     await emil.getByText("This link is incomplete").waitFor();
     await emil.goto(`${visit.url}/chat/#join/${secret}`);
     await emil.reload();
-    await see(emil, "You are invited to Choir");
+    await see(emil, "You are invited to the group Choir");
     await emil.getByLabel("User name").fill("emil");
     await emil.locator("#password").fill(password);
     await press(emil, "Sign in");
     await press(emil.getByRole("dialog", { name: "Choir" }), "Join");
     await emil.locator("talk-view header").getByText("Choir").waitFor();
+    await reopensChoir(emil, `${visit.url}/chat/#join/${secret}`);
+  },
+  CLOSED,
+);
+
+browserTest(
+  "a member who opens the invitation on a second device signs in, and gets no second account",
+  async (visit) => {
+    const link = await operatorLink(visit, "--uses", "5", "--group", "Choir");
+    await joinByLink(await openPhone(visit), link, "Finn", { password });
+    const tablet = await openPhone(visit);
+    const authenticator = await addAuthenticator(tablet);
+    await tablet.goto(link);
+    await tablet.getByLabel("Your name").fill("Finn");
+    await press(tablet, "Join with a passkey");
+    await press(tablet, "Cancel");
+    await press(tablet, "Join with a passkey");
+    await see(tablet, "Finn is already here. Is that you?");
+    await press(tablet, "Sign in");
+    assert.equal(await tablet.getByLabel("User name").inputValue(), "finn");
+    await tablet.locator("#password").fill(password);
+    await press(tablet, "Sign in");
+    await tablet.waitForURL(/#g:/);
+    assert.deepEqual(await authenticator.passkeys(), []);
   },
   CLOSED,
 );
