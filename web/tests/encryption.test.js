@@ -261,9 +261,9 @@ browserTest(
     const page = await visit.join("Ann");
     const isAnnounced = () => page.evaluate(() => "keys-announced" in localStorage);
     await page.evaluate(() => localStorage.removeItem("keys-announced"));
-    await page.route("**/assets/announcement-*.js", (route) => route.abort("connectionreset"), { times: 1 });
+    await page.route("**/assets/new-device-announcement-*.js", (route) => route.abort("connectionreset"), { times: 1 });
     await Promise.all([
-      page.waitForEvent("requestfailed", (request) => request.url().includes("/announcement-")),
+      page.waitForEvent("requestfailed", (request) => request.url().includes("/new-device-announcement-")),
       page.reload(),
     ]);
     await eventually(async () => !(await isAnnounced()));

@@ -80,7 +80,7 @@ browserTest("a page whose files arrive late shows each step, sends no clear text
   const releaseApp = await hold(page, "**/assets/app-*.js");
   const releaseSession = await hold(page, "**/assets/session-*.js");
   const releaseEncryption = await hold(page, "**/assets/seal-*.js");
-  const releaseAnnouncement = await hold(page, "**/assets/announcement-*.js");
+  const releaseAnnouncement = await hold(page, "**/assets/new-device-announcement-*.js");
   await page.goto(`${visit.url}/chat/#u:${visit.user("bob")}`, { waitUntil: "commit" });
   const loading = page.getByText("Loading Rookery");
   await loading.waitFor();
