@@ -1278,7 +1278,7 @@ export type ResetPreview = {
 export type ResetRequest = {
   /** Device of the client. Only this device can use the token. */
   device?: DeviceId | null;
-  /** Whether all other access tokens of the user stay valid. The default is `false`. */
+  /** Whether all other access tokens and the invitations stay valid. The default is `false`. */
   keep_others?: boolean | null;
   /** Name of the device and of the passkey for people. */
   label?: DeviceLabel | null;
