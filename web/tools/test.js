@@ -28,6 +28,8 @@ const FOLDERS = [
 const LONGEST = [
   "encryption",
   "language",
+  "accounts/invitations",
+  "sign-on",
   "year",
   "stories",
   "everyday",
