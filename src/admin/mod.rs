@@ -17,6 +17,7 @@ mod metrics_recorder;
 mod missing_files;
 mod nodes;
 mod nodes_view;
+mod settled_view;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -98,8 +99,9 @@ pub fn router(
 
 /// `GET /admin/cluster`
 async fn cluster(State(admin): State<Arc<Admin>>) -> Json<ClusterView> {
+    let asked = actors::clock::monotonic();
     admin.observed.count_files().await;
-    Json(admin.observed.cluster())
+    Json(settled_view::settled(asked, || admin.observed.cluster()).await)
 }
 
 /// `GET /admin/where?user=` or `?group=`

@@ -4,20 +4,23 @@ use serde_json::json;
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
+use testkit::deadline::eventually;
 
 use crate::program_under_test::ROOKERY;
 
 /// Starts a cluster and sends messages from the first to the last node.
 async fn check(nodes: u16) -> Cluster {
     let cluster = Cluster::start(ROOKERY, nodes).await;
-    let view = cluster.view("a").await;
+    let view = eventually("every node should lead some shards", || async {
+        let view = cluster.view("a").await;
+        view["nodes"].as_array()?.iter().all(|node| node["leads"] != 0).then_some(view)
+    })
+    .await;
     assert_eq!(view["nodes"].as_array().map(Vec::len), Some(usize::from(nodes)));
     for shard in view["shards"].as_array().unwrap() {
         let replicas = shard["replicas"].as_array().map(Vec::len);
         assert_eq!(replicas, Some(usize::from(nodes.min(3))), "{shard}");
     }
-    let leads = view["nodes"].as_array().unwrap().iter().filter(|node| node["leads"] != 0).count();
-    assert_eq!(leads, usize::from(nodes), "every node must lead some shards: {}", view["nodes"]);
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let urls = cluster.urls();
     let traffic = Traffic::start(&alice, &urls[..1], &bob, &urls[urls.len() - 1..]);

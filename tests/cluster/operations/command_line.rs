@@ -286,9 +286,11 @@ async fn configuration_errors_name_file_line_and_key() {
 async fn status_shows_the_cluster_and_fails_without_all_replicas() {
     let cluster = Cluster::start(ROOKERY, 3).await;
     let url = cluster.admin_url("a");
-    let well = run(&["status", "--url", "http://127.0.0.1:9", "--url", &url]);
-    assert_eq!(well.status.code(), Some(0), "{}", text(&well.stderr));
-    let table = text(&well.stdout);
+    let well = eventually("status should find the cluster complete", || async {
+        let output = run(&["status", "--url", "http://127.0.0.1:9", "--url", &url]);
+        output.status.success().then_some(output)
+    });
+    let table = text(&well.await.stdout);
     assert!(table.contains("64 shards, 64 with a leader"), "{table}");
     let json_out = run(&["status", "--json", "--url", &url]);
     let view: Value = serde_json::from_slice(&json_out.stdout).unwrap();

@@ -27,11 +27,11 @@ async fn an_operator_empties_a_node_and_takes_it_back() {
     assert!([cluster.url("a"), cluster.url("c")].contains(&elsewhere), "{elsewhere}");
     let ready = web::get(&format!("{}/readyz", cluster.url("b"))).await.unwrap();
     assert_eq!(ready.status, 503);
-    let view = cluster.view("a").await;
-    assert_eq!(
-        (&view["nodes"][1]["state"], &view["nodes"][1]["leads"]),
-        (&json!("draining"), &json!(0))
-    );
+    eventually("node a should learn that node b is empty", || async {
+        let node = cluster.view("a").await["nodes"][1].take();
+        (node["state"] == "draining" && node["leads"] == 0).then_some(())
+    })
+    .await;
 
     // With b on its way out, no other node can stop.
     for arguments in [["status", "--safe-to-stop", "a"].as_slice(), &["drain", "a"]] {

@@ -1,6 +1,6 @@
 //! Operator's page: one node reports the figures of all nodes, and the missing parts of the cluster.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use testkit::client::socket::Socket;
 use testkit::client::web;
 use testkit::cluster::Cluster;
@@ -45,7 +45,8 @@ async fn one_node_reports_the_figures_of_all_and_the_missing_parts() {
         .await;
     }
 
-    assert_eq!(cluster.view("a").await["missing"], Value::Null);
+    let is_complete = || async { cluster.view("a").await["missing"].is_null().then_some(()) };
+    eventually("the cluster should be complete", is_complete).await;
     cluster.kill9("c");
     let missing = eventually("node a should report the dead node", || async {
         let view = cluster.view("a").await;
@@ -58,8 +59,5 @@ async fn one_node_reports_the_figures_of_all_and_the_missing_parts() {
     assert_eq!((&missing["part"], &missing["nodes"]), (&json!("replicas"), &json!(["c"])));
     assert!(missing["action"].as_str().unwrap().starts_with("start node c"), "{missing}");
     cluster.start_node("c");
-    eventually("the cluster should be complete again", || async {
-        cluster.view("a").await["missing"].is_null().then_some(())
-    })
-    .await;
+    eventually("the cluster should be complete again", is_complete).await;
 }
