@@ -52,11 +52,6 @@ impl CatalogueEntry {
         let stays_forgotten = |one: Self| one.is_forgotten && one.stored.until == stored.until;
         Self { stored, is_forgotten: stays_forgotten(self) || stays_forgotten(other) }
     }
-
-    /// Returns whether the nodes delete the file. A block never expires.
-    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
-        !self.stored.blocked && self.stored.until < now
-    }
 }
 
 impl Disk {
@@ -120,7 +115,8 @@ impl Catalogue {
         for (id, new) in entries {
             all.entry(id).and_modify(|old| *old = old.merged(new)).or_insert(new);
         }
-        let after: Entries = all.into_iter().filter(|(_, it)| !it.has_expired(now)).collect();
+        let after: Entries =
+            all.into_iter().filter(|(_, it)| !it.stored.has_expired(now)).collect();
         if after != before {
             let file = self.dir.join(directory_name(prefix));
             let fresh = file.with_extension("new");

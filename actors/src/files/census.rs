@@ -148,7 +148,7 @@ impl<P: Peers> Census<P> {
             return Ok(false);
         }
         let (mut files, now) = (self.files(prefix, &digests).await?, self.peers.now());
-        files.retain(|_, (known, _)| !known.has_expired(now));
+        files.retain(|_, (known, _)| !known.stored.has_expired(now));
         let entries = files.iter().map(|(id, (known, _))| (*id, *known)).collect();
         if let Err(error) = self.disk.update_catalogue(prefix, entries, now).await {
             // The count is right without the catalogue.
@@ -161,7 +161,10 @@ impl<P: Peers> Census<P> {
     /// Returns the files of a directory that any node has or knows.
     async fn files(&self, prefix: u16, digests: &[Digests]) -> Result<Files, CensusError> {
         let own = self.disk.known(prefix).await?;
-        let mut lists = BTreeMap::from([(0, Vec::new()), (catalogue::digest(&own), own)]);
+        let now = self.peers.now();
+        let kept = own.iter().filter(|(_, it)| !it.stored.has_expired(now)).copied().collect();
+        let mut lists =
+            BTreeMap::from([Vec::new(), kept, own].map(|list| (catalogue::digest(&list), list)));
         let mut holders: BTreeMap<FileId, Vec<NodeId>> = BTreeMap::new();
         for &Digests { node, copies, catalogue } in digests {
             if let Entry::Vacant(list) = lists.entry(copies) {

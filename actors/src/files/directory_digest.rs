@@ -4,6 +4,7 @@ use std::time::SystemTime;
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::directory_index::Stamp;
 use super::id::FileId;
 use super::record::Stored;
 use crate::codec;
@@ -24,6 +25,10 @@ pub(super) struct Directory {
     pub(super) earliest: Option<Timestamp>,
     /// Modification time of the directory after the last read or change by this node.
     pub(super) modified: Option<SystemTime>,
+    /// Whether the index ends with the stamp of this state.
+    pub(super) is_stamped: bool,
+    /// Whether a record could not be read. Then the index lacks it, too.
+    pub(super) is_incomplete: bool,
 }
 
 impl Directory {
@@ -36,8 +41,14 @@ impl Directory {
         directory
     }
 
+    /// Returns the stamp of this state.
+    pub(super) const fn stamp(&self) -> Stamp {
+        Stamp { modified: self.modified, digest: self.digest }
+    }
+
     /// Notes that a file was added, changed or deleted.
     pub(super) fn replace(&mut self, id: &FileId, before: Option<&Stored>, after: Option<&Stored>) {
+        self.is_stamped = false;
         if let Some(before) = before {
             self.digest = self.digest.wrapping_sub(hash(id, before));
             self.files -= u64::from(!before.blocked);

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 
 use super::catalogue::Catalogue;
+use super::directory_index::INDEXES;
 use super::error::io;
 use super::fault_injection::{Fault, Faults};
 use super::local_copies::Copies;
@@ -313,10 +314,10 @@ pub(super) fn free_space(dir: &Path) -> u64 {
 }
 
 fn create_directories(media: &Path) -> Result<(), FilesError> {
-    for dir in [media.to_owned(), media.join("in"), media.join("files"), media.join("damaged")] {
-        create_directory(&dir)?;
-    }
-    Ok(())
+    create_directory(media)?;
+    ["in", "files", INDEXES, "damaged"]
+        .iter()
+        .try_for_each(|dir| create_directory(&media.join(dir)))
 }
 
 /// Creates a directory that other users of the machine cannot read.

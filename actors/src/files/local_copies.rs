@@ -7,6 +7,9 @@
 //! damaged/<id>[.<n>]     damaged copy, with its record
 //! ```
 
+mod inventory;
+
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -15,6 +18,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use super::directory_digest::Directory;
+use super::directory_index::{INDEXES, Line};
 use super::error::io;
 use super::fault_injection::{Faults, Step};
 use super::gc::is_abandoned;
@@ -26,6 +30,7 @@ use crate::ids::Timestamp;
 /// All copies of one node.
 pub(super) struct Copies {
     files: PathBuf,
+    indexes: PathBuf,
     damaged: PathBuf,
     directories: Vec<Mutex<Directory>>,
     /// Number of copies that were found damaged since the start.
@@ -37,6 +42,7 @@ impl Copies {
     pub(super) fn new(media: &Path, faults: Faults) -> Self {
         Self {
             files: media.join("files"),
+            indexes: media.join(INDEXES),
             damaged: media.join("damaged"),
             directories: (0..DIRECTORIES).map(|_| Mutex::default()).collect(),
             found_damaged: AtomicU64::new(0),
@@ -164,6 +170,7 @@ impl Copies {
             Some(record) if fits(&record.stored) => {
                 delete(&record_path(&path))?;
                 directory.replace(id, Some(&record.stored), None);
+                self.index(id.prefix()).append(&Line::Deleted(*id));
                 delete(&path)?;
                 directory.modified = self.modified(id.prefix());
                 Ok(true)
@@ -186,9 +193,10 @@ impl Copies {
     pub(super) fn clean(&self, prefix: u16) -> Result<(), FilesError> {
         let _directory = self.lock(prefix);
         let dir = self.files.join(directory_name(prefix));
-        for name in names(&dir)? {
-            let file = dir.join(&name);
-            let has_record = name.ends_with(".is") || record_path(&file).exists();
+        let names: BTreeSet<String> = names(&dir)?.into_iter().collect();
+        for name in &names {
+            let file = dir.join(name);
+            let has_record = name.ends_with(".is") || names.contains(&format!("{name}.is"));
             if !has_record && is_abandoned(&file) {
                 delete(&file)?;
             }
@@ -247,25 +255,6 @@ impl Copies {
         paths.take_while(|path| path.exists() || record_path(path).exists())
     }
 
-    /// Returns all files of a directory.
-    pub(super) fn list(&self, prefix: u16) -> Result<Vec<(FileId, Stored)>, FilesError> {
-        let mut directory = self.lock(prefix);
-        self.load(prefix, &mut directory)
-    }
-
-    /// Returns the digest of each directory. Directories with the same files have the same digest.
-    /// Reads a directory again if another program has changed it, and may have deleted copies.
-    pub(super) fn digests(&self) -> Result<Vec<u64>, FilesError> {
-        let digest = |prefix| {
-            let mut directory = self.directory(prefix)?;
-            if directory.files > 0 && directory.modified != self.modified(prefix) {
-                self.load(prefix, &mut directory)?;
-            }
-            Ok(directory.digest)
-        };
-        (0..DIRECTORIES).map(digest).collect()
-    }
-
     /// Returns a lower limit of the expiry dates in a directory.
     pub(super) fn earliest(&self, prefix: u16) -> Option<Timestamp> {
         self.lock(prefix).earliest
@@ -304,6 +293,7 @@ impl Copies {
         flush_directory(&dir)?;
         directory.is_loaded = true;
         directory.replace(id, before, Some(&record.stored));
+        self.index(id.prefix()).append(&Line::Stored(*id, record.stored));
         directory.modified = self.modified(id.prefix());
         Ok(())
     }
@@ -327,46 +317,6 @@ impl Copies {
     fn lock(&self, prefix: u16) -> MutexGuard<'_, Directory> {
         let directory = &self.directories[usize::from(prefix % DIRECTORIES)];
         directory.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Locks a directory, and reads it if that has not happened yet.
-    fn directory(&self, prefix: u16) -> Result<MutexGuard<'_, Directory>, FilesError> {
-        let mut directory = self.lock(prefix);
-        if !directory.is_loaded {
-            self.load(prefix, &mut directory)?;
-        }
-        Ok(directory)
-    }
-
-    /// Reads all records of a directory. Sets copies aside that have no content or a
-    /// damaged record.
-    fn load(
-        &self,
-        prefix: u16,
-        directory: &mut Directory,
-    ) -> Result<Vec<(FileId, Stored)>, FilesError> {
-        let modified = self.modified(prefix);
-        let mut names = names(&self.files.join(directory_name(prefix)))?;
-        names.sort_unstable();
-        let mut found = Vec::new();
-        for id in names.iter().filter_map(|name| name.strip_suffix(".is")?.parse().ok()) {
-            let record = match self.present(&id, directory) {
-                Ok(Some(record)) => record,
-                Ok(None) => continue,
-                // The others of the directory stay in use.
-                Err(error) => {
-                    tracing::warn!(file = %id, %error, "file skipped");
-                    continue;
-                }
-            };
-            if record.stored.blocked || names.binary_search(&id.to_string()).is_ok() {
-                found.push((id, record.stored));
-            } else {
-                self.move_aside(&id, "missing content", directory)?;
-            }
-        }
-        *directory = Directory { modified, ..Directory::of(&found) };
-        Ok(found)
     }
 }
 

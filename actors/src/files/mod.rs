@@ -14,6 +14,7 @@ mod catalogue;
 pub mod census;
 mod copy_tally;
 mod directory_digest;
+mod directory_index;
 mod disk;
 mod error;
 mod fault_injection;

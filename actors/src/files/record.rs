@@ -66,6 +66,11 @@ impl Stored {
     /// Description of a blocked file.
     pub const BLOCKED: Self =
         Self { size: 0, sha256: [0; 32], sealed: false, until: Timestamp(0), blocked: true };
+
+    /// Returns whether the nodes delete the file. A block never expires.
+    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
+        !self.blocked && self.until < now
+    }
 }
 
 /// Reads the record in a file.

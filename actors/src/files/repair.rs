@@ -12,6 +12,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
+use super::directory_digest::Directory;
 use super::pace::Pace;
 use super::rules::{Action, Member, View};
 use super::scrub::Scrubber;
@@ -281,9 +282,15 @@ impl<P: Peers> Repair<P> {
             return Ok(());
         }
         let mut files: BTreeMap<FileId, BTreeMap<NodeId, Stored>> = BTreeMap::new();
+        let own = self.disk.list(prefix).await?;
+        // A surplus copy is deleted only after fresh lists of the storage nodes.
+        let keeps_all = view.storage_nodes(prefix, |_| true) == nodes && nodes.contains(&self.me);
+        let likely = if keeps_all { likely_lists(&own, round.now) } else { BTreeMap::new() };
         for node in holders {
             let list = if node == self.me {
-                self.disk.list(prefix).await?
+                own.clone()
+            } else if let Some(list) = digest(node).and_then(|digest| likely.get(&digest)) {
+                list.clone()
             } else {
                 // Without this list, the decisions would be wrong. The next round tries again.
                 let Ok(list) = self.peers.list(node, prefix).await else { return Ok(()) };
@@ -362,6 +369,13 @@ impl<P: Peers> Repair<P> {
         self.counts.repaired.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
+}
+
+/// Returns the lists that other storage nodes usually have, by their digests: the list of this node,
+/// with and without the expired files. So an expiry needs no list from another node.
+fn likely_lists(own: &[(FileId, Stored)], now: Timestamp) -> BTreeMap<u64, Vec<(FileId, Stored)>> {
+    let kept = own.iter().filter(|(_, stored)| !stored.has_expired(now)).copied().collect();
+    [own.to_vec(), kept].map(|list| (Directory::of(&list).digest, list)).into()
 }
 
 fn report(result: Result<(), FilesError>) {

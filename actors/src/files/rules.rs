@@ -84,7 +84,7 @@ impl View<'_> {
     pub fn decide(&self, prefix: u16, holders: &BTreeMap<NodeId, Stored>) -> Option<Action> {
         let merged = holders.values().copied().reduce(Stored::merged)?;
         let mine = holders.get(&self.me);
-        if !merged.blocked && merged.until < self.now {
+        if merged.has_expired(self.now) {
             return mine.map(|_| Action::Expire);
         }
         let nodes = self.storage_nodes(prefix, |node| holders.contains_key(&node));

@@ -39,7 +39,8 @@ impl Scrubber {
 
     /// Reads all files of a directory. The reader sets damaged copies aside.
     async fn check(&self, directory: u16) -> Result<(), FilesError> {
-        for (id, stored) in self.disk.list(directory).await? {
+        let copies = Arc::clone(&self.disk.copies);
+        for (id, stored) in self.disk.threads.check(move || copies.list_checked(directory)).await? {
             let Ok(reader) = self.disk.reader(&id).await else { continue };
             let mut at = 0;
             while at < stored.size {

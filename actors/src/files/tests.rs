@@ -8,6 +8,7 @@ use super::*;
 use crate::ids::{Timestamp, UserId};
 
 mod faults;
+mod index;
 mod placement;
 mod repair;
 

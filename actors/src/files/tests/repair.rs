@@ -23,6 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(600);
 struct Network {
     disks: Mutex<BTreeMap<NodeId, Disk>>,
     now: AtomicU64,
+    lists: AtomicU64,
     chance: Mutex<Option<StdRng>>,
 }
 
@@ -59,6 +60,7 @@ impl Peers for Link {
     }
 
     async fn list(&self, node: NodeId, prefix: u16) -> Result<Vec<(FileId, Stored)>, NoAnswer> {
+        self.network.lists.fetch_add(1, Ordering::Relaxed);
         self.disk(node)?.list(prefix).await.map_err(|_| NoAnswer)
     }
 
@@ -188,6 +190,33 @@ fn first_two(id: &FileId) -> BTreeSet<NodeId> {
     ranked(id).into_iter().take(2).collect()
 }
 
+/// Returns two files of the same directory, so that the nodes compare their lists.
+fn neighbours() -> [Bytes; 2] {
+    let mut known = BTreeMap::new();
+    let pair = (1..=usize::from(DIRECTORIES) + 1).map(content).find_map(|bytes| {
+        let (_, id) = upload_of("ann", &bytes);
+        known.insert(id.prefix(), bytes.clone()).map(|first| [first, bytes])
+    });
+    pair.unwrap()
+}
+
+#[tokio::test]
+async fn a_file_expires_without_a_list_from_another_node() {
+    let (mut cluster, [old, new]) = (Cluster::new(), neighbours());
+    let (expiring, staying) = (cluster.store(&old).await, cluster.store(&new).await);
+    for node in first_two(&staying) {
+        cluster.disk(node).keep(&staying, Timestamp(9_000)).await.unwrap();
+    }
+    cluster.count().await;
+    cluster.network.lists.store(0, Ordering::Relaxed);
+    cluster.network.now.store(UNTIL.0 + 1, Ordering::Relaxed);
+    cluster.rounds(2).await;
+    assert_eq!(cluster.count().await, (0, 0));
+    assert!(cluster.places(&expiring, &old).await.is_empty());
+    assert_eq!(cluster.places(&staying, &new).await, first_two(&staying));
+    assert_eq!(cluster.network.lists.load(Ordering::Relaxed), 0);
+}
+
 #[tokio::test]
 async fn an_emptied_disk_is_refilled() {
     let (mut cluster, bytes) = (Cluster::new(), content(2 * BLOCK_BYTES + 9));
@@ -206,16 +235,7 @@ async fn an_emptied_disk_is_refilled() {
 #[tokio::test]
 async fn single_copies_are_counted_until_they_are_repaired() {
     let mut cluster = Cluster::new();
-    // Two files in the same directory, so that the nodes compare their lists.
-    let (mut known, mut length) = (BTreeMap::new(), 1);
-    let pair = loop {
-        let bytes = content(length);
-        let (_, id) = upload_of("ann", &bytes);
-        if let Some(first) = known.insert(id.prefix(), bytes.clone()) {
-            break [first, bytes];
-        }
-        length += 1;
-    };
+    let pair = neighbours();
     let (_, id) = (cluster.store(&pair[0]).await, cluster.store(&pair[1]).await);
     let nodes = ranked(&id);
     cluster.disk(nodes[1]).drop_copy(&id).await.unwrap();
