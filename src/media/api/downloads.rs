@@ -1,6 +1,5 @@
 //! Downloads: serves stored files, extends their expiry dates, and signs links to them.
 
-use std::ops::Range;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -16,16 +15,14 @@ use axum::http::header::{
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
 use futures_util::future::join_all;
-use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::headers::{self, Part};
 use crate::media::Media;
-use crate::media::policy::limits::Transfer;
-use crate::media::replication::backend::{OpenFile, PIECE, Store};
+use crate::media::replication::backend::Store;
+use crate::media::replication::download::Download;
 use crate::media::replication::error::StoreError;
 use crate::media::replication::lookup::FileLocation;
 use crate::media::replication::signature;
@@ -39,69 +36,6 @@ const SAFE: [(HeaderName, HeaderValue); 5] = [
     (CONTENT_SECURITY_POLICY, HeaderValue::from_static("default-src 'none'")),
     (ACCEPT_RANGES, HeaderValue::from_static("bytes")),
 ];
-
-/// Reads a part of a file, and changes to another node if one fails.
-///
-/// `sendfile` would save a copy, but would skip the comparison of each block with its checksum.
-pub(crate) struct Download {
-    id: FileId,
-    stores: std::vec::IntoIter<Store>,
-    file: Option<OpenFile>,
-    part: Range<u64>,
-}
-
-impl Download {
-    pub(crate) fn new(found: &FileLocation, part: Range<u64>) -> Self {
-        Self { id: found.id, stores: found.stores.clone().into_iter(), file: None, part }
-    }
-
-    /// Returns the next bytes, or `None` at the end.
-    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
-        while !self.part.is_empty() {
-            let error = match &self.file {
-                Some(file) => {
-                    let aligned = PIECE as u64 - self.part.start % PIECE as u64;
-                    let length = aligned.min(self.part.end - self.part.start);
-                    let length = usize::try_from(length).unwrap_or(PIECE);
-                    match file.read(self.part.start, length).await {
-                        Ok(bytes) if !bytes.is_empty() => {
-                            self.part.start += bytes.len() as u64;
-                            return Ok(Some(bytes));
-                        }
-                        Ok(_) => StoreError::Missing,
-                        Err(error) => error,
-                    }
-                }
-                None => StoreError::Missing,
-            };
-            if self.file.take().is_some() {
-                tracing::warn!(file = %self.id, %error, "reading from another node");
-            }
-            while self.file.is_none() {
-                let Some(store) = self.stores.next() else { return Err(error) };
-                self.file = store.open(&self.id).await.ok();
-            }
-        }
-        Ok(None)
-    }
-
-    /// Returns the part as the body of a request or an answer. `first` are its first bytes, if they
-    /// were read already. The connection asks for the next piece while it sends the last one.
-    pub(crate) fn into_body(self, first: Option<Bytes>, permit: Option<Transfer>) -> Body {
-        let state = (self, first, permit);
-        Body::from_stream(stream::unfold(state, |(mut download, first, permit)| async {
-            let piece = match first {
-                Some(first) => Ok(first),
-                None => download.next().await.transpose()?,
-            };
-            if let (Ok(piece), Some(_)) = (&piece, &permit) {
-                let out = metrics::counter!("rookery_media_bytes_total", "way" => "out");
-                out.increment(piece.len() as u64);
-            }
-            Some((piece, (download, None, permit)))
-        }))
-    }
-}
 
 /// Query of a signed link.
 #[derive(Deserialize, IntoParams)]

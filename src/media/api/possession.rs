@@ -10,9 +10,9 @@ use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
 use tokio::time::timeout;
 
-use super::downloads::Download;
 use crate::media::Media;
 use crate::media::replication::backend::{Store, Writer};
+use crate::media::replication::download::Download;
 use crate::media::replication::error::{StoreError, blocked};
 use crate::media::replication::lookup::{FileLocation, Search};
 use crate::media::replication::upload::{CompletedUpload, IDLE, OngoingUpload};

@@ -11,7 +11,7 @@ use tokio::sync::OnceCell;
 
 use super::popularity::Popularity;
 use crate::media::Media;
-use crate::media::api::downloads::Download;
+use crate::media::replication::download::Download;
 use crate::media::replication::error::StoreError;
 use crate::media::replication::lookup::FileLocation;
 

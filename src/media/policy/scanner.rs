@@ -12,8 +12,8 @@ use tokio::sync::OnceCell;
 
 use crate::http::client::{self, HttpsClient, KeepAlive};
 use crate::media::Media;
-use crate::media::api::downloads::Download;
 use crate::media::api::headers::MEDIA_ID;
+use crate::media::replication::download::Download;
 use crate::media::replication::error::blocked;
 use crate::media::replication::lookup::FileLocation;
 use crate::rest::{Code, Problem};

@@ -3,6 +3,7 @@
 
 pub(super) mod backend;
 pub(super) mod census;
+pub(super) mod download;
 pub(super) mod error;
 pub(super) mod lookup;
 pub(super) mod peer_client;
