@@ -32,6 +32,7 @@
 //! | [`acme`] | gets and renews certificates |
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
+//! | `private_file` | replaces files that can contain secrets |
 //! | `traffic_metrics` | metrics of messages |
 //! | `fuzzing` | entry points for the fuzz targets in `fuzz/` |
 //! | [`client`] | Rust client library, a crate of its own |
@@ -60,6 +61,8 @@ pub mod http;
 pub mod media;
 pub mod node;
 pub mod pages;
+#[doc(hidden)]
+pub mod private_file;
 mod protocol;
 pub mod push;
 pub mod relay;

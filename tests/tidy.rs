@@ -68,15 +68,16 @@ const SERVER: &[(&str, &[&str])] = &[
     ("admin", &["config", "rest"]),
     ("media", &["config", "http", "rest", "traffic_metrics"]),
     ("rest", &["audit", "auth", "config", "http", "protocol", "relay", "traffic_metrics"]),
-    ("relay", &["config"]),
+    ("relay", &["config", "http"]),
     ("pages", &[]),
-    ("acme", &["config", "http"]),
+    ("acme", &["config", "http", "private_file"]),
     ("push", &["http"]),
     ("auth", &["audit", "config", "http"]),
     ("audit", &[]),
     ("http", &["config"]),
     ("traffic_metrics", &["protocol"]),
     ("protocol", &[]),
+    ("private_file", &[]),
     ("config", &[]),
 ];
 

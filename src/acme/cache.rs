@@ -1,8 +1,8 @@
 //! Cache: the last certificate of a name with its key, as a PEM file in the data directory.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 /// File for one name.
@@ -27,13 +27,7 @@ impl Cache {
         let Self { folder, file } = self.clone();
         let write = move || {
             DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
-            let draft = file.with_extension("new");
-            let mut written =
-                File::options().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
-            written.write_all(pem.as_bytes())?;
-            written.sync_all()?;
-            fs::rename(draft, file)?;
-            File::open(folder)?.sync_all()
+            crate::private_file::replace(&file, pem.as_bytes())
         };
         tokio::task::spawn_blocking(write).await?
     }

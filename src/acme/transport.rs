@@ -1,6 +1,5 @@
 //! Transport: HTTP requests of one order, with limits for time and size.
 
-use std::error::Error as StdError;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
@@ -46,7 +45,7 @@ impl Transport {
         let failed = |why: String| Error::Other(format!("no answer from {uri}: {why}").into());
         let response = match timeout(ANSWER_WITHIN, self.client.request(request)).await {
             Ok(Ok(response)) => response,
-            Ok(Err(error)) => return Err(failed(innermost(&error))),
+            Ok(Err(error)) => return Err(failed(crate::http::client::root_cause(&error))),
             Err(_) => return Err(failed("timed out".to_owned())),
         };
         let seconds = retry_after_s(response.headers()).unwrap_or_default();
@@ -71,9 +70,4 @@ fn retry_after_s(headers: &HeaderMap) -> Option<u64> {
         let date = httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
         date.as_secs().checked_sub(clock::wall().0 / 1_000)
     })
-}
-
-/// Returns the last cause of an error, such as "Connection refused".
-fn innermost(error: &dyn StdError) -> String {
-    error.source().map_or_else(|| error.to_string(), innermost)
 }

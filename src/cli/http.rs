@@ -102,11 +102,6 @@ pub(crate) async fn send_by(
     }
 }
 
-/// Returns the innermost cause, which is the useful one ("Connection refused").
-fn unreachable(error: &(dyn std::error::Error + 'static)) -> RequestError {
-    let mut innermost = error;
-    while let Some(cause) = innermost.source() {
-        innermost = cause;
-    }
-    RequestError::Unreachable(innermost.to_string())
+fn unreachable(error: &dyn std::error::Error) -> RequestError {
+    RequestError::Unreachable(rookery::http::client::root_cause(error))
 }

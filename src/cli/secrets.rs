@@ -1,8 +1,8 @@
 //! `rookery secrets`: replaces the published secrets of the example in a configuration file.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::fs;
+use std::io;
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
 use rand::RngCore;
@@ -60,15 +60,9 @@ fn replaced(text: &str) -> (String, Vec<usize>) {
 /// Replaces a file atomically. Keeps its owner and its permissions.
 fn write(file: &Path, text: &str) -> io::Result<()> {
     let file = fs::canonicalize(file)?;
-    let fresh = file.with_extension(format!("{}.new", std::process::id()));
     let before = fs::metadata(&file)?;
-    let mut out = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&fresh)?;
-    let written = out
-        .write_all(text.as_bytes())
-        .and_then(|()| fchown(&out, Some(before.uid()), Some(before.gid())))
-        .and_then(|()| out.set_permissions(before.permissions()))
-        .and_then(|()| out.sync_all())
-        .and_then(|()| fs::rename(&fresh, &file));
-    // The caller reports the first error.
-    written.inspect_err(|_| drop(fs::remove_file(&fresh)))
+    rookery::private_file::replace_with(&file, text.as_bytes(), |new| {
+        fchown(new, Some(before.uid()), Some(before.gid()))?;
+        new.set_permissions(before.permissions())
+    })
 }

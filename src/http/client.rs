@@ -71,6 +71,12 @@ pub(crate) fn plain<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> PlainC
     builder(keep_alive).build_http()
 }
 
+/// Returns the last cause of a failed request, such as "Connection refused".
+#[must_use]
+pub fn root_cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
+}
+
 /// Returns a client without encryption for large bodies between nodes. `buffer_max` is the size of
 /// the buffers of one connection, in bytes.
 pub(crate) fn for_files<B: Body<Data: Send> + Send>(

@@ -20,6 +20,7 @@ pub use file_threads::{FileService, FileServiceSlot};
 pub(crate) use handshake::server_config;
 pub use handshake::{CertificateSource, Hello};
 pub use proxies::TrustedProxies;
+pub(crate) use proxies::limited_address;
 pub use server::{
     ConnectionLimit, ConnectionPermit, ListenerStage, Peer, ServerSettings, bind, bind_for_clients,
     bind_for_files, serve,

@@ -113,6 +113,15 @@ fn split_from_right(list: &str, separator: char) -> Vec<&str> {
     parts
 }
 
+/// Returns the address that limits apply to: an IPv4 address, or the first 64 bits of an IPv6
+/// address. Households get a whole /64 network.
+pub(crate) fn limited_address(peer: SocketAddr) -> IpAddr {
+    match peer.ip().to_canonical() {
+        IpAddr::V6(ip) => IpAddr::V6((u128::from(ip) & (u128::MAX << 64)).into()),
+        v4 => v4,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

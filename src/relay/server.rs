@@ -23,6 +23,7 @@ use super::tcp::{self, Connections};
 use super::wire::{self, PACKET_MAX, Request, Success};
 use super::{Credentials, public_address};
 use crate::config::{self, Config};
+use crate::http::limited_address;
 
 /// Maximum number of events that wait for the loop.
 const EVENTS_MAX: usize = 256;
@@ -177,7 +178,7 @@ impl Server {
     /// Charges a response to an unauthenticated source; `None` above its limit.
     fn charge_response(&mut self, client: Client) -> Option<()> {
         let Client::Udp(from) = client else { return Some(()) };
-        let slot = self.hasher.hash_one(tcp::source(from)) as usize % SOURCE_SLOTS;
+        let slot = self.hasher.hash_one(limited_address(from)) as usize % SOURCE_SLOTS;
         let (free_at, wait) =
             rate_limit::charge(self.responses[slot], self.now(), RESPONSE_COST, RESPONSE_BURST);
         if !wait.is_zero() {

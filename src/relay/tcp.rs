@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 
 use super::server::{Event, Task};
 use super::wire::PACKET_MAX;
+use crate::http::limited_address;
 
 /// Time within which a new connection must have an allocation.
 const GRACE: Duration = Duration::from_secs(10);
@@ -42,7 +43,8 @@ impl Connections {
 
     /// Serves a new connection. Returns `false` if a limit has closed it.
     pub(super) fn add(&mut self, stream: TcpStream, from: SocketAddr, now: Duration) -> bool {
-        let same_source = self.open.keys().filter(|other| source(**other) == source(from));
+        let same_source =
+            self.open.keys().filter(|other| limited_address(**other) == limited_address(from));
         if self.open.len() >= self.max || same_source.count() >= PER_SOURCE_MAX {
             return false;
         }
@@ -64,14 +66,6 @@ impl Connections {
     /// Closes the connections without an allocation, except new ones.
     pub(super) fn expire(&mut self, now: Duration, has_allocation: impl Fn(SocketAddr) -> bool) {
         self.open.retain(|from, open| now < open.opened + GRACE || has_allocation(*from));
-    }
-}
-
-/// Returns the part of an address that limits count: all of IPv4, and the network of IPv6.
-pub(super) fn source(address: SocketAddr) -> IpAddr {
-    match address.ip().to_canonical() {
-        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 64)).into(),
-        ip => ip,
     }
 }
 

@@ -26,10 +26,10 @@ use utoipa::ToSchema;
 
 use super::authentication::TimedBackend;
 use super::problem::{Code, Problem};
-use super::rate_limits::limited_address;
 use super::{Rest, input, passkeys, peer_of};
 use crate::audit;
 use crate::auth::{IssuedToken, NewLogin, Verdict, VerifiedToken, access_of, is_mark};
+use crate::http::limited_address;
 use crate::protocol::schemas::User;
 use forms::{Change, ChangePasswordRequest, Login, LoginRequest};
 

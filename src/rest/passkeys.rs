@@ -24,7 +24,6 @@ use super::accounts::{self, TokenResponse, registration};
 use super::authentication::Caller;
 use super::middleware::as_sent;
 use super::problem::{Code, Problem};
-use super::rate_limits::limited_address;
 use super::{Rest, input, peer_of, sign_in};
 use crate::audit;
 use crate::auth::is_mark;
@@ -32,6 +31,7 @@ use crate::auth::passkeys::{
     Assertion, Attestation, CHALLENGE_LIFE, CeremonyFailed, Purpose, RelyingParty, handle_of,
 };
 use crate::config::origin_of;
+use crate::http::limited_address;
 
 pub(super) use forms::{NewPasskey, PasskeyAssertion, PasskeySummary, assertion, attestation};
 

@@ -1,6 +1,6 @@
 //! Rate limiters of the HTTP API: limits for each user and each client address.
 
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use super::problem::{Code, Problem, Reason};
 use super::{Rest, peer_of};
 use crate::auth::{KnownAddresses, RateLimiter};
 use crate::config::Limits;
+use crate::http::limited_address;
 
 /// Calls of one single sign-on.
 const SIGN_ON_CALLS: u32 = 3;
@@ -331,15 +332,6 @@ fn take_of_address(
 
 fn limited(detail: &'static str, wait: Duration) -> Problem {
     Problem::new(Code::RateLimited, detail).after(wait)
-}
-
-/// Returns the address that limits apply to: an IPv4 address, or the first 64 bits of an IPv6
-/// address. Households get a whole /64 network.
-pub(super) fn limited_address(peer: SocketAddr) -> IpAddr {
-    match peer.ip().to_canonical() {
-        IpAddr::V6(ip) => IpAddr::V6((u128::from(ip) & (u128::MAX << 64)).into()),
-        v4 => v4,
-    }
 }
 
 /// Result of `limited_address` for `::1`.

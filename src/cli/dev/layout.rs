@@ -1,9 +1,8 @@
 //! Development cluster: its data directory, its configuration file and its ports.
 
 use std::fs::{File, TryLockError};
-use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
+use std::io::{ErrorKind, Read, Seek, SeekFrom};
 use std::net::{SocketAddr, TcpListener};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use rookery::config::{Config, DemoAccount};
@@ -218,15 +217,7 @@ fn http(demo: &[DemoAccount]) -> String {
 /// Writes the configuration. It contains `token_secret`, with which a token for any user can be
 /// made: only the owner can read it.
 fn replace(file: &Path, text: &str) -> Outcome {
-    let new = file.with_extension("toml.new");
-    let written = std::fs::OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&new)
-        .and_then(|mut file| file.write_all(text.as_bytes()))
-        .and_then(|()| std::fs::rename(&new, file));
+    let written = rookery::private_file::replace(file, text.as_bytes());
     written.map_err(|error| Failure::new(format!("cannot write {}: {error}", file.display())))
 }
 

@@ -1,8 +1,8 @@
 //! Layout: the paths of an installation, as a service of the system or in one directory.
 
-use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::fs::{DirBuilder, File, Permissions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use super::Options;
@@ -47,18 +47,11 @@ impl Layout {
 /// Writes a file atomically and durably, with its directory.
 pub(super) fn write(file: &Path, content: &[u8], mode: u32) -> Outcome {
     let directory = file.parent().unwrap_or(file);
-    let fresh = file.with_extension(format!("{}.new", std::process::id()));
-    let write = || {
-        DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
-        let mut out = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&fresh)?;
-        out.write_all(content)?;
-        out.set_permissions(Permissions::from_mode(mode))?;
-        out.sync_all()?;
-        fs::rename(&fresh, file)?;
-        File::open(directory)?.sync_all()
-    };
-    // The first error is the cause.
-    write().inspect_err(|_| drop(fs::remove_file(&fresh))).map_err(cannot("write", file))
+    let set_mode = |new: &File| new.set_permissions(Permissions::from_mode(mode));
+    let created = DirBuilder::new().recursive(true).mode(0o755).create(directory);
+    created
+        .and_then(|()| rookery::private_file::replace_with(file, content, set_mode))
+        .map_err(cannot("write", file))
 }
 
 /// Returns the conversion of an error with a file.

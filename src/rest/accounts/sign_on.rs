@@ -16,10 +16,10 @@ use utoipa::ToSchema;
 use super::forms::device_login;
 use super::{TokenResponse, admit, record_device};
 use crate::auth::{Authorization, AuthorizationCode, SignOn, SignOnRefused};
+use crate::http::limited_address;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
 use crate::rest::authentication::TimedBackend;
 use crate::rest::problem::{Code, Problem};
-use crate::rest::rate_limits::limited_address;
 use crate::rest::{Rest, input, peer_of};
 
 /// Maximum length of a code, a ticket or an address, in bytes. Some providers have codes of 2 KB.
