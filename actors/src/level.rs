@@ -62,6 +62,7 @@
 //! Each shard stores a [directory](crate::directory) of its accounts.
 //! Name records store the readable names of an external issuer's users.
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
+//! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).
 //! The head of a shard has registers (`register.rs`).
 //!
 //! # Adding a level

@@ -1,9 +1,8 @@
 //! Backlog size: the number of bytes in the undelivered entries of a log, for the mailbox's quota.
 
-use std::collections::VecDeque;
-
 use serde::{Deserialize, Serialize};
 
+use super::checkpoint::TrackedQueue;
 use crate::ids::Number;
 
 /// Bytes per step of `BacklogSize`. A full mailbox of 64 MiB needs 4,096 steps, and a few messages
@@ -19,10 +18,15 @@ const STEP_BYTES: u64 = 16 * 1024;
 pub(super) struct BacklogSize {
     bytes: u64,
     /// Newest entry of each step and the step's size in bytes, oldest first.
-    steps: VecDeque<(Number, u64)>,
+    pub(super) steps: TrackedQueue<(Number, u64)>,
 }
 
 impl BacklogSize {
+    /// Restores the size from its stored steps.
+    pub(super) fn restore(steps: TrackedQueue<(Number, u64)>) -> Self {
+        Self { bytes: steps.iter().map(|(_, size)| *size).fold(0, u64::saturating_add), steps }
+    }
+
     /// Returns the size of the undelivered entries in bytes: never too low, and at most one step
     /// too high.
     pub(super) const fn bytes(&self) -> u64 {
@@ -48,9 +52,6 @@ impl BacklogSize {
         {
             self.bytes -= size;
             self.steps.pop_front();
-        }
-        if self.steps.is_empty() {
-            self.steps.shrink_to(1);
         }
     }
 

@@ -1,39 +1,45 @@
-//! Mailbox checkpoint format: a head, and runs of log entries and index rows of about 16 KiB.
+//! Mailbox checkpoint format: a small head, and lists whose rows are stored in runs.
 //!
 //! ```text
-//! m <user> 00 h <chunk u16 BE>    the head and its trailing parts, in chunks of at most 15 KiB
-//! m <user> 00 l <first u64 BE>    run of log entries, starting at entry `first`
-//! m <user> 00 d <first u64 BE>    run of ledger rows, starting at row `first`
-//! m <user> 00 c <first u64 BE>    run of the owner's own message ids, starting at row `first`
-//! m <user> 00 t <first u64 BE>    run of conversation index rows, starting at entry `first`
-//! m <user> 00 e <first u64 BE>    run of erased messages, starting at row `first`
+//! m <user> 00 h <chunk u16 BE>         the head and its trailing parts, in chunks of at most 15 KiB
+//! m <user> 00 <list> <first u64 BE>    run of a list (`rows::List`), starting at row `first`
+//!
+//! a list, oldest row first:   sealed runs of about 16 KiB | open runs | newest rows, in the head
 //! ```
 //! From level 2 on, the head begins with its level (see `crate::level`). Runs have no level: their
 //! rows never change their form.
 //!
-//! The newest run of each kind is open and is written again by each checkpoint. All other runs are
-//! sealed: they are only deleted as a whole. A sealed run of log entries changes when messages in
-//! it are erased (`erasure::purge`).
+//! Each checkpoint writes the head. Open runs are merged as the list grows (`list_writer`). Sealed
+//! runs are only deleted as a whole. A sealed run of log entries changes when messages in it are
+//! erased (`erasure::purge`).
+//!
+//! Levels 1 and 2 have five lists: log, ledger, message ids, conversation index and erased messages.
+//! From level 3 on, the other data that grows with messages is in lists, too. The tenth part of the
+//! head then describes all lists, and their fields in the earlier parts are empty.
 
 mod erasure_part;
 mod fuzz_target;
+mod list_reader;
+mod list_writer;
 mod loader;
 mod rows;
+mod tracked_queue;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use erasure_part::ErasurePart;
 pub(crate) use fuzz_target::{fuzz, seeds};
+use list_writer::ListWriter;
 pub use loader::{Loader, account_summary, profile};
-use rows::{RowRuns, RunList, Runs, drop_unless_put, save_rows};
+use rows::{List, ListHead, ListRuns, RunList};
 use serde::{Deserialize, Serialize};
+pub(super) use tracked_queue::TrackedQueue;
 
 use super::backlog_size::BacklogSize;
 use super::conversation_index;
 use super::devices::Devices;
-use super::erasure::PurgeSchedule;
 use super::groups::Memberships;
-use super::lazy_box::{Empty as _, LazyBox};
+use super::lazy_box::Empty as _;
 use super::log::SealedRun;
 use super::password::Password;
 use super::peer_counters::Peers;
@@ -46,8 +52,10 @@ use crate::level;
 use crate::message::Entry;
 use crate::message::access::Access;
 
-/// Size of a chunk of the head, in bytes. Small enough that sled does not move the value to a
-/// separate blob file, because each checkpoint writes the head anew.
+/// First level at which a checkpoint writes only the new rows of each list.
+const LISTS_LEVEL: u8 = 3;
+
+/// Size of a chunk of the head, in bytes.
 const CHUNK_BYTES: usize = 15 * 1024;
 
 /// A key and its value.
@@ -66,8 +74,7 @@ pub struct Changes {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CheckpointIndex {
     chunks: u16,
-    open_log: Option<Number>,
-    rows_of: LazyBox<RowRuns>,
+    lists: ListRuns,
 }
 
 impl CheckpointIndex {
@@ -75,6 +82,10 @@ impl CheckpointIndex {
     #[must_use]
     pub const fn chunks(&self) -> u16 {
         self.chunks
+    }
+
+    fn run_list(&self, list: List) -> RunList {
+        self.lists.get(list).into()
     }
 }
 
@@ -90,7 +101,7 @@ struct Head {
     low: Number,
     head: Number,
     newest_at: Timestamp,
-    sealed: VecDeque<SealedRun>,
+    sealed: TrackedQueue<SealedRun>,
     open_log: Option<Number>,
     first_row: u64,
     rows: RunList,
@@ -145,8 +156,8 @@ fn chunk_key(user: &UserId, chunk: u16) -> Vec<u8> {
     key
 }
 
-fn run_key(user: &UserId, part: u8, first: u64) -> Vec<u8> {
-    let mut key = key(user, part);
+fn run_key(user: &UserId, list: List, first: u64) -> Vec<u8> {
+    let mut key = key(user, list as u8);
     key.extend(first.to_be_bytes());
     key
 }
@@ -154,7 +165,7 @@ fn run_key(user: &UserId, part: u8, first: u64) -> Vec<u8> {
 /// Returns the key of a run of log entries.
 #[must_use]
 pub fn log_key(user: &UserId, run: SealedRun) -> Vec<u8> {
-    run_key(user, b'l', run.first.0)
+    run_key(user, List::Log, run.first.0)
 }
 
 /// Returns the mailbox owner if this is the key of a head, otherwise `None`.
@@ -182,71 +193,51 @@ pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, BadBytes> {
 /// Returns the changes that a checkpoint must write for this mailbox, in the format of a level.
 /// `stored` and the log then record these runs as written.
 pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> Changes {
-    let mut changes = Changes::default();
-    save_log(mailbox, stored, &mut changes);
-    let mut kept = stored.rows_of.take();
-    let (owner, ledger, cids) = (&mailbox.owner, &mailbox.ledger, &mailbox.cids);
-    let (first, from) = (ledger.first(), |start| ledger.from(start));
-    save_rows(owner, b'd', &mut kept.ledger, first, from, &mut changes);
-    let (first, from) = (cids.first(), |start| cids.from(start));
-    save_rows(owner, b'c', &mut kept.cids, first, from, &mut changes);
-    let conversations = &mailbox.conversations;
-    let (first, from) = (conversations.first(), |start| conversations.rows_from(start));
-    save_rows(owner, b't', &mut kept.conversations, first, from, &mut changes);
-    let erasures = &mailbox.erasures;
-    let (first, from) = (erasures.first(), |start| erasures.from(start));
-    save_rows(owner, b'e', &mut kept.erasures, first, from, &mut changes);
-    stored.rows_of = kept.into();
-    save_head(mailbox, stored, level, &mut changes);
+    let owner = mailbox.owner.clone();
+    let mut writer = ListWriter::new(&owner, level, &mut stored.lists);
+    let Mailbox { log, ledger, cids, conversations, erasures, .. } = &mut *mailbox;
+    writer.log(log);
+    writer.rows(List::Ledger, ledger.first(), |start| ledger.from(start));
+    writer.rows(List::Cids, cids.first(), |start| cids.from(start));
+    writer.rows(List::Conversations, conversations.first(), |start| conversations.rows_from(start));
+    writer.rows(List::Erasures, erasures.first(), |start| erasures.from(start));
+    if level >= LISTS_LEVEL {
+        save_queues(mailbox, &mut writer);
+    }
+    let (lists, mut changes) = writer.finish();
+    save_head(mailbox, stored, &lists, level, &mut changes);
     changes
 }
 
-fn save_log(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, changes: &mut Changes) {
-    let low = mailbox.log.low();
-    let owner = mailbox.owner.clone();
-    while mailbox.log.sealed.front().is_some_and(|run| run.last <= low) {
-        let run = mailbox
-            .log
-            .sealed
-            .pop_front()
-            .expect("the loop condition has checked that a run exists");
-        changes.deletes.push(log_key(&owner, run));
-        if let Some(purge) = mailbox.log.purge.used() {
-            purge.forget_run(run);
-        }
-    }
-    let changed = mailbox.log.purge.used().map(PurgeSchedule::take_changed);
-    for (run, bytes) in changed.unwrap_or_default() {
-        if mailbox.log.sealed.contains(&run) {
-            changes.puts.push((log_key(&owner, run), bytes));
-        }
-    }
-    let before = stored.open_log.take();
-    let mut runs = Runs::default();
-    for entry in mailbox.log.unsealed() {
-        runs.add(entry.n.0, entry.last().0, entry);
-    }
-    let (sealed, open) = runs.finish();
-    for (first, last, bytes) in sealed {
-        let run = SealedRun { first: Number(first), last: Number(last) };
-        changes.puts.push((log_key(&owner, run), bytes));
-        mailbox.log.seal(run);
-    }
-    if let Some((first, _, bytes)) = open {
-        changes.puts.push((run_key(&owner, b'l', first), bytes));
-        stored.open_log = Some(Number(first));
-    }
-    mailbox.log.note_open();
-    drop_unless_put(before.map(|n| run_key(&owner, b'l', n.0)), changes);
+/// Writes the lists that are part of the head below level 3.
+fn save_queues(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
+    writer.queue(List::LogRuns, &mut mailbox.log.sealed);
+    let (changed, counters) = mailbox.peers.changes();
+    writer.queue_as(List::Peers, changed, |user| (user.clone(), counters[user]));
+    let mut unused = conversation_index::Head::default();
+    let index = mailbox.conversations.used().map_or(&mut unused, |index| index.head_mut());
+    writer.queue(List::Names, &mut index.names);
+    writer.queue(List::Times, &mut index.times);
+    writer.queue(List::Arrived, &mut mailbox.arrived.0);
+    writer.queue(List::Settled, &mut mailbox.settled.0);
+    writer.queue(List::Backlog, &mut mailbox.backlog.steps);
 }
 
-fn save_head(mailbox: &Mailbox, stored: &mut CheckpointIndex, level: u8, changes: &mut Changes) {
-    let mut bytes = level::encode(level, &head(mailbox, stored));
-    let (backlog, cids) = (mailbox.backlog.clone(), stored.rows_of.cids.clone());
-    codec::append(&mut bytes, &Tail { backlog, first_cid: mailbox.cids.first(), cids });
-    codec::append(&mut bytes, &groups(mailbox));
-    codec::append(&mut bytes, &index(mailbox, stored.rows_of.conversations.clone()));
-    codec::append(&mut bytes, &referred(mailbox));
+fn save_head(
+    mailbox: &Mailbox,
+    stored: &mut CheckpointIndex,
+    lists: &[ListHead],
+    level: u8,
+    changes: &mut Changes,
+) {
+    let mut tail = Tail { first_cid: mailbox.cids.first(), ..Tail::default() };
+    let (head, index, erasures) = if level >= LISTS_LEVEL {
+        (bare_head(mailbox), bare_index(mailbox), RunList::default())
+    } else {
+        (tail.backlog, tail.cids) = (mailbox.backlog.clone(), stored.run_list(List::Cids));
+        (head(mailbox, stored), index(mailbox, stored), stored.run_list(List::Erasures))
+    };
+    let mut bytes = level::encode(level, &(head, tail, groups(mailbox), index, referred(mailbox)));
     // Sixth part of a head: block list, privacy settings and profile.
     codec::append(&mut bytes, &*mailbox.user_settings);
     if level >= 2 {
@@ -254,7 +245,10 @@ fn save_head(mailbox: &Mailbox, stored: &mut CheckpointIndex, level: u8, changes
         codec::append(&mut bytes, mailbox.access());
         // Eighth part: members who can post in a group, and the group's link.
         codec::append(&mut bytes, &group_access(mailbox));
-        codec::append(&mut bytes, &ErasurePart::of(mailbox, stored.rows_of.erasures.clone()));
+        codec::append(&mut bytes, &ErasurePart::of(mailbox, erasures));
+        if level >= LISTS_LEVEL {
+            codec::append(&mut bytes, &lists);
+        }
         append_optional(&mut bytes, mailbox);
     }
     let chunks = bytes.chunks(CHUNK_BYTES);
@@ -293,11 +287,18 @@ fn groups(mailbox: &Mailbox) -> Groups {
     Groups { memberships: mailbox.memberships.clone(), group: mailbox.group.clone() }
 }
 
-fn index(mailbox: &Mailbox, rows: RunList) -> Index {
+/// Returns the fourth part of a head with its lists, as levels 1 and 2 store it.
+fn index(mailbox: &Mailbox, stored: &CheckpointIndex) -> Index {
+    let conversations = mailbox.conversations.head().clone();
+    Index { conversations, rows: stored.run_list(List::Conversations), ..bare_index(mailbox) }
+}
+
+/// Returns the fourth part of a head without its lists.
+fn bare_index(mailbox: &Mailbox) -> Index {
     let joined = mailbox.group.as_ref().map_or_else(BTreeMap::new, |group| group.joined().clone());
     Index {
-        conversations: mailbox.conversations.head().clone(),
-        rows,
+        conversations: mailbox.conversations.head().without_lists(),
+        rows: RunList::default(),
         joined,
         erased: mailbox.erased,
     }
@@ -315,27 +316,41 @@ fn group_access(mailbox: &Mailbox) -> AccessRules {
 /// Returns the sizes of the last three parts of a head in bytes, last one first.
 #[cfg(test)]
 pub(super) fn last_bytes(mailbox: &Mailbox, stored: &CheckpointIndex) -> [usize; 3] {
-    let index = codec::encode(&index(mailbox, stored.rows_of.conversations.clone()));
+    let index = codec::encode(&index(mailbox, stored));
     let people = codec::encode(&*mailbox.user_settings);
     [people.len(), codec::encode(&referred(mailbox)).len(), index.len()]
 }
 
+/// Returns the first part of a head with its lists, as levels 1 and 2 store it.
 fn head(mailbox: &Mailbox, stored: &CheckpointIndex) -> Head {
+    Head {
+        peers: mailbox.peers.clone(),
+        settled: mailbox.settled.clone(),
+        arrived: mailbox.arrived.clone(),
+        sealed: mailbox.log.sealed.clone(),
+        open_log: stored.run_list(List::Log).open.map(Number),
+        rows: stored.run_list(List::Ledger),
+        ..bare_head(mailbox)
+    }
+}
+
+/// Returns the first part of a head without its lists.
+fn bare_head(mailbox: &Mailbox) -> Head {
     Head {
         epoch: mailbox.epoch,
         password: mailbox.password.clone(),
         devices: mailbox.devices.clone(),
-        peers: mailbox.peers.clone(),
+        peers: Peers::default(),
         delivered: mailbox.delivered,
-        settled: mailbox.settled.clone(),
-        arrived: mailbox.arrived.clone(),
+        settled: TimeIndex::default(),
+        arrived: TimeIndex::default(),
         low: mailbox.log.low(),
         head: mailbox.log.head(),
         newest_at: mailbox.log.newest_at(),
-        sealed: mailbox.log.sealed.clone(),
-        open_log: stored.open_log,
+        sealed: TrackedQueue::NEW,
+        open_log: None,
         first_row: mailbox.ledger.first(),
-        rows: stored.rows_of.ledger.clone(),
+        rows: RunList::default(),
     }
 }
 
@@ -347,7 +362,7 @@ fn head(mailbox: &Mailbox, stored: &CheckpointIndex) -> Head {
 #[must_use]
 pub fn digest(mailbox: &Mailbox) -> u64 {
     let mut head = head(mailbox, &CheckpointIndex::default());
-    head.sealed.clear();
+    head.sealed = TrackedQueue::NEW;
     let mut bytes = codec::encode(&head);
     codec::append(&mut bytes, &groups(mailbox));
     codec::append(&mut bytes, &referred(mailbox));
@@ -418,7 +433,8 @@ mod tests {
             |_, tail, last| tail.cids.sealed = [(last, 1)].into(),
             |_, tail, last| tail.cids.open = Some(last),
             |head, _, last| {
-                head.sealed = [SealedRun { first: Number(1), last: Number(last) }].into()
+                head.sealed =
+                    [SealedRun { first: Number(1), last: Number(last) }].into_iter().collect()
             },
         ];
         for (at, change) in changes.into_iter().enumerate() {
@@ -439,7 +455,8 @@ mod tests {
             let loader = Loader::new(owner.clone(), &[disk[&chunk_key(&owner, 0)].clone()]);
             let loader = loader.unwrap();
             let mut values: Vec<_> = loader.keys().iter().map(|key| disk[key].clone()).collect();
-            let run = values.last_mut().unwrap();
+            let log = run_key(&owner, List::Log, 1);
+            let run = &mut values[loader.keys().iter().position(|key| *key == log).unwrap()];
             let all = entries(run).unwrap().into_iter().enumerate();
             run.clear();
             let kept = all.filter(|(at, _)| !without.contains(at));

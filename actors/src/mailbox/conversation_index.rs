@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::checkpoint::TrackedQueue;
 use super::lazy_box::Empty;
 use crate::ids::{Conversation, MessageId, Number, Timestamp, millis};
 use crate::message::{Entry, EntryKind};
@@ -41,16 +42,16 @@ pub struct ConversationIndex {
     rows: VecDeque<u32>,
 }
 
-/// Part of the index that is stored in the mailbox's head.
+/// The index without its rows.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Head {
     /// Newest entry without a row. All entries before it have no row either.
     gone: Number,
     /// Conversations, ordered by their ids. The first id is 1.
-    names: Vec<Conversation>,
+    pub(super) names: TrackedQueue<Conversation>,
     /// Arrival times of some of the entries, in the order of the log. Between two of them, the
     /// times never decrease.
-    times: VecDeque<(Timestamp, Number)>,
+    pub(super) times: TrackedQueue<(Timestamp, Number)>,
 }
 
 /// A conversation in the chat list.
@@ -66,7 +67,7 @@ pub struct ChatListRow<'a> {
 
 impl Empty for ConversationIndex {
     const EMPTY: &'static Self = &Self {
-        head: Head { gone: Number(0), names: Vec::new(), times: VecDeque::new() },
+        head: Head { gone: Number(0), names: TrackedQueue::NEW, times: TrackedQueue::NEW },
         ids: BTreeMap::new(),
         rows: VecDeque::new(),
     };
@@ -93,7 +94,7 @@ impl Eq for ConversationIndex {}
 
 impl ConversationIndex {
     pub(super) fn restore(head: Head, rows: VecDeque<u32>) -> Self {
-        let ids = (1..).zip(&head.names).map(|(id, conv)| (conv.clone(), id)).collect();
+        let ids = (1..).zip(head.names.iter()).map(|(id, conv)| (conv.clone(), id)).collect();
         Self { head, ids, rows }
     }
 
@@ -104,6 +105,10 @@ impl ConversationIndex {
 
     pub(super) const fn head(&self) -> &Head {
         &self.head
+    }
+
+    pub(super) const fn head_mut(&mut self) -> &mut Head {
+        &mut self.head
     }
 
     /// Returns the number of the first indexed entry.
@@ -153,7 +158,7 @@ impl ConversationIndex {
         if let Some(id) = self.ids.get(&conv) {
             return *id;
         }
-        self.head.names.push(conv.clone());
+        self.head.names.push_back(conv.clone());
         let id = u32::try_from(self.head.names.len()).unwrap_or(!SILENT >> 2);
         self.ids.insert(conv, id);
         id
@@ -176,7 +181,7 @@ impl ConversationIndex {
     /// Deletes the names of all conversations, for an erased account. The log must be empty.
     pub(super) fn forget_names(&mut self) {
         debug_assert!(self.rows.is_empty(), "the log must be empty");
-        self.head.names.clear();
+        self.head.names = TrackedQueue::NEW;
         self.ids.clear();
     }
 
@@ -363,6 +368,11 @@ impl ConversationIndex {
 }
 
 impl Head {
+    /// Returns a copy without names and times.
+    pub(super) fn without_lists(&self) -> Self {
+        Self { gone: self.gone, ..Self::default() }
+    }
+
     pub(super) const fn first(&self) -> u64 {
         self.gone.0 + 1
     }

@@ -47,7 +47,7 @@
 //!
 //! # Content is purged from the disk
 //!
-//! The next checkpoint writes the open run of a log without the content. Sealed runs need more:
+//! The next checkpoint writes the open runs of a log without the content. Sealed runs need more:
 //!
 //! 1. Hiding a message adds the runs that may contain it to the log's `PurgeSchedule` (`purge.rs`).
 //!    Checkpoints store the schedule (`mailbox/checkpoint/erasure_part.rs`), so a restart continues

@@ -39,11 +39,6 @@ impl<T: Empty> LazyBox<T> {
     pub(super) fn used_weight(&self, weight: impl Fn(&T) -> usize) -> usize {
         self.0.as_deref().map_or(0, weight)
     }
-
-    /// Takes the value and leaves the empty one.
-    pub(super) fn take(&mut self) -> T {
-        self.0.take().map_or_else(T::default, |value| *value)
-    }
 }
 
 impl<T: Empty> Deref for LazyBox<T> {

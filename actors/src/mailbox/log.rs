@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
+use super::checkpoint::TrackedQueue;
 use super::erasure::PurgeSchedule;
 use super::lazy_box::LazyBox;
 use crate::ids::{Number, Timestamp};
@@ -45,11 +46,13 @@ pub struct Log {
     head: Number,
     newest_at: Timestamp,
     /// Runs on disk, oldest first. They may overlap with `warm`.
-    pub(super) sealed: VecDeque<SealedRun>,
+    pub(super) sealed: TrackedQueue<SealedRun>,
     /// Entries in memory: the newest ones, up to `head`.
     pub(super) warm: VecDeque<Entry>,
     /// Content to remove.
     pub(super) purge: LazyBox<PurgeSchedule>,
+    /// Whether an entry in memory has lost its content since the last checkpoint.
+    pub(super) has_erased: bool,
 }
 
 impl PartialEq for Log {
@@ -64,16 +67,16 @@ impl Eq for Log {}
 impl Log {
     /// Restores a log from the data of a checkpoint.
     #[must_use]
-    pub fn restore(
+    pub(super) fn restore(
         low: Number,
         head: Number,
         newest_at: Timestamp,
-        sealed: VecDeque<SealedRun>,
+        sealed: TrackedQueue<SealedRun>,
         warm: VecDeque<Entry>,
         to_purge: BTreeMap<Number, Timestamp>,
     ) -> Self {
         let purge = PurgeSchedule::restore(to_purge, &warm).into();
-        Self { low, head, newest_at, sealed, warm, purge }
+        Self { low, head, newest_at, sealed, warm, purge, has_erased: false }
     }
 
     /// Returns the newest entry that was dropped. All entries before it were dropped, too.

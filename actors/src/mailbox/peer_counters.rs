@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::checkpoint::TrackedQueue;
 use super::receipts::Marks;
 use crate::group::Watermarks;
 use crate::ids::{Seq, UserId};
@@ -38,25 +39,68 @@ impl Peer {
 }
 
 /// Counters for each user with whom the owner has exchanged messages.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(super) struct Peers(BTreeMap<UserId, Peer>);
+pub(super) struct Peers {
+    counters: BTreeMap<UserId, Peer>,
+    /// User of each stored row. A change appends a row, and the last row of a user is valid. Empty if
+    /// the next checkpoint must write all counters.
+    #[serde(skip)]
+    changed: TrackedQueue<UserId>,
+}
+
+impl PartialEq for Peers {
+    /// Compares the counters only, because the stored rows differ between replicas.
+    fn eq(&self, other: &Self) -> bool {
+        self.counters == other.counters
+    }
+}
+
+impl Eq for Peers {}
 
 impl Peers {
+    /// Restores the counters from their stored rows.
+    pub(super) fn restore(rows: TrackedQueue<(UserId, Peer)>) -> Self {
+        let mut counters = BTreeMap::new();
+        counters.extend(rows.iter().cloned());
+        Self { counters, changed: rows.map(|(user, _)| user) }
+    }
+
+    /// Returns the user of each row for a checkpoint, and the counters of all users.
+    pub(super) fn changes(&mut self) -> (&mut TrackedQueue<UserId>, &BTreeMap<UserId, Peer>) {
+        if self.changed.is_empty() {
+            self.changed = self.counters.keys().cloned().collect();
+        }
+        (&mut self.changed, &self.counters)
+    }
+
+    /// Returns the counters of a user for a change. Starts the rows anew when half are outdated.
+    fn change(&mut self, user: &UserId) -> &mut Peer {
+        const SEARCHED_ROWS: usize = 16;
+        if self.changed.len() > 2 * self.counters.len() {
+            self.changed = TrackedQueue::NEW;
+        }
+        let has_row = self.changed.unwritten().rev().take(SEARCHED_ROWS).any(|row| row == user);
+        if !has_row && !self.changed.is_empty() {
+            self.changed.push_back(user.clone());
+        }
+        self.counters.entry(user.clone()).or_default()
+    }
+
     pub(super) fn get(&self, user: &UserId) -> Option<&Peer> {
-        self.0.get(user)
+        self.counters.get(user)
     }
 
     /// Counts a new message from a user, and returns its sequence number.
     pub(super) fn count_received(&mut self, from: &UserId) -> Seq {
-        let peer = self.0.entry(from.clone()).or_default();
+        let peer = self.change(from);
         peer.received = peer.received.next();
         peer.received
     }
 
     /// Counts a message of the owner. Returns whether it is the first one to this user.
     pub(super) fn count_sent(&mut self, to: &UserId, seq: Seq) -> bool {
-        let peer = self.0.entry(to.clone()).or_default();
+        let peer = self.change(to);
         let is_first = peer.sent == Seq(0);
         peer.sent = peer.sent.max(seq);
         is_first
@@ -65,7 +109,8 @@ impl Peers {
     /// Marks the messages of a user up to `seq` as delivered. Returns the watermarks for a receipt
     /// if they have moved.
     pub(super) fn deliver(&mut self, from: &UserId, seq: Seq) -> Option<Watermarks> {
-        let peer = self.0.get_mut(from).filter(|peer| seq > peer.delivered)?;
+        self.get(from).filter(|peer| seq > peer.delivered)?;
+        let peer = self.change(from);
         if is_planted(Mutant::TicksStop) && peer.delivered > Seq(0) {
             return None;
         }
@@ -76,7 +121,8 @@ impl Peers {
     /// Marks the messages of a user up to `seq` as read and delivered. Returns the watermarks for a
     /// receipt if they have moved.
     pub(super) fn read(&mut self, from: &UserId, seq: Seq) -> Option<Watermarks> {
-        let peer = self.0.get_mut(from).filter(|peer| !peer.marks().has_read(seq))?;
+        self.get(from).filter(|peer| !peer.marks().has_read(seq))?;
+        let peer = self.change(from);
         peer.read = seq.min(peer.received);
         peer.delivered = peer.delivered.max(peer.read);
         Some(peer.marks().had)
@@ -85,7 +131,7 @@ impl Peers {
     /// Applies a user's receipt for the owner's messages. Returns the watermarks if they have
     /// moved.
     pub(super) fn apply_receipt(&mut self, by: &UserId, new: Watermarks) -> Option<Watermarks> {
-        let peer = self.0.entry(by.clone()).or_default();
+        let peer = self.change(by);
         if new.delivered <= peer.sent_delivered && new.read <= peer.sent_read {
             return None;
         }
@@ -99,12 +145,12 @@ impl Peers {
     /// Returns the approximate memory size in bytes.
     pub(super) fn weight(&self) -> usize {
         const PEER: usize = 96;
-        self.0.len() * PEER
+        self.counters.len() * PEER + self.changed.len() * size_of::<UserId>()
     }
 
     /// Panics if an invariant is broken.
     pub(super) fn check(&self) {
-        for peer in self.0.values() {
+        for peer in self.counters.values() {
             assert!(
                 peer.read <= peer.delivered && peer.delivered <= peer.received,
                 "read <= delivered <= received"

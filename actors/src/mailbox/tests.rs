@@ -21,6 +21,7 @@ mod cids;
 mod clocks;
 mod model;
 mod read_reports;
+mod stored_form;
 use cids::{copied, used};
 
 const DAY: Duration = Duration::from_secs(86_400);

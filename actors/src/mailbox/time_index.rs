@@ -1,10 +1,10 @@
 //! Time index: coarse records of when a log reached which entry.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::checkpoint::TrackedQueue;
 use crate::ids::{Number, Timestamp};
 
 /// Marks per time span. Sets the precision of expiry and history limits.
@@ -28,7 +28,7 @@ pub(super) fn to_the_end_of(span: Duration) -> Duration {
 /// Time marks of a log, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(super) struct TimeIndex(VecDeque<TimeMark>);
+pub(super) struct TimeIndex(pub(super) TrackedQueue<TimeMark>);
 
 impl TimeIndex {
     /// Records that entry `n` was reached at `at`. Keeps at most `MARKS_PER_SPAN` marks per `span`.

@@ -1,12 +1,15 @@
 //! Fuzz target for mailbox checkpoints: decodes untrusted bytes, and provides valid ones as seeds.
 
 use super::{CheckpointIndex, Loader, Pair, entries, head_of, save};
-use crate::ids::{Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Timestamp, UserId};
+use crate::ids::{
+    Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Seq, Timestamp, UserId,
+};
 use crate::mailbox::cids;
 use crate::mailbox::dedup_ledger::Row;
 use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
 use crate::message::group::Call;
 use crate::message::{Content, Extra, Send, people};
+use crate::packet::EnvelopeKind;
 use crate::{codec, level};
 
 /// Decodes a key or a value of a checkpoint. Returns whether the bytes were valid.
@@ -46,7 +49,8 @@ pub(crate) fn seeds() -> Vec<Pair> {
         let (Ok(cid), Ok(kind)) = (Cid::parse(&format!("c-{n}")), Kind::parse("text")) else {
             continue;
         };
-        let content = Content { kind, body: "hello".into(), reply_to: None, extra: Extra::None };
+        let content =
+            Content { kind, body: "hello".repeat(12).into(), reply_to: None, extra: Extra::None };
         let send = Send {
             from: bob.clone(),
             device: device.clone(),
@@ -60,6 +64,13 @@ pub(crate) fn seeds() -> Vec<Pair> {
         let _blocked = mailbox.change_settings(people::Call::Block(ann), &mut Vec::new());
     }
     let mut puts = save(&mut mailbox, &mut CheckpointIndex::default(), level::NEWEST).puts;
+    if let Ok(cat) = UserId::parse("cat") {
+        // This mailbox has all its rows in the head.
+        let mut small = Mailbox::new(cat, epoch);
+        let what = EnvelopeKind::Receipt { by: bob.clone(), delivered: Seq(2), read: Seq(1) };
+        small.receive(what, now(1), &mut Vec::new());
+        puts.extend(save(&mut small, &mut CheckpointIndex::default(), level::NEWEST).puts);
+    }
     if let Ok(club) = GroupId::parse("club") {
         let mut group = Mailbox::new(UserId::of_group(&club), epoch);
         let call = Call::Create { title: "Club".into(), members: vec![bob.clone()] };

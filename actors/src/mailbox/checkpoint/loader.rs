@@ -5,24 +5,28 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use super::list_reader::ListReader;
+use super::rows::{COUNTER_END, List, ListHead, ListRuns, RunList};
 use super::{
-    CheckpointIndex, ErasurePart, Groups, Head, Index, ReferencePart, RowRuns, RunList, Tail,
-    entries, run_key,
+    CheckpointIndex, ErasurePart, Groups, Head, Index, LISTS_LEVEL, ReferencePart, Tail, run_key,
 };
 use crate::codec::{self, BadBytes};
 use crate::directory::AccountSummary;
 use crate::group::AccessRules;
 use crate::ids::{Number, Seq, UserId};
 use crate::level::{self, Payload};
+use crate::mailbox::backlog_size::BacklogSize;
 use crate::mailbox::cids::{self, Cids};
 use crate::mailbox::conversation_index::ConversationIndex;
 use crate::mailbox::dedup_ledger::{Ledger, Row};
 use crate::mailbox::erasure::ErasedIds;
 use crate::mailbox::key_directory::KeyDirectory;
 use crate::mailbox::log::Log;
+use crate::mailbox::peer_counters::Peers;
 use crate::mailbox::push_subscriptions::Subscriptions;
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::sign_in::SignIn;
+use crate::mailbox::time_index::TimeIndex;
 use crate::mailbox::user_settings::UserSettings;
 use crate::message::Entry;
 use crate::message::access::Access;
@@ -49,21 +53,28 @@ struct Level2Parts {
     erased: ErasurePart,
 }
 
-/// Parts at the end of a head that most mailboxes lack.
+/// Parts at the end of a head that older levels or most mailboxes lack.
 #[derive(Default)]
 struct OptionalParts {
+    /// `None` below level 3.
+    lists: Option<Vec<ListHead>>,
     subscriptions: Subscriptions,
     keys: KeyDirectory,
     sign_in: SignIn,
 }
 
 impl OptionalParts {
-    fn read(mut bytes: &[u8]) -> Result<Self, BadBytes> {
+    fn read(level: u8, mut bytes: &[u8]) -> Result<Self, BadBytes> {
+        let mut lists = None;
+        if level >= LISTS_LEVEL {
+            let (heads, rest) = codec::decode_start(bytes)?;
+            (lists, bytes) = (Some(heads), rest);
+        }
         let subscriptions = take_optional(&mut bytes)?;
         let mut keys: KeyDirectory = take_optional(&mut bytes)?;
         keys.long = take_optional(&mut bytes)?;
         let sign_in = if bytes.is_empty() { SignIn::default() } else { codec::decode(bytes)? };
-        Ok(Self { subscriptions, keys, sign_in })
+        Ok(Self { lists, subscriptions, keys, sign_in })
     }
 }
 
@@ -88,7 +99,7 @@ pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
     if level >= 2 {
         let (parts, rest) = codec::decode_start(bytes)?;
         let (head, tail, groups, index, referred, settings, newer) = parts;
-        let optional = OptionalParts::read(rest)?;
+        let optional = OptionalParts::read(level, rest)?;
         let index = Some(index);
         return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
     }
@@ -120,35 +131,46 @@ pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
 /// Returns whether all counters of a head are below a safe limit, so that counting on cannot
 /// overflow.
 fn is_sound(FullHead { head, tail, groups, index, referred, newer, .. }: &FullHead) -> bool {
-    let erased = &newer.erased;
-    const END: u64 = 1 << 60;
-    let firsts = [head.first_row, tail.first_cid, erased.first];
+    let firsts = [head.first_row, tail.first_cid, newer.erased.first];
     let numbers = [head.low.0, head.head.0, referred.upto.0].into_iter().chain(firsts);
-    let rows =
-        [&head.rows, &tail.cids, &erased.rows].into_iter().chain(index.as_ref().map(|i| &i.rows));
-    let lasts = rows.clone().flat_map(|kept| kept.sealed.iter().map(|(_, last)| *last));
-    let firsts = rows.flat_map(RunList::firsts);
     let log = head.sealed.iter().flat_map(|run| [run.first.0, run.last.0]);
-    numbers.chain(lasts).chain(firsts).chain(log).all(|number| number < END)
-        && groups.memberships.is_sound(END)
-        && groups.group.as_ref().is_none_or(|group| group.is_sound(END))
-        && index.as_ref().is_none_or(|index| index.conversations.is_sound(END))
+    numbers.chain(log).all(|number| number < COUNTER_END)
+        && groups.memberships.is_sound(COUNTER_END)
+        && groups.group.as_ref().is_none_or(|group| group.is_sound(COUNTER_END))
+        && index.as_ref().is_none_or(|index| index.conversations.is_sound(COUNTER_END))
 }
 
-/// Decodes the rows of all runs, without the rows before `first`, which had been removed before.
-fn read_rows<T: DeserializeOwned>(
-    kept: &RunList,
-    first: u64,
-    runs: &[Vec<u8>],
-) -> Result<VecDeque<T>, BadBytes> {
-    let mut rows = VecDeque::new();
-    for bytes in runs {
-        rows.extend(codec::decode_all::<T>(bytes)?);
+/// Returns the runs that a head names.
+fn list_runs(whole: &FullHead) -> Result<ListRuns, BadBytes> {
+    let FullHead { head, tail, index, newer, optional, .. } = whole;
+    let mut stored = ListRuns::default();
+    let log = RunList { open: head.open_log.map(|n| n.0), ..RunList::default() };
+    stored.set(List::Log, log.runs()?);
+    stored.set(List::Ledger, head.rows.runs()?);
+    stored.set(List::Cids, tail.cids.runs()?);
+    stored.set(List::Erasures, newer.erased.rows.runs()?);
+    if let Some(index) = index {
+        stored.set(List::Conversations, index.rows.runs()?);
     }
-    let gone = first.saturating_sub(kept.firsts().next().unwrap_or(first));
-    let gone = usize::try_from(gone).unwrap_or(usize::MAX).min(rows.len());
-    rows.drain(..gone);
-    Ok(rows)
+    for head in optional.lists.iter().flatten() {
+        stored.set(head.list, head.runs()?);
+    }
+    Ok(stored)
+}
+
+/// Fills the fields of a head that are stored as lists from level 3 on.
+fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadBytes> {
+    let FullHead { head, tail, index, .. } = &mut *whole;
+    head.sealed = reader.queue(List::LogRuns)?;
+    head.peers = Peers::restore(reader.queue(List::Peers)?);
+    head.arrived = TimeIndex(reader.queue(List::Arrived)?);
+    head.settled = TimeIndex(reader.queue(List::Settled)?);
+    tail.backlog = BacklogSize::restore(reader.queue(List::Backlog)?);
+    if let Some(Index { conversations, .. }) = index {
+        conversations.names = reader.queue(List::Names)?;
+        conversations.times = reader.queue(List::Times)?;
+    }
+    if is_sound(whole) { Ok(()) } else { Err(BadBytes::Malformed) }
 }
 
 /// Returns whether the entries have no gaps and end at `head`. An empty list is valid.
@@ -177,7 +199,7 @@ pub fn account_summary(head: &[u8]) -> Result<AccountSummary, BadBytes> {
 pub struct Loader {
     owner: UserId,
     whole: FullHead,
-    chunks: u16,
+    stored: CheckpointIndex,
 }
 
 impl Loader {
@@ -189,69 +211,62 @@ impl Loader {
             return Err(BadBytes::Malformed);
         }
         let chunks = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
-        Ok(Self { owner, whole, chunks })
+        let stored = CheckpointIndex { chunks, lists: list_runs(&whole)? };
+        Ok(Self { owner, whole, stored })
     }
 
-    /// Returns the keys to read next: runs of ledger rows, then of the owner's message ids, then of
-    /// the conversation index, then of erased messages, and last the open run of log entries.
+    /// Returns the keys to read next: all runs except the sealed runs of log entries.
     #[must_use]
     pub fn keys(&self) -> Vec<Vec<u8>> {
-        let FullHead { head, tail, index, newer, .. } = &self.whole;
-        let erased = &newer.erased;
-        let rows = head.rows.firsts().map(|first| run_key(&self.owner, b'd', first));
-        let cids = tail.cids.firsts().map(|first| run_key(&self.owner, b'c', first));
-        let conversations = index.iter().flat_map(|index| index.rows.firsts());
-        let conversations = conversations.map(|first| run_key(&self.owner, b't', first));
-        let erased = erased.rows.firsts().map(|first| run_key(&self.owner, b'e', first));
-        let log = head.open_log.map(|n| run_key(&self.owner, b'l', n.0));
-        rows.chain(cids).chain(conversations).chain(erased).chain(log).collect()
+        self.runs().map(|(list, first)| run_key(&self.owner, list, first)).collect()
+    }
+
+    fn runs(&self) -> impl Iterator<Item = (List, u64)> {
+        self.stored.lists.all()
     }
 
     /// Restores the mailbox from the values of `keys()`.
-    pub fn finish(self, values: &[Vec<u8>]) -> Result<(Mailbox, CheckpointIndex), BadBytes> {
-        let FullHead { head: h, tail, mut groups, index, referred, settings, newer, optional } =
-            self.whole;
+    pub fn finish(mut self, values: &[Vec<u8>]) -> Result<(Mailbox, CheckpointIndex), BadBytes> {
+        if values.len() != self.runs().count() {
+            return Err(BadBytes::Malformed);
+        }
+        let values = self.runs().zip(values).collect();
+        let lists = self.whole.optional.lists.take();
+        let heads = lists.as_deref().unwrap_or_default();
+        let reader = ListReader { stored: &self.stored.lists, heads, values };
+        if lists.is_some() {
+            read_queues(&mut self.whole, &reader)?;
+        }
+        Ok((self.whole.into_mailbox(self.owner, &reader)?, self.stored))
+    }
+}
+
+impl FullHead {
+    fn into_mailbox(self, owner: UserId, reader: &ListReader<'_>) -> Result<Mailbox, BadBytes> {
+        let Self { head: h, tail, mut groups, index, referred, settings, newer, optional } = self;
         let Level2Parts { access, group_access, erased: removed } = newer;
-        let split =
-            |values, count| <[_]>::split_at_checked(values, count).ok_or(BadBytes::Malformed);
-        let (rows, values) = split(values, h.rows.firsts().count())?;
-        let (cids, values) = split(values, tail.cids.firsts().count())?;
-        let runs = index.as_ref().map_or(0, |index| index.rows.firsts().count());
-        let (noted, values) = split(values, runs)?;
-        let (removals, log) = split(values, removed.rows.firsts().count())?;
-        let (conversations, kept, joined, erased) = match index {
-            None => (ConversationIndex::from(h.head), RunList::default(), BTreeMap::new(), false),
-            Some(Index { conversations, rows, joined, erased }) => {
-                let noted = read_rows(&rows, conversations.first(), noted)?;
-                (ConversationIndex::restore(conversations, noted), rows, joined, erased)
+        let (conversations, joined, erased) = match index {
+            None => (ConversationIndex::from(h.head), BTreeMap::new(), false),
+            Some(Index { conversations, joined, erased, .. }) => {
+                let rows = reader.rows(List::Conversations, conversations.first())?;
+                (ConversationIndex::restore(conversations, rows), joined, erased)
             }
         };
         if let Some(group) = &mut groups.group {
             group.restore(&joined, referred.upto, group_access, Seq(h.head.0));
             group.restore_former(removed.former);
         }
-        let rows: VecDeque<Row> = read_rows(&h.rows, h.first_row, rows)?;
-        let cids: VecDeque<cids::Row> = read_rows(&tail.cids, tail.first_cid, cids)?;
-        let removals = read_rows(&removed.rows, removed.first, removals)?;
-        let mut warm: VecDeque<Entry> = VecDeque::new();
-        for bytes in log {
-            warm.extend(entries(bytes)?.into_iter().filter_map(|entry| entry.after(h.low)));
-        }
+        let rows: VecDeque<Row> = reader.rows(List::Ledger, h.first_row)?;
+        let cids: VecDeque<cids::Row> = reader.rows(List::Cids, tail.first_cid)?;
+        let removals = reader.rows(List::Erasures, removed.first)?;
+        let entries = reader.all::<Entry>(List::Log)?.into_iter();
+        let warm = entries.filter_map(|entry| entry.after(h.low)).collect();
         if !ends_at(&warm, h.head) {
             return Err(BadBytes::Malformed);
         }
-        let (rows_kept, cids_kept) = (h.rows, tail.cids);
-        let rows_of = RowRuns {
-            ledger: rows_kept,
-            cids: cids_kept,
-            conversations: kept,
-            erasures: removed.rows,
-        };
-        let stored =
-            CheckpointIndex { chunks: self.chunks, open_log: h.open_log, rows_of: rows_of.into() };
         let log = Log::restore(h.low, h.head, h.newest_at, h.sealed, warm, removed.to_purge);
-        let mailbox = Mailbox {
-            owner: self.owner,
+        Ok(Mailbox {
+            owner,
             epoch: h.epoch,
             password: h.password,
             devices: h.devices,
@@ -273,7 +288,6 @@ impl Loader {
             subscriptions: optional.subscriptions,
             keys: optional.keys.into(),
             sign_in: optional.sign_in.into(),
-        };
-        Ok((mailbox, stored))
+        })
     }
 }

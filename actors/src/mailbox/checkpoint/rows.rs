@@ -1,116 +1,194 @@
-//! Rows of a checkpoint: lists whose items are numbered, in runs of about `RUN_BYTES`.
-//!
-//! A full run is sealed and never changes. The rest forms the open run, which each checkpoint
-//! writes again.
+//! Lists of a checkpoint: numbered rows, the runs that contain them, and their entries in the head.
 
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Changes, run_key};
-use crate::codec;
-use crate::ids::UserId;
-use crate::mailbox::lazy_box::Empty;
+use crate::codec::BadBytes;
 
-const RUN_BYTES: usize = 16 * 1024;
+/// Limit of all stored counters, so that counting on cannot overflow.
+pub(super) const COUNTER_END: u64 = 1 << 60;
 
-/// Runs of each kind of rows.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct RowRuns {
-    pub(super) ledger: RunList,
-    pub(super) cids: RunList,
-    pub(super) conversations: RunList,
-    pub(super) erasures: RunList,
+/// A list of a mailbox. The value is the list's byte in the keys of its runs. Heads store the
+/// position of the variant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[repr(u8)]
+pub(super) enum List {
+    /// Log entries. A row can cover several numbers.
+    Log = b'l',
+    /// Rows of the deduplication ledger.
+    Ledger = b'd',
+    /// The owner's own message ids.
+    Cids = b'c',
+    /// Rows of the conversation index.
+    Conversations = b't',
+    /// Erased messages.
+    Erasures = b'e',
+    /// Sealed runs of `Log`.
+    LogRuns = b'r',
+    /// Changes of the peer counters.
+    Peers = b'p',
+    /// Names in the conversation index.
+    Names = b'n',
+    /// Arrival times in the conversation index.
+    Times = b'i',
+    /// Time marks of arrivals.
+    Arrived = b'a',
+    /// Time marks of acknowledgements.
+    Settled = b's',
+    /// Steps of the backlog size.
+    Backlog = b'b',
 }
 
-impl Empty for RowRuns {
-    const EMPTY: &'static Self = &Self {
-        ledger: RunList::NEW,
-        cids: RunList::NEW,
-        conversations: RunList::NEW,
-        erasures: RunList::NEW,
-    };
+/// A run that will be merged with later rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct OpenRun {
+    /// Number of the first row.
+    pub(super) first: u64,
+    /// Count of the row numbers that the run covers. Unknown and 0 below level 3.
+    pub(super) rows: u64,
+    /// Size in bytes. Unknown and 0 below level 3.
+    pub(super) bytes: u32,
+}
 
-    fn is_unused(&self) -> bool {
-        self == Self::EMPTY
+impl OpenRun {
+    /// Returns a run of level 1 or 2. The next checkpoint replaces it.
+    pub(super) const fn unmeasured(first: u64) -> Self {
+        Self { first, rows: 0, bytes: 0 }
+    }
+
+    /// Returns the number after the last row.
+    pub(super) const fn end(&self) -> u64 {
+        self.first.saturating_add(self.rows)
     }
 }
 
-/// Runs of one kind of rows, each with the absolute numbers of its first and last row.
+/// Runs of one list, oldest first and without gaps.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Runs {
+    /// First and last row of each sealed run. Empty for the log, which knows its sealed runs.
+    pub(super) sealed: VecDeque<(u64, u64)>,
+    pub(super) open: Vec<OpenRun>,
+}
+
+impl Runs {
+    /// Returns the first row of each run.
+    pub(super) fn firsts(&self) -> impl Iterator<Item = u64> {
+        self.sealed.iter().map(|(first, _)| *first).chain(self.open.iter().map(|run| run.first))
+    }
+
+    /// Returns the number after the last sealed row, or 0.
+    pub(super) fn sealed_end(&self) -> u64 {
+        self.sealed.back().map_or(0, |(_, last)| last + 1)
+    }
+
+    /// Returns the number after the last row, or 0.
+    pub(super) fn end(&self) -> u64 {
+        self.open.last().map_or(self.sealed_end(), OpenRun::end)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.sealed.is_empty() && self.open.is_empty()
+    }
+}
+
+/// Runs of all lists that have any, sorted by list.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct ListRuns(Vec<(List, Runs)>);
+
+impl ListRuns {
+    pub(super) fn get(&self, list: List) -> &Runs {
+        static NONE: Runs = Runs { sealed: VecDeque::new(), open: Vec::new() };
+        self.position(list).map_or(&NONE, |at| &self.0[at].1)
+    }
+
+    pub(super) fn take(&mut self, list: List) -> Runs {
+        self.position(list).map(|at| self.0.remove(at).1).unwrap_or_default()
+    }
+
+    pub(super) fn set(&mut self, list: List, runs: Runs) {
+        self.take(list);
+        if !runs.is_empty() {
+            self.0.reserve_exact(1);
+            self.0.insert(self.0.partition_point(|(other, _)| *other < list), (list, runs));
+        }
+    }
+
+    /// Returns list and first row of each run.
+    pub(super) fn all(&self) -> impl Iterator<Item = (List, u64)> {
+        self.0.iter().flat_map(|(list, runs)| runs.firsts().map(|first| (*list, first)))
+    }
+
+    fn position(&self, list: List) -> Option<usize> {
+        self.0.iter().position(|(other, _)| *other == list)
+    }
+}
+
+/// Runs of a list in a head of level 1 or 2.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RunList {
     pub(super) sealed: VecDeque<(u64, u64)>,
     pub(super) open: Option<u64>,
 }
 
+impl From<&Runs> for RunList {
+    fn from(runs: &Runs) -> Self {
+        Self { sealed: runs.sealed.clone(), open: runs.open.first().map(|run| run.first) }
+    }
+}
+
 impl RunList {
-    const NEW: Self = Self { sealed: VecDeque::new(), open: None };
-
-    /// Returns the first row of each run, oldest first.
-    pub(super) fn firsts(&self) -> impl Iterator<Item = u64> {
-        self.sealed.iter().map(|(first, _)| *first).chain(self.open)
+    pub(super) fn runs(&self) -> Result<Runs, BadBytes> {
+        let open = self.open.map(OpenRun::unmeasured).into_iter().collect();
+        checked(Runs { sealed: self.sealed.clone(), open })
     }
 }
 
-/// Writes the rows that are in no sealed run yet, and deletes the runs that end before `first`, the
-/// oldest row kept.
-pub(super) fn save_rows<'a, T: Serialize + 'a, R: Iterator<Item = &'a T>>(
-    owner: &UserId,
-    part: u8,
-    kept: &mut RunList,
-    first: u64,
-    from: impl FnOnce(u64) -> R,
-    changes: &mut Changes,
-) {
-    while let Some((gone, _)) = kept.sealed.pop_front_if(|(_, last)| *last < first) {
-        changes.deletes.push(run_key(owner, part, gone));
-    }
-    let before = kept.open.take();
-    let start = kept.sealed.back().map_or(0, |(_, last)| last + 1).max(first);
-    let mut runs = Runs::default();
-    for (at, row) in (start..).zip(from(start)) {
-        runs.add(at, at, row);
-    }
-    let (sealed, open) = runs.finish();
-    for (first, last, bytes) in sealed {
-        changes.puts.push((run_key(owner, part, first), bytes));
-        kept.sealed.push_back((first, last));
-    }
-    if let Some((first, _, bytes)) = open {
-        changes.puts.push((run_key(owner, part, first), bytes));
-        kept.open = Some(first);
-    }
-    drop_unless_put(before.map(|first| run_key(owner, part, first)), changes);
+/// A list in a head, from level 3 on.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ListHead {
+    pub(super) list: List,
+    /// Oldest valid row. The oldest run can begin before it.
+    pub(super) first: u64,
+    /// First row of the oldest sealed run.
+    sealed_from: u64,
+    /// Rows in each sealed run, with the number of consecutive runs of this length.
+    sealed: Vec<(u64, u8)>,
+    open: Vec<OpenRun>,
+    /// Encoded rows after the last run.
+    pub(super) newest: Vec<u8>,
 }
 
-/// Deletes the previous open run, unless this checkpoint writes its key again.
-pub(super) fn drop_unless_put(before: Option<Vec<u8>>, changes: &mut Changes) {
-    if let Some(key) = before
-        && !changes.puts.iter().any(|(put, _)| *put == key)
-    {
-        changes.deletes.push(key);
-    }
-}
-
-/// Collects values into runs of about `RUN_BYTES`.
-#[derive(Default)]
-pub(super) struct Runs {
-    sealed: Vec<(u64, u64, Vec<u8>)>,
-    open: Option<(u64, u64, Vec<u8>)>,
-}
-
-impl Runs {
-    pub(super) fn add<T: Serialize>(&mut self, first: u64, last: u64, value: &T) {
-        let (_, newest, bytes) = self.open.get_or_insert_with(|| (first, last, Vec::new()));
-        codec::append(bytes, value);
-        *newest = last;
-        if bytes.len() >= RUN_BYTES {
-            self.sealed.extend(self.open.take());
+impl ListHead {
+    pub(super) fn new(list: List, first: u64, runs: &Runs, newest: Vec<u8>) -> Self {
+        let mut sealed: Vec<(u64, u8)> = Vec::new();
+        for rows in runs.sealed.iter().map(|(first, last)| last + 1 - first) {
+            match sealed.last_mut() {
+                Some((same, count)) if *same == rows && *count < u8::MAX => *count += 1,
+                _ => sealed.push((rows, 1)),
+            }
         }
+        let sealed_from = runs.sealed.front().map_or(0, |(first, _)| *first);
+        Self { list, first, sealed_from, sealed, open: runs.open.clone(), newest }
     }
 
-    #[expect(clippy::type_complexity, reason = "sealed runs, and the open one")]
-    pub(super) fn finish(self) -> (Vec<(u64, u64, Vec<u8>)>, Option<(u64, u64, Vec<u8>)>) {
-        (self.sealed, self.open)
+    pub(super) fn runs(&self) -> Result<Runs, BadBytes> {
+        let (mut sealed, mut first) = (VecDeque::new(), self.sealed_from);
+        for (rows, count) in &self.sealed {
+            for _ in 0..*count {
+                let end = first.saturating_add(*rows);
+                sealed.push_back((first, end.wrapping_sub(1)));
+                first = end;
+            }
+        }
+        checked(Runs { sealed, open: self.open.clone() })
     }
+}
+
+/// Refuses runs with impossible numbers.
+fn checked(runs: Runs) -> Result<Runs, BadBytes> {
+    let is_sound = runs.sealed.iter().all(|(first, last)| first <= last && *last < COUNTER_END)
+        && runs.open.iter().all(|run| runs.sealed_end() <= run.first && run.end() < COUNTER_END)
+        && runs.open.is_sorted_by(|run, next| run.end() == next.first);
+    if is_sound { Ok(runs) } else { Err(BadBytes::Malformed) }
 }

@@ -83,8 +83,10 @@ fn first_end<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Option<Timesta
 impl Log {
     /// Removes the content of a message from memory.
     pub(in crate::mailbox) fn erase(&mut self, mid: MessageId) {
-        let copies = self.warm.iter_mut().filter(|entry| entry.what.mid() == Some(mid));
-        copies.for_each(|entry| entry.what.erase());
+        for entry in self.warm.iter_mut().filter(|entry| entry.what.mid() == Some(mid)) {
+            entry.what.erase();
+            self.has_erased = true;
+        }
         self.note_removal();
     }
 
