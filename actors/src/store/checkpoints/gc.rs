@@ -15,8 +15,10 @@ use crate::store::StoreError;
 
 /// Number of keys counted with each flush.
 const COUNTED_KEYS: usize = 8_192;
-/// Number of records examined with each flush.
+/// Minimum number of records examined with each flush.
 const RECORDS: usize = 8_192;
+/// Records examined for each new value. Half of a file can be live, so less than 2 falls behind.
+const RECORDS_PER_VALUE: usize = 3;
 /// Approximate size of the records moved with each flush, in bytes.
 const MOVED_BYTES: u64 = 16 << 20;
 
@@ -110,7 +112,7 @@ impl Writer {
         let Some(mut walk) = self.next_walk() else { return Ok(moved) };
         let (number, dir) = (walk.number, value_log::dir_of(&self.disk.dir));
         let mut bytes = 0;
-        for _ in 0..RECORDS {
+        for _ in 0..RECORDS.max(RECORDS_PER_VALUE * self.waiting_values()) {
             if bytes >= MOVED_BYTES {
                 break;
             }

@@ -29,9 +29,12 @@ use crate::store::StoreError;
 use crate::store::durable_file::flush_directory;
 use crate::store::error;
 
-/// Minimum size of a value in the value log, in bytes. Shorter values still grow, and would soon be
-/// dead.
-const LONG: usize = 16 * 1024;
+/// Minimum size of a value in the value log, in bytes. sled rewrites a leaf after ten changes, so a
+/// value in a leaf also makes each change of its neighbours more expensive.
+const LONG: usize = 512;
+/// Minimum size while all data is of level 1 or 2. Programs of these levels expect no shorter
+/// records, and a node can still return to them.
+const LONG_BEFORE_LEVEL_3: usize = 16 * 1024;
 
 const HEAD: usize = 10;
 /// Maximum size of a key, in bytes. Keys contain a shard, a name and a number.
@@ -42,8 +45,8 @@ const RECORD_VALUE_BYTES_MAX: usize = 16 << 20;
 /// Size of buffered records that triggers a write to the file, in bytes.
 const WRITE_BYTES: usize = 256 * 1024;
 
-/// Returns whether the value log stores this value.
-pub(super) fn takes(key: &[u8], value: &[u8]) -> bool {
+/// Returns whether a key and its value can form a record.
+fn is_record(key: &[u8], value: &[u8]) -> bool {
     (LONG..=RECORD_VALUE_BYTES_MAX).contains(&value.len()) && key.len() <= KEY_BYTES_MAX
 }
 
@@ -73,6 +76,8 @@ pub(super) struct ValueLog {
     /// Number of the next file. No number is used twice: otherwise a reader could find another
     /// record at the old position of a moved one.
     next: u64,
+    /// Present minimum size of a value, in bytes.
+    long: usize,
 }
 
 struct Newest {
@@ -107,7 +112,19 @@ impl ValueLog {
             files.insert(number, Usage { bytes, live: 0 });
         }
         let next = files.keys().next_back().map_or(1, |last| last + 1);
-        Ok(Self { dir, file_bytes, files, newest: None, next })
+        Ok(Self { dir, file_bytes, files, newest: None, next, long: LONG_BEFORE_LEVEL_3 })
+    }
+
+    /// Records that the node stores data of this level.
+    pub(super) const fn note_level(&mut self, level: u8) {
+        if level >= 3 {
+            self.long = LONG;
+        }
+    }
+
+    /// Returns whether the value log stores this value.
+    pub(super) fn takes(&self, key: &[u8], value: &[u8]) -> bool {
+        value.len() >= self.long && is_record(key, value)
     }
 
     /// Adds a record. The record is on disk after the next `sync`.
@@ -198,7 +215,7 @@ impl Newest {
 
     fn append(&mut self, key: &[u8], value: &[u8]) -> u32 {
         // Invariant: both lengths fit into the record's head.
-        debug_assert!(takes(key, value));
+        debug_assert!(is_record(key, value));
         self.changed = true;
         self.waiting.extend(layout::checksum(key, value).to_le_bytes());
         self.waiting.extend((key.len() as u16).to_le_bytes());

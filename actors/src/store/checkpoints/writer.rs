@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::gc::{Collector, FinishedMove};
 use super::layout::{self, IMAGE, LIST, VALUE_BYTES_MAX};
 use super::recovery::Contents;
-use super::value_log::{self, ValueLog};
+use super::value_log::ValueLog;
 use super::{
     Checkpoint, CheckpointId, CheckpointOptions, Disk, Pairs, Reply, ShardImage, StoreError, Stored,
 };
@@ -156,6 +156,11 @@ impl Writer {
         Ok(None)
     }
 
+    /// Returns the number of values that the next flush writes.
+    pub(super) fn waiting_values(&self) -> usize {
+        self.waiting.iter().flat_map(|(all, _)| all).map(|one| one.puts.len()).sum()
+    }
+
     /// Returns whether leftovers remain.
     pub(super) fn has_trash(&self) -> bool {
         !self.trash.is_empty()
@@ -228,6 +233,9 @@ impl Writer {
         generation: u32,
         pairs: &[(Vec<u8>, Vec<u8>)],
     ) -> Result<Values, StoreError> {
+        if let Some(level) = pairs.iter().find_map(|(own, bytes)| layout::level_of(own, bytes)) {
+            self.log.note_level(level);
+        }
         let sealed = pairs.iter().map(|(own, bytes)| {
             let key = layout::key(shard, generation, own);
             let value = self.seal(&key, bytes)?;
@@ -240,7 +248,7 @@ impl Writer {
     fn seal(&mut self, key: &[u8], bytes: &[u8]) -> Result<Vec<u8>, StoreError> {
         // Invariant: callers split longer data into several values.
         debug_assert!(bytes.len() <= VALUE_BYTES_MAX, "a value of {} bytes", bytes.len());
-        if !value_log::takes(key, bytes) {
+        if !self.log.takes(key, bytes) {
             return Ok(layout::seal(key, bytes));
         }
         self.log.add(key, bytes).map(|location| layout::seal_location(key, location))
