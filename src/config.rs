@@ -269,6 +269,9 @@ pub struct Storage {
     /// Time between two checkpoints, which write changed mailboxes to sled.
     #[serde(rename = "checkpoint_seconds", deserialize_with = "units::seconds")]
     pub checkpoint: Duration,
+    /// Size of the journal above which its oldest files are deleted, in bytes.
+    #[serde(rename = "journal_mib", deserialize_with = "units::mebibytes")]
+    pub journal: u64,
     /// Memory for the mailboxes of one node, in bytes.
     #[serde(rename = "memory_budget_mib", deserialize_with = "units::mebibytes")]
     pub memory_budget: u64,
@@ -281,6 +284,7 @@ impl Default for Storage {
         Self {
             durability: Durability::Disk,
             checkpoint: Duration::from_secs(5),
+            journal: 256 << 20,
             memory_budget: 512 << 20,
             unsafe_disk: false,
         }

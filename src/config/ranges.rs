@@ -40,6 +40,7 @@ pub(super) const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("limits.http_messages_per_second", 1..=100_000),
     ("limits.http_timeout_s", 1..=60),
     ("storage.checkpoint_seconds", 1..=3_600),
+    ("storage.journal_mib", 256..=8_192),
     ("storage.memory_budget_mib", 16..=1_048_576),
     ("raft.tick_ms", 5..=1_000),
     ("raft.heartbeat_ticks", 1..=100),

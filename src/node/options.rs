@@ -34,6 +34,7 @@ pub(super) fn of(
         config::Durability::Disk => Durability::Disk,
         config::Durability::Memory => Durability::Memory,
     };
+    store.journal.journal_bytes = config.storage.journal;
     store.journal.wrote = Some(|took| {
         metrics::histogram!("rookery_journal_write_seconds").record(took.as_secs_f64());
     });

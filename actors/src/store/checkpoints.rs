@@ -96,8 +96,8 @@ struct CheckpointId {
 /// Part of a shard's checkpoint, for a transfer to another node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chunk {
-    /// Log position of the checkpoint. If it differs from the first chunk's, start the transfer
-    /// again.
+    /// Log position of the checkpoint. If it differs from the first chunk's, earlier keys may have
+    /// changed.
     pub at: LogStart,
     /// Keys and values, in the order of the keys.
     pub pairs: Pairs,
@@ -205,8 +205,7 @@ impl Checkpoints {
     }
 
     /// Reads the next keys and values of a checkpoint: about `bytes_max` bytes, but at least one
-    /// pair. Write no checkpoint of the shard between two chunks. `Chunk::at` shows whether that
-    /// happened.
+    /// pair. `Chunk::at` shows whether a checkpoint of the shard was written between two chunks.
     pub fn export(
         &self,
         shard: ShardId,
@@ -251,6 +250,11 @@ impl Checkpoints {
     /// Stores one part of the snapshot.
     pub fn import_chunk(&self, shard: ShardId, pairs: Pairs, reply: Reply<()>) {
         self.order(writer::WriteJob::ImportChunk { shard, pairs, reply });
+    }
+
+    /// Deletes keys of earlier parts of the snapshot. The answer to the next part covers this, too.
+    pub fn import_delete(&self, shard: ShardId, keys: Vec<Vec<u8>>) {
+        self.order(writer::WriteJob::ImportDelete { shard, keys });
     }
 
     /// Replaces the shard's checkpoint with the received snapshot, durably and atomically. Ignores

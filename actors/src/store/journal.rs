@@ -4,8 +4,8 @@
 //! Promises  to call each `done` in the order of submission, and only after all records up to it
 //!           are on disk. Records that arrive during a flush share the next one. Opening cuts an
 //!           incomplete last batch; any damage before it is an error.
-//! Never     answers after a failed write. Never reads while running: users of the log keep it in
-//!           memory.
+//! Never     answers after a failed write. Never keeps a file for the sake of compacted
+//!           entries (`retention`).
 //! Fails by  calling `fatal` and writing nothing more. The process must stop and restart from disk.
 //!
 //! A changed term or vote is flushed at once. A commit index alone is not, because Raft learns it
@@ -13,6 +13,7 @@
 //! only the last batch of a file can be incomplete.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
@@ -32,7 +33,9 @@ use crate::ids::ShardId;
 mod anchor;
 mod file;
 mod preallocation;
+mod reader;
 mod recovery;
+mod retention;
 mod scan;
 mod stats;
 mod writer;
@@ -42,6 +45,9 @@ use stats::StatsRecorder;
 
 /// Callback for records that are on disk. Receives their tickets in order.
 pub type Written = Arc<dyn Fn(Vec<(ShardId, u64)>) + Send + Sync>;
+
+/// Callback for a read of entries. Receives none if the journal lacks the first one.
+pub type EntriesRead = Box<dyn FnOnce(Vec<Entry>) + Send>;
 
 /// Callback for a disk that cannot be trusted after a failure. Must stop the process.
 pub type Fatal = Arc<dyn Fn(StoreError) + Send + Sync>;
@@ -69,6 +75,8 @@ pub struct Record {
     pub entries: Vec<Entry>,
     /// End of a stored checkpoint. The log up to it can be deleted.
     pub compact: Option<LogStart>,
+    /// Whether the compacted entries stay readable until their file is deleted.
+    pub retains: bool,
     /// Term, vote and commit index.
     pub hard_state: Option<HardState>,
     /// Replicas of the shard.
@@ -132,6 +140,7 @@ struct JournalState {
     pinned: Arc<Mutex<BTreeSet<ShardId>>>,
     stopped: Arc<AtomicBool>,
     thread: Mutex<Option<JoinHandle<()>>>,
+    reader: Mutex<Option<reader::Reader>>,
 }
 
 enum Job {
@@ -191,6 +200,8 @@ impl Journal {
         let panicked = |panic: Panic| Err(recovery::unexplained(dir, panic_text(panic.as_ref())));
         let (engine, recovered) = opened.unwrap_or_else(panicked)?;
         super::durable_file::flush_directory(dir)?;
+        let engine = Arc::new(engine);
+        let reader = Mutex::new(Some(reader::Reader::start(dir, Arc::clone(&engine))?));
         let (orders, orders_in) = channel();
         let (pulse, pinned) = (Arc::new(StatsRecorder::default()), Arc::default());
         let stopped = Arc::new(AtomicBool::new(false));
@@ -210,7 +221,7 @@ impl Journal {
             .spawn(move || writer.run(&orders_in))
             .map_err(io("start a thread for", dir))?;
         let thread = Mutex::new(Some(thread));
-        let shared = JournalState { orders, pulse, pinned, stopped, thread };
+        let shared = JournalState { orders, pulse, pinned, stopped, thread, reader };
         Ok((Self(Arc::new(shared)), recovered))
     }
 
@@ -222,6 +233,17 @@ impl Journal {
         }
         self.0.pulse.submitted(&records);
         let _ = self.0.orders.send(Job::Write(records, done));
+    }
+
+    /// Reads the first of these entries on another thread: about `bytes_max` bytes, but at least
+    /// one entry. After a close, `reply` is not called.
+    ///
+    /// The entries must follow the start that `open` has returned. raft-engine can bring back
+    /// overwritten entries before it.
+    pub fn read(&self, shard: ShardId, indexes: Range<u64>, bytes_max: usize, reply: EntriesRead) {
+        if let Some(reader) = &*self.0.reader.lock().unwrap_or_else(PoisonError::into_inner) {
+            reader.submit(reader::Read { shard, indexes, bytes_max, reply });
+        }
     }
 
     /// Returns the size of submitted entries that are not on disk yet, in bytes.
@@ -251,6 +273,8 @@ impl Journal {
 
 impl JournalState {
     fn close(&self) {
+        let reader = self.reader.lock().unwrap_or_else(PoisonError::into_inner).take();
+        drop(reader);
         let _ = self.orders.send(Job::Close);
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
         // A callback on the journal's own thread can drop the last handle. A thread cannot join

@@ -17,8 +17,8 @@
 //!           aside, and the node starts as a new replica. If too few other replicas exist to
 //!           refill it, the directory is refused and not changed.
 //!
-//! Why two storage engines: the journal is flushed for every confirmed message and read only at the
-//! start. raft-engine does that in a few µs per entry. Checkpoints are written every few seconds
+//! Why two storage engines: the journal is flushed for every confirmed message and is read
+//! rarely. raft-engine does that in a few µs per entry. Checkpoints are written every few seconds
 //! and read by key, which suits sled.
 
 use std::collections::BTreeMap;
@@ -61,7 +61,8 @@ pub(crate) use identity::lock;
 pub use identity::{ClusterId, ExpectedIdentity, FORMAT, Identity, StoreId};
 pub use incarnations::{IncarnationStore, Incarnations, KnownDirectory};
 pub use journal::{
-    Durability, Fatal, Journal, JournalOptions, JournalStats, LogStart, Record, Recovered, Written,
+    Durability, EntriesRead, Fatal, Journal, JournalOptions, JournalStats, LogStart, Record,
+    Recovered, Written,
 };
 pub use map::MapStore;
 pub use peer_progress::ProgressStore;

@@ -17,6 +17,7 @@ mod failures;
 mod incarnations;
 mod journal;
 mod journal_damage;
+mod journal_retention;
 mod key_list;
 mod permissions;
 mod set_aside_data;

@@ -80,6 +80,7 @@ limits.http_requests_per_address_per_second = 1
 limits.http_messages_per_second = 1
 limits.http_timeout_s = 1
 storage.checkpoint_seconds = 3600
+storage.journal_mib = 8192
 storage.memory_budget_mib = 16
 storage.unsafe_disk = true
 raft.tick_ms = 1000

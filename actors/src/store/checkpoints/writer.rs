@@ -29,6 +29,7 @@ pub(super) enum WriteJob {
     Write(Vec<Checkpoint>, Stored),
     ImportBegin { shard: ShardId, reply: Reply<()> },
     ImportChunk { shard: ShardId, pairs: Pairs, reply: Reply<()> },
+    ImportDelete { shard: ShardId, keys: Vec<Vec<u8>> },
     ImportFinish { shard: ShardId, image: ShardImage, reply: Reply<()> },
     ImportAbort { shard: ShardId },
     Discard { shard: ShardId, reply: Reply<()> },
@@ -43,7 +44,11 @@ impl WriteJob {
             | Self::ImportChunk { reply, .. }
             | Self::ImportFinish { reply, .. }
             | Self::Discard { reply, .. } => reply(Err(StoreError::Stopped)),
-            Self::Write(..) | Self::ImportAbort { .. } | Self::List { .. } | Self::Close => {}
+            Self::Write(..)
+            | Self::ImportDelete { .. }
+            | Self::ImportAbort { .. }
+            | Self::List { .. }
+            | Self::Close => {}
         }
     }
 }
@@ -174,6 +179,7 @@ impl Writer {
                 reply(Ok(()));
             }
             WriteJob::ImportChunk { shard, pairs, reply } => reply(self.chunk(shard, &pairs)?),
+            WriteJob::ImportDelete { shard, keys } => self.delete_imported(shard, &keys)?,
             WriteJob::ImportFinish { shard, image, reply } => reply(self.finish(shard, image)?),
             WriteJob::ImportAbort { shard } => self.abort(shard),
             WriteJob::Discard { shard, reply } => {
@@ -301,6 +307,14 @@ impl Writer {
         self.fill(&mut batch, values)?;
         self.disk.db.apply_batch(batch).map_err(self.disk.failed())?;
         Ok(Ok(()))
+    }
+
+    fn delete_imported(&mut self, shard: ShardId, keys: &[Vec<u8>]) -> Result<(), StoreError> {
+        let Some(generation) = self.staging.get(&shard).copied() else { return Ok(()) };
+        let deletes = keys.iter().map(|own| (layout::key(shard, generation, own), None));
+        let mut batch = sled::Batch::default();
+        self.fill(&mut batch, deletes.collect())?;
+        self.disk.db.apply_batch(batch).map_err(self.disk.failed())
     }
 
     fn finish(

@@ -130,7 +130,7 @@ fn region_log(engine: &Engine, region: u64) -> Result<Recovered, String> {
         entries: Vec::new(),
     };
     if let (Some(first), Some(last)) = (engine.first_index(region), engine.last_index(region)) {
-        // The entry at the start is kept on purpose (see `writer`), and is not part of the log.
+        // Entries up to the start are kept on purpose (see `writer`), and are not part of the log.
         let first = first.max(start.index + 1);
         let into = &mut recovered.entries;
         if first <= last {

@@ -14,6 +14,7 @@ use raft_engine::{Command, LogBatch};
 
 use super::anchor::Anchor;
 use super::recovery::{CONF, FIRST, HARD, START, START_VERSION};
+use super::retention::{FileSpan, Retention};
 use super::stats::{StatsRecorder, weight};
 use super::{
     Durability, Engine, Entries, Fatal, Job, JournalOptions, LogStart, Record, Recovered,
@@ -52,6 +53,13 @@ pub(super) struct Writer {
     purging: Arc<Mutex<()>>,
     /// Whether the current batch overwrites or resets a region.
     rewrites: bool,
+    /// Shard and first index of each record with entries in the current batch.
+    appended: Vec<(ShardId, u64)>,
+    files: FileSpan,
+    /// Number of files above which the oldest are purged.
+    files_max: u64,
+    /// Size of the journal when `files` was read, in bytes. It changes with the number of files.
+    used_bytes: usize,
 }
 
 /// State of a shard's log. Needed to check records, and to write the states again after a reset.
@@ -63,6 +71,7 @@ struct LogState {
     /// Whether the newest commit index is not written yet.
     commit_waits: bool,
     conf_state: Option<ConfState>,
+    retention: Retention,
 }
 
 type Submission = (Vec<Record>, Written);
@@ -70,12 +79,12 @@ type Submission = (Vec<Record>, Written);
 impl Writer {
     pub(super) fn new(
         dir: &Path,
-        engine: Engine,
+        engine: Arc<Engine>,
         recovered: &BTreeMap<ShardId, Recovered>,
         options: JournalOptions,
         shared: SharedState,
     ) -> Result<Self, StoreError> {
-        let (engine, failed) = (Arc::new(engine), Arc::new(AtomicBool::new(false)));
+        let failed = Arc::new(AtomicBool::new(false));
         let purging = Arc::default();
         let (purge, wanted) = channel();
         let purger = Purger {
@@ -105,6 +114,10 @@ impl Writer {
             failed,
             purging,
             rewrites: false,
+            appended: Vec::new(),
+            files: FileSpan::default(),
+            files_max: (options.journal_bytes / options.file_bytes.max(1)).max(1),
+            used_bytes: 0,
         })
     }
 
@@ -149,6 +162,7 @@ impl Writer {
             let known = self.shards.entry(record.shard).or_default();
             known.check(record)?;
             self.rewrites |= known.is_rewritten_by(record);
+            self.appended.extend(record.entries.first().map(|entry| (record.shard, entry.index)));
             known
                 .stage(batch, record)
                 .map_err(|error| write_failed(&self.dir, error.to_string()))?;
@@ -172,6 +186,16 @@ impl Writer {
         if batch.is_empty() {
             return Ok(());
         }
+        let now = self.flush(batch)?;
+        if now.saturating_duration_since(self.purged) >= self.purge_every {
+            self.purged = now;
+            self.request_purge(batch)?;
+        }
+        Ok(())
+    }
+
+    /// Writes and flushes a batch. Returns the time of the end.
+    fn flush(&mut self, batch: &mut LogBatch) -> Result<Instant, StoreError> {
         let purging = Arc::clone(&self.purging);
         let alone = std::mem::take(&mut self.rewrites)
             .then(|| purging.lock().unwrap_or_else(PoisonError::into_inner));
@@ -186,18 +210,42 @@ impl Writer {
         drop(alone);
         let now = clock::monotonic();
         let took = now.saturating_duration_since(began);
-        self.shared.pulse.wrote(bytes, engine.get_used_size(), took);
+        let used_bytes = engine.get_used_size();
+        self.shared.pulse.wrote(bytes, used_bytes, took);
         if let Some(wrote) = self.wrote {
             wrote(took);
         }
-        if now.saturating_duration_since(self.purged) >= self.purge_every {
-            self.purged = now;
-            if let Some((purge, _)) = &self.purge {
-                let _ = purge.send(());
-            }
+        if std::mem::replace(&mut self.used_bytes, used_bytes) != used_bytes {
+            self.files = FileSpan::read(&self.dir).unwrap_or(self.files);
+        }
+        for (shard, index) in self.appended.drain(..) {
+            self.shards.entry(shard).or_default().retention.appended(self.files.newest, index);
         }
         if self.failed.load(Ordering::Acquire) {
             return Err(write_failed(&self.dir, "a purge of old files failed".to_owned()));
+        }
+        Ok(now)
+    }
+
+    /// Releases the retained entries of the oldest files and starts a purge, if the journal is full.
+    fn request_purge(&mut self, batch: &mut LogBatch) -> Result<(), StoreError> {
+        let Some(files) = FileSpan::read(&self.dir) else { return Ok(()) };
+        self.files = files;
+        if files.count() <= self.files_max {
+            return Ok(());
+        }
+        for (shard, known) in &mut self.shards {
+            known
+                .stage_release(batch, &self.engine, region(*shard), files)
+                .map_err(|error| write_failed(&self.dir, error.to_string()))?;
+        }
+        if !batch.is_empty() {
+            self.flush(batch)?;
+        }
+        // With one more file, the purge would reach entries that are not released yet.
+        if let Some((purge, _)) = self.purge.as_ref().filter(|_| self.files.newest == files.newest)
+        {
+            let _ = purge.send(());
         }
         Ok(())
     }
@@ -233,6 +281,7 @@ impl LogState {
             hard_state: log.hard_state.clone(),
             commit_waits: false,
             conf_state: log.conf_state.clone(),
+            retention: Retention::starting_at(log.start.index),
         }
     }
 
@@ -270,6 +319,29 @@ impl LogState {
         record.reset.is_some() || record.entries.first().is_some_and(overwrites)
     }
 
+    /// Releases the retained entries that a purge of these files would delete or copy.
+    fn stage_release(
+        &mut self,
+        batch: &mut LogBatch,
+        engine: &Engine,
+        region: u64,
+        files: FileSpan,
+    ) -> raft_engine::Result<()> {
+        let start = self.start.index;
+        self.retention.expire_for_purge(files, start, self.last);
+        if !self.retention.has_entries_before(start) {
+            return Ok(());
+        }
+        batch.add_command(region, Command::Compact { index: self.retention.release(start) });
+        // A key in an old file would make raft-engine copy the entries of the region with it.
+        for key in [START, HARD, CONF, FIRST] {
+            if let Some(value) = engine.get(region, key) {
+                batch.put(region, key.to_vec(), value)?;
+            }
+        }
+        Ok(())
+    }
+
     fn stage(&mut self, batch: &mut LogBatch, record: &Record) -> raft_engine::Result<()> {
         let region = region(record.shard);
         let mut touched = false;
@@ -277,6 +349,7 @@ impl LogState {
             // `Clean` also deletes the term, the vote and the members. The same batch writes them
             // again.
             batch.add_command(region, Command::Clean);
+            self.retention = Retention::starting_at(start.index + 1);
             (self.start, self.last, touched) = (start, start.index, true);
             batch.put(region, START.to_vec(), codec::seal(START_VERSION, &start))?;
             if let Some(conf_state) = record.conf_state.as_ref().or(self.conf_state.as_ref()) {
@@ -288,10 +361,14 @@ impl LogState {
             (self.last, touched) = (last.index, true);
         }
         if let Some(start) = record.compact.filter(|start| start.index > self.start.index) {
+            if !record.retains {
+                self.retention.expire_before(start.index);
+            }
             // The entry at the new start of the log stays. raft-engine may forget a compaction but
             // keep copies of old entries. A live entry after them shows at the next opening that
             // they are deleted.
-            batch.add_command(region, Command::Compact { index: start.index });
+            let index = self.retention.release(start.index);
+            batch.add_command(region, Command::Compact { index });
             batch.put(region, START.to_vec(), codec::seal(START_VERSION, &start))?;
             (self.start, touched) = (start, true);
         }
@@ -369,7 +446,7 @@ fn gather(first: Job, orders_in: &Receiver<Job>) -> (Vec<Submission>, bool) {
     (submissions, true)
 }
 
-fn region(shard: ShardId) -> u64 {
+pub(super) fn region(shard: ShardId) -> u64 {
     u64::from(shard.0) + 1
 }
 

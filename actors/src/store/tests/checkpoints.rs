@@ -519,3 +519,18 @@ proptest! {
         prop_assert!(there == model, "wrong keys or values at the end");
     }
 }
+
+#[test]
+fn later_parts_of_a_snapshot_replace_and_delete_earlier_keys() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, _) = store(dir.path());
+    let (checkpoints, shard) = (&store.checkpoints, ShardId(1));
+    let pair = |key: u8, value: u8| (vec![key], vec![value; 20_000]);
+    asked(|reply| checkpoints.import_begin(shard, reply)).unwrap();
+    asked(|reply| checkpoints.import_chunk(shard, vec![pair(1, 1), pair(2, 1)], reply)).unwrap();
+    checkpoints.import_delete(shard, vec![vec![1], vec![3]]);
+    asked(|reply| checkpoints.import_chunk(shard, vec![pair(2, 2)], reply)).unwrap();
+    let image = ShardImage { at: at(5), ..ShardImage::default() };
+    asked(|reply| checkpoints.import_finish(shard, image, reply)).unwrap();
+    assert_eq!(checkpoints.scan(shard, &[]).unwrap(), [pair(2, 2)]);
+}
