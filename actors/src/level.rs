@@ -60,6 +60,7 @@
 //!
 //! **Level 3** gives each device a long-lived key package.
 //! Each shard stores a [directory](crate::directory) of its accounts.
+//! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).
 //! Name records store the readable names of an external issuer's users.
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).

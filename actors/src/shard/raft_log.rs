@@ -1,13 +1,19 @@
 //! Raft log: the in-memory log that the Raft library reads (`raft::Storage`).
 //!
 //! The journal writes the same entries to disk. Entries leave this copy by compaction, once a
-//! checkpoint covers them. A replica that needs older entries receives the checkpoint instead.
+//! checkpoint covers them. A replica that needs older entries receives them from the journal, or
+//! else the checkpoint.
+
+mod retained_log;
 
 use std::cell::Cell;
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
+
+use retained_log::RetainedLog;
 
 /// A position in a Raft log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -25,6 +31,7 @@ pub struct RaftLog {
     conf_state: ConfState,
     /// The position before the first entry in memory.
     start: LogPosition,
+    pub(super) retained: RetainedLog,
     entries: VecDeque<Entry>,
     bytes: usize,
     /// The newest checkpoint and the group's members at that position. It is sent to replicas that
@@ -89,14 +96,16 @@ impl RaftLog {
         self.removed_at
     }
 
-    /// Drops entries up to and including `index`. Returns the new start of the log.
+    /// Drops entries up to and including `index` from memory. Returns the new start of the log.
     pub(super) fn compact(&mut self, index: u64) -> LogPosition {
+        self.retained.extend_to(self.start);
         while self.entries.front().is_some_and(|entry| entry.index <= index) {
             let Some(gone) = self.entries.pop_front() else {
                 break;
             };
             self.bytes -= weight(&gone);
             self.start = LogPosition { index: gone.index, term: gone.term };
+            self.retained.extend_to(self.start);
         }
         self.start
     }
@@ -105,6 +114,7 @@ impl RaftLog {
     /// `position`.
     pub(super) fn reset(&mut self, position: LogPosition, conf_state: ConfState) {
         self.entries.clear();
+        self.retained = RetainedLog::default();
         self.bytes = 0;
         self.start = position;
         self.image = Some((position, conf_state.clone()));
@@ -134,6 +144,11 @@ impl RaftLog {
     #[must_use]
     pub const fn first(&self) -> u64 {
         self.start.index + 1
+    }
+
+    /// The indexes of the entries that have left the memory, but may still be in the journal.
+    pub(super) fn retained_indexes(&self) -> Range<u64> {
+        self.retained.start().unwrap_or(self.start).index + 1..self.first()
     }
 
     /// Returns the lowest index behind which at most `count` entries with at most `bytes` remain.
@@ -180,8 +195,11 @@ impl Storage for RaftLog {
         low: u64,
         high: u64,
         max_size: impl Into<Option<u64>>,
-        _context: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
+        if context.can_async() && self.retained_indexes().contains(&low) {
+            return self.retained.take_page(low);
+        }
         if low < self.first() {
             return Err(StorageError::Compacted.into());
         }
@@ -204,13 +222,13 @@ impl Storage for RaftLog {
             return Ok(self.start.term);
         }
         if index < self.start.index {
-            return Err(StorageError::Compacted.into());
+            return self.retained.term(index).ok_or_else(|| StorageError::Compacted.into());
         }
         self.at(index).map(|entry| entry.term).ok_or_else(|| StorageError::Unavailable.into())
     }
 
     fn first_index(&self) -> raft::Result<u64> {
-        Ok(self.first())
+        Ok(self.retained_indexes().start)
     }
 
     fn last_index(&self) -> raft::Result<u64> {

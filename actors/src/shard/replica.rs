@@ -12,6 +12,7 @@
 //! is raft-rs. The calls below follow the order that its asynchronous `Ready` requires.
 
 mod batch;
+mod catch_up;
 mod empty_state;
 pub mod members;
 mod outputs;
@@ -21,6 +22,7 @@ pub(crate) mod raft_input;
 #[cfg(test)]
 mod tests;
 
+pub use catch_up::Lag;
 pub use outputs::{Outputs, Write};
 pub use pace::Pace;
 pub use proposals::Origin;
@@ -44,7 +46,7 @@ const MESSAGE_BYTES_MAX: u64 = 96 * 1024;
 /// Limit for entries that are proposed but not committed, in bytes.
 const UNCOMMITTED_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Maximum size of the entries that stay in the log after a checkpoint because another replica
-/// lacks them, in bytes. A replica that lacks more receives the checkpoint.
+/// lacks them, in bytes. A replica that lacks more receives them from the journal.
 const TAIL_BYTES: usize = 1024 * 1024;
 /// Size of the entries that always stay, in bytes. After a failure, another replica can lack the
 /// newest entries of this one.
@@ -193,10 +195,12 @@ impl Replica {
         self.raft.raft.raft_log.last_index()
     }
 
-    /// Whether `advance` has work: messages, writes, entries to apply, or commands to propose.
+    /// Whether `advance` has work: messages, writes, reads, entries to apply, or proposals.
     #[must_use]
     pub fn has_steps(&self) -> bool {
-        self.raft.has_ready() || self.has_pending() && !self.has_deferred()
+        self.raft.has_ready()
+            || self.log().retained.is_wanted()
+            || self.has_pending() && !self.has_deferred()
     }
 
     /// Proposes pending commands and takes all steps that do not depend on the host. `now` is

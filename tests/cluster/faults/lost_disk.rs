@@ -37,7 +37,7 @@ fn aside(cluster: &Cluster, name: &str) -> PathBuf {
 }
 
 /// Waits until every shard has all its replicas and none is far behind.
-async fn whole(cluster: &Cluster, asked: &str) {
+pub(super) async fn whole(cluster: &Cluster, asked: &str) {
     eventually("every shard should have all its replicas", || async {
         let view = cluster.view(asked).await;
         let shards = view["shards"].as_array().expect("shards");
@@ -61,7 +61,7 @@ async fn whole(cluster: &Cluster, asked: &str) {
 }
 
 /// Stores large messages without fetching them, so that nodes compact their logs.
-async fn store(cluster: &Cluster, via: &str, from: &User, to: &User, count: u64) {
+pub(super) async fn store(cluster: &Cluster, via: &str, from: &User, to: &User, count: u64) {
     let mut socket = Socket::login(&cluster.url(via), &from.token, "phone").await;
     for i in 0..count {
         let body = format!("{i} {}", "x".repeat(12_000));
@@ -71,7 +71,7 @@ async fn store(cluster: &Cluster, via: &str, from: &User, to: &User, count: u64)
 }
 
 /// Fetches the messages and checks that all arrive once and in order.
-async fn fetch(cluster: &Cluster, via: &str, user: &User, count: u64) {
+pub(super) async fn fetch(cluster: &Cluster, via: &str, user: &User, count: u64) {
     let mut socket = Socket::login(&cluster.url(via), &user.token, "phone").await;
     for n in 1..=count {
         let event = socket.event("message").await;

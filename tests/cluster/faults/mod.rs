@@ -1,5 +1,6 @@
 //! Faults: dead nodes, damaged disks and wrong settings lose no data.
 
+mod absence;
 mod cluster_sizes;
 mod damaged_data;
 mod edited_replicas;

@@ -8,6 +8,7 @@ mod progress;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::transfer::OutgoingTransfer;
 use super::{HostedShard, Msg, WorkerCore, purge};
 use crate::codec::BadBytes;
 use crate::ids::{ShardId, UserId};
@@ -90,11 +91,13 @@ impl WorkerCore {
             hosted.checkpoints.confirm(*index);
             hosted.replica.state_mut().checkpointed(&saved);
             hosted.replica.keep_log_after(hosted.backups.need_after());
+            let retains = members.voters.len() + members.learners.len() > 1;
             let start = hosted.replica.checkpointed(at, members);
             let compact = Some(LogStart { index: start.index, term: start.term });
-            records.push(Record { shard: *shard, compact, ..Record::default() });
+            records.push(Record { shard: *shard, compact, retains, ..Record::default() });
         }
         self.storage.log(records, Arc::new(|_| ()));
+        self.continue_transfers_after(stored);
     }
 
     /// Measures the shards, and sets the evictions for the next round of checkpoints.
@@ -140,7 +143,7 @@ fn begin_checkpoint(hosted: &mut HostedShard) -> Option<Checkpoint> {
     let state = hosted.replica.state();
     let (index, term) = state.applied();
     let busy = hosted.checkpoints.is_running()
-        || !hosted.transfers.is_empty()
+        || hosted.transfers.values().any(OutgoingTransfer::pauses_checkpoints)
         || hosted.backups.pin_checkpoint()
         || hosted.replica.is_installing()
         || hosted.replica.lacks_state();
@@ -153,14 +156,16 @@ fn begin_checkpoint(hosted: &mut HostedShard) -> Option<Checkpoint> {
     let (head, more) = head::split(head);
     changes.puts.extend(more);
     hosted.checkpoints.begin(RunningCheckpoint { at: LogPosition { index, term }, members, saved });
-    Some(Checkpoint {
+    let checkpoint = Checkpoint {
         shard: hosted.shard(),
         at: LogStart { index, term },
         replicas,
         head,
         puts: changes.puts,
         deletes: changes.deletes,
-    })
+    };
+    hosted.transfers.values_mut().for_each(|transfer| transfer.checkpoint_begun(&checkpoint));
+    Some(checkpoint)
 }
 
 /// Returns the error for a damaged mailbox.

@@ -3,6 +3,7 @@
 //! The worker is a state machine that never waits. A node runs it in an actor (`actor`), and the
 //! simulation runs it with simulated time, disks and actors.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use ractor::ActorId;
@@ -10,7 +11,7 @@ use ractor::ActorId;
 use super::Msg;
 use crate::ids::ShardId;
 use crate::store::{Checkpoint, Checkpoints, Chunk, Journal, Pairs, Record, Reply, ShardImage};
-use crate::store::{Store, StoreError, Stored, Written};
+use crate::store::{EntriesRead, Store, StoreError, Stored, Written};
 use crate::{mailbox, user};
 
 /// Timers, random numbers and child actors of a shard worker. No call waits.
@@ -51,6 +52,9 @@ pub trait Storage: Send + Sync {
     /// Writes records to the journal and calls `done` when they are on disk.
     fn log(&self, records: Vec<Record>, done: Written);
 
+    /// Reads the first of these entries from the journal, also compacted ones that it retains.
+    fn read_log(&self, shard: ShardId, indexes: Range<u64>, bytes_max: usize, reply: EntriesRead);
+
     /// Writes checkpoints and calls `done` when they are on disk.
     fn checkpoint(&self, checkpoints: Vec<Checkpoint>, done: Stored);
 
@@ -74,6 +78,9 @@ pub trait Storage: Send + Sync {
 
     /// Stores one part of the received checkpoint.
     fn import_chunk(&self, shard: ShardId, pairs: Pairs, reply: Reply<()>);
+
+    /// Deletes keys of earlier parts of the received checkpoint.
+    fn import_delete(&self, shard: ShardId, keys: Vec<Vec<u8>>);
 
     /// Replaces the shard's checkpoint with the received one.
     fn import_finish(&self, shard: ShardId, image: ShardImage, reply: Reply<()>);
@@ -105,6 +112,10 @@ impl Disks {
 impl Storage for Disks {
     fn log(&self, records: Vec<Record>, done: Written) {
         self.journal.write(records, done);
+    }
+
+    fn read_log(&self, shard: ShardId, indexes: Range<u64>, bytes_max: usize, reply: EntriesRead) {
+        self.journal.read(shard, indexes, bytes_max, reply);
     }
 
     fn checkpoint(&self, checkpoints: Vec<Checkpoint>, done: Stored) {
@@ -143,6 +154,10 @@ impl Storage for Disks {
 
     fn import_chunk(&self, shard: ShardId, pairs: Pairs, reply: Reply<()>) {
         self.checkpoints.import_chunk(shard, pairs, reply);
+    }
+
+    fn import_delete(&self, shard: ShardId, keys: Vec<Vec<u8>>) {
+        self.checkpoints.import_delete(shard, keys);
     }
 
     fn import_finish(&self, shard: ShardId, image: ShardImage, reply: Reply<()>) {

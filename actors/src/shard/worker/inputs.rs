@@ -115,6 +115,9 @@ impl WorkerCore {
         let mut done = Outputs::default();
         hosted.replica.advance(now, wall, &mut done);
         hosted.backups.observe(hosted.replica.state());
+        if hosted.replica.wants_journal() {
+            self.catch_up.add(shard);
+        }
         if let Some(unknown) = done.unknown_level {
             self.refused = Some(checkpoint::newer_log(shard, unknown));
             return;
@@ -164,7 +167,7 @@ impl WorkerCore {
         }
         let (images, messages) = done.messages.into_iter().partition(carries_image);
         self.outgoing.raft(shard, messages);
-        self.start_transfers(shard, images);
+        self.queue_transfers(shard, images);
         if let Some(snapshot) = done.install {
             self.install(shard, &snapshot);
         }

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::{ActorId, RpcReplyPort};
+use raft::eraftpb::Entry;
 
+use super::transfer::Exported;
 use super::{HostedShard, StateVersion, child_actors, directory, profiles, run_cache};
 use crate::clock::Clock;
-use crate::ids::{NodeId, SessionId, ShardId, Timestamp, UserId};
+use crate::ids::{NodeId, ReplicaId, SessionId, ShardId, Timestamp, UserId};
 use crate::level::KnownLevels;
 use crate::mailbox::checkpoint::CheckpointIndex;
 use crate::mailbox::log::SealedRun;
@@ -82,7 +84,9 @@ pub enum Msg {
     /// Account summaries loaded from disk for the directory.
     SummariesRead(StateVersion, directory::Summaries),
     /// A piece of a checkpoint read for a node, with the number of the transfer.
-    Exported(ShardId, NodeId, u64, Result<Chunk, StoreError>),
+    Exported(ShardId, NodeId, u64, Result<Exported, StoreError>),
+    /// Entries read from the journal for a follower, with the first requested index.
+    LogRead(ShardId, ReplicaId, u64, Vec<Entry>),
     /// A part of a checkpoint read for a backup.
     BackupPart(ShardId, Requester, PinnedCheckpoint, Result<Chunk, StoreError>),
     /// The result of one step of receiving a checkpoint, with the number of the transfer.

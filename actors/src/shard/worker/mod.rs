@@ -85,6 +85,7 @@ use outgoing_packets::OutgoingPackets;
 use presence::LostNodes;
 use run_cache::RunCache;
 use signals::RecentSignals;
+use transfer::{CatchUp, TransferQueue};
 
 pub use actor::{Arguments, Worker};
 pub(crate) use checkpoint::head::{HEAD_PREFIX, restore as restore_state, split as split_head};
@@ -123,6 +124,8 @@ pub struct WorkerCore {
     ticks: u64,
     /// Number of the newest checkpoint transfer, in either direction.
     last_transfer: u64,
+    transfer_queue: TransferQueue,
+    catch_up: CatchUp,
     /// Data that this program cannot read. The worker must stop.
     refused: Option<StoreError>,
 }
@@ -160,6 +163,8 @@ impl WorkerCore {
             draining: false,
             ticks: 0,
             last_transfer: 0,
+            transfer_queue: TransferQueue::new(workers),
+            catch_up: CatchUp::new(workers),
             refused: None,
         }
     }
@@ -185,6 +190,7 @@ impl WorkerCore {
             Msg::ProfilesRead(from, session, read) => self.profiles_read(from, session, read),
             Msg::SummariesRead(from, summaries) => self.summaries_read(from, summaries),
             Msg::Exported(shard, node, number, chunk) => self.exported(shard, node, number, chunk),
+            Msg::LogRead(shard, to, first, entries) => self.log_read(shard, to, first, entries),
             Msg::BackupPart(shard, asker, of, chunk) => self.backup_part(shard, asker, of, chunk),
             Msg::Imported(shard, number, done) => self.imported(shard, number, done)?,
             Msg::Discarded(shard) => self.discarded(shard),
@@ -297,6 +303,7 @@ impl WorkerCore {
                 hosted.replica.unreachable(node);
             }
         }
+        self.read_journal();
         if std::mem::take(&mut self.announce) {
             self.router.announce();
         }

@@ -14,7 +14,7 @@ use crate::shard::state::{Command, State};
 use crate::store::{LogStart, Record};
 
 /// Maximum number of shards that one worker sends to new replicas at a time, after a change of the
-/// map. Each needs a checkpoint, and writes none while it is sent.
+/// map. Their checkpoints take turns (`transfer/queue.rs`).
 const FILLED_AT_ONCE: usize = 16;
 
 impl WorkerCore {

@@ -1,16 +1,26 @@
 //! Checkpoint transfer: sends a shard's checkpoint in pieces to a replica that has fallen behind.
 //!
-//! While a checkpoint is sent, the shard writes no other one, so all pieces belong to the same
-//! state. Raft's snapshot message travels in the last piece. The receiver processes it only when
-//! all pieces are on disk.
+//! A replica needs a checkpoint only if it has no state, or if the journal lacks its entries
+//! (`catch_up`). Transfers take turns (`queue`), and each has a `window` of pieces in flight.
+//!
+//! From level 3 on a transfer is *live*: the shard writes further checkpoints, and the receiver
+//! ends with the newest (`cursor`). Below it, checkpoints pause for the whole transfer. Raft's
+//! snapshot message travels in the last piece. The receiver processes it only when all pieces are
+//! on disk.
 //!
 //! The sender reports success to Raft only after the receiving replica has installed or refused the
 //! checkpoint. If it reported success earlier, Raft would continue at once, find the checkpoint
 //! missing and start the transfer again.
 
+mod catch_up;
+mod cursor;
 mod note;
 mod outgoing_transfer;
+mod queue;
 mod rules;
+#[cfg(test)]
+mod tests;
+mod window;
 
 use std::sync::Arc;
 
@@ -24,16 +34,22 @@ use crate::codec;
 use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::packet::Packet;
 use crate::shard::wire;
-use crate::store::{Chunk, LogStart, Pairs, Replicas, ShardImage, StoreError};
+use crate::store::{LogStart, Pairs, Replicas, ShardImage, StoreError};
+use cursor::{PIECE_BYTES, Read};
 use note::{Note, VERSION, can_be_kept, is_about};
 use rules::{Answer, Piece, ReceiveRules, TransferId};
 
+pub(super) use catch_up::CatchUp;
 pub(crate) use note::{fuzz, seeds};
-pub(super) use outgoing_transfer::OutgoingTransfer;
+pub(super) use outgoing_transfer::{Exported, OutgoingTransfer};
+pub(super) use queue::TransferQueue;
 
-/// Approximate size of the keys and values in one piece, in bytes. A single value has at most 64
-/// KiB.
-const PIECE_BYTES: usize = 64 * 1024;
+/// Content of a received piece.
+struct Content {
+    pairs: Pairs,
+    deletes: Vec<Vec<u8>>,
+    end: Option<(Vec<u8>, Vec<u8>)>,
+}
 
 /// An incoming checkpoint.
 pub(super) struct IncomingTransfer {
@@ -50,37 +66,84 @@ impl IncomingTransfer {
 }
 
 impl WorkerCore {
-    /// Starts sending the checkpoints that Raft has requested.
-    pub(super) fn start_transfers(&mut self, shard: ShardId, messages: Vec<Message>) {
+    /// Queues the checkpoints that Raft has requested.
+    pub(super) fn queue_transfers(&mut self, shard: ShardId, messages: Vec<Message>) {
         for message in messages {
-            let (node, now) = (ReplicaId(message.to).node(), self.now());
-            let index = message.get_snapshot().get_metadata().index;
+            let node = ReplicaId(message.to).node();
             let Some(hosted) = self.shards.get_mut(&shard) else { return };
+            hosted.transfers.remove(&node);
             if !self.router.is_up(node) {
                 // A restarted node would drop the first piece. Raft asks again when it answers.
                 hosted.replica.snapshot_sent(node, false);
                 continue;
             }
-            tracing::info!(%shard, %node, index, "sending a checkpoint");
-            self.last_transfer += 1;
-            let transfer = OutgoingTransfer::new(message, self.last_transfer, now);
-            hosted.transfers.insert(node, transfer);
-            self.export(shard, node);
+            self.transfer_queue.push(shard, message);
+            self.start_transfers();
         }
+    }
+
+    /// Starts the queued transfers that the limits allow.
+    fn start_transfers(&mut self) {
+        while !self.transfer_queue.is_empty() {
+            let running: Vec<NodeId> =
+                self.shards.values().flat_map(|hosted| hosted.transfers.keys().copied()).collect();
+            // A new transfer would not know the keys that a running checkpoint changes.
+            let is_ready =
+                |shard| self.shards.get(&shard).is_none_or(|it| !it.checkpoints.is_running());
+            let Some((shard, message)) = self.transfer_queue.pop(&running, is_ready) else {
+                return;
+            };
+            self.start_transfer(shard, message);
+        }
+    }
+
+    fn start_transfer(&mut self, shard: ShardId, message: Message) {
+        let (receiver, now) = (ReplicaId(message.to), self.now());
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        if hosted.role.term != message.term || !hosted.replica.owes_checkpoint(receiver) {
+            return;
+        }
+        let (node, level) = (receiver.node(), hosted.replica.state().level());
+        let Some(ShardImage { at, .. }) = self.storage.image(shard) else {
+            return hosted.replica.snapshot_sent(node, false);
+        };
+        tracing::info!(%shard, %node, index = at.index, "sending a checkpoint");
+        self.last_transfer += 1;
+        let transfer = OutgoingTransfer::new(message, at, level, self.last_transfer, now);
+        hosted.transfers.insert(node, transfer);
+        self.export(shard, node);
+    }
+
+    /// Continues the transfers that have waited for these checkpoints to reach the disk.
+    pub(super) fn continue_transfers_after(&mut self, stored: &[(ShardId, u64)]) {
+        for (shard, _) in stored {
+            let Some(hosted) = self.shards.get_mut(shard) else { continue };
+            hosted.transfers.values_mut().for_each(OutgoingTransfer::checkpoint_stored);
+            for node in hosted.transfers.keys().copied().collect::<Vec<_>>() {
+                self.export(*shard, node);
+            }
+        }
+        self.start_transfers();
     }
 
     /// Starts reading the next piece, if the receiver can take one more.
     fn export(&mut self, shard: ShardId, node: NodeId) {
         let hosted = self.shards.get_mut(&shard);
         let Some(transfer) = hosted.and_then(|h| h.transfers.get_mut(&node)) else { return };
-        if !transfer.begin_read() {
-            return;
-        }
+        let Some(read) = transfer.begin_read() else { return };
         let (worker, number) = (Arc::clone(&self.host), transfer.number());
-        let reply = Box::new(move |chunk| {
-            worker.send(Msg::Exported(shard, node, number, chunk));
-        });
-        self.storage.export(shard, transfer.last_key(), PIECE_BYTES, reply);
+        let done = move |read| worker.send(Msg::Exported(shard, node, number, read));
+        match read {
+            Read::Scan(after) => {
+                let reply = move |chunk: Result<_, _>| done(chunk.map(Exported::Scanned));
+                self.storage.export(shard, after, PIECE_BYTES, Box::new(reply));
+            }
+            Read::Changed(keys) => {
+                let asked = keys.clone().into_iter();
+                let pair = move |values: Vec<_>| Exported::Changed(asked.zip(values).collect());
+                self.storage.load(shard, keys, Box::new(move |values| done(values.map(pair))));
+            }
+        }
     }
 
     /// Encodes a piece that was read from disk, and sends it as soon as the link accepts it.
@@ -89,19 +152,17 @@ impl WorkerCore {
         shard: ShardId,
         node: NodeId,
         number: u64,
-        chunk: Result<Chunk, StoreError>,
+        read: Result<Exported, StoreError>,
     ) {
-        let image = self.storage.image(shard);
-        let hosted = self.shards.get_mut(&shard);
-        let Some(transfer) = hosted.and_then(|h| h.transfers.get_mut(&node)) else { return };
-        if transfer.number() != number {
-            return;
-        }
-        if transfer.end_read(chunk.ok(), image) {
-            self.send_piece(shard, node);
-        } else {
-            self.end_transfer(shard, node, false);
-        }
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        let transfer = hosted.transfers.get_mut(&node);
+        let Some(transfer) = transfer.filter(|it| it.number() == number) else { return };
+        let (Ok(read), Some(image)) = (read, self.storage.image(shard)) else {
+            return self.end_transfer(shard, node, false);
+        };
+        hosted.replica.sends_checkpoint(transfer.receiver(), image.at.index);
+        transfer.end_read(read, image);
+        self.send_piece(shard, node);
     }
 
     fn send_piece(&mut self, shard: ShardId, node: NodeId) {
@@ -123,10 +184,16 @@ impl WorkerCore {
             tracing::warn!(%shard, %node, "checkpoint transfer failed; Raft will request it again");
         }
         self.touch(shard);
+        self.start_transfers();
     }
 
     /// Ends all transfers to a node after its link was lost.
     pub(super) fn end_transfers_to(&mut self, node: NodeId) {
+        for shard in self.transfer_queue.remove_to(node) {
+            if let Some(hosted) = self.shards.get_mut(&shard) {
+                hosted.replica.snapshot_sent(node, false);
+            }
+        }
         let all = self.shards.iter().filter(|(_, hosted)| hosted.transfers.contains_key(&node));
         for shard in all.map(|(shard, _)| *shard).collect::<Vec<_>>() {
             self.end_transfer(shard, node, false);
@@ -135,6 +202,7 @@ impl WorkerCore {
 
     /// Sends pieces that waited for credit, and ends transfers without progress.
     pub(super) fn continue_transfers(&mut self) {
+        self.start_transfers();
         let now = self.now();
         let mut all = Vec::new();
         for (shard, hosted) in &self.shards {
@@ -163,7 +231,11 @@ impl WorkerCore {
         let now = self.now();
         let (about, pieces, over) = match note {
             Note::Piece { which, number, pairs, end } => {
-                return self.piece(from, shard, which, number, pairs, end);
+                let content = Content { pairs, deletes: Vec::new(), end };
+                return self.piece(from, shard, which, number, content);
+            }
+            Note::LivePiece { which, number, pairs, deletes, end } => {
+                return self.piece(from, shard, which, number, Content { pairs, deletes, end });
             }
             Note::Taken { which, pieces } => (which, pieces, None),
             Note::Over { which, taken } => (which, 0, Some(taken)),
@@ -176,7 +248,10 @@ impl WorkerCore {
         transfer.pieces_taken(pieces, now);
         match over {
             Some(taken) => self.end_transfer(shard, from, taken),
-            None => self.export(shard, from),
+            None => {
+                self.send_piece(shard, from);
+                self.export(shard, from);
+            }
         }
     }
 
@@ -193,8 +268,7 @@ impl WorkerCore {
         shard: ShardId,
         which: TransferId,
         number: u32,
-        pairs: Pairs,
-        end: Option<(Vec<u8>, Vec<u8>)>,
+        Content { pairs, deletes, end }: Content,
     ) {
         if !can_be_kept(&pairs, end.as_ref().map(|(head, _)| head)) {
             tracing::warn!(%shard, node = %from, number, "checkpoint piece rejected: too large");
@@ -235,6 +309,9 @@ impl WorkerCore {
         let done = Box::new(move |done| {
             worker.send(Msg::Imported(shard, number, done));
         });
+        if !deletes.is_empty() {
+            self.storage.import_delete(shard, deletes);
+        }
         self.storage.import_chunk(shard, pairs, done);
     }
 
@@ -290,8 +367,9 @@ impl WorkerCore {
         let metadata = snapshot.get_metadata();
         let at = LogStart { index: metadata.index, term: metadata.term };
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
-        let here = |which: TransferId| (which.index, which.term) == (at.index, at.term);
-        let Some(arrival) = hosted.arrival.as_mut().filter(|arrival| here(arrival.rules.which))
+        let is_here = |(message, _): &(Message, _)| message.get_snapshot() == snapshot;
+        let Some(arrival) =
+            hosted.arrival.as_mut().filter(|it| it.last.as_ref().is_some_and(is_here))
         else {
             // Invariant: Raft receives the snapshot message only after all pieces are on disk.
             unreachable!("installed a checkpoint that was not received");

@@ -1,6 +1,7 @@
 //! Disk: simulated storage of a node, which may lose unsynced data in a power failure.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use actors::ids::{ShardId, UserId};
@@ -9,12 +10,13 @@ use actors::mailbox::rules::Mailbox;
 use actors::shard::state::State;
 use actors::shard::worker::Storage;
 use actors::store::{
-    self, Checkpoint, Chunk, Last, LogStart, Pairs, Record, Recovered, Reply, ShardImage,
-    ShardRecovery, StoreError, Stored, Written,
+    self, Checkpoint, Chunk, EntriesRead, Last, LogStart, Pairs, Record, Recovered, Reply,
+    ShardImage, ShardRecovery, StoreError, Stored, Written,
 };
+use raft::eraftpb::Entry;
 
 use super::environment::{Counts, Plant};
-use crate::rng::SimRng;
+use crate::rng::{SimRng, mix};
 
 /// Checkpoint of one shard.
 #[derive(Debug, Clone, Default)]
@@ -23,13 +25,15 @@ struct Image {
     pairs: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
-/// Operation on checkpoints that has not ended yet.
+/// Operation on checkpoints, or read of the journal, that has not ended yet.
 enum Operation {
+    ReadLog(ShardId, Range<u64>, EntriesRead),
     Write(Vec<Checkpoint>, Stored),
     Load(ShardId, Vec<Vec<u8>>, Reply<Vec<Option<Vec<u8>>>>),
     Export(ShardId, Option<Vec<u8>>, usize, Reply<Chunk>),
     ImportBegin(ShardId, Reply<()>),
     ImportChunk(ShardId, Pairs, Reply<()>),
+    ImportDelete(ShardId, Vec<Vec<u8>>),
     ImportFinish(ShardId, ShardImage, Reply<()>),
     ImportAbort(ShardId),
     Discard(ShardId, Reply<()>),
@@ -53,6 +57,11 @@ struct Disk {
     /// Last entry of each shard on earlier, lost disks of this node.
     lost: BTreeMap<ShardId, u64>,
     logs: BTreeMap<ShardId, Recovered>,
+    /// Compacted entries that the journal still has, and their maximum number for a shard.
+    retained: BTreeMap<ShardId, Vec<Entry>>,
+    retained_max: usize,
+    /// Size limit of a part of a checkpoint, in bytes. Small parts make transfers last.
+    chunk_bytes: usize,
     /// Submissions that are not durable, oldest first.
     pending: VecDeque<Submission>,
     /// Number of pending submissions in the current sync.
@@ -91,12 +100,16 @@ impl DiskCopy {
 pub(crate) struct Drive(Arc<Mutex<Disk>>);
 
 impl Drive {
-    pub(crate) fn new(plant: Plant, shards: u16) -> Self {
+    pub(crate) fn new(plant: Plant, shards: u16, seed: u64) -> Self {
+        let mut rng = SimRng::new(mix(seed ^ 0x4E7A));
         Self(Arc::new(Mutex::new(Disk {
             shards,
             plant,
             lost: BTreeMap::new(),
             logs: BTreeMap::new(),
+            retained: BTreeMap::new(),
+            retained_max: [0, 20, 400][rng.below(3)],
+            chunk_bytes: [2_048, usize::MAX][rng.below(2)],
             pending: VecDeque::new(),
             syncing: 0,
             undo: VecDeque::new(),
@@ -128,7 +141,10 @@ impl Drive {
         let fresh = disk.fresh;
         disk.fresh = disk.next;
         let reads = |operation: &Operation| {
-            matches!(operation, Operation::Load(..) | Operation::Export(..))
+            matches!(
+                operation,
+                Operation::Load(..) | Operation::Export(..) | Operation::ReadLog(..)
+            )
         };
         disk.operations.range(fresh..).map(|(number, one)| (*number, !reads(one))).collect()
     }
@@ -255,6 +271,10 @@ impl Storage for Drive {
         self.disk().pending.push_back(Submission { records: records.into(), tickets, done });
     }
 
+    fn read_log(&self, shard: ShardId, indexes: Range<u64>, _bytes: usize, reply: EntriesRead) {
+        self.begin(Operation::ReadLog(shard, indexes, reply));
+    }
+
     fn checkpoint(&self, checkpoints: Vec<Checkpoint>, done: Stored) {
         if self.disk().plant == Plant::CompactsEarly {
             let compact = |one: &Checkpoint| Record {
@@ -304,6 +324,10 @@ impl Storage for Drive {
         self.begin(Operation::ImportChunk(shard, pairs, reply));
     }
 
+    fn import_delete(&self, shard: ShardId, keys: Vec<Vec<u8>>) {
+        self.begin(Operation::ImportDelete(shard, keys));
+    }
+
     fn import_finish(&self, shard: ShardId, image: ShardImage, reply: Reply<()>) {
         self.begin(Operation::ImportFinish(shard, image, reply));
     }
@@ -321,6 +345,10 @@ impl Disk {
     fn end(&mut self, number: u64) -> Answer {
         let Some(operation) = self.operations.remove(&number) else { return Box::new(|| ()) };
         match operation {
+            Operation::ReadLog(shard, indexes, reply) => {
+                let entries = self.read_log(shard, &indexes);
+                Box::new(move || reply(entries))
+            }
             Operation::Write(checkpoints, done) => {
                 let stored = checkpoints.iter().map(|one| (one.shard, one.at.index)).collect();
                 checkpoints.into_iter().for_each(|one| self.store(one));
@@ -331,7 +359,7 @@ impl Disk {
                 Box::new(move || reply(values))
             }
             Operation::Export(shard, after, bytes_max, reply) => {
-                let chunk = self.export(shard, after, bytes_max);
+                let chunk = self.export(shard, after, bytes_max.min(self.chunk_bytes));
                 Box::new(move || reply(chunk))
             }
             Operation::ImportBegin(shard, reply) => {
@@ -341,6 +369,12 @@ impl Disk {
             Operation::ImportChunk(shard, pairs, reply) => {
                 let result = self.import(shard, pairs);
                 Box::new(move || reply(result))
+            }
+            Operation::ImportDelete(shard, keys) => {
+                if let Some(import) = self.imports.get_mut(&shard) {
+                    import.retain(|key, _| !keys.contains(key));
+                }
+                Box::new(|| ())
             }
             Operation::ImportFinish(shard, image, reply) => {
                 let result = self.install(shard, image);
@@ -356,6 +390,16 @@ impl Disk {
                 Box::new(|| ())
             }
         }
+    }
+
+    /// Returns a short page of entries, or none if the journal lacks the first one.
+    fn read_log(&mut self, shard: ShardId, indexes: &Range<u64>) -> Vec<Entry> {
+        let log = self.logs.get(&shard).map(|log| &log.entries);
+        let all = self.retained.get(&shard).into_iter().chain(log).flatten();
+        let wanted = all.skip_while(|entry| entry.index != indexes.start).take(24);
+        let page: Vec<Entry> = wanted.filter(|entry| entry.index < indexes.end).cloned().collect();
+        self.counts.log_reads += u64::from(!page.is_empty());
+        page
     }
 
     /// Writes a checkpoint atomically.
@@ -417,6 +461,8 @@ impl Disk {
         {
             pairs.remove(at);
         }
+        let resent = pairs.iter().filter(|(key, _)| import.contains_key(key));
+        self.counts.resent_keys += resent.count() as u64;
         import.extend(pairs);
         Ok(())
     }
@@ -460,6 +506,7 @@ impl Disk {
         self.syncing = 0;
         self.operations.clear();
         self.imports.clear();
+        self.retained.clear();
         if let Some(before) = self.undo.pop_front() {
             self.logs = before;
         }
@@ -500,6 +547,7 @@ impl Disk {
         let log = self.logs.entry(record.shard).or_default();
         if let Some(start) = record.reset {
             (log.start, log.entries, log.first_members) = (start, Vec::new(), None);
+            self.retained.remove(&record.shard);
         }
         if let Some(first) = record.entries.first() {
             let keep = usize::try_from(first.index - 1 - log.start.index).unwrap();
@@ -512,7 +560,10 @@ impl Disk {
         {
             let gone = usize::try_from(gone).unwrap();
             assert!(gone <= log.entries.len(), "compaction beyond the end of the log");
-            log.entries.drain(..gone);
+            let retained = self.retained.entry(record.shard).or_default();
+            retained.extend(log.entries.drain(..gone));
+            let stay = if record.retains { self.retained_max } else { 0 };
+            retained.drain(..retained.len().saturating_sub(stay));
             log.start = start;
             self.counts.compactions += u64::from(gone > 0);
         }

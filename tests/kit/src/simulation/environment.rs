@@ -155,6 +155,10 @@ pub(crate) struct Minority {
 pub struct Counts {
     pub compactions: u64,
     pub installs: u64,
+    /// Reads of compacted entries that the journal still had.
+    pub log_reads: u64,
+    /// Keys that a transfer sent again, because a checkpoint had changed them.
+    pub resent_keys: u64,
     pub loads: u64,
     pub runs: u64,
     /// Messages sent to an isolated node. `refused` counts the refused ones.
@@ -190,6 +194,8 @@ impl Counts {
     pub(crate) const fn add(&mut self, other: Self) {
         self.compactions += other.compactions;
         self.installs += other.installs;
+        self.log_reads += other.log_reads;
+        self.resent_keys += other.resent_keys;
         self.loads += other.loads;
         self.runs += other.runs;
         self.cut_off += other.cut_off;
@@ -213,7 +219,16 @@ impl Counts {
     pub fn nothing_is_missing(self) -> bool {
         let Self { compactions, installs, loads, runs, cut_off, refused, .. } = self;
         let of_clients = [self.conflicts, self.posts, self.outsiders, self.devices, self.fetches];
-        let all = [compactions, installs, loads, runs, cut_off, refused];
+        let all = [
+            compactions,
+            installs,
+            self.log_reads,
+            self.resent_keys,
+            loads,
+            runs,
+            cut_off,
+            refused,
+        ];
         let of_users = [self.notices, self.copies, self.presence, self.typing];
         let of_operators = [self.weeks_off, self.risen, self.versions, self.discards];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
@@ -285,7 +300,7 @@ impl Environment {
             rng: SimRng::new(seed),
             network: Network::new(nodes),
             start: clock::monotonic(),
-            disks: (0..nodes).map(|_| Drive::new(plant, shards)).collect(),
+            disks: (0..nodes).map(|_| Drive::new(plant, shards, seed)).collect(),
             incarnations: (1..).take(nodes).map(|id| Incarnations::new(StoreId(id))).collect(),
             records: vec![Records::default(); nodes],
             ages: vec![DiskAge::Current; nodes],

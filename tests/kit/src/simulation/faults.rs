@@ -20,6 +20,8 @@ use crate::rng::{SimRng, mix};
 pub enum Fault {
     /// Crashes a node, which loses unsynced data.
     Crash,
+    /// Crashes a node, which stays away for several checkpoints.
+    LongAbsence,
     CrashTwo,
     CrashAll,
     /// Pauses a node. Its events wait.
@@ -41,11 +43,12 @@ pub enum Fault {
 }
 
 /// Number of kinds.
-pub(crate) const KINDS: usize = 13;
+pub(crate) const KINDS: usize = 14;
 
 /// All kinds in the order of their counters, with their weights. The sum of the weights is 24.
 pub const TURNS: [(Fault, usize); KINDS] = [
-    (Fault::Crash, 4),
+    (Fault::Crash, 3),
+    (Fault::LongAbsence, 1),
     (Fault::CrashTwo, 1),
     (Fault::CrashAll, 1),
     (Fault::Pause, 3),
@@ -118,6 +121,7 @@ impl World {
         let (one, other) = (any(), any());
         match fault {
             Fault::Crash => self.crash_some(&[one]),
+            Fault::LongAbsence => self.keep_away(one),
             Fault::CrashTwo => self.crash_some(&[one, other]),
             Fault::CrashAll => self.crash_all(),
             Fault::Pause if self.nodes[one].is_none() => return false,
@@ -182,6 +186,12 @@ impl World {
             let span = self.env.rng.between(20 * MS, 4 * SECOND);
             self.env.after(span, Event::Start(*index));
         }
+    }
+
+    fn keep_away(&mut self, index: usize) {
+        self.crash(index);
+        let span = self.env.rng.between(6 * SECOND, 15 * SECOND);
+        self.env.after(span, Event::Start(index));
     }
 
     /// Crashes all nodes. The cluster may then be off for longer than a message is kept.

@@ -28,13 +28,23 @@ pub(super) enum Note {
     Taken { which: TransferId, pieces: u32 },
     /// From the receiver: the transfer is over, and the checkpoint was either installed or refused.
     Over { which: TransferId, taken: bool },
+    /// From the sender, from level 3 on: like `Piece`, while the shard writes further checkpoints.
+    /// A piece can replace and delete the keys of earlier ones.
+    LivePiece {
+        which: TransferId,
+        number: u32,
+        pairs: Pairs,
+        deletes: Vec<Vec<u8>>,
+        end: Option<(Vec<u8>, Vec<u8>)>,
+    },
 }
 
 /// Whether Raft's snapshot message belongs to the received checkpoint. For any other one, Raft
-/// would install a state whose data is missing.
+/// would install a state whose data is missing. A transfer can end with a newer checkpoint than the
+/// one with which it began.
 pub(super) fn is_about(message: &Message, which: TransferId) -> bool {
     let metadata = message.get_snapshot().get_metadata();
-    carries_image(message) && (metadata.index, metadata.term) == (which.index, which.term)
+    carries_image(message) && message.term == which.leadership && metadata.index >= which.index
 }
 
 /// Whether the sizes in a piece are within the limits of the checkpoint store. A correct sender
@@ -47,7 +57,9 @@ pub(super) fn can_be_kept(pairs: &Pairs, head: Option<&Vec<u8>>) -> bool {
 /// For fuzzing: decodes a note and its contents. Returns whether it was valid.
 pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     let Some(note) = codec::open_anyway::<Note>(VERSION, bytes) else { return false };
-    if let Note::Piece { pairs, end: Some((head, message)), .. } = note {
+    if let Note::Piece { pairs, end: Some((head, message)), .. }
+    | Note::LivePiece { pairs, end: Some((head, message)), .. } = note
+    {
         let _any =
             wire::decode(&message).map(|message| crate::shard::replica::raft_input::fuzz(&message));
         let _state = crate::shard::state::fuzz(head.get(2..).unwrap_or_default());
@@ -67,11 +79,12 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let metadata = message.mut_snapshot().mut_metadata();
     (metadata.index, metadata.term) = (12, 4);
     metadata.mut_conf_state().voters = vec![1, 2, 3];
-    let which = TransferId { leadership: 4, index: 12, term: 4 };
+    let which = TransferId { leadership: 4, index: 12, serial: 4 };
     let pairs = crate::mailbox::checkpoint::seeds();
     let end = Some((vec![0, 0], wire::encode(&message).to_vec()));
     let notes = [
-        Note::Piece { which, number: 0, pairs, end },
+        Note::Piece { which, number: 0, pairs: pairs.clone(), end: end.clone() },
+        Note::LivePiece { which, number: 1, pairs, deletes: vec![vec![1]], end },
         Note::Taken { which, pieces: 3 },
         Note::Over { which, taken: true },
     ];
@@ -95,7 +108,7 @@ mod tests {
         let message = wire::decode(&message).unwrap();
         assert!(is_about(&message, which));
         assert!(!is_about(&message, TransferId { index: which.index + 1, ..which }));
-        assert!(!is_about(&message, TransferId { term: which.term - 1, ..which }));
+        assert!(!is_about(&message, TransferId { leadership: which.leadership - 1, ..which }));
         let mut other = message;
         other.set_msg_type(raft::eraftpb::MessageType::MsgAppend);
         assert!(!is_about(&other, which));

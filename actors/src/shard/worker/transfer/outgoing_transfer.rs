@@ -3,13 +3,27 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft::eraftpb::Message;
+use raft::eraftpb::{ConfState, Message};
 
+use super::cursor::{Cursor, Read};
 use super::note::{Note, VERSION};
 use super::rules::{SendRules, TransferId};
 use crate::codec;
+use crate::ids::ReplicaId;
 use crate::shard::wire;
-use crate::store::{Chunk, Last, LogStart, ShardImage};
+use crate::store::{Checkpoint, Chunk, LogStart, Pairs, Replicas, ShardImage};
+
+/// Level from which all nodes know `Note::LivePiece`.
+const LIVE_LEVEL: u8 = 3;
+
+/// Result of the read for a piece.
+#[derive(Debug)]
+pub enum Exported {
+    /// The next keys in their order.
+    Scanned(Chunk),
+    /// Keys that have changed since the scan passed them, with `None` for a deleted one.
+    Changed(Vec<(Vec<u8>, Option<Vec<u8>>)>),
+}
 
 /// An outgoing checkpoint. Each piece is read, encoded and sent before the next one is read.
 pub(in crate::shard::worker) struct OutgoingTransfer {
@@ -18,21 +32,43 @@ pub(in crate::shard::worker) struct OutgoingTransfer {
     number: u64,
     /// Raft's snapshot message, for the last piece.
     message: Message,
-    /// Last key of the previous piece.
-    after: Option<Vec<u8>>,
+    /// Whether checkpoints continue during the scan.
+    is_live: bool,
+    cursor: Cursor,
     is_reading: bool,
-    /// The next piece, encoded and waiting for credit on the link.
-    ready: Option<(Bytes, Last)>,
+    /// The next piece, encoded and waiting for credit on the link, and whether it is the last.
+    ready: Option<(Bytes, bool)>,
 }
 
 impl OutgoingTransfer {
-    /// Begins the transfer of the checkpoint that Raft's snapshot message names.
-    pub(super) fn new(message: Message, number: u64, now: Duration) -> Self {
-        let metadata = message.get_snapshot().get_metadata();
-        let id =
-            TransferId { leadership: message.term, index: metadata.index, term: metadata.term };
-        let rules = SendRules::new(id, now);
-        Self { rules, number, message, after: None, is_reading: false, ready: None }
+    /// Begins a transfer while no checkpoint is being written. `at` is the position of the one on
+    /// disk, and `level` the level of the shard.
+    pub(super) fn new(
+        message: Message,
+        at: LogStart,
+        level: u8,
+        number: u64,
+        now: Duration,
+    ) -> Self {
+        let is_live = level >= LIVE_LEVEL;
+        let serial = if is_live { at.term + number } else { at.term };
+        let id = TransferId { leadership: message.term, index: at.index, serial };
+        let (rules, cursor) = (SendRules::new(id, now), Cursor::default());
+        Self { rules, number, message, is_live, cursor, is_reading: false, ready: None }
+    }
+
+    /// Whether the shard must begin no checkpoint.
+    pub(in crate::shard::worker) fn pauses_checkpoints(&self) -> bool {
+        !self.is_live || self.cursor.pauses_checkpoints()
+    }
+
+    /// Notes the keys of a checkpoint before it is written.
+    pub(in crate::shard::worker) fn checkpoint_begun(&mut self, checkpoint: &Checkpoint) {
+        self.cursor.checkpoint_begun(checkpoint);
+    }
+
+    pub(super) fn checkpoint_stored(&mut self) {
+        self.cursor.checkpoint_stored();
     }
 
     pub(super) const fn id(&self) -> TransferId {
@@ -43,37 +79,39 @@ impl OutgoingTransfer {
         self.number
     }
 
-    /// Returns the key after which the next piece begins.
-    pub(super) fn last_key(&self) -> Option<Vec<u8>> {
-        self.after.clone()
+    pub(super) const fn receiver(&self) -> ReplicaId {
+        ReplicaId(self.message.to)
     }
 
-    /// Begins the read of the next piece. Returns false if the previous one is not sent yet, or if
-    /// the receiver can take no more.
-    pub(super) fn begin_read(&mut self) -> bool {
-        let may_read = !self.is_reading && self.ready.is_none() && self.rules.next().is_some();
-        self.is_reading |= may_read;
-        may_read
+    /// Begins the read of the next piece. Returns `None` if the previous one is not sent yet, or if
+    /// the transfer waits for the receiver or for a checkpoint.
+    pub(super) fn begin_read(&mut self) -> Option<Read> {
+        if self.is_reading || self.ready.is_some() || self.rules.next().is_none() {
+            return None;
+        }
+        let read = self.cursor.next_read();
+        self.is_reading = read.is_some();
+        read
     }
 
-    /// Encodes the piece that was read. `image` describes the checkpoint on disk. Returns false if
-    /// the transfer cannot continue.
-    pub(super) fn end_read(&mut self, chunk: Option<Chunk>, image: Option<ShardImage>) -> bool {
+    /// Encodes the piece that was read. `image` describes the checkpoint on disk.
+    pub(super) fn end_read(&mut self, read: Exported, image: ShardImage) {
         self.is_reading = false;
-        let which = self.id();
-        let at = LogStart { index: which.index, term: which.term };
-        let chunk = chunk.filter(|chunk| chunk.at == at);
-        // The checkpoint may have been replaced since the piece was read, by one whose write began
-        // before this transfer.
-        let head = image.filter(|image| image.at == at).map(|image| image.head);
-        let (Some(chunk), Some(head), Some(number)) = (chunk, head, self.rules.next()) else {
-            return false;
+        let (pairs, deletes) = match read {
+            Exported::Scanned(chunk) => {
+                self.cursor.scanned(&chunk);
+                (chunk.pairs, Vec::new())
+            }
+            Exported::Changed(values) => split(values),
         };
-        self.after = chunk.pairs.last().map(|(key, _)| key.clone());
-        let end = (chunk.last == Last::Yes).then(|| (head, wire::encode(&self.message).to_vec()));
-        let piece = Note::Piece { which, number, pairs: chunk.pairs, end };
-        self.ready = Some((codec::seal(VERSION, &piece).into(), chunk.last));
-        true
+        let (which, number) = (self.id(), self.rules.pieces_sent());
+        let is_last = self.cursor.is_complete();
+        let end = is_last.then(|| self.end(image));
+        let piece = match self.is_live {
+            true => Note::LivePiece { which, number, pairs, deletes, end },
+            false => Note::Piece { which, number, pairs, end },
+        };
+        self.ready = Some((codec::seal(VERSION, &piece).into(), is_last));
     }
 
     /// Returns the piece that waits for the link.
@@ -83,8 +121,8 @@ impl OutgoingTransfer {
 
     /// Records that the link has accepted the waiting piece.
     pub(super) fn piece_sent(&mut self, now: Duration) {
-        if let Some((_, last)) = self.ready.take() {
-            self.rules.sent(last == Last::Yes, now);
+        if let Some((_, is_last)) = self.ready.take() {
+            self.rules.sent(is_last, now);
         }
     }
 
@@ -97,4 +135,25 @@ impl OutgoingTransfer {
     pub(super) fn is_stuck(&self, now: Duration) -> bool {
         self.rules.is_stuck(now)
     }
+
+    /// Returns the shard's head and Raft's snapshot message for the checkpoint that was sent.
+    fn end(&mut self, image: ShardImage) -> (Vec<u8>, Vec<u8>) {
+        let Replicas { voters, learners } = image.replicas;
+        let metadata = self.message.mut_snapshot().mut_metadata();
+        (metadata.index, metadata.term) = (image.at.index, image.at.term);
+        metadata.set_conf_state(ConfState::from((voters, learners)));
+        (image.head, wire::encode(&self.message).to_vec())
+    }
+}
+
+/// Separates the keys with a value from the deleted ones.
+fn split(values: Vec<(Vec<u8>, Option<Vec<u8>>)>) -> (Pairs, Vec<Vec<u8>>) {
+    let (mut pairs, mut deletes) = (Vec::new(), Vec::new());
+    for (key, value) in values {
+        match value {
+            Some(value) => pairs.push((key, value)),
+            None => deletes.push(key),
+        }
+    }
+    (pairs, deletes)
 }

@@ -1,8 +1,8 @@
 //! Checkpoint transfer rules: flow control and restart of a transfer, for both ends.
 //!
-//! The receiver reports how many pieces are on its disk. The sender keeps only a few more in
+//! The receiver reports how many pieces are on its disk. The sender keeps a window of more in
 //! flight, so the slower of disk and link determines the speed. A sender that gave up starts again
-//! with the first piece. The receiver keeps the pieces that it has of the same checkpoint, and
+//! with the first piece. The receiver keeps the pieces that it has with the same id, and
 //! reports their number.
 
 use std::cmp::Ordering;
@@ -10,26 +10,24 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::window::Window;
 use crate::ids::NodeId;
 
-/// Maximum number of pieces sent but not yet reported as written. This limits the memory that one
-/// shard uses at the receiver.
-pub(super) const PIECES_UNDER_WAY_MAX: u32 = 4;
 /// Time without progress after which a transfer is given up, so that Raft requests it again. It is
 /// long because only a slow disk can cause such a delay. A dead or silent node loses its link
 /// within a second, which ends the transfer.
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Identifies a checkpoint and the leadership in which it is sent. A leader always divides the same
-/// checkpoint into the same pieces, and never sends an older one after a newer one.
+/// Identifies a sequence of pieces. Equal ids have equal pieces, and a later transfer never has a
+/// lower id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct TransferId {
     /// The term of the sending leader.
     pub(super) leadership: u64,
-    /// The index of the last entry in the checkpoint.
+    /// The index of the last entry in the checkpoint, at the start of the transfer.
     pub(super) index: u64,
-    /// The term of that entry.
-    pub(super) term: u64,
+    /// The term of that entry. A live transfer adds its number, because each has other pieces.
+    pub(super) serial: u64,
 }
 
 /// State of an outgoing checkpoint.
@@ -40,21 +38,29 @@ pub(super) struct SendRules {
     taken: u32,
     complete: bool,
     progress: Duration,
+    window: Window,
 }
 
 impl SendRules {
     pub(super) const fn new(which: TransferId, now: Duration) -> Self {
-        Self { which, sent: 0, taken: 0, complete: false, progress: now }
+        Self { which, sent: 0, taken: 0, complete: false, progress: now, window: Window::new() }
+    }
+
+    pub(super) const fn pieces_sent(&self) -> u32 {
+        self.sent
     }
 
     /// Returns the number of the next piece, if there is one and the flow control allows it.
     pub(super) fn next(&self) -> Option<u32> {
-        let room = self.sent < self.taken.saturating_add(PIECES_UNDER_WAY_MAX);
+        let room = self.sent < self.taken.saturating_add(self.window.pieces());
         (room && !self.complete).then_some(self.sent)
     }
 
     /// Records that the link has accepted the next piece. `complete` marks the last one.
-    pub(super) const fn sent(&mut self, complete: bool, now: Duration) {
+    pub(super) fn sent(&mut self, complete: bool, now: Duration) {
+        if self.sent >= self.taken {
+            self.window.sent(self.sent, now);
+        }
         self.sent += 1;
         self.complete = complete;
         self.progress = now;
@@ -64,6 +70,7 @@ impl SendRules {
     pub(super) fn taken(&mut self, pieces: u32, now: Duration) {
         if pieces > self.taken {
             (self.taken, self.progress) = (pieces, now);
+            self.window.taken(pieces, now);
         }
     }
 
@@ -207,12 +214,13 @@ mod tests {
 
     use proptest::prelude::*;
 
+    use super::super::window::PIECES_MIN;
     use super::*;
 
     const FROM: NodeId = NodeId(1);
 
     fn which(leadership: u64, index: u64) -> TransferId {
-        TransferId { leadership, index, term: 1 }
+        TransferId { leadership, index, serial: 1 }
     }
 
     fn at(seconds: u64) -> Duration {
@@ -232,15 +240,15 @@ mod tests {
     #[test]
     fn a_sender_waits_for_the_disk_of_the_receiver() {
         let mut sending = SendRules::new(which(3, 70), at(0));
-        for piece in 0..PIECES_UNDER_WAY_MAX {
+        for piece in 0..PIECES_MIN {
             assert_eq!(sending.next(), Some(piece));
             sending.sent(false, at(0));
         }
         assert_eq!(sending.next(), None);
         sending.taken(1, at(1));
-        assert_eq!(sending.next(), Some(PIECES_UNDER_WAY_MAX));
+        assert_eq!(sending.next(), Some(PIECES_MIN));
         sending.sent(true, at(1));
-        sending.taken(PIECES_UNDER_WAY_MAX + 1, at(2));
+        sending.taken(PIECES_MIN + 1, at(2));
         assert_eq!(sending.next(), None, "all pieces are sent");
     }
 
@@ -374,7 +382,7 @@ mod tests {
                         way.sending = SendRules::new(which(3, 70), at(0));
                     }
                 }
-                prop_assert!(way.disk.len() <= PIECES_UNDER_WAY_MAX as usize);
+                prop_assert!(way.disk.len() <= PIECES_MIN as usize);
             }
             prop_assert_eq!(way.written, (0..ALL).collect::<Vec<_>>());
             prop_assert!(way.receiving.is_some_and(|receiving| receiving.is_handed()));
