@@ -120,6 +120,13 @@ groups:
         annotations:
           summary: "node {{ $labels.instance }} was drained and accepts no clients"
 
+      - alert: MemoryBudgetExceeded
+        expr: rookery_state_bytes / rookery_memory_budget_bytes > 1.25
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the mailboxes of {{ $labels.instance }} take {{ $value | humanizePercentage }} of their memory budget"
+
       - alert: VersionsDiffer
         expr: count(count by (version) (rookery_build_info)) > 1
         for: 1d

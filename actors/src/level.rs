@@ -65,6 +65,8 @@
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).
 //! The head of a shard has registers (`register.rs`).
+//! Mailboxes store attachments instead of signs of life (`mailbox/devices/last_seen.rs`).
+//! Checkpoints store when each mailbox is due (`shard/state/schedule.rs`).
 //!
 //! # Adding a level
 //!

@@ -1,4 +1,4 @@
-//! Single-node cluster: message expiry and the failure of a shard worker.
+//! Single-node cluster: message expiry, idle users, and the failure of a shard worker.
 //!
 //! The node runs in this process, with the same actors as in production.
 
@@ -20,12 +20,14 @@ use actors::mailbox::rules::{LARGE_GROUP, Policy};
 use actors::map::Contact;
 use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Refusal, Send};
 use actors::node::{Health, Node, Options};
-use actors::packet::{Answer, LeaderRequest, Packet, Question, ShardEvent, ShardRequest, Start};
+use actors::packet::{
+    Answer, LeaderRequest, Packet, PresenceRequest, Question, ShardEvent, ShardRequest, Start,
+};
 use actors::router::Inbound;
 use actors::shard::leader::Quota;
 use actors::shard::replica::Pace;
 use actors::shard::wire;
-use actors::shard::worker::Settings;
+use actors::shard::worker::{Settings, ShardStatus};
 use actors::store::{DiskTrust, Durability, StoreError, StoreOptions};
 use actors::user::rules::Limits;
 use raft::eraftpb::{Message, MessageType};
@@ -34,11 +36,19 @@ use testbase::PATIENCE;
 const HOUR: Duration = Duration::from_secs(3_600);
 
 async fn start(data: &tempfile::TempDir, clock: Arc<dyn Clock>) -> Node {
+    start_with(data, clock, |_| ()).await
+}
+
+async fn start_with(
+    data: &tempfile::TempDir,
+    clock: Arc<dyn Clock>,
+    adjust: fn(&mut Settings),
+) -> Node {
     let fatal = |error: StoreError| panic!("disk failure: {error}");
     let mut store = StoreOptions::new(Arc::new(fatal));
     store.journal.durability = Durability::Memory;
     store.disk = DiskTrust::Unsafe;
-    let settings = Settings {
+    let mut settings = Settings {
         pace: Pace::default(),
         tick: Duration::from_millis(20),
         quota: Quota::default(),
@@ -51,6 +61,7 @@ async fn start(data: &tempfile::TempDir, clock: Arc<dyn Clock>) -> Node {
         levels: KnownLevels::new(NEWEST, []),
         push: None,
     };
+    adjust(&mut settings);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let options = Options {
@@ -169,10 +180,15 @@ impl<'a> Socket<'a> {
 #[derive(Default)]
 struct Clocks {
     passed_hours: AtomicU64,
+    passed_seconds: AtomicU64,
     ahead_hours: AtomicU64,
 }
 
 impl Clocks {
+    fn passed(&self) -> Duration {
+        hours(&self.passed_hours) + Duration::from_secs(self.passed_seconds.load(Ordering::Relaxed))
+    }
+
     fn pass(&self, days: u64) {
         self.passed_hours.fetch_add(days * 24, Ordering::Relaxed);
     }
@@ -184,11 +200,11 @@ fn hours(number: &AtomicU64) -> Duration {
 
 impl Clock for Clocks {
     fn monotonic(&self) -> Instant {
-        clock::monotonic() + hours(&self.passed_hours)
+        clock::monotonic() + self.passed()
     }
 
     fn wall(&self) -> Timestamp {
-        clock::wall().after(hours(&self.passed_hours) + hours(&self.ahead_hours))
+        clock::wall().after(self.passed() + hours(&self.ahead_hours))
     }
 }
 
@@ -257,6 +273,63 @@ async fn a_clock_that_is_a_month_ahead_expires_nothing_and_can_be_set_right() {
     assert!(accepted.at.distance(clock::wall()) < HOUR / 60, "the time is wrong");
     let mut bob = Socket::attach(&node, "bob");
     assert_eq!(bob.backlog().await.len(), 2, "a message expired");
+    node.stop().await;
+}
+
+/// Lets seconds pass, with signs of life of the sockets, until the shard has the wanted status.
+async fn idle_until(
+    sockets: &[Socket<'_>],
+    clocks: &Clocks,
+    is_wanted: impl Fn(&ShardStatus) -> bool,
+) -> ShardStatus {
+    let deadline = clock::monotonic() + PATIENCE;
+    loop {
+        sockets.iter().for_each(|socket| socket.ask(ShardRequest::Alive));
+        let status = sockets[0].node.workers().status().await.remove(0);
+        if is_wanted(&status) {
+            return status;
+        }
+        assert!(clock::monotonic() < deadline, "{status:?}");
+        clocks.passed_seconds.fetch_add(1, Ordering::Relaxed);
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+#[tokio::test]
+async fn idle_users_need_no_entries_and_no_loaded_mailboxes_and_stay_reachable() {
+    const USERS: usize = 20;
+    let (data, clocks) = (tempfile::tempdir().unwrap(), Arc::new(Clocks::default()));
+    let without_memory = |settings: &mut Settings| {
+        (settings.memory_budget, settings.checkpoint_every) = (0, settings.tick);
+    };
+    let node = start_with(&data, Arc::<Clocks>::clone(&clocks), without_memory).await;
+    register(&node, "alice").await;
+    let mut sockets: Vec<_> =
+        (0..USERS).map(|at| Socket::attach(&node, &format!("u{at}"))).collect();
+    for socket in &mut sockets {
+        assert_eq!(socket.backlog().await, []);
+    }
+    let is_unloaded = |status: &ShardStatus| status.state_bytes <= (USERS + 1) * 300;
+    let settled = clocks.wall().after(Duration::from_secs(15));
+    let before =
+        idle_until(&sockets, &clocks, |it| it.expiry_clock > settled && is_unloaded(it)).await;
+
+    let (began, end) = (clocks.wall(), clocks.wall().after(Duration::from_secs(60)));
+    let after = idle_until(&sockets, &clocks, |status| {
+        assert!(is_unloaded(status), "{status:?}");
+        status.expiry_clock > end
+    })
+    .await;
+    let entries = after.applied - before.applied;
+    assert!(entries <= clocks.wall().since(began).as_secs() / 10 + 2, "{entries} entries");
+
+    let devices = node.router().ask(&user("u0"), Question::Devices, PATIENCE).await;
+    assert!(matches!(&devices, Ok(Answer::Devices(all)) if all[0].last_seen > end), "{devices:?}");
+    let typing = PresenceRequest::TypingTo { to: user("u2"), on: true };
+    sockets[1].ask(ShardRequest::PresenceRequest(typing));
+    assert!(matches!(sockets[2].told().await, ShardEvent::Typing { on: true, .. }));
+    let accepted = send(&node, "alice", "u3", "c-1").await;
+    assert_eq!(sockets[3].entry().await.what.mid(), Some(accepted.mid));
     node.stop().await;
 }
 

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::devices::last_seen;
 use crate::directory;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::message::access::{Grant, LoginId, Revocation};
@@ -155,6 +156,15 @@ pub enum Change {
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
+    /// Lets a device count as seen until it detaches or the leader's term ends. Since level 3.
+    Attach(DeviceId),
+    /// Ends the attachment of a device. Since level 3.
+    Detach {
+        /// The device.
+        device: DeviceId,
+        /// Time of the device's last sign of life.
+        seen: Timestamp,
+    },
 }
 
 impl Change {
@@ -177,6 +187,8 @@ impl Change {
                 | Self::Read { .. }
                 | Self::ReadOn { .. }
                 | Self::Expire
+                | Self::Attach(_)
+                | Self::Detach { .. }
                 | Self::EndMessages(_)
         )
     }
@@ -190,6 +202,7 @@ impl Change {
             | Self::EndMessages(_)
             | Self::Subscribe { .. }
             | Self::EndSubscription(_) => level >= 2,
+            Self::Attach(_) | Self::Detach { .. } => level >= last_seen::LEVEL,
             Self::SignIn { .. } => level >= sign_in::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Directory(_) => level >= directory::LEVEL,

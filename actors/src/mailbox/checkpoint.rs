@@ -263,10 +263,11 @@ fn save_head(
 }
 
 /// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,
-/// and from level 3 on its long-lived packages and the sign-in data.
+/// and from level 3 on its long-lived packages, the sign-in data and the attachments.
 fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let keys = mailbox.keys();
-    let needs_sign_in = !mailbox.sign_in.is_unused();
+    let attachments = mailbox.devices.attachments();
+    let needs_sign_in = !attachments.is_empty() || !mailbox.sign_in.is_unused();
     let needs_long = needs_sign_in || !keys.long.is_empty();
     let needs_keys = needs_long || !keys.is_unused();
     if needs_keys || !mailbox.subscriptions.is_empty() {
@@ -280,6 +281,9 @@ fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     }
     if needs_sign_in {
         codec::append(bytes, &*mailbox.sign_in);
+    }
+    if !attachments.is_empty() {
+        codec::append(bytes, &attachments);
     }
 }
 
@@ -387,6 +391,7 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     if !mailbox.sign_in.is_unused() {
         codec::append(&mut bytes, &*mailbox.sign_in);
     }
+    mailbox.devices.attachments().iter().for_each(|term| codec::append(&mut bytes, term));
     mailbox.ledger.from(0).for_each(|row| codec::append(&mut bytes, row));
     mailbox.cids.from(0).for_each(|row| codec::append(&mut bytes, row));
     mailbox.erasures.from(0).for_each(|row| codec::append(&mut bytes, row));

@@ -1,5 +1,9 @@
 //! Devices: the owner's devices, each with its cursor in the log.
 
+pub mod last_seen;
+
+use std::num::NonZeroU64;
+
 use serde::{Deserialize, Serialize};
 
 use super::rules::{Effect, Mailbox, Now};
@@ -17,8 +21,11 @@ pub struct Device {
     pub id: DeviceId,
     /// Newest entry that the device has acknowledged, together with all entries before it.
     pub acked: Number,
-    /// Time of the device's last activity.
+    /// Time of the device's last stored activity. See `Terms::seen`.
     pub seen: Timestamp,
+    /// Raft term in which the device has attached without detaching. Stored apart from the device.
+    #[serde(skip)]
+    term: Option<NonZeroU64>,
 }
 
 /// Devices of a user, in the order of their registration.
@@ -59,7 +66,7 @@ impl Devices {
         }
         // Most users have one device. Each replica stores this list, so it must not reserve more.
         self.0.reserve_exact(1);
-        self.0.push(Device { id: id.clone(), acked, seen: now.wall });
+        self.0.push(Device { id: id.clone(), acked, seen: now.wall, term: None });
         Ok(())
     }
 

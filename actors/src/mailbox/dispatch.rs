@@ -74,8 +74,9 @@ impl Mailbox {
             Change::Erase => self.erase(now.level, effects),
             Change::People(call) => self.change_settings(call, effects)?,
             Change::Keys { call, .. } => self.change_keys(call)?,
-            // The shard creates mailboxes, and has the directory.
-            Change::Open { .. } | Change::Directory(_) => {}
+            Change::Detach { device, seen } => self.detach(&device, seen, now),
+            // The shard creates mailboxes, and has the directory and the terms.
+            Change::Open { .. } | Change::Directory(_) | Change::Attach(_) => {}
             // Invariant: `apply` has handled these changes.
             Change::Append { .. }
             | Change::Acknowledge { .. }

@@ -147,7 +147,7 @@ impl Mailbox {
         let (expiry, slowest) = (policy.expiry, self.slowest());
         [
             self.devices.least_active().map(|device| device.seen.after(expiry)),
-            self.ledger.oldest_at().map(|at| at.after(expiry)),
+            self.ledger_due(expiry),
             // The due time of `cid`s is rounded up, so that one run of `expire` removes many.
             // Removing them later has no visible effect.
             self.cids.oldest_at().map(|at| at.after(to_the_end_of(expiry))),
@@ -157,5 +157,17 @@ impl Mailbox {
         .into_iter()
         .flatten()
         .min()
+    }
+
+    /// Returns the due time of the ledger. It is rounded up like that of `cid`s, but not beyond the
+    /// expiry of an entry that a device lacks.
+    fn ledger_due(&self, expiry: Duration) -> Option<Timestamp> {
+        let oldest = self.ledger.oldest_at()?;
+        let (exact, rounded) = (oldest.after(expiry), oldest.after(to_the_end_of(expiry)));
+        if self.slowest() >= self.log.head() {
+            return Some(rounded);
+        }
+        let waiting = self.arrived.oldest();
+        Some(waiting.map_or(exact, |mark| mark.since.after(expiry).clamp(exact, rounded)))
     }
 }

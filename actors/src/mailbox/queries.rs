@@ -8,7 +8,7 @@ use super::peer_counters::Peer;
 use super::rules::Mailbox;
 use super::sign_in::SignIn;
 use super::user_settings::UserSettings;
-use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
+use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, UserId};
 use crate::message::access::Access;
 use crate::message::{DeviceInfo, Position, Resume, Resumed, Send};
 use crate::packet::Start;
@@ -72,7 +72,7 @@ impl Mailbox {
         self.devices.get(device)
     }
 
-    /// Returns all devices, as clients see them, but without their connections.
+    /// Returns all devices, with the times of their last stored activity.
     #[must_use]
     pub fn devices(&self) -> Vec<DeviceInfo> {
         let info = |d: &Device| DeviceInfo {
@@ -85,10 +85,14 @@ impl Mailbox {
         self.devices.iter().map(info).collect()
     }
 
-    /// Returns the time of the last activity of any device, or `None` without devices.
+    /// Returns whether a device may lack a message that causes a push notification.
     #[must_use]
-    pub fn last_seen(&self) -> Option<Timestamp> {
-        self.devices.iter().map(|device| device.seen).max()
+    pub fn may_be_unacknowledged(&self) -> bool {
+        /// Maximum number of entries examined.
+        const EXAMINED_MAX: u64 = 64;
+        let head = self.log.head();
+        let slowest = self.devices.slowest().filter(|acked| *acked < head);
+        slowest.is_some_and(|n| head.0 - n.0 > EXAMINED_MAX || !self.theirs(n, head).is_empty())
     }
 
     /// Returns the epoch of the log. Entry numbers are valid only within one epoch.

@@ -3,7 +3,7 @@
 //! ```text
 //! level 1:   wall time | expiry clock | policy | outbox | applied envelopes
 //! level 2:   header (see `level`) | `ExpiryClock` | policy | outbox | applied envelopes | map, if any
-//! level 3:   as level 2 up to the applied envelopes | `Option` of the map | registers
+//! level 3:   as level 2 up to the applied envelopes | `Option` of the map | registers | terms
 //! ```
 
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use super::expiry_clock::ExpiryClock;
 use super::outbox::{AppliedEnvelopes, Outbox};
 use crate::codec::{self, BadBytes};
 use crate::level::{self, Payload};
+use crate::mailbox::devices::last_seen::Terms;
 use crate::mailbox::rules::Policy;
 use crate::map::ClusterMap;
 use crate::register::{self, Registers};
@@ -28,6 +29,8 @@ pub(super) struct Head {
     pub(super) map: Option<Arc<ClusterMap>>,
     /// Values that all nodes share. Only `register::SHARD` has any.
     pub(super) registers: Registers,
+    /// Last-seen times of the attached devices.
+    pub(super) terms: Terms,
 }
 
 impl Default for Head {
@@ -40,6 +43,7 @@ impl Default for Head {
             applied: AppliedEnvelopes::default(),
             map: None,
             registers: Registers::default(),
+            terms: Terms::default(),
         }
     }
 }
@@ -47,13 +51,13 @@ impl Default for Head {
 impl Head {
     /// Encodes the head in the format of its level.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let Self { level, clock, policy, outbox, applied, map, registers } = self;
+        let Self { level, clock, policy, outbox, applied, map, registers, terms } = self;
         if *level < 2 {
             return level::encode(*level, &(clock.wall, clock.age, policy, outbox, applied));
         }
         let mut bytes = level::encode(*level, &(clock, policy, outbox, applied));
         if *level >= register::LEVEL {
-            codec::append(&mut bytes, &(map, registers));
+            codec::append(&mut bytes, &(map, registers, terms));
         } else if let Some(map) = map {
             codec::append(&mut bytes, map);
         }
@@ -69,8 +73,9 @@ impl Head {
             return Ok(Self { level, clock, policy, outbox, applied, ..Self::default() });
         }
         if level >= register::LEVEL {
-            let (clock, policy, outbox, applied, map, registers) = codec::decode_whole(bytes)?;
-            return Ok(Self { level, clock, policy, outbox, applied, map, registers });
+            let (clock, policy, outbox, applied, map, registers, terms) =
+                codec::decode_whole(bytes)?;
+            return Ok(Self { level, clock, policy, outbox, applied, map, registers, terms });
         }
         let ((clock, policy, outbox, applied), map) = match codec::decode_whole(bytes) {
             Ok(head) => (head, None),

@@ -8,6 +8,7 @@ mod expiry;
 mod fuzzing;
 mod memory;
 mod purge;
+mod schedule;
 #[cfg(test)]
 mod tests;
 
@@ -31,6 +32,10 @@ use crate::message::{Refusal, keys};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::Envelope;
 pub(crate) use fuzzing::{fuzz, seeds};
+use memory::{Loaded, Usage};
+pub(crate) use schedule::PUSH_LOOK_BACK;
+pub use schedule::SCHEDULE_PREFIX;
+use schedule::Schedule;
 
 /// Size of the outbox, in bytes, from which a shard refuses to change the members of a group. One
 /// such change can add a megabyte, and each checkpoint contains the whole outbox.
@@ -47,15 +52,12 @@ enum Slot {
 struct ColdMailbox {
     /// Number of chunks that the mailbox head occupies on disk.
     chunks: u16,
-    /// When `Change::Expire` next has work for this mailbox: `Some(None)` for never, and `None` if
-    /// unknown because the mailbox has not been loaded since the start.
-    due: Option<Option<Timestamp>>,
 }
 
 struct WarmMailbox {
     mailbox: Mailbox,
     stored: CheckpointIndex,
-    touched: u64,
+    usage: Usage,
 }
 
 /// The replicated state of one shard.
@@ -68,9 +70,8 @@ pub struct State {
     directory: Index,
     /// Users without an entry in the directory. Their mailboxes are only on disk.
     unindexed: BTreeSet<UserId>,
-    /// Time at which the first message of each mailbox disappears, or earlier. Lacks mailboxes that
-    /// have not been loaded since the start.
-    ends: BTreeMap<UserId, Timestamp>,
+    schedule: Schedule,
+    loaded: Loaded,
     /// The index of the newest entry applied.
     applied: u64,
     applied_term: u64,
@@ -90,7 +91,8 @@ impl State {
             dirty: BTreeSet::new(),
             directory: Index::default(),
             unindexed: BTreeSet::new(),
-            ends: BTreeMap::new(),
+            schedule: Schedule::default(),
+            loaded: Loaded::default(),
             applied: 0,
             applied_term: 0,
             large: LARGE_GROUP,
@@ -112,11 +114,11 @@ impl State {
         mailboxes: BTreeMap<UserId, u16>,
     ) -> Result<Self, BadBytes> {
         let head = Head::decode(head)?;
-        let slots = mailboxes
-            .into_iter()
-            .map(|(user, chunks)| (user, Slot::Cold(ColdMailbox { chunks, due: None })));
+        let schedule = Schedule::of_unknown(mailboxes.keys());
+        let slot = |(user, chunks)| (user, Slot::Cold(ColdMailbox { chunks }));
+        let slots = mailboxes.into_iter().map(slot).collect();
         let (applied, applied_term) = at;
-        Ok(Self { head, slots: slots.collect(), applied, applied_term, ..Self::new(shard, shards) })
+        Ok(Self { head, slots, schedule, applied, applied_term, ..Self::new(shard, shards) })
     }
 
     /// The index and term of the newest entry applied.
@@ -159,11 +161,8 @@ impl State {
 
     /// Puts a loaded mailbox into memory.
     pub fn warm(&mut self, user: UserId, mailbox: Mailbox, stored: CheckpointIndex) {
-        if let Some(slot @ Slot::Cold(_)) = self.slots.get_mut(&user) {
-            let touched = self.applied;
-            self.ends.extend(mailbox.next_end().map(|end| (user.clone(), end)));
-            *slot = Slot::Warm(Box::new(WarmMailbox { mailbox, stored, touched }));
-            self.index_mailbox(&user);
+        if self.cold(&user).is_some() {
+            self.insert(&user, mailbox, stored);
         }
     }
 
@@ -226,6 +225,7 @@ impl State {
         debug_assert_eq!(index, self.applied + 1);
         self.skip(index, term);
         self.advance_clock(&batch);
+        self.head.terms.advance(term, self.head.clock.wall);
         batch.commands.into_iter().map(|command| self.execute(command, happened)).collect()
     }
 
@@ -270,6 +270,7 @@ impl State {
                 Outcome::Done
             }
             Command::Policy(policy) => {
+                self.schedule.change_policy(self.head.policy, policy);
                 self.head.policy = policy;
                 Outcome::Done
             }
@@ -289,10 +290,9 @@ impl State {
     }
 
     pub(super) fn touch(&mut self, user: &UserId) -> Option<&mut Mailbox> {
-        let index = self.applied;
         match self.slots.get_mut(user) {
             Some(Slot::Warm(warm)) => {
-                warm.touched = index;
+                self.loaded.touch(user, &mut warm.usage);
                 if !self.dirty.contains(user) {
                     self.dirty.insert(user.clone());
                 }
@@ -305,11 +305,8 @@ impl State {
     }
 
     pub(super) fn create(&mut self, user: &UserId, epoch: Epoch) {
-        let mailbox = Mailbox::new(user.clone(), epoch);
-        let warm =
-            WarmMailbox { mailbox, stored: CheckpointIndex::default(), touched: self.applied };
-        self.slots.insert(user.clone(), Slot::Warm(Box::new(warm)));
-        self.index_mailbox(user);
+        self.schedule.add(user);
+        self.insert(user, Mailbox::new(user.clone(), epoch), CheckpointIndex::default());
     }
 
     fn change(
@@ -354,6 +351,7 @@ impl State {
             }
             _ => {}
         }
+        self.apply_terms(&user, &change);
         let shards = self.shards;
         let mailbox = self.touch(&user).ok_or(Refusal::NotFound)?;
         let passes = change.is_progress() || matches!(change, Change::Erase);
@@ -411,10 +409,10 @@ impl State {
         self.head.policy
     }
 
-    /// Whether a mailbox or the directory changed since the last checkpoint was taken.
+    /// Whether a mailbox, the directory or the schedule has changed since the last checkpoint.
     #[must_use]
     pub fn is_dirty(&self) -> bool {
-        !self.dirty.is_empty() || self.is_directory_dirty()
+        !self.dirty.is_empty() || self.is_directory_dirty() || self.schedule.is_dirty(self.level())
     }
 
     /// Returns the data for a checkpoint at the applied index: the head, the changed keys, and the
@@ -434,6 +432,9 @@ impl State {
         if self.is_directory_dirty() {
             all.puts.extend(self.directory.save());
         }
+        self.refresh_changed();
+        self.schedule.forget_old(self.head.clock.wall);
+        self.schedule.save(self.slots.keys(), self.head.level, &mut all);
         (self.head.encode(), all, saved)
     }
 
@@ -444,6 +445,7 @@ impl State {
             if let Some(Slot::Warm(warm)) = self.slots.get_mut(user) {
                 checkpoint::evict(&mut warm.mailbox, *sealed_to);
             }
+            self.refresh(user);
         }
     }
 
@@ -470,6 +472,7 @@ impl State {
         let clock = &self.head.clock;
         assert!(clock.cautious() <= clock.wall, "the expiry clock is ahead");
         self.head.outbox.check();
+        self.check_memory();
         for (user, slot) in &self.slots {
             if let Slot::Warm(warm) = slot {
                 warm.mailbox.check();

@@ -274,6 +274,12 @@ impl User {
         self.sessions.retain(|a| a.device != *device);
     }
 
+    /// Returns whether a session waits for a page of the log.
+    #[must_use]
+    pub fn is_reading(&self) -> bool {
+        self.sessions.iter().any(|a| a.reading.is_some() || a.pulling.is_some())
+    }
+
     /// Returns whether no session is attached.
     #[must_use]
     pub const fn is_empty(&self) -> bool {

@@ -22,7 +22,7 @@ use actors::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use actors::mailbox::rules::Mailbox;
 use actors::packet::Packet;
 use actors::shard::replica::members;
-use actors::shard::state::{Batch, State};
+use actors::shard::state::{Batch, SCHEDULE_PREFIX, State};
 
 /// Number of shards in the recorded logs.
 const SHARDS: u16 = 2;
@@ -109,19 +109,20 @@ fn restart(state: &mut State, disk: &mut Disk) -> State {
     }
     let shard = state.shard();
     let mut restored = State::restore(shard, SHARDS, state.applied(), &head, mailboxes).unwrap();
-    restored.restore_directory(&directory_blocks(disk)).unwrap();
+    restored.restore_directory(&with_prefix(disk, directory::KEY_PREFIX)).unwrap();
+    restored.restore_schedule(&with_prefix(disk, SCHEDULE_PREFIX)).unwrap();
     restored.set_large(LARGE);
     restored
 }
 
-fn directory_blocks(disk: &Disk) -> Vec<checkpoint::Pair> {
-    let blocks = disk.iter().filter(|(key, _)| key[0] == directory::KEY_PREFIX);
-    blocks.map(|(key, value)| (key.clone(), value.clone())).collect()
+fn with_prefix(disk: &Disk, prefix: u8) -> Vec<checkpoint::Pair> {
+    let pairs = disk.iter().filter(|(key, _)| key[0] == prefix);
+    pairs.map(|(key, value)| (key.clone(), value.clone())).collect()
 }
 
 /// Reads the directory of accounts, and returns all its blocks as a checkpoint writes them.
 fn rewritten_directory(disk: &Disk) -> Disk {
-    let mut index = directory::Index::restore(&directory_blocks(disk)).unwrap();
+    let mut index = directory::Index::restore(&with_prefix(disk, directory::KEY_PREFIX)).unwrap();
     let entries: Vec<directory::Entry> = index.entries().cloned().collect();
     for entry in entries {
         index.change(&entry.user, directory::Change::Listed(entry.is_listed));
@@ -207,6 +208,9 @@ fn stored_data_is_read_and_written_as_it_was() {
             let (new, old) = (without_version(level, new), without_version(level, old));
             assert_eq!(new, old, "level {level}, line {line}: {kind}");
         }
+        // The schedule must stay readable. Its bytes depend on the times of the checkpoints.
+        new_state(0).restore_schedule(&with_prefix(&disk, SCHEDULE_PREFIX)).unwrap();
+        disk.retain(|key, _| key[0] != SCHEDULE_PREFIX);
         let mut written = rewritten_directory(&disk);
         for user in disk.keys().filter_map(|key| checkpoint::head_of(key)) {
             let (mut mailbox, _) = read(&disk, &user, 1);

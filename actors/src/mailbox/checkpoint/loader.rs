@@ -19,6 +19,7 @@ use crate::mailbox::backlog_size::BacklogSize;
 use crate::mailbox::cids::{self, Cids};
 use crate::mailbox::conversation_index::ConversationIndex;
 use crate::mailbox::dedup_ledger::{Ledger, Row};
+use crate::mailbox::devices::last_seen::Attachments;
 use crate::mailbox::erasure::ErasedIds;
 use crate::mailbox::key_directory::KeyDirectory;
 use crate::mailbox::log::Log;
@@ -61,6 +62,7 @@ struct OptionalParts {
     subscriptions: Subscriptions,
     keys: KeyDirectory,
     sign_in: SignIn,
+    attachments: Attachments,
 }
 
 impl OptionalParts {
@@ -73,8 +75,9 @@ impl OptionalParts {
         let subscriptions = take_optional(&mut bytes)?;
         let mut keys: KeyDirectory = take_optional(&mut bytes)?;
         keys.long = take_optional(&mut bytes)?;
-        let sign_in = if bytes.is_empty() { SignIn::default() } else { codec::decode(bytes)? };
-        Ok(Self { lists, subscriptions, keys, sign_in })
+        let sign_in = take_optional(&mut bytes)?;
+        let attachments = if bytes.is_empty() { Vec::new() } else { codec::decode(bytes)? };
+        Ok(Self { lists, subscriptions, keys, sign_in, attachments })
     }
 }
 
@@ -269,7 +272,7 @@ impl FullHead {
             owner,
             epoch: h.epoch,
             password: h.password,
-            devices: h.devices,
+            devices: h.devices.with_attachments(optional.attachments),
             peers: h.peers,
             delivered: h.delivered,
             backlog: tail.backlog,

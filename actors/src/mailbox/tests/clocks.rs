@@ -1,6 +1,7 @@
 //! Clock tests: times after a wrong clock was set right.
 
 use super::*;
+use crate::mailbox::devices::last_seen::Terms;
 
 #[test]
 fn a_clock_that_is_set_right_gives_right_times_again() {
@@ -13,7 +14,7 @@ fn a_clock_that_is_set_right_gives_right_times_again() {
     let right = bench.append("alice", "c3").0.unwrap();
     assert_eq!((right.at, right.seq), (bench.clock, ahead.seq.next()));
     bench.ack("phone", 0);
-    assert_eq!(bench.mailbox.last_seen(), Some(bench.clock));
+    assert_eq!(bench.mailbox.last_seen(&Terms::default()), Some(bench.clock));
     // Data that the wrong clock has dated is kept no longer than other data.
     bench.pass(31 * DAY);
     bench.connect("phone").unwrap();

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::retention;
-use crate::ids::UserId;
+use super::{ShardLeader, retention};
+use crate::ids::{Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Policy;
 use crate::shard::replica::{Origin, Replica};
@@ -25,8 +25,14 @@ pub(super) struct ExpiryTimer {
     policy_due: Duration,
     search_due: Duration,
     clock_due: Duration,
-    /// Last user checked for expired entries.
-    searched_to: Option<UserId>,
+    /// Time until which devices may be attached. Their last-seen time is that of the newest entry.
+    attached_until: Duration,
+    /// Time of the newest entry at the previous search.
+    searched_at: Timestamp,
+    /// First user of a search that has left work. The next one follows when this user is done.
+    backlog: Option<UserId>,
+    /// Whether a checkpoint waits for an entry.
+    is_entry_requested: bool,
 }
 
 impl ExpiryTimer {
@@ -36,7 +42,10 @@ impl ExpiryTimer {
             policy_due: Duration::ZERO,
             search_due: Duration::ZERO,
             clock_due: Duration::ZERO,
-            searched_to: None,
+            attached_until: Duration::ZERO,
+            searched_at: Timestamp(0),
+            backlog: None,
+            is_entry_requested: false,
         }
     }
 
@@ -53,13 +62,20 @@ impl ExpiryTimer {
         now: Duration,
         policies: impl FnOnce() -> Vec<Option<Policy>>,
     ) {
+        if self
+            .backlog
+            .as_ref()
+            .is_some_and(|first| replica.state_mut().due(1).first() != Some(first))
+        {
+            self.search_due = now;
+        }
         if now < self.policy_due.min(self.search_due) {
             return;
         }
         self.policy_due = now + POLICY_EVERY;
         let present = replica.state().policy();
         let policy = retention::next(present, self.own_policy, &policies());
-        if policy != present {
+        if std::mem::take(&mut self.is_entry_requested) || policy != present {
             let _again_next_time = replica.propose(Command::Policy(policy), Origin::Shard);
         }
         if self.is_search_due(now) {
@@ -68,13 +84,16 @@ impl ExpiryTimer {
     }
 
     fn search(&mut self, replica: &mut Replica, now: Duration, policy: Policy) {
-        let (due, last) = replica.state().due(self.searched_to.as_ref(), MAILBOXES_MAX);
-        self.search_due = if due.len() == MAILBOXES_MAX { now } else { now + SEARCH_EVERY };
-        self.searched_to = last;
+        let due = replica.state_mut().due(MAILBOXES_MAX);
+        self.search_due = now + SEARCH_EVERY;
+        self.backlog = due.first().filter(|_| due.len() == MAILBOXES_MAX).cloned();
         let clock = replica.state().now();
         // From level 2 on, more entries would not make the expiry clock faster.
         let clock_lags = clock.level < 2 && clock.cautious < clock.wall;
-        if due.is_empty() && now >= self.clock_due || clock_lags {
+        // With attached devices, every second search of an idle shard causes an entry.
+        let is_idle = std::mem::replace(&mut self.searched_at, clock.wall) == clock.wall;
+        let needs_time = now >= self.clock_due || is_idle && now < self.attached_until;
+        if due.is_empty() && needs_time || clock_lags {
             self.clock_due = now + CLOCK_EVERY;
             let _again_next_time = replica.propose(Command::Policy(policy), Origin::Shard);
         }
@@ -82,5 +101,17 @@ impl ExpiryTimer {
             let command = Command::Mailbox(user, Change::Expire);
             let _again_next_time = replica.propose(command, Origin::Shard);
         }
+    }
+}
+
+impl ShardLeader {
+    /// Keeps the shard's time accurate to 20 seconds until `until`, for an attached device.
+    pub const fn keep_time_until(&mut self, until: Duration) {
+        self.expiry.attached_until = until;
+    }
+
+    /// Requests a log entry within a second.
+    pub const fn request_entry(&mut self) {
+        self.expiry.is_entry_requested = true;
     }
 }

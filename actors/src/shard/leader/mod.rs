@@ -165,7 +165,9 @@ impl ShardLeader {
         if !replica.role().serves {
             return out.push(Output::not_leader(ask.session, ask.shard));
         }
-        if let Some(chunks) = replica.state().cold(&ask.user) {
+        if let Some(chunks) = replica.state().cold(&ask.user)
+            && !matches!(ask.ask, ShardRequest::Alive)
+        {
             return self.load_queue.push(ask, chunks, out);
         }
         if !replica.state().knows(&ask.user) && is_refused_to_unknown(&ask.ask) {
@@ -303,7 +305,8 @@ impl ShardLeader {
         let is_recorded = mailbox.is_some_and(|mailbox| mailbox.access().knows(device, grant))
             || replica.state().level() < 2;
         // A time in the future comes from a clock that was ahead.
-        let was_seen = known.is_some_and(|device| wall.distance(device.seen) < SEEN_AGAIN_AFTER);
+        let seen = known.map(|device| replica.state().terms().seen(device));
+        let was_seen = seen.is_some_and(|seen| wall.distance(seen) < SEEN_AGAIN_AFTER);
         if was_seen && is_recorded {
             self.finish_attach(replica, ask, out);
             return;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::ShardLeader;
 use crate::ids::{DeviceId, Number, UserId};
 use crate::mailbox::rules::Mailbox;
 use crate::message::DeviceInfo;
@@ -14,6 +15,14 @@ use crate::shard::state::State;
 #[derive(Default)]
 pub(super) struct PendingCursors {
     cursors: BTreeMap<(UserId, DeviceId), Number>,
+}
+
+impl ShardLeader {
+    /// Returns whether an acknowledgement of a device may not be committed yet.
+    #[must_use]
+    pub fn has_pending_cursor(&self, user: &UserId, device: &DeviceId) -> bool {
+        self.cursors.get(user, device) > Number(0)
+    }
 }
 
 impl PendingCursors {

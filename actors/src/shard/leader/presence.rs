@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::ids::{Timestamp, UserId};
+use crate::mailbox::devices::last_seen::Terms;
 use crate::mailbox::rules::Mailbox;
 use crate::packet::Presence;
 
@@ -10,9 +11,9 @@ use crate::packet::Presence;
 /// the result is the same as for a user who was never online. The permission is checked for every
 /// reply and event.
 #[must_use]
-pub fn presence_of(owner: &Mailbox, by: &UserId, online: bool) -> Presence {
+pub fn presence_of(owner: &Mailbox, terms: &Terms, by: &UserId, online: bool) -> Presence {
     if owner.shows_itself_to(by) {
-        Presence { online, last_seen: owner.last_seen() }
+        Presence { online, last_seen: owner.last_seen(terms) }
     } else {
         Presence::default()
     }
@@ -21,9 +22,9 @@ pub fn presence_of(owner: &Mailbox, by: &UserId, online: bool) -> Presence {
 /// Returns whether a user was probably online a moment ago, judged by the last recorded client
 /// activity.
 #[must_use]
-pub fn was_there_lately(owner: &Mailbox, wall: Timestamp) -> bool {
+pub fn was_there_lately(owner: &Mailbox, terms: &Terms, wall: Timestamp) -> bool {
     /// Maximum age of the last activity. Activity is recorded every 30 s and committed a little
     /// later. A time far in the future comes from a clock that was ahead.
     const SIGNS: Duration = Duration::from_secs(45);
-    owner.last_seen().is_some_and(|seen| wall.distance(seen) < SIGNS)
+    owner.last_seen(terms).is_some_and(|seen| wall.distance(seen) < SIGNS)
 }

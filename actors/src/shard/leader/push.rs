@@ -6,7 +6,7 @@
 //!           growing pauses. Notifications are never early, and late by at most an eighth of that
 //!           time plus one tick. Urgent messages do not wait (`urgent`).
 //! Never     names a sender or contains message text.
-//! Fails by  forgetting. The next leader checks all users with recent messages once. A repeated
+//! Fails by  forgetting. The next leader checks the users with unacknowledged messages. A repeated
 //!           notification has the same entry number.
 
 mod urgent;
@@ -21,7 +21,7 @@ use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
 use crate::router::group_message_cache::GroupMessageCache;
-use crate::shard::state::State;
+use crate::shard::state::{PUSH_LOOK_BACK as LOOK_BACK, State};
 
 /// Pause after the first notification of a conversation. It doubles with each further notification
 /// until the device acknowledges the messages.
@@ -32,11 +32,9 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 const REMINDERS_MAX: u32 = 4;
 /// Time after which a notification is forgotten. Newer messages then cause one without a pause.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(1_200);
-/// Maximum age of messages that a new leader checks. Notifications for older ones were sent before.
-const LOOK_BACK: Duration = Duration::from_secs(3_600);
 /// Maximum number of users checked in one tick.
 const AT_ONCE: usize = 256;
-/// Interval between two steps of a new leader's check of all users. Each step reads at most one
+/// Interval between two steps of a new leader's scan. Each step reads at most one
 /// user from disk.
 const SCAN_EVERY: Duration = Duration::from_millis(250);
 /// Maximum number of notifications remembered. Conversations beyond it may be reported again too
@@ -135,7 +133,7 @@ pub(super) struct PushScheduler {
     /// Pending checks, by time step, user and scope.
     marks: BTreeMap<(u64, UserId, Scope), Span>,
     last_notices: BTreeMap<(UserId, DeviceId, Conversation), LastNotice>,
-    /// Progress of a new leader's check of all users: the last user checked. `None` when it is
+    /// Progress of a new leader's scan: the last user checked. `None` when it is
     /// complete.
     scan: Option<Option<UserId>>,
     scan_due: Duration,
@@ -208,8 +206,8 @@ impl PushScheduler {
         }
     }
 
-    /// Checks all users once, in steps, after a change of leader. The pending checks of the
-    /// previous leader are lost.
+    /// Checks the users with recent unacknowledged messages once, in steps. The pending checks of
+    /// the previous leader are lost.
     fn scan(&mut self, state: &State, now: Duration, out: &mut Vec<Output>) {
         let (Some(from), Some(after)) = (self.scan.take(), self.after) else { return };
         if now < self.scan_due {
@@ -218,7 +216,7 @@ impl PushScheduler {
         }
         self.scan_due = now + SCAN_EVERY;
         let mut last = from.clone();
-        for user in state.users_after(from.as_ref()).take(AT_ONCE) {
+        for user in state.unacknowledged_after(from.as_ref()).take(AT_ONCE) {
             if let Some(chunks) = state.cold(user).filter(|_| user.is_user()) {
                 out.push(Output::Load(user.clone(), chunks));
                 self.scan = Some(last);

@@ -78,7 +78,7 @@ impl ShardLeader {
         let mailbox = state.mailbox(user);
         let answer = match asked.question {
             Question::Devices if mailbox.is_some() => {
-                let devices = mailbox.map(Mailbox::devices).unwrap_or_default();
+                let devices = mailbox.map(|it| it.devices_seen(state.terms())).unwrap_or_default();
                 return out.push(Output::Devices(asked.user, requester, devices));
             }
             Question::Cids { uses, all } => {

@@ -19,23 +19,19 @@ impl State {
         if matches!(what, EntryKind::Erased { .. }) {
             self.find_end(user);
         } else if let Some(end) = what.ends_after(at) {
-            let first = self.ends.entry(user.clone()).or_insert(end);
-            *first = end.min(*first);
+            let first = self.schedule.ends.get(user).map_or(end, |first| first.min(end));
+            self.schedule.set_end(user, Some(first));
         }
     }
 
     fn find_end(&mut self, user: &UserId) {
         let Some(Slot::Warm(warm)) = self.slots.get(user) else { return };
-        match warm.mailbox.next_end() {
-            Some(end) => drop(self.ends.insert(user.clone(), end)),
-            None => drop(self.ends.remove(user)),
-        }
+        self.schedule.set_end(user, warm.mailbox.next_end());
     }
 
     /// Returns the mailboxes with messages whose time is over, with those messages in memory.
     pub fn ended(&mut self, now: Timestamp) -> Vec<(UserId, Vec<ErasureTarget>)> {
-        let due = self.ends.iter().filter(|(_, end)| **end <= now);
-        let due: Vec<UserId> = due.map(|(user, _)| user.clone()).collect();
+        let due: Vec<UserId> = self.schedule.ends.up_to(now).cloned().collect();
         let mut all = Vec::new();
         for user in due {
             let mut ended = Vec::new();
@@ -50,13 +46,14 @@ impl State {
 
     /// Returns runs on disk to read, at most one of each mailbox in memory. See
     /// `Mailbox::run_to_purge`.
-    #[must_use]
-    pub fn runs_to_clean(&self, now: Option<Timestamp>) -> Vec<(UserId, SealedRun)> {
-        let run = |(user, slot): (&UserId, &Slot)| match slot {
-            Slot::Warm(warm) => Some((user.clone(), warm.mailbox.run_to_purge(now)?)),
-            Slot::Cold(_) => None,
-        };
-        self.slots.iter().filter_map(run).collect()
+    pub fn runs_to_clean(&mut self, now: Option<Timestamp>) -> Vec<(UserId, SealedRun)> {
+        self.refresh_changed();
+        let mut users = self.loaded.to_purge.clone();
+        if let Some(now) = now {
+            users.extend(self.schedule.ends.up_to(now).cloned());
+        }
+        let run = |user| self.mailbox(&user)?.run_to_purge(now).map(|run| (user, run));
+        users.into_iter().filter_map(run).collect()
     }
 
     /// Cleans a run that was read from disk. The next checkpoint writes it. Returns the messages in
@@ -74,7 +71,7 @@ impl State {
         };
         let next = warm.mailbox.run_to_purge(None);
         self.dirty.insert(user.clone());
-        self.find_end(user);
+        self.refresh(user);
         (ended, next)
     }
 }

@@ -1,5 +1,7 @@
 //! State machine tests: rules that depend on the level of the shard.
 
+mod idle;
+
 use std::sync::Arc;
 
 use super::*;

@@ -8,11 +8,14 @@ mod progress;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::connected_users::ConnectedUsers;
+use super::mailbox_actors::MailboxActors;
 use super::transfer::OutgoingTransfer;
 use super::{HostedShard, Msg, WorkerCore, purge};
 use crate::codec::BadBytes;
 use crate::ids::{ShardId, UserId};
 use crate::level::UnknownLevel;
+use crate::mailbox::devices::last_seen;
 use crate::mutant::{Mutant, is_planted};
 use crate::shard::leader::RunPurpose;
 use crate::shard::raft_log::LogPosition;
@@ -34,8 +37,7 @@ impl WorkerCore {
             self.measure_memory();
         }
         let (excess, wall) = (self.memory.excess_per_shard(), self.router.agreed());
-        let is_in_use =
-            |user: &UserId| self.mailboxes.is_running(user) || self.users.is_connected(user);
+        let now = self.now();
         let (mut checkpoints, mut to_clean) = (Vec::new(), Vec::new());
         for (at, hosted) in self.shards.values_mut().enumerate() {
             if hosted.replica.wants_checkpoint() {
@@ -43,10 +45,13 @@ impl WorkerCore {
             }
             let due = turn == at as u128 * round / count;
             if due && excess > 0 {
-                evict(hosted, excess, is_in_use);
+                evict(hosted, excess, &self.mailboxes, &self.users, now);
             }
             if due {
                 to_clean.extend(purge::runs(hosted, wall));
+            }
+            if due && hosted.checkpoints.needs_entry(hosted.replica.state()) {
+                hosted.leader.request_entry();
             }
             if due || hosted.checkpoints.is_requested() {
                 checkpoints.extend(begin_checkpoint(hosted));
@@ -105,8 +110,14 @@ impl WorkerCore {
         for hosted in self.shards.values_mut() {
             hosted.bytes = hosted.replica.state().weight();
         }
-        self.memory
-            .begin_round(self.shards.values().map(|hosted| hosted.bytes), self.runs.weight());
+        let sizes = self.shards.values().map(|hosted| hosted.bytes);
+        if let Some(bytes) = self.memory.begin_round(sizes, self.runs.weight()) {
+            tracing::warn!(
+                excess_bytes = bytes,
+                "memory budget exceeded by active mailboxes and the list of accounts: raise \
+                 `storage.memory_budget_mib`, or add nodes"
+            );
+        }
     }
 
     /// Discards a shard's state because its checkpoint is damaged. Another replica sends a new one.
@@ -125,13 +136,27 @@ impl WorkerCore {
 }
 
 /// Evicts unused mailboxes of a shard from memory.
-fn evict(hosted: &mut HostedShard, bytes: usize, is_in_use: impl Fn(&UserId) -> bool) {
+fn evict(
+    hosted: &mut HostedShard,
+    bytes: usize,
+    mailboxes: &MailboxActors,
+    users: &ConnectedUsers,
+    now: Duration,
+) {
     // The data of a running checkpoint is not on disk yet. A mailbox evicted at this moment would
     // be read back in its previous state.
     if hosted.checkpoints.is_running() && !is_planted(Mutant::CoolsEarly) {
         return;
     }
     let state = hosted.replica.state_mut();
+    // Below this level, each sign of life would load the mailbox again.
+    let keeps_connected = state.level() < last_seen::LEVEL;
+    let is_in_use = |user: &UserId| {
+        let is_pending = |device: &_| hosted.leader.has_pending_cursor(user, device);
+        mailboxes.is_running(user)
+            || (keeps_connected && users.is_connected(user))
+            || users.is_active(user, now, is_pending)
+    };
     let freed = state.evict(bytes, is_in_use);
     if freed > 0 {
         tracing::debug!(shard = %state.shard(), bytes = freed, "mailboxes evicted");

@@ -8,7 +8,7 @@ use ractor::ActorId;
 
 use super::child_actors::WorkerPort;
 use super::{Child, Host};
-use crate::ids::{DeviceId, NodeId, SessionId, ShardId, UserId};
+use crate::ids::{DeviceId, NodeId, Number, SessionId, ShardId, UserId};
 use crate::packet::{DetachReason, ShardEvent};
 use crate::user::{self, rules};
 
@@ -16,6 +16,9 @@ use crate::user::{self, rules};
 const STOP_AFTER: Duration = Duration::from_secs(5);
 /// Maximum number of actors asked to stop in one round.
 const STOP_AT_ONCE: usize = 400;
+/// Time for which a connected user's mailbox stays in memory after an attachment or a question. An
+/// answer can take several steps.
+const ACTIVE_FOR: Duration = Duration::from_secs(10);
 
 /// The users with a session at the shards that a worker leads.
 pub(super) struct ConnectedUsers {
@@ -25,6 +28,17 @@ pub(super) struct ConnectedUsers {
     owner_of: HashMap<ActorId, UserId>,
     /// Users with sessions attached or detached since the last `take_changed`.
     changed: Vec<UserId>,
+    /// Sessions that have ended since the last `take_departures`.
+    departures: Vec<Departure>,
+}
+
+/// End of a session.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Departure {
+    pub(super) user: UserId,
+    pub(super) device: DeviceId,
+    /// Time of the last sign of life.
+    pub(super) heard: Duration,
 }
 
 /// An attached session.
@@ -34,6 +48,16 @@ struct Attachment {
     device: DeviceId,
     /// Time of the last sign of life.
     heard: Duration,
+    /// Newest acknowledgement that the user's actor was sent.
+    acked: Number,
+    /// Whether `Change::Attach` was proposed.
+    is_stored: bool,
+}
+
+impl Attachment {
+    fn departure(&self, user: &UserId) -> Departure {
+        Departure { user: user.clone(), device: self.device.clone(), heard: self.heard }
+    }
 }
 
 /// A user's running actor, or the state of the stopped one.
@@ -52,12 +76,21 @@ struct ConnectedUser {
     sent_at_check: u64,
     /// Time since which `sent` has had that value.
     idle_since: Duration,
+    /// Time of the last attachment or question.
+    asked: Duration,
 }
 
 impl ConnectedUser {
     fn new(limits: rules::Limits) -> Self {
         let state = ActorState::Stopped(rules::User::new(limits));
-        Self { state, sessions: Vec::new(), sent: 0, sent_at_check: 0, idle_since: Duration::ZERO }
+        Self {
+            state,
+            sessions: Vec::new(),
+            sent: 0,
+            sent_at_check: 0,
+            idle_since: Duration::ZERO,
+            asked: Duration::ZERO,
+        }
     }
 
     /// Returns the sessions and their generations, which must be told that their attachment is
@@ -75,6 +108,7 @@ impl ConnectedUsers {
             by_user: HashMap::new(),
             owner_of: HashMap::new(),
             changed: Vec::new(),
+            departures: Vec::new(),
         }
     }
 
@@ -93,6 +127,8 @@ impl ConnectedUsers {
                 generation,
                 device,
                 heard: Duration::MAX,
+                acked: Number(0),
+                is_stored: false,
             });
             self.changed.push(user.clone());
         }
@@ -114,7 +150,12 @@ impl ConnectedUsers {
             | rules::Input::Pull { generation, .. } => *generation,
             _ => return None,
         };
-        if self.device_of(user, session).is_some() {
+        if let Some(attached) = self.attachment_mut(user, session) {
+            if let rules::Input::Acknowledge { n, .. } = input
+                && attached.generation == generation
+            {
+                attached.acked = attached.acked.max(n);
+            }
             self.deliver(shard, term, user, input);
             return None;
         }
@@ -136,6 +177,7 @@ impl ConnectedUsers {
         {
             let at = connected.sessions.iter().position(|known| known.session == *session);
             let gone = at.map(|at| connected.sessions.remove(at));
+            self.departures.extend(gone.as_ref().map(|gone| gone.departure(user)));
             if connected.sessions.is_empty() {
                 last = gone.map(|gone| gone.device);
                 self.changed.push(user.clone());
@@ -171,18 +213,22 @@ impl ConnectedUsers {
     /// become idle at the same moment after a wave of logins.
     pub(super) fn stop_idle(&mut self, now: Duration) {
         let mut idle = Vec::new();
-        for (user, connected) in &mut self.by_user {
-            let ActorState::Active(actor) = &connected.state else { continue };
+        for user in self.owner_of.values() {
+            let Some(connected) = self.by_user.get_mut(user) else { continue };
             if connected.sent_at_check != connected.sent {
                 (connected.sent_at_check, connected.idle_since) = (connected.sent, now);
             } else if now >= connected.idle_since + STOP_AFTER && idle.len() < STOP_AT_ONCE {
                 connected.idle_since = now;
-                idle.push((user, actor));
+                idle.push(user);
             }
         }
         // The order is that of the users, so that a simulation can be repeated.
-        idle.sort_unstable_by_key(|(user, _)| *user);
-        idle.iter().for_each(|(_, actor)| actor.send(user::Msg::Idle));
+        idle.sort_unstable();
+        for user in idle {
+            if let ActorState::Active(actor) = &self.by_user[user].state {
+                actor.send(user::Msg::Idle);
+            }
+        }
     }
 
     /// Stops an idle actor and keeps its state, unless it was sent another input in the meantime.
@@ -219,16 +265,22 @@ impl ConnectedUsers {
 
     fn remove(&mut self, user: &UserId) {
         self.changed.push(user.clone());
-        if let Some(ActorState::Active(actor)) = self.by_user.remove(user).map(|c| c.state) {
+        if let Some(ActorState::Active(actor)) = self.take(user).map(|c| c.state) {
             self.owner_of.remove(&actor.id());
             actor.stop();
         }
     }
 
+    fn take(&mut self, user: &UserId) -> Option<ConnectedUser> {
+        let connected = self.by_user.remove(user)?;
+        self.departures.extend(connected.sessions.iter().map(|gone| gone.departure(user)));
+        Some(connected)
+    }
+
     /// Removes the user of an actor that has ended. Returns the lost attachments.
     pub(super) fn actor_gone(&mut self, id: ActorId) -> Vec<(SessionId, u32)> {
         let Some(user) = self.owner_of.remove(&id) else { return Vec::new() };
-        let lost = self.by_user.remove(&user).map(ConnectedUser::lost).unwrap_or_default();
+        let lost = self.take(&user).map(ConnectedUser::lost).unwrap_or_default();
         self.changed.push(user);
         lost
     }
@@ -238,6 +290,7 @@ impl ConnectedUsers {
     pub(super) fn all_gone(&mut self) -> Vec<(SessionId, u32)> {
         let mut lost = Vec::new();
         for (user, connected) in self.by_user.drain() {
+            self.departures.extend(connected.sessions.iter().map(|gone| gone.departure(&user)));
             self.changed.push(user);
             if let ActorState::Active(actor) = &connected.state {
                 self.owner_of.remove(&actor.id());
@@ -261,6 +314,12 @@ impl ConnectedUsers {
         changed.sort_unstable();
         changed.dedup();
         changed
+    }
+
+    /// Returns the sessions that have ended since the last call, in the order of their users.
+    pub(super) fn take_departures(&mut self) -> Vec<Departure> {
+        self.departures.sort_unstable();
+        std::mem::take(&mut self.departures)
     }
 
     /// Returns all connected users, in any order.
@@ -293,11 +352,47 @@ impl ConnectedUsers {
 
     /// Records a sign of life of a session.
     pub(super) fn mark_alive(&mut self, user: &UserId, session: SessionId, now: Duration) {
-        let connected = self.by_user.get_mut(user).into_iter();
-        let mut sessions = connected.flat_map(|connected| &mut connected.sessions);
-        if let Some(attached) = sessions.find(|attached| attached.session == session) {
+        if let Some(attached) = self.attachment_mut(user, session) {
             attached.heard = now;
         }
+    }
+
+    /// Records that an attachment is proposed. Returns false if it was proposed before.
+    pub(super) fn mark_stored(&mut self, user: &UserId, session: SessionId) -> bool {
+        let attached = self.attachment_mut(user, session);
+        attached.is_some_and(|attached| !std::mem::replace(&mut attached.is_stored, true))
+    }
+
+    /// Records an attachment, or a question to a user's mailbox.
+    pub(super) fn mark_asked(&mut self, user: &UserId, now: Duration) {
+        if let Some(connected) = self.by_user.get_mut(user) {
+            connected.asked = now;
+        }
+    }
+
+    /// Whether the sessions of a user need the mailbox in memory. `is_pending` tells whether an
+    /// acknowledgement of a device may not be committed yet.
+    pub(super) fn is_active(
+        &self,
+        user: &UserId,
+        now: Duration,
+        is_pending: impl Fn(&DeviceId) -> bool,
+    ) -> bool {
+        let Some(connected) = self.by_user.get(user) else { return false };
+        let ActorState::Stopped(known) = &connected.state else { return true };
+        known.is_reading()
+            || now < connected.asked + ACTIVE_FOR
+            || connected.sessions.iter().any(|attached| is_pending(&attached.device))
+    }
+
+    /// Whether the user's actor was sent this acknowledgement of a session before.
+    pub(super) fn has_acknowledged(&self, user: &UserId, session: SessionId, n: Number) -> bool {
+        let mut sessions = self.by_user.get(user).into_iter().flat_map(|it| &it.sessions);
+        sessions.any(|attached| attached.session == session && n <= attached.acked)
+    }
+
+    fn attachment_mut(&mut self, user: &UserId, session: SessionId) -> Option<&mut Attachment> {
+        self.by_user.get_mut(user)?.sessions.iter_mut().find(|a| a.session == session)
     }
 
     /// Returns the attachments for which `wanted` is true, given their session and the time of the
@@ -342,7 +437,7 @@ mod tests {
     use super::super::Msg;
     use super::super::actor::Actors;
     use super::*;
-    use crate::ids::{BootId, Epoch, Number, Timestamp};
+    use crate::ids::{BootId, Epoch, Timestamp};
     use crate::message::{Position, Resumed};
     use crate::packet::Start;
 
@@ -446,6 +541,17 @@ mod tests {
 
     fn acknowledge(n: u64) -> rules::Input {
         rules::Input::Acknowledge { session: session(), generation: 1, n: Number(n) }
+    }
+
+    #[tokio::test]
+    async fn the_failure_of_an_actor_ends_its_attachments() {
+        let mut stage = Fixture::new().await;
+        stage.attach().await;
+        let (device, heard) = (DeviceId::parse("phone").expect("a name"), Duration::from_secs(3));
+        stage.users.mark_alive(&ann(), session(), heard);
+        let (actor, _) = stage.asked_to_rest().await;
+        stage.users.actor_gone(actor);
+        assert_eq!(stage.users.take_departures(), [Departure { user: ann(), device, heard }]);
     }
 
     #[tokio::test]

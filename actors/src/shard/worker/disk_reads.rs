@@ -92,6 +92,7 @@ impl WorkerCore {
                 Err(StoreError::Replaced { .. }) => {}
                 Err(error) => {
                     hosted.leader.fetch_lost(&user);
+                    self.resume_events(shard, &user);
                     return self.damaged(shard, &error);
                 }
             }
@@ -102,6 +103,7 @@ impl WorkerCore {
         hosted.leader.fetch_warmed(&hosted.replica, &user, &mut out);
         let waited = hosted.leader.warmed(&user);
         self.carry_out(shard, out);
+        self.resume_events(shard, &user);
         waited.into_iter().for_each(|ask| self.ask(ask));
         self.touch(shard);
     }

@@ -35,7 +35,16 @@ impl WorkerCore {
         if let ShardRequest::Acknowledge { n, .. } = ask.ask
             && let Some(device) = self.users.device_of(&ask.user, ask.session)
         {
+            // Idle sessions repeat their last acknowledgement. That must not load their mailboxes.
+            if self.users.has_acknowledged(&ask.user, ask.session, n)
+                && !hosted.leader.has_pending_cursor(&ask.user, &device)
+            {
+                return;
+            }
             hosted.leader.acknowledged(&ask.user, device, n);
+        }
+        if matches!(ask.ask, ShardRequest::Question { .. }) {
+            self.users.mark_asked(&ask.user, now);
         }
         let mut out = Vec::new();
         hosted.leader.ask(&mut hosted.replica, ask, now, wall, self.host.random(), &mut out);
@@ -198,6 +207,7 @@ impl WorkerCore {
         (hosted.watchers, hosted.backups) = (Watchers::new(now), Backups::default());
         if new.serves {
             tracing::debug!(%shard, term = new.term, "became leader");
+            hosted.replica.state_mut().refresh_changed();
             let (quota, policy) = (self.settings.quota, self.settings.policy);
             let push_after = self.settings.push.as_ref().map(|push| push.after);
             let leader = ShardLeader::new(self.router.shards(), quota, policy);

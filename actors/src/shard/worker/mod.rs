@@ -82,7 +82,7 @@ use disk_reads::DiskReads;
 use flush_schedule::FlushSchedule;
 use mailbox_actors::MailboxActors;
 use outgoing_packets::OutgoingPackets;
-use presence::LostNodes;
+use presence::{DeferredEvents, LostNodes};
 use run_cache::RunCache;
 use signals::RecentSignals;
 use transfer::{CatchUp, TransferQueue};
@@ -117,6 +117,7 @@ pub struct WorkerCore {
     reads: DiskReads,
     runs: RunCache,
     lost_nodes: LostNodes,
+    events: DeferredEvents,
     signals: RecentSignals,
     /// Whether the next flush tells the other nodes of a new leadership.
     announce: bool,
@@ -158,6 +159,7 @@ impl WorkerCore {
             reads: DiskReads::default(),
             runs: RunCache::new(memory_budget / run_cache::PART),
             lost_nodes: LostNodes::default(),
+            events: DeferredEvents::default(),
             signals: RecentSignals::default(),
             announce: false,
             draining: false,

@@ -27,24 +27,14 @@ impl WorkerCore {
                         self.outgoing.tell(session, tell);
                     }
                 }
-                Output::Alive(user, session) => {
-                    self.users.mark_alive(&user, session, self.now());
-                    if let Some(device) = self.users.device_of(&user, session) {
-                        self.seen(shard, term, user, device);
-                    }
-                }
+                Output::Alive(user, session) => self.alive(shard, term, user, session),
                 Output::HasRead(user, session, conv, seq) => {
                     self.has_read(shard, term, user, session, conv, seq);
                 }
                 Output::Revoked(user, access) => self.tell_revoked(&user, &access),
                 Output::Devices(user, asker, devices) => self.tell_devices(&user, asker, devices),
                 Output::Changed(user, part, by) => self.tell_changed(&user, part, by.as_ref()),
-                Output::Connected(user, input) => {
-                    let last = self.users.send_if_connected(shard, term, &user, input);
-                    if let Some(device) = last {
-                        self.seen(shard, term, user, device);
-                    }
-                }
+                Output::Connected(user, input) => self.send_to_connected(shard, term, user, input),
                 Output::Logged(user, entries) => self.logged(shard, term, &user, entries),
                 Output::Show(roster, post) => self.outgoing.show(&roster, &post),
                 Output::Erase(user, asker, it) => self.propose_erasure(shard, user, asker, *it),
@@ -138,8 +128,8 @@ impl WorkerCore {
         }
     }
 
-    /// Updates the last-seen time of a device. This starts no mailbox actor, because it happens
-    /// every few minutes for each connected device.
+    /// Updates the last-seen time of a device, in a shard that stores no attachments. This starts
+    /// no mailbox actor, because it happens every 30 s for each connected device.
     pub(super) fn seen(&mut self, shard: ShardId, term: u64, user: UserId, device: DeviceId) {
         if self.mailboxes.is_running(&user) {
             self.mailboxes.send(shard, term, user, send_queue::Input::Seen { device });

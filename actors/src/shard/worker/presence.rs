@@ -1,5 +1,8 @@
 //! Presence and typing: tracks which users are online, and notifies the sessions that watch them.
 
+mod attachments;
+mod deferred_events;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -10,6 +13,8 @@ use crate::packet::{Answer, Packet, Presence, PresenceRequest, Requester, ShardE
 use crate::shard::leader::{presence_of, was_there_lately};
 use crate::user::presence::{Change, Observation, TooManyWatchers};
 use crate::user::rules as user;
+pub(super) use deferred_events::DeferredEvents;
+use deferred_events::Event;
 
 /// Time without a link after which the sessions of a node count as disconnected. They have either
 /// lost the way to their users' leaders or stopped with the node.
@@ -44,6 +49,7 @@ impl WorkerCore {
     /// Updates which users are online, and notifies the sessions that watch them.
     pub(super) fn update_presence(&mut self, now: Duration) {
         self.detach_dead_sessions(now);
+        self.store_departures();
         let mut changes: BTreeMap<ShardId, Vec<Change>> = BTreeMap::new();
         for user in self.users.take_changed() {
             let shard = self.router.shard_of(&user);
@@ -89,8 +95,7 @@ impl WorkerCore {
             let term = hosted.role.term;
             tracing::debug!(%user, ?session, "detaching a dead session");
             let gone = user::Input::Detach { session, generation };
-            // The last-seen time needs no update, because the last sign of life was recorded long
-            // ago.
+            // The last-seen time is that of the last sign of life.
             let _device = self.users.send_if_connected(shard, term, &user, gone);
             // `Lost` makes the session attach again, if it is still alive after all.
             let why = crate::packet::DetachReason::Lost;
@@ -113,6 +118,10 @@ impl WorkerCore {
         };
         let (session, device, wall) = (*session, device.clone(), self.wall());
         self.users.send(shard, term, user.clone(), input);
+        self.users.mark_asked(&user, self.now());
+        if self.stores_attachments(shard) {
+            return self.alive(shard, term, user, session);
+        }
         self.users.mark_alive(&user, session, self.now());
         let mailbox = self.shards.get(&shard).and_then(|h| h.replica.state().mailbox(&user));
         let known = mailbox.and_then(|mailbox| mailbox.device(&device));
@@ -156,11 +165,12 @@ impl WorkerCore {
         // `knows` is the state that the session saw last. It counts only if the viewer is allowed
         // to see this user.
         let knows = knows.filter(|_| mailbox.shows_itself_to(&by));
-        let lately = knows.unwrap_or_else(|| was_there_lately(mailbox, wall));
+        let terms = hosted.replica.state().terms();
+        let lately = knows.unwrap_or_else(|| was_there_lately(mailbox, terms, wall));
         let (sight, mut changes) = (Observation { attached, lately, now }, Vec::new());
         let watched = hosted.watchers.watch(user, session, by.clone(), sight, &mut changes);
         let presence = match watched {
-            Ok(online) => Ok(presence_of(mailbox, &by, online)),
+            Ok(online) => Ok(presence_of(mailbox, terms, &by, online)),
             Err(TooManyWatchers) => Err(Refusal::Overloaded),
         };
         self.outgoing.tell(session, ShardEvent::Presence(user.clone(), presence));
@@ -178,23 +188,27 @@ impl WorkerCore {
         let (wall, now) = (self.wall(), self.now());
         let Some(hosted) = self.shards.get(&shard) else { return };
         let Some(mailbox) = hosted.replica.state().mailbox(user) else { return };
-        let lately = was_there_lately(mailbox, wall);
+        let terms = hosted.replica.state().terms();
+        let lately = was_there_lately(mailbox, terms, wall);
         let sight = Observation { attached: self.users.is_attached(user), lately, now };
         let online = hosted.watchers.is_online(user, sight);
-        let presence = presence_of(mailbox, by, online);
+        let presence = presence_of(mailbox, terms, by, online);
         let answer = Ok(Answer::Presence(vec![(user.clone(), presence)]));
         self.outgoing.tell(session, ShardEvent::Answer { request, answer });
     }
 
-    fn tell_changes(&mut self, shard: ShardId, changes: Vec<Change>) {
+    fn tell_changes(&mut self, shard: ShardId, mut changes: Vec<Change>) {
+        changes.retain(|it| !self.defer_event(&it.user, || Event::Presence(it.clone())));
         let Some(hosted) = self.shards.get(&shard) else { return };
+        let terms = hosted.replica.state().terms();
         let mut events = Vec::new();
         for Change { user, online, to } in changes {
             let mailbox = hosted.replica.state().mailbox(&user);
             for (session, by) in to {
                 // `presence_of` hides changes from viewers without permission. If the mailbox is
                 // not in memory, the user is offline, and the last-seen time is left out.
-                let presence = mailbox.map_or(Presence::default(), |m| presence_of(m, &by, online));
+                let presence =
+                    mailbox.map_or(Presence::default(), |m| presence_of(m, terms, &by, online));
                 events.push((session, ShardEvent::Presence(user.clone(), Ok(presence))));
             }
         }
@@ -240,8 +254,8 @@ impl WorkerCore {
         }
     }
 
-    /// Whether a user should receive typing events from `from`. A user who is connected here always
-    /// has the mailbox in memory.
+    /// Whether a user should receive typing events from `from`. False for a direct chat if the
+    /// block list is not in memory.
     fn accepts_typing(&self, user: &UserId, conv: &Conversation, from: &UserId) -> bool {
         let hosted = self.shards.get(&self.router.shard_of(user));
         let mailbox = hosted.and_then(|hosted| hosted.replica.state().mailbox(user));
@@ -264,7 +278,7 @@ impl WorkerCore {
         }
         if let Some(Change { online, to, .. }) = hosted.watchers.watching(user, now) {
             for (session, by) in to.into_iter().filter(|(_, by)| whom.is_none_or(|it| it == by)) {
-                let presence = presence_of(mailbox, &by, online);
+                let presence = presence_of(mailbox, hosted.replica.state().terms(), &by, online);
                 events.push((session, ShardEvent::Presence(user.clone(), Ok(presence))));
             }
         }
@@ -276,6 +290,13 @@ impl WorkerCore {
     /// Sends a typing event to the sessions of the recipients who are connected here.
     pub(super) fn forward_typing(&mut self, typing: Typing) {
         let Typing { conv, from, on, mut to } = typing;
+        if matches!(conv, Conversation::User(_)) {
+            to.retain(|user| {
+                let (conv, from) = (conv.clone(), from.clone());
+                let event = || Event::Typing(Typing { conv, from, on, to: vec![user.clone()] });
+                self.users.is_attached(user) && !self.defer_event(user, event)
+            });
+        }
         to.retain(|user| self.accepts_typing(user, &conv, &from));
         for session in to.iter().flat_map(|user| self.users.sessions_at(user)) {
             let tell = ShardEvent::Typing { conv: conv.clone(), from: from.clone(), on };

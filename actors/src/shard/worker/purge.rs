@@ -12,12 +12,13 @@ use crate::shard::leader::{RunPurpose, ShardLeader};
 
 /// Returns the runs of a shard that are on disk and may contain content to remove. Only the leader
 /// looks for messages whose time is over.
-pub(super) fn runs(hosted: &HostedShard, wall: Timestamp) -> Vec<(ShardId, UserId, SealedRun)> {
+pub(super) fn runs(hosted: &mut HostedShard, wall: Timestamp) -> Vec<(ShardId, UserId, SealedRun)> {
     // During a checkpoint, some of the runs are not on disk yet.
     if hosted.checkpoints.is_running() || hosted.replica.is_installing() {
         return Vec::new();
     }
-    let runs = hosted.replica.state().runs_to_clean(hosted.role.serves.then_some(wall)).into_iter();
+    let runs =
+        hosted.replica.state_mut().runs_to_clean(hosted.role.serves.then_some(wall)).into_iter();
     runs.map(|(user, run)| (hosted.shard(), user, run)).collect()
 }
 

@@ -6,7 +6,7 @@ use crate::codec::BadBytes;
 use crate::directory;
 use crate::ids::{ShardId, UserId};
 use crate::mailbox::checkpoint;
-use crate::shard::state::State;
+use crate::shard::state::{SCHEDULE_PREFIX, State};
 use crate::shard::worker::Storage;
 use crate::store::StoreError;
 
@@ -75,6 +75,9 @@ pub(crate) fn restore(
         State::restore(shard, shards, at, &head, mailboxes).map_err(|why| bad_head(shard, why))?;
     state.restore_directory(&storage.scan(shard, &[directory::KEY_PREFIX])?).map_err(|why| {
         StoreError::BadValue { dir: "state".into(), key: format!("shard {shard}, directory"), why }
+    })?;
+    state.restore_schedule(&storage.scan(shard, &[SCHEDULE_PREFIX])?).map_err(|why| {
+        StoreError::BadValue { dir: "state".into(), key: format!("shard {shard}, schedule"), why }
     })?;
     Ok(state)
 }

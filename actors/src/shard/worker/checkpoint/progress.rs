@@ -67,6 +67,12 @@ impl CheckpointProgress {
         index != self.durable && (self.is_requested || is_log_long || state.is_dirty())
     }
 
+    /// Returns whether changes outside of commands, such as a purge, wait for a log entry. Each
+    /// checkpoint needs an index of its own.
+    pub(super) fn needs_entry(&self, state: &State) -> bool {
+        state.applied().0 == self.durable && state.is_dirty()
+    }
+
     /// Records the start of a write, which serves all earlier requests.
     pub(super) fn begin(&mut self, checkpoint: RunningCheckpoint) {
         self.is_requested = false;
