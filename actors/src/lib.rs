@@ -64,7 +64,7 @@
 //! | [`store`] | data directory: journal in raft-engine, checkpoints in sled and a value log |
 //! | [`archive`] | archives and backups as plain files, and data directories made from them |
 //! | [`files`] | photos, videos and other files: disk storage, choice of nodes, repair |
-//! | [`cluster`] | links between nodes: own frames on connections that `ractor_cluster` authenticates |
+//! | [`cluster`] | links between nodes: calls through `ractor_cluster`, and a bulk connection |
 //! | [`restart`] | limit for the restarts of failed actors |
 //! | `fuzzing` | decoders of untrusted bytes, for `fuzz/` and `tests/fuzzing.rs` |
 //! | [`mutant`] | planted bugs that the simulation must detect, not in release builds |

@@ -257,8 +257,7 @@ impl Node {
             encrypts: options.encrypts,
             listener: options.listener,
             timing: options.timing,
-            // Packets between the links and a single shard worker then cross no threads.
-            runtime: self.handles.first().filter(|_| self.handles.len() == 1).cloned(),
+            lanes: self.handles.clone(),
         };
         let root = self.root.get_cell();
         let links = Links::start(config, Arc::new(router.clone()), Some(root)).await?;
@@ -356,7 +355,8 @@ impl Node {
         // The workers answer this request after the checkpoint request. By then, the storage has
         // queued the checkpoint.
         let _status = self.workers.status().await;
-        self.root.stop(None);
+        // The supervisor of the links must end before their threads, or it would restart them.
+        let _already_stopped = self.root.stop_and_wait(None, None).await;
         for (stop, joined) in self.threads {
             let _thread_ended = stop.send(());
             let _joined = tokio::task::spawn_blocking(move || joined.join()).await;

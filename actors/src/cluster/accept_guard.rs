@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
@@ -16,11 +16,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
 use super::connection::{
-    EARLY_BYTES_MAX, FrameHandler, HandshakeLimits, OtherCookie, ReadHalf, Wire, WriteHalf, split,
+    EARLY_BYTES_MAX, HandshakeLimits, OtherCookie, ReadHalf, WriteHalf, split,
 };
 use super::encryption::Tls;
 use super::shared_state::SharedState;
-use super::unlinked_lookup;
+use super::{bulk_connection, unlinked_lookup};
 
 /// Maximum number of incoming connections that wait for authentication.
 pub(super) const WAITING_MAX: usize = 16;
@@ -36,35 +36,34 @@ pub(super) struct AcceptGuard {
 
 struct PendingConnection {
     label: String,
-    incoming: bool,
+    /// Address that this node has dialed. `None` for an incoming connection.
+    dialed: Option<SocketAddr>,
     pass: oneshot::Sender<()>,
-    wire: Weak<Wire>,
 }
 
 /// Completes when the session of a dialed connection is ready or gone. Its value tells a reason.
 pub(super) type HandshakeOutcome = oneshot::Receiver<OtherCookie>;
 
 impl AcceptGuard {
-    /// Adds the limits to a connection, whose frames go to `receive`. `label` must be unique, because
+    /// Adds the limits to a connection. `label` must be unique, because
     /// `pass` finds the connection by it.
     pub(super) fn guard(
         &self,
         stream: TcpStream,
         tls: Option<Tls>,
         label: String,
-        incoming: bool,
+        dialed: Option<SocketAddr>,
         ready: Duration,
-        receive: FrameHandler,
     ) -> (GuardedConnection, HandshakeOutcome) {
-        let (early, fate) = self.enter(label.clone(), incoming, ready);
-        (self.attach(stream, tls, label, early, receive), fate)
+        let (early, fate) = self.enter(label.clone(), dialed, ready);
+        (GuardedConnection::new(stream, tls, label, early), fate)
     }
 
     /// Counts a connection as waiting, and starts its deadline.
     fn enter(
         &self,
         label: String,
-        incoming: bool,
+        dialed: Option<SocketAddr>,
         ready: Duration,
     ) -> (HandshakeLimits, HandshakeOutcome) {
         let (pass, passed) = oneshot::channel();
@@ -77,41 +76,25 @@ impl AcceptGuard {
         };
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         waiting.retain(|stream| !stream.pass.is_closed());
-        while waiting.iter().filter(|stream| stream.incoming).count() >= WAITING_MAX {
+        while waiting.iter().filter(|stream| stream.dialed.is_none()).count() >= WAITING_MAX {
             // Closes the oldest waiting connection. A handshake takes milliseconds, so the other
             // end is probably not a node.
-            let oldest = waiting.iter().position(|stream| stream.incoming);
+            let oldest = waiting.iter().position(|stream| stream.dialed.is_none());
             oldest.map(|at| waiting.remove(at));
         }
-        waiting.push_back(PendingConnection { label, incoming, pass, wire: Weak::new() });
+        waiting.push_back(PendingConnection { label, dialed, pass });
         (early, fate)
     }
 
-    /// Prepares a waiting connection for the node server.
-    fn attach(
-        &self,
-        stream: TcpStream,
-        tls: Option<Tls>,
-        label: String,
-        early: HandshakeLimits,
-        receive: FrameHandler,
-    ) -> GuardedConnection {
-        let (reading, writing, wire) = split(stream, tls, early, receive);
+    /// Lifts the limits of a connection whose session is ready. Returns the address of the peer, if
+    /// this node has dialed it.
+    pub(super) fn pass(&self, label: &str) -> Option<SocketAddr> {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(stream) = waiting.iter_mut().find(|stream| stream.label == label) {
-            stream.wire = wire;
-        }
-        GuardedConnection { label, reading, writing }
-    }
-
-    /// Lifts the limits of a connection whose session is ready. Returns its sending side.
-    pub(super) fn pass(&self, label: &str) -> Weak<Wire> {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = waiting.iter().position(|stream| stream.label == label);
-        let Some(stream) = at.and_then(|at| waiting.remove(at)) else { return Weak::new() };
+        let at = waiting.iter().position(|stream| stream.label == label)?;
+        let stream = waiting.remove(at)?;
         // Sending fails only if the connection is already closed.
         let _ = stream.pass.send(());
-        stream.wire
+        stream.dialed
     }
 
     /// Returns the number of connections whose sessions are not ready yet.
@@ -127,6 +110,13 @@ pub(super) struct GuardedConnection {
     label: String,
     reading: ReadHalf,
     writing: WriteHalf,
+}
+
+impl GuardedConnection {
+    fn new(stream: TcpStream, tls: Option<Tls>, label: String, early: HandshakeLimits) -> Self {
+        let (reading, writing) = split(stream, tls, Some(early));
+        Self { label, reading, writing }
+    }
 }
 
 impl ClusterBidiStream for GuardedConnection {
@@ -194,12 +184,12 @@ impl State {
         if stream.set_nodelay(true).is_err() {
             return;
         }
-        let (early, _) = self.shared.guard.enter(label.clone(), true, self.shared.timing.ready);
+        let (early, _) = self.shared.guard.enter(label.clone(), None, self.shared.timing.ready);
         tokio::spawn(serve(Arc::clone(&self.shared), stream, label, early));
     }
 }
 
-/// Answers a lookup, or passes a link to the node server. The first byte tells which one it is.
+/// Serves a lookup, a bulk connection or a control connection. The first byte tells which one it is.
 async fn serve(
     shared: Arc<SharedState>,
     stream: TcpStream,
@@ -211,8 +201,13 @@ async fn serve(
     if first == [unlinked_lookup::MARK] {
         let _asked_again =
             in_time(&mut early, shared.lookup.answer(stream, &*shared.inbound)).await;
+    } else if first == [bulk_connection::MARK] {
+        if let Some(Err(error)) = in_time(&mut early, bulk_connection::accept(shared, stream)).await
+        {
+            tracing::debug!(label, %error, "bulk connection rejected");
+        }
     } else if let Ok(tls) = shared.begin(false) {
-        shared.hand_over(shared.guard.attach(stream, tls, label, early, shared.receiver()), true);
+        shared.hand_over(GuardedConnection::new(stream, tls, label, early), true);
     }
 }
 
@@ -241,7 +236,6 @@ impl SharedState {
 mod tests {
     use std::io;
 
-    use bytes::Bytes;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
@@ -254,11 +248,6 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let (near, far) = tokio::join!(listener.accept(), TcpStream::connect(address));
         (near.unwrap().0, far.unwrap())
-    }
-
-    /// Returns a receiver that drops all frames.
-    fn ignore() -> FrameHandler {
-        Arc::new(|_: Bytes| ())
     }
 
     fn split(stream: GuardedConnection) -> (BoxRead, BoxWrite) {
@@ -275,8 +264,7 @@ mod tests {
     async fn a_silent_stream_is_closed_in_time() {
         let guard = AcceptGuard::default();
         let (near, _far) = pair().await;
-        let (stream, fate) =
-            guard.guard(near, None, "a".into(), true, Duration::from_millis(50), ignore());
+        let (stream, fate) = guard.guard(near, None, "a".into(), None, Duration::from_millis(50));
         let (mut read, _write) = split(stream);
         assert_eq!(refused(&mut read).await, io::ErrorKind::TimedOut);
         drop(read);
@@ -288,7 +276,7 @@ mod tests {
     async fn input_before_authentication_is_limited() {
         let guard = AcceptGuard::default();
         let (near, mut far) = pair().await;
-        let (stream, _fate) = guard.guard(near, None, "a".into(), true, LONG, ignore());
+        let (stream, _fate) = guard.guard(near, None, "a".into(), None, LONG);
         let (mut read, _write) = split(stream);
         far.write_all(&vec![7; 4 * EARLY_BYTES_MAX]).await.unwrap();
         assert_eq!(refused(&mut read).await, io::ErrorKind::InvalidData);
@@ -298,9 +286,9 @@ mod tests {
     async fn a_ready_stream_has_no_limits() {
         let guard = AcceptGuard::default();
         let (near, mut far) = pair().await;
-        let (stream, fate) = guard.guard(near, None, "a".into(), false, LONG, ignore());
+        let (stream, fate) = guard.guard(near, None, "a".into(), far.local_addr().ok(), LONG);
         let (mut read, _write) = split(stream);
-        guard.pass("a");
+        assert_eq!(guard.pass("a"), far.local_addr().ok());
         far.write_all(&vec![7; 4 * EARLY_BYTES_MAX]).await.unwrap();
         let mut bytes = vec![0; 4 * EARLY_BYTES_MAX];
         read.read_exact(&mut bytes).await.unwrap();
@@ -313,7 +301,7 @@ mod tests {
         let mut streams = Vec::new();
         for count in 0..=WAITING_MAX {
             let (near, far) = pair().await;
-            let (stream, _fate) = guard.guard(near, None, count.to_string(), true, LONG, ignore());
+            let (stream, _fate) = guard.guard(near, None, count.to_string(), None, LONG);
             streams.push((split(stream), far));
         }
         assert_eq!(guard.waiting(), WAITING_MAX);

@@ -1,16 +1,15 @@
-//! Connection to another node: shared by `ractor_cluster`, which authenticates it, and the link,
-//! which exchanges frames.
+//! Connection to another node: an encrypted byte stream whose writes never wait.
 //!
-//! Frames do not pass through the library: `ReadHalf` removes them from its input, and the link
-//! adds them between its messages. See `cast_format` for the format.
+//! `ractor_cluster` gets the halves of a control connection, and a session those of a bulk connection.
 
+use std::future::poll_fn;
 use std::io;
 use std::ops::RangeInclusive;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll, ready};
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -18,7 +17,6 @@ use tokio::sync::Notify;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
-use super::cast_format::{self, Next};
 use super::encryption::Tls;
 
 /// Free space in the buffer before each read, in bytes.
@@ -33,9 +31,6 @@ const KEPT_BYTES_MAX: usize = 64 * 1024;
 const TLS_RECORDS: RangeInclusive<u8> = 0x14..=0x17;
 /// Answer to a peer that encrypts, which then knows that this node does not: an empty message.
 const NOT_ENCRYPTED: [u8; 8] = [0; 8];
-
-/// Function that receives the frames of a connection, in order.
-pub(super) type FrameHandler = Arc<dyn Fn(Bytes) + Send + Sync>;
 
 /// Limits of a connection until its session is ready. Dropping them completes its
 /// `HandshakeOutcome`.
@@ -70,34 +65,30 @@ impl HandshakeLimits {
     }
 }
 
-/// Splits a connection into the halves for `ractor_cluster`. The link sends through the `Wire`.
-/// Without `tls`, the connection is not encrypted.
+/// Splits a connection into its halves. Without `tls`, the connection is not encrypted. Without
+/// `early`, the caller limits the handshake.
 pub(super) fn split(
     stream: TcpStream,
     tls: Option<Tls>,
-    early: HandshakeLimits,
-    receive: FrameHandler,
-) -> (ReadHalf, WriteHalf, Weak<Wire>) {
+    early: Option<HandshakeLimits>,
+) -> (ReadHalf, WriteHalf) {
     let (read, write) = stream.into_split();
     let tls = tls.map(Arc::new);
     let unsent = Mutex::default();
     let wire = Arc::new(Wire { write, tls: tls.clone(), unsent, closed: Notify::new() });
-    let sender = Arc::downgrade(&wire);
     let reading = ReadHalf {
         read,
         tls,
-        wire: Weak::clone(&sender),
-        early: Some(early),
+        wire: Arc::downgrade(&wire),
+        early,
         sealed: BytesMut::new(),
         buffer: BytesMut::new(),
-        foreign: 0,
-        waiting: Vec::new(),
-        receive,
+        has_begun: false,
     };
-    (reading, WriteHalf(wire), sender)
+    (reading, WriteHalf(wire))
 }
 
-/// Reading half. Passes frames to the link, and all other messages to `ractor_cluster`.
+/// Reading half.
 pub(super) struct ReadHalf {
     read: OwnedReadHalf,
     tls: Option<Arc<Tls>>,
@@ -107,40 +98,26 @@ pub(super) struct ReadHalf {
     /// Received bytes before their decryption.
     sealed: BytesMut,
     buffer: BytesMut,
-    /// Number of next bytes that belong to a message of the library.
-    foreign: usize,
-    /// Frames that arrived before the session was ready.
-    waiting: Vec<Bytes>,
-    receive: FrameHandler,
+    /// Whether the first bytes have arrived.
+    has_begun: bool,
 }
 
 impl ReadHalf {
-    /// Removes the frames at the beginning of the buffer.
-    fn take_frames(&mut self) {
-        while self.foreign == 0 {
-            match cast_format::next(&self.buffer) {
-                Some(Next::Frame(at)) => {
-                    let mut frame = self.buffer.split_to(at.end).freeze();
-                    frame.advance(at.start);
-                    match self.early {
-                        Some(_) => self.waiting.push(frame),
-                        None => (self.receive)(frame),
-                    }
-                }
-                Some(Next::Other(length)) => self.foreign = length,
-                None => return,
+    /// Reads exactly `count` bytes, without a copy. The caller limits `count`.
+    pub(super) async fn next_bytes(&mut self, count: usize) -> io::Result<Bytes> {
+        while self.buffer.len() < count {
+            if poll_fn(|context| self.poll_more(context)).await? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
             }
         }
+        Ok(self.buffer.split_to(count).freeze())
     }
 
     /// Reads more bytes. Returns 0 at the end of the connection.
     fn poll_more(&mut self, context: &mut Context<'_>) -> Poll<io::Result<usize>> {
         if let Some(early) = &mut self.early {
             match early.poll_over(context) {
-                Poll::Ready(Ok(())) => {
-                    self.early = None;
-                    self.waiting.drain(..).for_each(|frame| (self.receive)(frame));
-                }
+                Poll::Ready(Ok(())) => self.early = None,
                 Poll::Ready(Err(broken)) => return Poll::Ready(Err(broken)),
                 Poll::Pending => {}
             }
@@ -152,6 +129,7 @@ impl ReadHalf {
             early.bytes_left = early.bytes_left.saturating_sub(read);
         }
         self.open()?;
+        self.has_begun = true;
         Poll::Ready(Ok(read))
     }
 
@@ -181,9 +159,9 @@ impl ReadHalf {
 
     /// Refuses a peer that encrypts, while this node does not.
     fn check_plain(&self) -> io::Result<bool> {
-        let is_next = self.early.is_some() && self.foreign == 0;
+        let is_start = self.early.is_some() && !self.has_begun;
         match self.buffer.first() {
-            Some(first) if is_next && TLS_RECORDS.contains(first) => {
+            Some(first) if is_start && TLS_RECORDS.contains(first) => {
                 Err(io::Error::new(io::ErrorKind::PermissionDenied, "the peer encrypts"))
             }
             _ => Ok(false),
@@ -197,18 +175,10 @@ impl AsyncRead for ReadHalf {
         context: &mut Context<'_>,
         out: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        loop {
-            self.take_frames();
-            let ready = self.foreign.min(self.buffer.len()).min(out.remaining());
-            if ready > 0 {
-                out.put_slice(&self.buffer.split_to(ready));
-                self.foreign -= ready;
-                return Poll::Ready(Ok(()));
-            }
-            if ready!(self.poll_more(context))? == 0 {
-                return Poll::Ready(Ok(()));
-            }
-        }
+        while self.buffer.is_empty() && ready!(self.poll_more(context))? > 0 {}
+        let count = self.buffer.len().min(out.remaining());
+        out.put_slice(&self.buffer.split_to(count));
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -305,12 +275,17 @@ fn clear(bytes: &mut Vec<u8>) {
     }
 }
 
-/// Writing half for `ractor_cluster`. The connection closes when it is dropped.
+/// Writing half. The connection closes when it is dropped.
 ///
-/// The library writes only complete messages, each batch with one call. So the link can add frames
-/// between the calls. Each call accepts all bytes, so a peer that does not read cannot block the
-/// library's task, which would then keep the connection open.
+/// Each call accepts all bytes. So a peer that does not read cannot block the task of
+/// `ractor_cluster`, which would then keep the connection open.
 pub(super) struct WriteHalf(Arc<Wire>);
+
+impl WriteHalf {
+    pub(super) const fn wire(&self) -> &Arc<Wire> {
+        &self.0
+    }
+}
 
 impl AsyncWrite for WriteHalf {
     fn poll_write(
@@ -342,21 +317,19 @@ mod tests {
 
     use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;
-    use tokio::sync::mpsc;
 
     use super::super::encryption::Encryption;
     use super::*;
 
     const LONG: Duration = Duration::from_secs(30);
-    /// A message of the library: the length 2, and a field that is not for links.
-    const PING: [u8; 10] = [0, 0, 0, 0, 0, 0, 0, 2, 0x1a, 0];
+    /// Bytes that begin like a message without encryption.
+    const PLAIN: [u8; 10] = [0; 10];
 
     struct LocalEnd {
         reading: ReadHalf,
         writing: WriteHalf,
         wire: Weak<Wire>,
-        pass: oneshot::Sender<()>,
-        frames: mpsc::UnboundedReceiver<Bytes>,
+        _pass: oneshot::Sender<()>,
     }
 
     /// Returns the two ends of a connection: the one that has accepted it, and the dialing one.
@@ -373,10 +346,9 @@ mod tests {
         let (settle, fate) = oneshot::channel();
         let deadline = Box::pin(tokio::time::sleep(LONG));
         let early = HandshakeLimits { passed, deadline, bytes_left: EARLY_BYTES_MAX, settle };
-        let (received, frames) = mpsc::unbounded_channel();
-        let receive = Arc::new(move |frame| drop(received.send(frame)));
-        let (reading, writing, wire) = split(stream, tls, early, receive);
-        (LocalEnd { reading, writing, wire, pass, frames }, fate)
+        let (reading, writing) = split(stream, tls, Some(early));
+        let wire = Arc::downgrade(writing.wire());
+        (LocalEnd { reading, writing, wire, _pass: pass }, fate)
     }
 
     async fn pair() -> (LocalEnd, TcpStream) {
@@ -394,7 +366,7 @@ mod tests {
             let (other, dialing) = streams().await;
             let (mut other, _) = begin(other, tls(false));
             let (mut dialing, fate) = begin(dialing, tls(true));
-            dialing.writing.write_all(&PING).await.unwrap();
+            dialing.writing.write_all(&PLAIN).await.unwrap();
             let answering = tokio::spawn(async move { other.reading.read_u8().await });
             let refused = dialing.reading.read_u8().await.unwrap_err();
             assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
@@ -403,41 +375,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn frames_wait_until_the_session_is_ready_and_keep_their_order() {
+    async fn bytes_that_wait_for_the_peer_keep_their_order() {
         let (mut near, mut far) = pair().await;
-        let mut bytes = Vec::new();
-        cast_format::append(&mut bytes, 1, b"first");
-        bytes.extend(PING);
-        cast_format::append(&mut bytes, 1, b"second");
-        far.write_all(&bytes).await.unwrap();
-        let mut message = [0; PING.len()];
-        near.reading.read_exact(&mut message).await.unwrap();
-        assert_eq!(message, PING);
-        assert!(near.frames.try_recv().is_err(), "the peer is not authenticated yet");
-        near.pass.send(()).unwrap();
-        // A frame that arrives in several pieces, and a message after it.
-        let mut third = Vec::new();
-        cast_format::append(&mut third, 1, &[7; 100_000]);
-        third.extend(PING);
-        let (sent, read) =
-            tokio::join!(far.write_all(&third), near.reading.read_exact(&mut message));
-        assert!(sent.is_ok() && read.is_ok() && message == PING);
-        for expected in [&b"first"[..], b"second", &[7; 100_000]] {
-            assert_eq!(near.frames.try_recv().unwrap(), expected);
-        }
-    }
-
-    #[tokio::test]
-    async fn frames_are_sent_between_the_messages_of_the_library() {
-        const ROUNDS: usize = 200;
-        let (mut near, mut far) = pair().await;
-        let wire = near.wire.upgrade().unwrap();
         let mut expected = Vec::new();
-        for _ in 0..ROUNDS {
-            near.writing.write_all(&PING).await.unwrap();
-            wire.send(|out| cast_format::append(out, 1, &[9; 60_000])).unwrap();
-            expected.extend(PING);
-            cast_format::append(&mut expected, 1, &[9; 60_000]);
+        for round in 0..200 {
+            near.writing.write_all(&[round; 60_000]).await.unwrap();
+            expected.extend_from_slice(&[round; 60_000]);
         }
         let mut read = vec![0; expected.len()];
         let reading = tokio::time::timeout(LONG / 3, far.read_exact(&mut read));

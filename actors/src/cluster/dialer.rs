@@ -1,4 +1,4 @@
-//! Dialer: opens one connection to a peer, within a timeout.
+//! Dialer: opens one control connection to a peer, within a timeout.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -23,9 +23,9 @@ pub(super) async fn dial(shared: Arc<SharedState>, node: NodeId, address: String
     match connected {
         Ok(Ok(stream)) => {
             let Ok(tls) = shared.begin(true) else { return };
-            let (ready, receive) = (shared.timing.ready, shared.receiver());
-            let label = shared.label(node);
-            let (stream, fate) = shared.guard.guard(stream, tls, label, false, ready, receive);
+            let Ok(dialed) = stream.peer_addr() else { return };
+            let (label, ready) = (shared.label(node), shared.timing.ready);
+            let (stream, fate) = shared.guard.guard(stream, tls, label, Some(dialed), ready);
             shared.hand_over(stream, false);
             // Completes when the session is ready and when it has failed. The node server reports
             // which of the two has happened, but does not know nodes with another cookie.

@@ -1,8 +1,7 @@
-//! Frame receiver: the only actor of this node that other nodes can reach. They address their frames
-//! to it.
+//! Frame receiver: takes the frames of nodes that run an earlier release.
 //!
-//! `connection` passes these frames directly to the link of their sender. Only messages with unknown
-//! fields take the way through `ractor_cluster` and this actor.
+//! These nodes have no control actor and no bulk connection. Both ends send all frames as casts
+//! through `ractor_cluster`.
 
 use std::sync::Arc;
 
@@ -39,7 +38,7 @@ impl Actor for FrameReceiver {
         bytes: Vec<u8>,
         shared: &mut Arc<SharedState>,
     ) -> Result<(), ActorProcessingErr> {
-        shared.receive(bytes.into());
+        shared.receive(bytes.into(), None);
         Ok(())
     }
 }

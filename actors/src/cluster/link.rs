@@ -3,28 +3,26 @@
 //! Owns      the sessions with its peer, the choice of the current one, and the count of received
 //!           bytes.
 //! Promises  between `up` and `down`, packets of one class arrive in order and without gaps.
-//! Never     blocks, and never stops a remote actor, because that would end the whole session.
+//! Never     blocks, because it shares its thread with a shard worker.
 //! Fails by  ending all its sessions. A new link replaces it, and both ends start over.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, ActorStatus};
-use ractor_cluster::{NodeSessionMessage, RactorMessage};
+use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef};
+use ractor_cluster::RactorMessage;
 
-use super::cast_format;
-use super::connection::Wire;
+use super::bulk_connection::BulkConnection;
 use super::dialer::dial;
 use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
-use super::frame_receiver;
 use super::rules::{Class, Confirmations, Detector, Handshake, Health, Redial};
-use super::send_buffer::SendBuffer;
+use super::send_buffer::{Route, SendBuffer};
+use super::session::{ControlConnection, Position, Session};
 use super::shared_state::SharedState;
 use super::substitute_heartbeat::SubstituteHeartbeat;
 use crate::ids::BootId;
-use crate::packet::Packet;
 
 /// Number of connections after which the log says that two nodes use the same number. A node that
 /// restarts at once may be rejected before its earlier connection is known to be dead.
@@ -37,10 +35,14 @@ pub(super) enum Msg {
     Flush,
     /// Packets that can wait have waited long enough.
     FlushDue,
-    /// A frame has arrived from the peer.
-    Arrived { head: Head, bytes: Bytes },
-    /// A session with the peer is ready.
-    SessionReady { session: ActorRef<NodeSessionMessage>, boot: BootId, wire: Weak<Wire> },
+    /// A frame has arrived from the peer. With a position, it waits for the frames before it.
+    Arrived { head: Head, bytes: Bytes, position: Option<Position> },
+    /// A control connection with the peer is ready.
+    SessionReady(ControlConnection),
+    /// This node has opened the bulk connection of a session.
+    BulkDialed(ActorId, Box<BulkConnection>),
+    /// A process of the peer has opened a bulk connection with a valid ticket.
+    BulkAccepted(BootId, Box<BulkConnection>),
     /// A session has ended.
     SessionLost(ActorId),
     /// The node server has failed, and all sessions with it.
@@ -92,15 +94,6 @@ pub(super) struct State {
     rivals: u32,
 }
 
-struct Session {
-    actor: ActorRef<NodeSessionMessage>,
-    boot: BootId,
-    /// Frame receiver of the peer: a remote actor, which must never be stopped from here.
-    router: ActorCell,
-    /// Sending side of the connection.
-    wire: Weak<Wire>,
-}
-
 impl Actor for Link {
     type Msg = Msg;
     type State = State;
@@ -146,8 +139,11 @@ impl Actor for Link {
                 state.buffer.waited();
                 state.flush();
             }
-            Msg::Arrived { head, bytes } => state.arrived(&head, &bytes),
-            Msg::SessionReady { session, boot, wire } => state.session_ready(session, boot, wire),
+            Msg::Arrived { head, bytes, position: None } => state.arrived(&head, &bytes),
+            Msg::Arrived { head, bytes, position: Some(at) } => state.reorder(at, head, bytes),
+            Msg::SessionReady(connection) => state.session_ready(connection),
+            Msg::BulkDialed(id, bulk) => state.attach(*bulk, |session| session.id() == id),
+            Msg::BulkAccepted(boot, bulk) => state.attach(*bulk, |session| session.expects(boot)),
             Msg::SessionLost(id) => state.session_lost(id),
             Msg::AllLost => state.all_lost(),
             Msg::CookieDiffers => state.redial.refused(state.shared.now()),
@@ -169,15 +165,28 @@ impl State {
     fn flush(&mut self) {
         let mut frames = self.buffer.take();
         let mut last = None;
-        for (class, frame) in &mut frames {
-            let head = self.head(Kind::Packets(*class));
-            frame::stamp(frame, &head);
+        for packed in &mut frames {
+            let head = self.head(Kind::Packets(packed.class));
+            frame::stamp(&mut packed.bytes, &head);
             last = Some(head);
         }
-        self.cast(frames.iter().map(|(_, frame)| &**frame));
-        if let (Some(head), Some(session)) = (last, self.sessions.last()) {
-            let (wire, to) = (session.wire.clone(), session.router.get_id().pid());
-            self.buffer.sent(frames, self.shared.now(), SubstituteHeartbeat { wire, to, head });
+        let (Some(head), Some(session)) = (last, self.sessions.last_mut()) else { return };
+        session.send(frames.iter().map(|packed| (packed.route, &*packed.bytes)));
+        if let Some(to) = session.destination() {
+            self.buffer.sent(frames, self.shared.now(), SubstituteHeartbeat { to, head });
+        }
+    }
+
+    /// Handles a frame and those that have waited for it, unless an earlier one is missing.
+    fn reorder(&mut self, position: Position, head: Head, bytes: Bytes) {
+        let Position { ticket, sequence } = position;
+        let Some(at) = self.sessions.iter().position(|session| session.has_ticket(ticket)) else {
+            self.buffer.count(|counts| counts.stale += 1);
+            return;
+        };
+        self.sessions[at].receive(sequence, head, bytes);
+        while let Some((head, bytes)) = self.sessions[at].next_frame() {
+            self.arrived(&head, &bytes);
         }
     }
 
@@ -252,8 +261,7 @@ impl State {
     fn confirm(&mut self) {
         self.flush();
         if self.confirmations.is_due() {
-            let head = self.head(Kind::Credit);
-            self.cast([&*frame::bare(&head, None)].into_iter());
+            self.send_bare(Kind::Credit, None);
         }
     }
 
@@ -273,14 +281,10 @@ impl State {
         !self.sessions.is_empty() && !is_known && is_lively
     }
 
-    fn session_ready(
-        &mut self,
-        actor: ActorRef<NodeSessionMessage>,
-        boot: BootId,
-        wire: Weak<Wire>,
-    ) {
+    fn session_ready(&mut self, connection: ControlConnection) {
+        let boot = connection.boot;
         if self.is_rival(boot) {
-            actor.stop(Some("the node is already connected".to_owned()));
+            connection.actor.stop(Some("the node is already connected".to_owned()));
             self.rivals = self.rivals.saturating_add(1);
             if self.rivals == RIVALS_LOGGED {
                 tracing::error!(
@@ -291,13 +295,7 @@ impl State {
             }
             return;
         }
-        let name = frame_receiver::name(boot);
-        let router = actor
-            .get_children()
-            .into_iter()
-            .find(|child| child.get_name().as_deref() == Some(&*name));
-        let Some(router) = router else {
-            actor.stop(Some("peer has no frame receiver".to_owned()));
+        let Some(new) = Session::start(connection, self.shared.clone(), self.buffer.clone()) else {
             return;
         };
         // Sessions with an earlier process of the peer are dead, even if their connections seem
@@ -307,17 +305,26 @@ impl State {
             .into_iter()
             .partition(|session| session.boot == boot);
         for session in old {
-            session.actor.stop(Some("peer has restarted".to_owned()));
+            session.stop("peer has restarted");
         }
         self.rivals = 0;
         self.sessions = same;
-        self.sessions.push(Session { actor, boot, router, wire });
+        self.sessions.push(new);
         self.session_changed();
     }
 
+    /// Gives a bulk connection to its session. Closes it if the session has ended.
+    fn attach(&mut self, connection: BulkConnection, is_owner: impl Fn(&Session) -> bool) {
+        let Some(at) = self.sessions.iter().rposition(is_owner) else { return };
+        self.sessions[at].attach(connection);
+        if at + 1 == self.sessions.len() {
+            self.session_changed();
+        }
+    }
+
     fn session_lost(&mut self, id: ActorId) {
-        let current = self.sessions.last().map(|session| session.actor.get_id());
-        self.sessions.retain(|session| session.actor.get_id() != id);
+        let current = self.sessions.last().map(Session::id);
+        self.sessions.retain(|session| session.id() != id);
         match (current == Some(id), self.sessions.is_empty()) {
             (true, true) => self.all_lost(),
             (true, false) => self.session_changed(),
@@ -330,7 +337,10 @@ impl State {
         self.go_down();
         self.is_replaceable = false;
         self.handshake.opened(self.buffer.next_generation());
-        self.detector.opened(self.shared.now());
+        // The peer cannot send a frame before the bulk connection is open.
+        let is_opening = self.sessions.last().is_some_and(Session::is_opening);
+        let grace = if is_opening { self.shared.timing.bulk_open() } else { Duration::ZERO };
+        self.detector.opened(self.shared.now() + grace);
         self.clock = None;
         self.say_hello();
     }
@@ -372,22 +382,21 @@ impl State {
         tracing::warn!(node = %self.buffer.node, "peer is silent: closing the connection");
         self.buffer.count(|counts| counts.reaped += 1);
         for session in &self.sessions {
-            session.actor.stop(Some("peer is silent".to_owned()));
+            session.stop("peer is silent");
         }
         self.all_lost();
     }
 
     fn beat(&mut self) {
-        let beat = Packet::Beat(self.shared.inbound.beat());
+        let beat = self.shared.inbound.beat();
         // A heartbeat is refused only if the peer receives nothing at all. The failure detector
         // then ends the session.
-        let _ = self.buffer.send(Class::Control, &[beat]);
+        let _ = self.buffer.send_heartbeat(beat);
     }
 
     fn say_hello(&mut self) {
         let hello = Hello { cluster: self.shared.cluster.as_str().into(), to: self.buffer.node };
-        let head = self.head(Kind::Hello);
-        self.cast([&*frame::bare(&head, Some(&hello))].into_iter());
+        self.send_bare(Kind::Hello, Some(&hello));
         self.buffer.count(|counts| counts.frames_out += 1);
     }
 
@@ -401,7 +410,8 @@ impl State {
         self.redial.begun(now, chance());
         let dialling = dial(self.shared.clone(), self.buffer.node, address);
         let link = self.myself.clone();
-        tokio::spawn(async move {
+        // A socket belongs to the runtime that opens it, and this one must not wait for a worker.
+        self.shared.runtime.spawn(async move {
             dialling.await;
             // Sending fails only if this link has been replaced. The new link schedules its own
             // attempts.
@@ -434,19 +444,11 @@ impl State {
         }
     }
 
-    /// Sends frames to the frame receiver of the peer.
-    fn cast<'a>(&self, frames: impl ExactSizeIterator<Item = &'a [u8]>) {
-        let Some(session) = self.sessions.last().filter(|_| frames.len() > 0) else {
-            return;
-        };
-        if session.router.get_status() >= ActorStatus::Stopping {
-            // The peer's frame receiver has ended. The peer starts a new one, which needs a new
-            // session.
-            session.actor.stop(Some("frame receiver of the peer has ended".to_owned()));
-        } else if let Some(wire) = session.wire.upgrade() {
-            let to = session.router.get_id().pid();
-            // If the connection is broken, its session ends.
-            let _ = wire.send(|out| frames.for_each(|frame| cast_format::append(out, to, frame)));
+    /// Sends a frame without packets.
+    fn send_bare(&mut self, kind: Kind, hello: Option<&Hello>) {
+        let frame = frame::bare(&self.head(kind), hello);
+        if let Some(session) = self.sessions.last_mut() {
+            session.send(std::iter::once((Route::Bulk, &*frame)));
         }
     }
 }

@@ -1,11 +1,12 @@
-//! Link supervisor: starts and restarts the node server, frame receiver, accept guard and links.
+//! Link supervisor: starts and restarts the node server, its actors, the accept guard and the links.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use ractor::registry::pid_registry;
 use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, SpawnErr, SupervisionEvent};
 use ractor_cluster::node::{NodeConnectionMode, NodeServerSessionInformation};
 use ractor_cluster::{
@@ -15,11 +16,12 @@ use ractor_cluster::{
 use tokio::net::TcpListener;
 
 use super::accept_guard::Acceptor;
-use super::connection::Wire;
+use super::control::{self, Control};
 use super::frame::FRAME_BYTES_MAX;
 use super::frame_receiver::{self, FrameReceiver};
 use super::link::{self, Link};
 use super::rules::CookieCheck;
+use super::session::ControlConnection;
 use super::shared_state::SharedState;
 use crate::ids::NodeId;
 use crate::restart::{Restarts, Verdict};
@@ -47,8 +49,9 @@ pub(super) enum Msg {
     Opened(ActorId),
     /// The peer of a session has proved that it knows the cookie.
     Authenticated(Box<NodeServerSessionInformation>),
-    /// A session is authenticated, and each end knows the frame receiver of the other.
-    Ready(Box<NodeServerSessionInformation>, Weak<Wire>),
+    /// A session is authenticated, and each end knows the actors of the other. Has the address of
+    /// the peer if this node has dialed it.
+    Ready(Box<NodeServerSessionInformation>, Option<SocketAddr>),
     /// A session has ended.
     Gone(Box<NodeServerSessionInformation>),
     /// A connection has failed, because this node has another cookie.
@@ -95,6 +98,7 @@ pub(super) struct State {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Child {
     Server,
+    Control,
     FrameReceiver,
     Acceptor,
     Link(NodeId),
@@ -128,6 +132,7 @@ impl Actor for Supervisor {
             restarts: Restarts::new(RESTARTS_MAX, RESTART_WINDOW),
             shared: arguments.shared,
         };
+        state.start(Child::Control).await?;
         state.start(Child::FrameReceiver).await?;
         state.start(Child::Server).await?;
         let links: Vec<_> = state.addresses.keys().copied().collect();
@@ -147,7 +152,7 @@ impl Actor for Supervisor {
         match message {
             Msg::Opened(id) => drop(state.opened.insert(id, state.shared.now())),
             Msg::Authenticated(session) => state.authenticated(&session),
-            Msg::Ready(session, wire) => state.ready(&session, wire),
+            Msg::Ready(session, dialed) => state.ready(&session, dialed),
             Msg::Gone(session) => state.gone(&session),
             Msg::OtherCookie(node) => state.other_cookie(node),
             Msg::Peers(peers) => state.set_peers(peers).await?,
@@ -196,7 +201,7 @@ impl State {
                     buffer.tell(link::Msg::AllLost);
                 }
             }
-            Child::FrameReceiver => self.stop_sessions(|_| true),
+            Child::Control | Child::FrameReceiver => self.stop_sessions(|_| true),
             Child::Link(dead) => self.stop_sessions(|node| node == dead),
             Child::Acceptor => {}
         }
@@ -214,6 +219,10 @@ impl State {
         let me = self.myself.get_cell();
         let shared = self.shared.clone();
         let cell = match child {
+            Child::Control => {
+                let name = Some(control::name(shared.boot));
+                Actor::spawn_linked(name, Control, shared, me).await?.0.get_cell()
+            }
             Child::FrameReceiver => {
                 let name = Some(frame_receiver::name(shared.boot));
                 let (receiver, _) = Actor::spawn_linked(name, FrameReceiver, shared, me).await?;
@@ -228,7 +237,10 @@ impl State {
             Child::Link(node) => {
                 let (buffer, addresses) = (shared.add_peer(node), self.addresses_of(node));
                 let arguments = link::Arguments { shared, buffer, addresses };
-                let (link, _) = Actor::spawn_linked(None, Link, arguments, me).await?;
+                let starting = Actor::spawn_linked(None, Link, arguments, me);
+                let started = self.shared.lane(node).spawn(starting).await;
+                let (link, _) =
+                    started.map_err(|ended| SpawnErr::StartupFailed(ended.into()))??;
                 link.get_cell()
             }
         };
@@ -314,11 +326,14 @@ impl State {
         }
     }
 
-    fn ready(&mut self, session: &NodeServerSessionInformation, wire: Weak<Wire>) {
+    fn ready(&mut self, session: &NodeServerSessionInformation, dialed: Option<SocketAddr>) {
         if let Some((buffer, boot)) = self.shared.peer_of(session) {
             let actor = session.actor.clone();
+            // The library would wake each session for every mailbox actor that starts or stops. The
+            // peer needs no such news, because a restart of an announced actor ends the session.
+            pid_registry::demonitor(actor.get_id());
             self.sessions.insert(actor.get_id(), (buffer.node, actor.clone()));
-            buffer.tell(link::Msg::SessionReady { session: actor, boot, wire });
+            buffer.tell(link::Msg::SessionReady(ControlConnection { actor, boot, dialed }));
             return;
         }
         self.shared.refused.fetch_add(1, Ordering::Relaxed);
@@ -395,9 +410,9 @@ impl NodeEventSubscription for Events {
     }
 
     fn node_session_ready(&self, session: NodeServerSessionInformation) {
-        let wire = self.shared.guard.pass(&session.peer_addr);
+        let dialed = self.shared.guard.pass(&session.peer_addr);
         // Sending fails only if the supervisor has ended. Its children then end, too.
-        let _ = self.supervisor.cast(Msg::Ready(Box::new(session), wire));
+        let _ = self.supervisor.cast(Msg::Ready(Box::new(session), dialed));
     }
 
     fn node_session_disconnected(&self, session: NodeServerSessionInformation) {

@@ -1,7 +1,7 @@
 //! Links between nodes: authenticated connections that carry all packets.
 //!
-//! Owns      the `ractor_cluster` node server, the frame receiver, and a `Link` actor per peer. They
-//!           share the thread of a single shard worker, and otherwise have one of their own.
+//! Owns      the `ractor_cluster` node server and the actors that other nodes address, on a thread of
+//!           their own. Also a `Link` actor per peer, on the thread of a shard worker.
 //! Promises  between `up` and `down`, packets of one class arrive in order and without gaps.
 //!           Unconfirmed bytes to a peer are limited, and further packets are refused. A silent
 //!           peer is disconnected within about a second and dialed until it is back.
@@ -10,7 +10,15 @@
 //! Fails by  losing unconfirmed packets when a session ends. `down` reports the loss, and `up`
 //!           reports the next session.
 //!
-//! A *session* is one connection with its state in `ractor_cluster`. A link outlives its sessions.
+//! A link outlives its *sessions*. Each session has two connections to the same port:
+//!
+//! - The *control connection* belongs to `ractor_cluster`. It carries calls between actors
+//!   (`control`): settings, cluster map, incarnations, changes of leadership, and drains.
+//! - The *bulk connection* carries all other packets, of all three classes (`bulk_connection`). A
+//!   ticket from the control connection admits it.
+//!
+//! The receiver handles the frames of both in the order of the sender (`reorder_buffer`). A node of
+//! an earlier release has only the control connection, and gets casts (`frame_receiver`).
 //!
 //! This module adds protections that `ractor_cluster` lacks. The library detects a killed peer at
 //! once, but never a silent one. Its queues are unbounded, and it returns `Ok` for packets that it
@@ -18,20 +26,24 @@
 //! logs payloads, so keep it at `info` or above.
 
 mod accept_guard;
-mod cast_format;
+mod bulk_connection;
 mod connection;
+mod control;
 mod dialer;
 mod encryption;
 pub mod frame;
 mod frame_receiver;
 mod link;
 mod links;
+mod reorder_buffer;
 pub mod rules;
 mod send_buffer;
+mod session;
 mod shared_state;
 mod substitute_heartbeat;
 #[cfg(test)]
 mod tests;
+mod tickets;
 mod unlinked_lookup;
 
 use std::collections::BTreeMap;
@@ -74,11 +86,13 @@ pub struct LinksConfig {
     pub peers: Vec<(NodeId, String)>,
     /// Intervals and timeouts of the links.
     pub timing: Timing,
-    /// Runtime for the links. Without it, they start a thread of their own.
-    pub runtime: Option<Handle>,
+    /// Runtimes of the shard workers, over which the links are spread by peer. If there is none, the
+    /// links share the thread of `ractor_cluster`.
+    pub lanes: Vec<Handle>,
 }
 
-/// Receiver of packets and link events. Calls run on the runtime of the links and must not block.
+/// Receiver of packets and link events. Calls must not block. They are in order for one peer, and can
+/// run at the same time for different peers.
 pub trait Inbound: Send + Sync + 'static {
     /// Handles packets of one class from a peer, in the order in which they were sent.
     fn packets(&self, from: NodeId, packets: Vec<Packet>);
@@ -159,6 +173,8 @@ pub struct PeerStatus {
     pub frames_in: u64,
     /// Number of frames sent to the peer.
     pub frames_out: u64,
+    /// Number of calls with reports that the peer has answered.
+    pub reports: u64,
     /// Number of packets received from the peer.
     pub packets_in: u64,
     /// Number of received packets that could not be decoded.
@@ -198,14 +214,10 @@ impl Links {
     ) -> Result<Self, LinksError> {
         let (say, started) = oneshot::channel();
         let lookup = Lookup::new(&config.cookie)?;
-        if let Some(runtime) = config.runtime.clone() {
-            runtime.spawn(run(config, lookup, inbound, supervisor, say));
-        } else {
-            std::thread::Builder::new()
-                .name("links".to_owned())
-                .spawn(move || thread(config, lookup, inbound, supervisor, say))
-                .map_err(LinksError::Thread)?;
-        }
+        std::thread::Builder::new()
+            .name("links".to_owned())
+            .spawn(move || thread(config, lookup, inbound, supervisor, say))
+            .map_err(LinksError::Thread)?;
         let links = started.await.unwrap_or(Err(LinksError::Ended))?;
         tokio::spawn(substitute_heartbeat::run(Arc::downgrade(&links.shared)));
         Ok(links)
@@ -313,18 +325,10 @@ async fn run(
     supervisor: Option<ActorCell>,
     say: StartReply,
 ) {
+    let shared = Arc::new(shared_state::SharedState::new(&config, lookup, inbound));
     let me = config.me;
     let others = config.peers.into_iter().filter(|(node, _)| *node != me);
     let addresses: BTreeMap<_, _> = others.collect();
-    let shared = Arc::new(shared_state::SharedState::new(
-        me,
-        config.boot,
-        config.cluster,
-        lookup,
-        config.encrypts,
-        config.timing,
-        inbound,
-    ));
     let arguments = links::Arguments {
         shared: shared.clone(),
         cookie: config.cookie,
@@ -348,8 +352,6 @@ async fn run(
     // The handle completes however the supervisor ends: by a stop, a failure or a kill.
     let _ = handle.await;
     for send_buffer in shared.buffers() {
-        if send_buffer.close() {
-            shared.inbound.down(send_buffer.node);
-        }
+        send_buffer.close();
     }
 }

@@ -36,6 +36,19 @@ impl Default for Timing {
     }
 }
 
+impl Timing {
+    /// Returns the deadline of a call. It is longer than `suspect`, so that a silent peer is logged
+    /// as such.
+    pub(super) fn call(&self) -> Duration {
+        self.suspect + self.ready * 2
+    }
+
+    /// Returns the timeout for opening a bulk connection, including the call for its ticket.
+    pub(super) fn bulk_open(&self) -> Duration {
+        self.connect + self.ready
+    }
+}
+
 /// Result of the failure detector.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Health {
@@ -230,7 +243,7 @@ impl CookieCheck {
 /// Priority class of packets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Heartbeats and votes: small, and sent before all others.
+    /// Reports, heartbeats and votes: small, and sent before all others.
     Control,
     /// Client messages and all related traffic.
     Normal,

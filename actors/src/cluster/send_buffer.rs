@@ -18,11 +18,42 @@ use super::rules::{Class, Credit};
 use super::substitute_heartbeat::SubstituteHeartbeat;
 use super::{PeerStatus, Refused};
 use crate::ids::{BootId, NodeId};
-use crate::packet::Packet;
+use crate::packet::{Beat, Packet};
 
 /// Maximum time for which packets that can wait stay in the buffer. A frame of their own would cost
 /// several system calls at both ends.
 const COMPANY: Duration = Duration::from_millis(5);
+
+/// Way of a frame to a peer that has both connections.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Route {
+    /// A call through `ractor_cluster`.
+    Call,
+    /// The bulk connection.
+    #[default]
+    Bulk,
+}
+
+impl Route {
+    /// Returns `Call` for reports, which describe the sending node or the cluster.
+    fn of(class: Class, packet: &Packet) -> Self {
+        match (class, packet) {
+            // Later frames wait for each call, so periodic packets avoid it.
+            (_, Packet::Facts(facts)) if facts.is_progress() => Self::Bulk,
+            (Class::Control, Packet::Facts(_) | Packet::Incarnation(_) | Packet::Beat(_)) => {
+                Self::Call
+            }
+            _ => Self::Bulk,
+        }
+    }
+}
+
+/// Frame that lacks only its header.
+pub(super) struct PackedFrame {
+    pub(super) class: Class,
+    pub(super) route: Route,
+    pub(super) bytes: Vec<u8>,
+}
 
 /// Send buffer of one peer.
 pub(super) struct SendBuffer {
@@ -35,6 +66,10 @@ pub(super) struct SendBuffer {
 #[derive(Default)]
 struct Inner {
     packers: [Packer; 3],
+    /// Route of the packets in the packer of control traffic.
+    control_route: Route,
+    /// Frames that precede those in the packers.
+    packed: Vec<PackedFrame>,
     credit: Credit,
     /// Whether the link is about to send.
     waking: bool,
@@ -54,6 +89,7 @@ pub(super) struct Counts {
     pub(super) rtt: Option<Duration>,
     pub(super) frames_in: u64,
     pub(super) frames_out: u64,
+    pub(super) reports: u64,
     pub(super) packets_in: u64,
     pub(super) undecodable: u64,
     pub(super) stale: u64,
@@ -77,6 +113,20 @@ impl SendBuffer {
 
     /// Adds packets to the buffer, or refuses them.
     pub(super) fn send(&self, class: Class, packets: &[Packet]) -> Result<(), Refused> {
+        self.add(class, packets, |packet| Route::of(class, packet))
+    }
+
+    /// Adds a periodic heartbeat. It takes the bulk connection, which has no other failure detector.
+    pub(super) fn send_heartbeat(&self, beat: Beat) -> Result<(), Refused> {
+        self.add(Class::Control, &[Packet::Beat(beat)], |_| Route::Bulk)
+    }
+
+    fn add(
+        &self,
+        class: Class,
+        packets: &[Packet],
+        route: impl Fn(&Packet) -> Route,
+    ) -> Result<(), Refused> {
         if !self.is_up() {
             return Err(Refused::Down);
         }
@@ -90,7 +140,7 @@ impl SendBuffer {
         }
         let mut too_long = false;
         for packet in packets {
-            match inner.packers[class.index()].push(packet) {
+            match inner.packer(class, route(packet)).push(packet) {
                 Ok(bytes) => inner.credit.sent(class, bytes),
                 Err(refused) => {
                     tracing::error!(%refused, node = %self.node, "packet dropped");
@@ -120,14 +170,13 @@ impl SendBuffer {
 
     /// Removes and returns all frames, the most urgent class first. The next packet wakes the link
     /// again.
-    pub(super) fn take(&self) -> Vec<(Class, Vec<u8>)> {
+    pub(super) fn take(&self) -> Vec<PackedFrame> {
         let mut inner = self.lock();
         inner.waking = false;
-        let mut frames = Vec::new();
         for class in Class::ALL {
-            let taken = inner.packers[class.index()].take();
-            frames.extend(taken.into_iter().map(|frame| (class, frame)));
+            inner.finish_frames(class);
         }
+        let frames = std::mem::take(&mut inner.packed);
         inner.counts.frames_out += frames.len() as u64;
         frames
     }
@@ -138,15 +187,10 @@ impl SendBuffer {
     }
 
     /// Takes sent frames back, so that the next ones need no new memory.
-    pub(super) fn sent(
-        &self,
-        frames: Vec<(Class, Vec<u8>)>,
-        now: Duration,
-        pulse: SubstituteHeartbeat,
-    ) {
+    pub(super) fn sent(&self, frames: Vec<PackedFrame>, now: Duration, pulse: SubstituteHeartbeat) {
         let mut inner = self.lock();
-        for (class, frame) in frames {
-            inner.packers[class.index()].reuse(frame);
+        for frame in frames {
+            inner.packers[frame.class.index()].reuse(frame.bytes);
         }
         inner.pulse = inner.boot.map(|_| (now, pulse));
     }
@@ -227,6 +271,7 @@ impl SendBuffer {
             bytes_queued: inner.credit.under_way_in_all(),
             frames_in: counts.frames_in,
             frames_out: counts.frames_out,
+            reports: counts.reports,
             packets_in: counts.packets_in,
             undecodable: counts.undecodable,
             stale: counts.stale,
@@ -239,7 +284,23 @@ impl SendBuffer {
 }
 
 impl Inner {
+    /// Returns the packer for a packet. Another route begins a new frame, which keeps the order.
+    fn packer(&mut self, class: Class, route: Route) -> &mut Packer {
+        if class == Class::Control && route != self.control_route {
+            self.finish_frames(class);
+            self.control_route = route;
+        }
+        &mut self.packers[class.index()]
+    }
+
+    fn finish_frames(&mut self, class: Class) {
+        let route = if class == Class::Control { self.control_route } else { Route::Bulk };
+        let frames = self.packers[class.index()].take();
+        self.packed.extend(frames.into_iter().map(|bytes| PackedFrame { class, route, bytes }));
+    }
+
     fn clear(&mut self) {
+        self.packed.clear();
         self.packers.iter_mut().for_each(Packer::clear);
         self.credit = Credit::default();
         (self.waking, self.timed) = (false, false);

@@ -2,21 +2,23 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ractor::ActorRef;
 use ractor_cluster::NodeServerMessage;
 use ractor_cluster::node::NodeServerSessionInformation;
+use tokio::runtime::Handle;
 
 use super::accept_guard::AcceptGuard;
-use super::connection::FrameHandler;
 use super::encryption::Tls;
 use super::links::Msg;
 use super::rules::Timing;
 use super::send_buffer::SendBuffer;
-use super::{Inbound, Lookup, frame, link};
+use super::session::Position;
+use super::tickets::Tickets;
+use super::{Inbound, LinksConfig, Lookup, frame, link};
 use crate::clock;
 use crate::ids::{BootId, NodeId};
 
@@ -28,6 +30,10 @@ pub(super) struct SharedState {
     pub(super) timing: Timing,
     pub(super) inbound: Arc<dyn Inbound>,
     pub(super) guard: AcceptGuard,
+    /// Runtime of the supervisor and of `ractor_cluster`.
+    pub(super) runtime: Handle,
+    lanes: Vec<Handle>,
+    tickets: Mutex<Tickets>,
     /// Lookups, with the key of the cluster.
     pub(super) lookup: Lookup,
     /// Whether the links are encrypted.
@@ -42,24 +48,20 @@ pub(super) struct SharedState {
 }
 
 impl SharedState {
-    pub(super) fn new(
-        me: NodeId,
-        boot: BootId,
-        cluster: String,
-        lookup: Lookup,
-        encrypts: bool,
-        timing: Timing,
-        inbound: Arc<dyn Inbound>,
-    ) -> Self {
+    /// Creates the state. Must run on the runtime of the supervisor.
+    pub(super) fn new(config: &LinksConfig, lookup: Lookup, inbound: Arc<dyn Inbound>) -> Self {
         Self {
-            me,
-            boot,
-            cluster,
-            timing,
+            me: config.me,
+            boot: config.boot,
+            cluster: config.cluster.clone(),
+            timing: config.timing,
             inbound,
             guard: AcceptGuard::default(),
+            runtime: Handle::current(),
+            lanes: config.lanes.clone(),
+            tickets: Mutex::default(),
             lookup,
-            encrypts,
+            encrypts: config.encrypts,
             supervisor: OnceLock::new(),
             peers: RwLock::default(),
             refused: AtomicU64::new(0),
@@ -122,30 +124,28 @@ impl SharedState {
         format!("out {count} to {to}")
     }
 
-    /// Returns the function that handles the frames of a connection.
-    pub(super) fn receiver(self: &Arc<Self>) -> FrameHandler {
-        let shared = Arc::clone(self);
-        Arc::new(move |bytes| shared.receive(bytes))
+    /// Returns the runtime for the link and the bulk connection of a peer.
+    pub(super) fn lane(&self, node: NodeId) -> &Handle {
+        let lane = usize::from(node.0).checked_rem(self.lanes.len());
+        lane.map_or(&self.runtime, |lane| &self.lanes[lane])
     }
 
-    /// Passes a frame to the link of its sender.
-    pub(super) fn receive(&self, bytes: Bytes) {
-        let head = match frame::read(&bytes) {
-            Ok(head) => head,
-            Err(bad) => {
-                self.refused.fetch_add(1, Ordering::Relaxed);
-                tracing::debug!(%bad, "invalid frame rejected");
-                return;
-            }
+    pub(super) fn tickets(&self) -> MutexGuard<'_, Tickets> {
+        self.tickets.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Passes a frame to the link of its sender. Returns whether it is a valid frame of a peer.
+    pub(super) fn receive(&self, bytes: Bytes, position: Option<Position>) -> bool {
+        let head =
+            frame::read(&bytes).inspect_err(|bad| tracing::debug!(%bad, "invalid frame rejected"));
+        let Some((head, buffer)) = head.ok().and_then(|head| Some((head, self.buffer(head.from)?)))
+        else {
+            self.refused.fetch_add(1, Ordering::Relaxed);
+            return false;
         };
-        match self.buffer(head.from) {
-            // A link that is restarting misses this frame. Its session ends, too, which informs the
-            // peer.
-            Some(buffer) => buffer.tell(link::Msg::Arrived { head, bytes }),
-            None => {
-                self.refused.fetch_add(1, Ordering::Relaxed);
-            }
-        }
+        // A link that is restarting misses this frame. Its session ends, too, which informs the peer.
+        buffer.tell(link::Msg::Arrived { head, bytes, position });
+        true
     }
 
     pub(super) fn server(&self) -> Option<ActorRef<NodeServerMessage>> {

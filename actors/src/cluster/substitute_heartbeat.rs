@@ -1,11 +1,13 @@
-//! Substitute heartbeats: keep the peers connected while the runtime of the links is busy.
+//! Substitute heartbeats: keep the peers connected while the thread of a link is busy.
 //!
-//! The links can share their thread with a shard worker. If a long queue or a busy machine delays
+//! A link shares its thread with a shard worker. If a long queue or a busy machine delays
 //! this thread, another one sends an empty frame in place of the late heartbeat.
 
 use std::sync::{Arc, Weak};
 
-use super::cast_format;
+use ractor::ActorRef;
+
+use super::bulk_connection::{self, UNORDERED};
 use super::connection::Wire;
 use super::frame::{self, Head, Kind, Rest};
 use super::link::clock;
@@ -14,10 +16,30 @@ use super::shared_state::SharedState;
 /// Way to the peer, and the header of the last frame.
 #[derive(Clone)]
 pub(super) struct SubstituteHeartbeat {
-    pub(super) wire: Weak<Wire>,
-    /// Id of the peer's frame receiver.
-    pub(super) to: u64,
+    pub(super) to: Destination,
     pub(super) head: Head,
+}
+
+/// Way to a peer that does not need the thread of its link.
+#[derive(Clone)]
+pub(super) enum Destination {
+    Bulk(Weak<Wire>),
+    /// Remote actor of a node that runs an earlier release.
+    FrameReceiver(ActorRef<Vec<u8>>),
+}
+
+impl Destination {
+    /// Sends a frame. Ignores errors, because the session notices a broken connection itself.
+    fn send(&self, frame: Vec<u8>) {
+        match self {
+            Self::Bulk(wire) => {
+                if let Some(wire) = wire.upgrade() {
+                    let _broken = wire.send(|out| bulk_connection::append(out, UNORDERED, &frame));
+                }
+            }
+            Self::FrameReceiver(receiver) => drop(receiver.cast(frame)),
+        }
+    }
 }
 
 /// Sends a frame to each peer whose heartbeat is late. Runs until the links are gone.
@@ -33,20 +55,17 @@ pub(super) async fn run(links: Weak<SharedState>) {
 fn beat(shared: &Arc<SharedState>) {
     let (now, late) = (shared.now(), shared.timing.probe * 5 / 4);
     for buffer in shared.buffers() {
-        let Some(SubstituteHeartbeat { wire, to, head }) = buffer.late_pulse(now, late) else {
+        let Some(SubstituteHeartbeat { to, head }) = buffer.late_pulse(now, late) else {
             continue;
         };
-        if let Some(wire) = wire.upgrade() {
-            // Without an echo, the peer does not take the delay for the round trip time.
-            let head = Head {
-                kind: Kind::Credit,
-                rest: Rest::Whole,
-                clock: clock(now),
-                clock_echo: 0,
-                ..head
-            };
-            // If the connection is broken, its session ends.
-            let _ = wire.send(|out| cast_format::append(out, to, &frame::bare(&head, None)));
-        }
+        // Without an echo, the peer does not take the delay for the round trip time.
+        let head = Head {
+            kind: Kind::Credit,
+            rest: Rest::Whole,
+            clock: clock(now),
+            clock_echo: 0,
+            ..head
+        };
+        to.send(frame::bare(&head, None));
     }
 }

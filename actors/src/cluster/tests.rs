@@ -195,7 +195,7 @@ fn a_too_long_packet_is_counted_and_the_others_are_sent() {
     let packets = [packet(10), packet(PACKET_BYTES_MAX), packet(20)];
     assert_eq!(buffer.send(Class::Normal, &packets), Err(Refused::TooLong));
     assert_eq!(buffer.status().too_long, 1);
-    let bodies = buffer.take().into_iter().map(|(_, frame)| frame::unpack(&frame[HEAD_BYTES..]));
+    let bodies = buffer.take().into_iter().map(|packed| frame::unpack(&packed.bytes[HEAD_BYTES..]));
     let arrived: Vec<Packet> = bodies.flat_map(|(packets, _)| packets).collect();
     assert_eq!(arrived, [packet(10), packet(20)]);
 }

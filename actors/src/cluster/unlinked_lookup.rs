@@ -4,7 +4,7 @@
 //! request    `MARK` | TLS handshake | length u32 | bytes
 //! answer     length u32 | bytes
 //! ```
-//! The first byte distinguishes a lookup from a link, which begins with 0 or with a TLS record. The
+//! The first byte distinguishes a lookup from the connections of a link (`accept_guard`). The
 //! handshake proves the cookie, so a lookup is encrypted even if the links are not.
 
 use std::io;

@@ -118,6 +118,12 @@ impl Facts {
         self.0.contains_key(&field.number)
     }
 
+    /// Returns whether these facts are only the periodic report of progress.
+    #[must_use]
+    pub fn is_progress(&self) -> bool {
+        self.0.len() == 1 && self.has(CONFIRMED)
+    }
+
     /// Sets a field.
     #[must_use]
     pub fn with<T: Serialize>(mut self, field: Field<T>, value: &T) -> Self {

@@ -18,7 +18,7 @@ use crate::clock;
 
 /// Number of threads. The store needs 14, with those of raft-engine and sled, photos and files need
 /// 12, and the node needs some more.
-const THREADS: usize = 30;
+const THREADS: usize = 31;
 /// Number of open files. The store needs about 20, and the node needs more at once.
 const FILES: usize = 48;
 /// Size of the memory, in bytes. The buffers of sled and raft-engine need half of it.

@@ -66,8 +66,10 @@ impl Node {
         let peers: Vec<_> = peers.map(|(node, port)| format!("{node}=127.0.0.1:{port}")).collect();
         let listen = nodes.ports[&me];
         let peers = peers.join(",");
-        let suspect = nodes.suspect.as_millis();
-        let role = format!("{me};{boot};{cluster};{cookie};127.0.0.1:{listen};{peers};{suspect}");
+        let (suspect, encrypts) = (nodes.suspect.as_millis(), nodes.encrypts);
+        let role = format!(
+            "{me};{boot};{cluster};{cookie};127.0.0.1:{listen};{peers};{suspect};{encrypts}"
+        );
         let mut process = Command::new(std::env::current_exe().unwrap())
             .args(["child", "--exact", "--nocapture", "--test-threads=1"])
             .env(ROLE, role)
@@ -176,6 +178,7 @@ pub(crate) const REAPED: usize = 1;
 pub(crate) const QUEUED: usize = 2;
 pub(crate) const REFUSED: usize = 3;
 pub(crate) const UNREADY: usize = 4;
+pub(crate) const REPORTS: usize = 7;
 
 /// Settings that all nodes of a test share.
 #[derive(Clone)]
@@ -184,6 +187,7 @@ pub(crate) struct Cluster {
     pub(crate) ports: BTreeMap<u16, u16>,
     /// Time without any frame after which a peer is disconnected.
     suspect: Duration,
+    pub(crate) encrypts: bool,
     _block: Arc<Block>,
 }
 
@@ -192,7 +196,7 @@ impl Cluster {
     pub(crate) fn of(nodes: u16) -> Self {
         let block = Arc::new(Block::reserve());
         let ports = (1..=nodes).zip(block.port()..).collect();
-        Self { ports, suspect: PATIENCE, _block: block }
+        Self { ports, suspect: PATIENCE, encrypts: true, _block: block }
     }
 
     /// Returns a cluster that disconnects silent peers as a real one does.
@@ -211,21 +215,29 @@ impl Cluster {
     }
 }
 
+/// One of the two connections between nodes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Connection {
+    Control,
+    Bulk,
+}
+
 /// Simulated network: forwards data from one port to another. Holds the data back while it is cut.
 #[derive(Clone, Default)]
-pub(crate) struct Wire(Arc<(Mutex<bool>, Condvar)>);
+pub(crate) struct Wire(Arc<(Mutex<Vec<Connection>>, Condvar)>);
 
 impl Wire {
-    pub(crate) fn cut(&self, cut: bool) {
+    /// Cuts these connections, and restores the others.
+    pub(crate) fn cut(&self, cut: &[Connection]) {
         let (state, changed) = &*self.0;
-        *state.lock().unwrap_or_else(PoisonError::into_inner) = cut;
+        *state.lock().unwrap_or_else(PoisonError::into_inner) = cut.to_vec();
         changed.notify_all();
     }
 
-    fn wait_whole(&self) {
+    fn wait_whole(&self, kind: Connection) {
         let (state, changed) = &*self.0;
         let mut cut = state.lock().unwrap_or_else(PoisonError::into_inner);
-        while *cut {
+        while cut.contains(&kind) {
             cut = changed.wait(cut).unwrap_or_else(PoisonError::into_inner);
         }
     }
@@ -243,17 +255,20 @@ impl Wire {
     }
 
     fn join(&self, near: TcpStream, port: u16) {
+        let mut first = [0];
+        let _closed = near.peek(&mut first);
+        let kind = if first == *b"B" { Connection::Bulk } else { Connection::Control };
         if let Ok(far) = TcpStream::connect(("127.0.0.1", port)) {
-            self.copy(near.try_clone().unwrap(), far.try_clone().unwrap());
-            self.copy(far, near);
+            self.copy(kind, near.try_clone().unwrap(), far.try_clone().unwrap());
+            self.copy(kind, far, near);
         }
     }
 
-    fn copy(&self, mut from: TcpStream, mut to: TcpStream) {
+    fn copy(&self, kind: Connection, mut from: TcpStream, mut to: TcpStream) {
         let wire = self.clone();
         std::thread::spawn(move || {
             let mut bytes = vec![0; 64 * 1024];
-            while wire.carry(&mut from, &mut to, &mut bytes) {}
+            while wire.carry(kind, &mut from, &mut to, &mut bytes) {}
             // Either socket may be closed already.
             let _ = to.shutdown(Shutdown::Both);
             let _ = from.shutdown(Shutdown::Both);
@@ -262,9 +277,15 @@ impl Wire {
 
     /// Forwards the next bytes as soon as the network is not cut. Returns `false` at the end of the
     /// connection.
-    fn carry(&self, from: &mut TcpStream, to: &mut TcpStream, bytes: &mut [u8]) -> bool {
+    fn carry(
+        &self,
+        kind: Connection,
+        from: &mut TcpStream,
+        to: &mut TcpStream,
+        bytes: &mut [u8],
+    ) -> bool {
         let read = from.read(bytes).unwrap_or(0);
-        self.wait_whole();
+        self.wait_whole(kind);
         read > 0 && to.write_all(&bytes[..read]).is_ok()
     }
 }

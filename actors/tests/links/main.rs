@@ -11,12 +11,14 @@
 mod harness;
 mod node;
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use actors::clock::monotonic;
-use harness::{Cluster, Node, QUEUED, REAPED, REFUSED, ROLE, UNREADY, UPS, Wire, alone};
+use harness::{
+    Cluster, Connection, Node, QUEUED, REAPED, REFUSED, REPORTS, ROLE, UNREADY, UPS, Wire, alone,
+};
 use testbase::PATIENCE;
 
 /// Entry point of the processes that `Node::start` creates. Does nothing in other test runs.
@@ -49,6 +51,9 @@ fn packets_flow_both_ways_in_order() {
             nodes[to - 1].wait_received(from, class, count);
         }
     }
+    // Half of the control packets were calls, and each peer has a thread of its own.
+    nodes[1].wait_status(REPORTS, |reports| reports == 100);
+    assert_ne!(nodes[0].ask("lane 2", "lane"), nodes[0].ask("lane 3", "lane"));
     for node in &mut nodes {
         // The newest heartbeat to each peer may be unconfirmed.
         node.wait_status(QUEUED, |queued| queued < 1_000);
@@ -113,12 +118,13 @@ fn invalid_and_silent_connections_do_not_disturb_the_links() {
     let mut connections = Vec::new();
     for round in 0..300_u32 {
         let mut connection = TcpStream::connect(("127.0.0.1", port)).unwrap();
-        let bytes: Vec<u8> = match round % 4 {
-            // Each connection sends no bytes, arbitrary bytes, a frame length above the limit, or
-            // an incomplete frame of valid length.
+        let bytes: Vec<u8> = match round % 5 {
+            // Each connection sends no bytes, arbitrary bytes, a frame length above the limit, the
+            // start of a bulk connection, or an incomplete frame of valid length.
             0 => Vec::new(),
             1 => (0..5_000_u32).map(|n| (n * (round + 7) % 251) as u8).collect(),
             2 => u64::MAX.to_be_bytes().to_vec(),
+            3 => vec![b'B', 1, 2, 0],
             _ => [&(250_000_u64).to_be_bytes()[..], &[1; 100_000]].concat(),
         };
         // The node may have closed the connection already.
@@ -189,7 +195,7 @@ fn a_network_partition_is_detected_and_the_link_recovers_after_it() {
             node.tell(&format!("send {other} 1000 250 1"));
         }
         let cut = monotonic();
-        wire.cut(true);
+        wire.cut(&[Connection::Control, Connection::Bulk]);
         for (node, other) in nodes.iter_mut().zip([2, 1]) {
             node.wait(&format!("down {other}"), PATIENCE);
         }
@@ -198,7 +204,7 @@ fn a_network_partition_is_detected_and_the_link_recovers_after_it() {
             nodes[0].breathe();
         }
         assert_eq!(nodes[0].ask("status", "status")[UPS], 0);
-        wire.cut(false);
+        wire.cut(&[]);
         for (node, other) in nodes.iter_mut().zip([2, 1]) {
             node.wait(&format!("up {other}"), PATIENCE);
         }
@@ -206,6 +212,45 @@ fn a_network_partition_is_detected_and_the_link_recovers_after_it() {
         flows(left, right, 2);
         flows(right, left, 1);
     }
+}
+
+#[test]
+fn one_silent_connection_of_the_two_ends_the_session() {
+    let _alone = alone();
+    let (cluster, wire) = (Cluster::with_failure_detector(2), Wire::default());
+    let [mut left, mut right] = [1, 2].map(|me| Node::start_wired(&cluster, me, me.into(), &wire));
+    for silent in [Connection::Control, Connection::Bulk] {
+        flows(&mut left, &mut right, 2);
+        wire.cut(&[silent]);
+        left.ask("send 2 10 20 0", "sent");
+        right.wait_status(UPS, |up| up == 0);
+        left.wait_status(UPS, |up| up == 0);
+        let received = right.ask("report 1 0", "report")[0];
+        let before_the_gap = u64::from(silent == Connection::Bulk);
+        assert!(received <= before_the_gap, "{received} packets have overtaken a lost one");
+        wire.cut(&[]);
+    }
+    flows(&mut right, &mut left, 1);
+}
+
+#[test]
+fn a_bulk_connection_needs_a_ticket_also_without_encryption() {
+    let _alone = alone();
+    let mut cluster = Cluster::of(2);
+    cluster.encrypts = false;
+    let mut nodes = cluster.started();
+    // A wrong ticket, an unknown node, and an unknown version.
+    for (version, node) in [(1, 2), (1, 9), (2, 2)] {
+        let before = nodes[0].ask("status", "status")[REFUSED];
+        let mut connection = TcpStream::connect(("127.0.0.1", cluster.ports[&1])).unwrap();
+        connection.write_all(&[&[b'B', version, node, 0][..], &[7; 16]].concat()).unwrap();
+        connection.set_read_timeout(Some(PATIENCE)).unwrap();
+        assert_eq!(connection.read(&mut [0]).unwrap_or(0), 0, "the node has answered");
+        nodes[0].wait_status(REFUSED, |refused| refused > before);
+    }
+    // Each of these packets needs several frames.
+    nodes[1].tell("send 1 4 600000 0");
+    nodes[0].wait_received(2, 0, 4);
 }
 
 #[test]

@@ -26,6 +26,8 @@ struct Observations {
     next: u64,
     count: u64,
     out_of_order: u64,
+    /// Name of the thread that has received the first packet.
+    thread: Option<String>,
 }
 
 struct Recorder {
@@ -44,18 +46,22 @@ impl Inbound for Recorder {
     fn packets(&self, from: NodeId, packets: Vec<Packet>) {
         let mut seen = self.seen();
         for packet in packets {
-            match packet {
+            let (class, bytes) = match packet {
                 Packet::Raft(PANIC, _) => panic!("panic requested by the test"),
-                Packet::Raft(class, bytes) => {
-                    let number = u64::from_le_bytes(bytes[..8].try_into().unwrap());
-                    let seen = seen.entry((from, class)).or_default();
-                    seen.out_of_order += u64::from(seen.count > 0 && number != seen.next);
-                    seen.next = number + 1;
-                    seen.count += 1;
+                Packet::Raft(class, bytes) => (class, bytes),
+                Packet::Incarnation(bytes) => (ShardId(0), bytes),
+                Packet::Beat(beat) => {
+                    assert_eq!(beat.wall, Timestamp(u64::from(from.0)));
+                    continue;
                 }
-                Packet::Beat(beat) => assert_eq!(beat.wall, Timestamp(u64::from(from.0))),
                 other => panic!("unexpected packet: {other:?}"),
-            }
+            };
+            let number = u64::from_le_bytes(bytes[..8].try_into().unwrap());
+            let seen = seen.entry((from, class)).or_default();
+            seen.out_of_order += u64::from(seen.count > 0 && number != seen.next);
+            seen.next = number + 1;
+            seen.count += 1;
+            seen.thread.get_or_insert_with(|| std::thread::current().name().unwrap().to_owned());
         }
     }
 
@@ -84,7 +90,7 @@ impl Inbound for Recorder {
 
 /// Runs a node until its standard input ends.
 ///
-/// Format of `role`: `me;boot;cluster;cookie;listen;2=host:port,3=host:port;suspect_ms`.
+/// Format of `role`: `me;boot;cluster;cookie;listen;2=host:port,3=host:port;suspect_ms;encrypts`.
 pub(crate) fn run(role: &str) {
     let parts: Vec<&str> = role.split(';').collect();
     let me = NodeId(parts[0].parse().unwrap());
@@ -98,14 +104,14 @@ pub(crate) fn run(role: &str) {
         boot,
         cluster: parts[2].to_owned(),
         cookie: parts[3].to_owned(),
-        encrypts: true,
+        encrypts: parts[7].parse().unwrap(),
         listener: TcpListener::bind(parts[4]).unwrap(),
         peers: parts[5].split(',').filter(|p| !p.is_empty()).map(peer).collect(),
         timing: Timing {
             suspect: Duration::from_millis(parts[6].parse().unwrap()),
             ..Timing::default()
         },
-        runtime: None,
+        lanes: (0..2).map(start_lane).collect(),
     };
     let recorder = Arc::new(Recorder { me, boot, seen: Mutex::default() });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -119,6 +125,15 @@ pub(crate) fn run(role: &str) {
         say(&answer);
     }
     runtime.block_on(links.stop());
+}
+
+/// Starts a thread in place of a shard worker.
+fn start_lane(number: u8) -> tokio::runtime::Handle {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let handle = runtime.handle().clone();
+    let thread = std::thread::Builder::new().name(format!("lane {number}"));
+    thread.spawn(move || runtime.block_on(std::future::pending::<()>())).unwrap();
+    handle
 }
 
 type Numbers = BTreeMap<(NodeId, usize), u64>;
@@ -154,6 +169,7 @@ fn obey(
                 seen.map_or((0, 0, 0), |seen| (seen.count, seen.out_of_order, seen.next));
             format!("report {count} {bad} {next}")
         }
+        "lane" => recorder.seen()[&(node(1), ShardId(0))].thread.clone().unwrap(),
         "kill" => {
             let mut actors = ractor::registry::pid_registry::get_all_pids();
             // The actor without a supervisor is the root. Killing it would stop the node.
@@ -169,9 +185,10 @@ fn obey(
             let queued: u64 = peers.iter().map(|peer| peer.bytes_queued).sum();
             let rtt = peers.iter().filter_map(|peer| peer.rtt).max();
             let frames: u64 = peers.iter().map(|peer| peer.frames_out).sum();
+            let reports: u64 = peers.iter().map(|peer| peer.reports).sum();
             let rtt = rtt.unwrap_or_default().as_micros();
             let (refused, unready) = (links.refused(), links.unready());
-            format!("status {ups} {reaped} {queued} {refused} {unready} {rtt} {frames}")
+            format!("status {ups} {reaped} {queued} {refused} {unready} {rtt} {frames} {reports}")
         }
         "usage" => format!("usage {} {} {}", resident_kib(), cpu_ms(), descriptors()),
         other => panic!("unknown command: {other}"),
@@ -192,7 +209,11 @@ async fn pump(
         let mut body = number.to_le_bytes().to_vec();
         body.resize(bytes.max(8), 0x5a);
         let shard = ShardId(u16::try_from(class).unwrap());
-        let packet = [Packet::Raft(shard, Bytes::from(body))];
+        // Control packets take the two connections in turn, beginning with a call.
+        let packet = match (Class::ALL[class], sent % 2) {
+            (Class::Control, 0) => [Packet::Incarnation(body.into())],
+            _ => [Packet::Raft(shard, body.into())],
+        };
         loop {
             match links.send(to, Class::ALL[class], &packet) {
                 Ok(()) => break,
