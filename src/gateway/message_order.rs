@@ -10,11 +10,15 @@
 //! therefore sends a WebSocket ping after a refusal. The short time counts only from the pong, which
 //! follows these messages.
 //!
+//! After a refusal, a client repeats all unanswered messages, also those in flight. Such a repetition
+//! can cross the check mark on the line. It gets no place among the refused messages, because the
+//! client will not send it again.
+//!
 //! A connection with too many refused messages must close: the node cannot distinguish a forgotten
 //! message from a new one. After the next login, the client repeats all unanswered messages, oldest
 //! first.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
@@ -32,6 +36,9 @@ const OVERDUE_RETRY: Duration = Duration::from_millis(200);
 /// Maximum number of remembered refusals of a connection: one burst of frames, and the requests in
 /// flight. They take 100 KiB.
 pub(super) const REFUSED_MAX: usize = 4_352;
+/// Maximum number of remembered stored messages of a connection: twice the requests in flight. They
+/// take 4 KiB.
+const STORED_MAX: usize = 512;
 
 /// Identity of a message: hashes of conversation and `cid`, and its place in the order of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +56,8 @@ pub(super) struct Order {
     /// Refusal that applies to all conversations.
     paused: Option<Box<Stop>>,
     holds: BTreeMap<u64, Hold>,
+    /// Ids of the last messages that were stored while their conversation was held, oldest first.
+    stored: VecDeque<u64>,
     /// Earliest time at which a hold can expire.
     first_end: Option<Duration>,
     /// Number of remembered refusals.
@@ -203,6 +212,12 @@ impl Order {
 
     /// Handles the reply to a message. `error` is `None` if the message was stored.
     pub(super) fn answered(&mut self, mark: Mark, error: Option<&Error>, now: Duration) {
+        if error.is_none() && self.holds.contains_key(&mark.to) {
+            if self.stored.len() == STORED_MAX {
+                self.stored.pop_front();
+            }
+            self.stored.push_back(mark.id());
+        }
         match error {
             Some(error) if error.code.retry() => self.put_off(mark, error, Cause::Own, now),
             _ => self.settled(mark, now),
@@ -223,6 +238,9 @@ impl Order {
     /// Adds a message to the remembered refusals. A repeated message keeps its place; a new one
     /// follows all earlier ones.
     fn remember(&mut self, mark: Mark, stop: &Stop) {
+        if self.stored.contains(&mark.id()) {
+            return;
+        }
         let Mark { to, cid, turn } = mark;
         let end = stop.retry_at + GRACE;
         if let Some(hold) = self.holds.get_mut(&to) {
@@ -232,6 +250,11 @@ impl Order {
                 self.without_slot -= known.without_slot();
                 known.state = State::Told(stop.cause);
                 self.without_slot += known.without_slot();
+                // A repetition can be refused before the first attempt, which has an earlier place.
+                if turn < known.turn {
+                    known.turn = turn;
+                    hold.refused.sort_by_key(|refused| refused.turn);
+                }
                 let until = hold.until;
                 return self.look_at(until);
             }
@@ -309,6 +332,7 @@ impl Order {
         let remembered: usize = self.holds.values().map(|hold| hold.refused.len()).sum();
         assert_eq!(remembered, self.count, "the counter matches the remembered refusals");
         assert!(remembered <= REFUSED_MAX, "the number of remembered refusals is limited");
+        assert!(self.stored.len() <= STORED_MAX, "the number of stored ids is limited");
         let all = self.holds.values().flat_map(|hold| &hold.refused);
         assert_eq!(
             all.map(RefusedMessage::without_slot).sum::<usize>(),
@@ -331,6 +355,13 @@ impl Order {
                 "the next check comes before the hold expires"
             );
         }
+    }
+}
+
+impl Mark {
+    /// Returns a hash that all attempts of the message share.
+    fn id(self) -> u64 {
+        hash(&(self.to, self.cid))
     }
 }
 

@@ -77,6 +77,33 @@ fn a_message_that_is_never_repeated_holds_the_others_for_a_while_only() {
 }
 
 #[test]
+fn a_repetition_that_crosses_its_check_mark_holds_no_other_message() {
+    let mut order = Order::default();
+    assert!(send(&mut order, mark("bob", 1), at(0)));
+    order.put_off(mark("bob", 2), &busy(Some(200)), Cause::NoSlot, at(0));
+    order.answered(mark("bob", 1), None, at(200));
+    assert!(!send(&mut order, Mark { turn: 3, ..mark("bob", 1) }, at(201)));
+    assert!(send(&mut order, mark("bob", 2), at(202)));
+    assert!(send(&mut order, mark("bob", 4), at(202)), "the client has no message 1 to repeat");
+
+    order.answered(mark("bob", 2), None, at(300));
+    order.put_off(Mark { turn: 5, ..mark("bob", 2) }, &busy(Some(200)), Cause::NoSlot, at(301));
+    assert!(send(&mut order, mark("bob", 6), at(302)), "a late repetition begins no new hold");
+}
+
+#[test]
+fn a_message_repeated_in_flight_keeps_the_place_of_its_first_attempt() {
+    let mut order = Order::default();
+    assert!(send(&mut order, mark("bob", 1), at(0)));
+    order.put_off(mark("bob", 2), &busy(Some(200)), Cause::NoSlot, at(0));
+    assert!(!send(&mut order, Mark { turn: 3, ..mark("bob", 1) }, at(200)));
+    order.answered(mark("bob", 1), Some(&busy(None)), at(300));
+    assert!(!send(&mut order, mark("bob", 2), at(400)), "message 1 must come first");
+    assert!(send(&mut order, mark("bob", 1), at(400)));
+    assert!(send(&mut order, mark("bob", 2), at(400)));
+}
+
+#[test]
 fn a_message_on_a_slow_line_does_not_overtake_a_refused_one() {
     let mut order = Order::default();
     assert!(!order.needs_ping(at(0)));
