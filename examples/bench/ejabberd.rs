@@ -6,7 +6,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -68,17 +68,9 @@ impl Drop for Ejabberd {
     }
 }
 
-/// Returns the path of `ejabberdctl`, if it is installed.
-pub(crate) fn find() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    let more = ["/usr/sbin", "/usr/local/sbin", "/opt/ejabberd/bin"].map(PathBuf::from);
-    let mut places = std::env::split_paths(&path).chain(more);
-    places.find_map(|place| Some(place.join("ejabberdctl")).filter(|file| file.is_file()))
-}
-
 impl Ejabberd {
     /// Starts the server, and waits until it listens.
-    pub(crate) async fn start(stage: &Stage, ctl: &PathBuf) -> anyhow::Result<Self> {
+    pub(crate) async fn start(stage: &Stage, ctl: &Path) -> anyhow::Result<Self> {
         let dir = TempDir::with_prefix_in("ejabberd-", &stage.out)?;
         let ports = Block::reserve();
         let port = ports.port();

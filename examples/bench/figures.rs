@@ -33,6 +33,12 @@ impl Figure {
         Self { goal: Some(goal), ..self }
     }
 
+    /// Returns the ratios to the values of the same runs in another figure.
+    pub(crate) fn against(&self, other: &Self, what: String) -> Self {
+        let ratios = self.values.iter().zip(&other.values).map(|(own, other)| own / other);
+        Self::new(what, "×", ratios.collect())
+    }
+
     pub(crate) fn median(&self) -> f64 {
         median(&self.values)
     }

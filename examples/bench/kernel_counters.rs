@@ -13,7 +13,7 @@ use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-use crate::nodes::Nodes;
+use crate::nodes::{Nodes, metric};
 
 /// Counted system calls. The report shows all others as one number.
 const SYSTEM_CALLS: [&str; 9] = [
@@ -158,11 +158,7 @@ impl Journal {
     /// Reads the counters, which can be a second old.
     pub(crate) async fn now(nodes: &Nodes, index: usize) -> anyhow::Result<Self> {
         let metrics = nodes.metrics(index).await?;
-        let value = |name: &str| {
-            let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-            let value = value.and_then(|value| value.parse().ok());
-            value.with_context(|| format!("the node has no metric `{name}`"))
-        };
+        let value = |name| metric(&metrics, name);
         Ok(Self {
             at: clock::monotonic(),
             entries: value("rookery_journal_entries_total")?,

@@ -2,6 +2,7 @@
 //! comparable.
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 
 /// Returns names and values, in the order of the report.
@@ -22,6 +23,20 @@ pub(crate) fn describe() -> Vec<(&'static str, String)> {
 pub(crate) fn load_average() -> String {
     let text = read("/proc/loadavg");
     text.split_whitespace().take(3).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the memory that new processes can use, in bytes.
+pub(crate) fn available_memory() -> Option<f64> {
+    let kib: f64 = first("/proc/meminfo", "MemAvailable").strip_suffix(" kB")?.parse().ok()?;
+    Some(kib * 1_024.0)
+}
+
+/// Returns the path of a server program, if it is installed.
+pub(crate) fn find(program: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let more = ["/usr/sbin", "/usr/local/sbin", "/opt/ejabberd/bin"].map(PathBuf::from);
+    let mut files = std::env::split_paths(&path).chain(more).map(|place| place.join(program));
+    std::path::absolute(files.find(|file| file.is_file())?).ok()
 }
 
 fn read(path: &str) -> String {

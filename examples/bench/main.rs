@@ -1,27 +1,31 @@
 //! Benchmarks: measures the speed and memory use of clusters on this machine, with one command.
 //!
 //! The program starts its own clusters and single nodes, and runs the load example in a separate
-//! process. The report `bench.md` has tables, goals and charts. If ejabberd is installed, the same
-//! run also measures it.
+//! process. The report `bench.md` has tables, goals and charts. If ejabberd or NATS is installed,
+//! the same run also measures it.
 //!
 //! ```text
 //! cargo run --release --example bench -- --all
 //! cargo run --release --example bench -- --all --quick
 //! cargo run --release --example bench -- --only throughput,idle --runs 5
+//! cargo run --release --example bench -- --only accounts --accounts 10000,100000
 //! ```
 
 #![allow(clippy::print_stdout, reason = "a program for the command line")]
 
+mod crowd;
 mod ejabberd;
 mod figures;
 mod generator;
 mod kernel_counters;
 mod machine;
+mod nats;
 mod nginx;
 mod nodes;
 mod parts;
 mod plot;
 mod report;
+mod usage;
 mod xmpp;
 
 use std::path::{Path, PathBuf};
@@ -37,12 +41,12 @@ use self::report::{Page, Section};
 
 /// Measures speed and memory use of clusters that it starts itself, and writes a report.
 ///
-/// One of --all and --only is required. All parts take up to twenty minutes, with --quick
-/// four minutes.
+/// One of --all and --only is required. All parts take up to half an hour, with --quick
+/// six minutes.
 #[derive(Parser)]
 #[command(group = clap::ArgGroup::new("parts").required(true))]
 struct Arguments {
-    /// Measure all parts.
+    /// Measure all parts except accounts, backup and baseline.
     #[arg(long, group = "parts")]
     all: bool,
     /// Measure only these parts.
@@ -58,6 +62,17 @@ struct Arguments {
     /// publication.
     #[arg(long, conflicts_with_all = ["runs", "seconds"])]
     quick: bool,
+    /// Numbers of accounts for the part `accounts`, each 1000 to 100000000 [default:
+    /// 100000,1000000, with --quick 1000].
+    #[arg(long, value_delimiter = ',', value_parser = accounts)]
+    accounts: Vec<usize>,
+    /// Time for which a node is absent in the part `accounts`, in seconds, 1 to 86400 [default: 120,
+    /// with --quick 5].
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=86_400))]
+    absence: Option<u32>,
+    /// Path of another `rookery` program, for the part `baseline`.
+    #[arg(long, required_if_eq("only", "baseline"))]
+    baseline: Option<PathBuf>,
     /// Directory for the report and the charts. The nodes' data is also there during the run, so
     /// use the disk to measure.
     #[arg(long, default_value = "data/bench")]
@@ -83,7 +98,14 @@ fn seconds(text: &str) -> Result<f64, String> {
     }
 }
 
+fn accounts(text: &str) -> Result<usize, &'static str> {
+    let value = text.trim().replace('_', "").parse().ok();
+    let value = value.filter(|value| (1_000..=100_000_000).contains(value));
+    value.ok_or("must be 1000 to 100000000; a comma separates two numbers, as in 10000,100000")
+}
+
 /// Settings for all parts.
+#[derive(Clone)]
 pub(crate) struct Stage {
     pub(crate) rookery: PathBuf,
     pub(crate) load: PathBuf,
@@ -91,6 +113,11 @@ pub(crate) struct Stage {
     pub(crate) runs: usize,
     pub(crate) seconds: f64,
     pub(crate) quick: bool,
+    pub(crate) baseline: Option<PathBuf>,
+    /// Numbers of accounts, in ascending order.
+    pub(crate) accounts: Vec<usize>,
+    /// Time for which a node is absent, in seconds.
+    pub(crate) absence: u32,
     /// Maximum number of open files in each process.
     pub(crate) files: u64,
 }
@@ -180,9 +207,15 @@ fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
             (or(rookery, built.0), or(load, built.1))
         }
     };
-    for program in [&rookery, &load] {
+    for program in [&rookery, &load].into_iter().chain(&arguments.baseline) {
         anyhow::ensure!(program.is_file(), "{} is missing", program.display());
     }
+    let mut accounts = match &arguments.accounts[..] {
+        [] if arguments.quick => vec![1_000],
+        [] => vec![100_000, 1_000_000],
+        given => given.to_vec(),
+    };
+    accounts.sort_unstable();
     Ok(Stage {
         rookery: std::path::absolute(rookery)?,
         load: std::path::absolute(load)?,
@@ -190,6 +223,9 @@ fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
         runs: if arguments.quick { 1 } else { usize::try_from(arguments.runs)? },
         seconds: if arguments.quick { 1.5 } else { arguments.seconds },
         quick: arguments.quick,
+        baseline: arguments.baseline.as_ref().map(std::path::absolute).transpose()?,
+        accounts,
+        absence: arguments.absence.unwrap_or(if arguments.quick { 5 } else { 120 }),
         files: raise_file_limit(),
     })
 }
@@ -203,6 +239,9 @@ fn command(arguments: &Arguments) -> String {
         let parts: Vec<String> = arguments.only.iter().map(|part| part.name()).collect();
         command += &format!(" --only {}", parts.join(","));
     }
+    command.extend(arguments.accounts.iter().map(|count| format!(" --accounts {count}")));
+    command.extend(arguments.absence.map(|seconds| format!(" --absence {seconds}")));
+    command.extend(arguments.baseline.iter().map(|path| format!(" --baseline {}", path.display())));
     if arguments.quick {
         return command + " --quick";
     }

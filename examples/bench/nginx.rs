@@ -4,7 +4,7 @@
 //! Never     uses a service of the system, its configuration or its data.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -51,14 +51,6 @@ pub(crate) struct Nginx {
     _process: Child,
     _dir: TempDir,
     _ports: Block,
-}
-
-/// Returns the path of `nginx`, if it is installed.
-pub(crate) fn find() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let more = ["/usr/sbin", "/usr/local/sbin"].map(PathBuf::from);
-    let mut places = std::env::split_paths(&path).chain(more);
-    places.find_map(|place| Some(place.join("nginx")).filter(|file| file.is_file()))
 }
 
 impl Nginx {

@@ -2,14 +2,15 @@
 
 use std::fmt::Write as _;
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use actors::clock;
 use anyhow::Context;
-use rookery::admin::ClusterView;
+use rookery::admin::{ClusterView, ShardView};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use testkit::cluster::NodeProcess;
@@ -32,7 +33,20 @@ const TICKS_PER_SECOND: f64 = 100.0;
 pub(crate) struct Nodes {
     nodes: Vec<Node>,
     dir: TempDir,
+    /// Maximum wait for a start or a stop.
+    patience: Duration,
     _ports: Vec<Block>,
+}
+
+/// Further lines of the configuration.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Settings<'a> {
+    /// Lines of the section `[cluster]`.
+    pub(crate) cluster: &'a str,
+    /// Lines of the section `[auth]`.
+    pub(crate) auth: &'a str,
+    /// Other sections, with their headers.
+    pub(crate) sections: &'a str,
 }
 
 struct Node {
@@ -52,11 +66,15 @@ pub(crate) struct Memory {
 impl Nodes {
     /// Starts a cluster with default settings, and waits until it serves requests.
     pub(crate) async fn start(stage: &Stage, count: usize) -> anyhow::Result<Self> {
-        Self::with_auth(stage, count, "").await
+        Self::with(stage, count, Settings::default()).await
     }
 
-    /// Starts a cluster with further lines in the section `[auth]`.
-    pub(crate) async fn with_auth(stage: &Stage, count: usize, auth: &str) -> anyhow::Result<Self> {
+    /// Starts a cluster with further settings.
+    pub(crate) async fn with(
+        stage: &Stage,
+        count: usize,
+        more: Settings<'_>,
+    ) -> anyhow::Result<Self> {
         let dir = TempDir::with_prefix_in("nodes-", &stage.out)?;
         let ports: Vec<Block> =
             (0..count.div_ceil(NODES_MAX.into())).map(|_| Block::reserve()).collect();
@@ -64,8 +82,8 @@ impl Nodes {
             |(name, addresses): (char, _)| Node { name: name.into(), addresses, process: None };
         let addresses = ports.iter().flat_map(Block::nodes).take(count);
         let nodes: Vec<Node> = ('a'..).zip(addresses).map(node).collect();
-        fs::write(dir.path().join(CONFIG), settings(&nodes, dir.path(), auth)?)?;
-        let mut cluster = Self { nodes, dir, _ports: ports };
+        fs::write(dir.path().join(CONFIG), settings(&nodes, dir.path(), more)?)?;
+        let mut cluster = Self { nodes, dir, patience: PATIENCE, _ports: ports };
         for index in 0..count {
             cluster.launch(stage, index)?;
         }
@@ -73,7 +91,13 @@ impl Nodes {
         Ok(cluster)
     }
 
-    fn launch(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
+    /// Allows more time for starts and stops.
+    pub(crate) fn with_patience(self, patience: Duration) -> Self {
+        Self { patience, ..self }
+    }
+
+    /// Starts a node, and returns before it is ready.
+    pub(crate) fn launch(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
         let node = &mut self.nodes[index];
         let (config, log) = (self.dir.path().join(CONFIG), format!("{}.log", node.name));
         let mut command = Command::new(&stage.rookery);
@@ -85,8 +109,8 @@ impl Nodes {
     }
 
     /// Waits until every shard has a leader, every node serves requests, and the nodes lead about
-    /// the same number of shards.
-    async fn ready(&mut self) -> anyhow::Result<()> {
+    /// the same number of shards. Returns the time since which they serve.
+    pub(crate) async fn ready(&mut self) -> anyhow::Result<Instant> {
         let begin = clock::monotonic();
         let mut served = None;
         loop {
@@ -101,15 +125,35 @@ impl Nodes {
                 let spread = view
                     .is_some_and(|view| view.nodes.iter().all(|n| n.leads as usize >= fair / 2));
                 if spread || since.elapsed() > SPREAD_WITHIN {
-                    return Ok(());
+                    return Ok(since);
                 }
             }
             anyhow::ensure!(
-                begin.elapsed() < PATIENCE,
+                begin.elapsed() < self.patience,
                 "the cluster is not ready after {} s: {}",
-                PATIENCE.as_secs(),
+                self.patience.as_secs(),
                 self.last_words()
             );
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Waits until a node is ready, and has had all entries of each shard.
+    pub(crate) async fn caught_up(&mut self, index: usize) -> anyhow::Result<()> {
+        let (begin, name) = (clock::monotonic(), self.nodes[index].name.clone());
+        let is_complete = |shard: &&ShardView| {
+            shard.replicas.iter().any(|replica| replica.node == name && replica.behind == Some(0))
+        };
+        let mut complete = std::collections::BTreeSet::new();
+        loop {
+            self.check_living()?;
+            if let Some(view) = self.view(0).await {
+                complete.extend(view.shards.iter().filter(is_complete).map(|shard| shard.shard));
+                if complete.len() == view.shards.len() && self.serve().await {
+                    return Ok(());
+                }
+            }
+            anyhow::ensure!(begin.elapsed() < self.patience, "node {name} does not catch up");
             tokio::time::sleep(POLL).await;
         }
     }
@@ -139,7 +183,7 @@ impl Nodes {
     }
 
     /// Returns the last line of each log, because the directory will be deleted.
-    fn last_words(&self) -> String {
+    pub(crate) fn last_words(&self) -> String {
         let mut words = String::new();
         for node in &self.nodes {
             let log = fs::read_to_string(self.dir.path().join(format!("{}.log", node.name)));
@@ -163,9 +207,29 @@ impl Nodes {
     /// Returns the metrics of a node in the text format of Prometheus.
     pub(crate) async fn metrics(&self, index: usize) -> anyhow::Result<String> {
         let node = &self.nodes[index];
-        let metrics = get(node.addresses.admin, "/metrics").await;
+        let (begin, mut metrics) =
+            (clock::monotonic(), get(node.addresses.admin, "/metrics").await);
+        // A busy node can miss the short deadline of one request.
+        while metrics.is_none() && begin.elapsed() < PATIENCE {
+            tokio::time::sleep(POLL).await;
+            metrics = get(node.addresses.admin, "/metrics").await;
+        }
         let metrics = metrics.with_context(|| format!("node {} shows no metrics", node.name))?;
         Ok(String::from_utf8(metrics.into())?)
+    }
+
+    /// Returns the value of a metric without labels.
+    pub(crate) async fn metric(&self, index: usize, name: &str) -> anyhow::Result<f64> {
+        metric(&self.metrics(index).await?, name)
+    }
+
+    /// Returns the highest value of a metric among the nodes.
+    pub(crate) async fn metric_max(&self, name: &str) -> anyhow::Result<f64> {
+        let mut highest = 0.0;
+        for index in 0..self.count() {
+            highest = self.metric(index, name).await?.max(highest);
+        }
+        Ok(highest)
     }
 
     /// Returns the node that leads the most shards.
@@ -193,7 +257,42 @@ impl Nodes {
         let status = process.ended(PATIENCE).await.context("the node does not stop")?;
         anyhow::ensure!(status.success(), "the node ended ({status}): {}", self.last_words());
         self.launch(stage, index)?;
-        self.ready().await
+        self.ready().await.map(drop)
+    }
+
+    /// Stops all nodes at once with SIGTERM.
+    pub(crate) async fn stop_all(&mut self) -> anyhow::Result<()> {
+        let mut all: Vec<_> =
+            self.nodes.iter_mut().filter_map(|node| node.process.take()).collect();
+        for process in &mut all {
+            anyhow::ensure!(process.signal(Signal::TERM), "a node has ended");
+        }
+        for process in &mut all {
+            process.ended(self.patience).await.context("a node does not stop")?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.nodes.len()
+    }
+
+    pub(crate) fn pid(&self, index: usize) -> anyhow::Result<u32> {
+        Ok(self.process(index)?.pid().as_raw_pid().cast_unsigned())
+    }
+
+    /// Returns the log of a node since its last start.
+    pub(crate) fn log(&self, index: usize) -> anyhow::Result<String> {
+        Ok(self.process(index)?.output())
+    }
+
+    /// Returns the disk space of a node's data directory.
+    pub(crate) fn disk_bytes(&self, index: usize) -> u64 {
+        disk_bytes(&self.dir.path().join(&self.nodes[index].name))
+    }
+
+    fn process(&self, index: usize) -> anyhow::Result<&NodeProcess> {
+        self.nodes[index].process.as_ref().context("the node is not running")
     }
 
     fn processes(&self) -> impl Iterator<Item = &NodeProcess> {
@@ -211,16 +310,12 @@ impl Nodes {
 
     /// Returns the CPU time of all nodes so far, in seconds.
     pub(crate) fn cpu(&self) -> anyhow::Result<f64> {
-        let mut ticks = 0.0;
-        for pid in self.pids() {
-            let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-            // The name is in brackets and can contain any text. User and system time are fields 12
-            // and 13 after it.
-            let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
-            let times = behind.split_whitespace().skip(11).take(2);
-            ticks += times.filter_map(|time| time.parse::<f64>().ok()).sum::<f64>();
-        }
-        Ok(ticks / TICKS_PER_SECOND)
+        self.pids().map(cpu_seconds).sum()
+    }
+
+    /// Returns the highest resident memory that a node has had since its start, in bytes.
+    pub(crate) fn peak_memory(&self) -> std::io::Result<u64> {
+        self.processes().try_fold(0, |peak, node| Ok(node.memory("status", "VmHWM")?.max(peak)))
     }
 
     pub(crate) fn memory(&self) -> anyhow::Result<Memory> {
@@ -233,10 +328,36 @@ impl Nodes {
     }
 }
 
-fn settings(nodes: &[Node], dir: &Path, auth: &str) -> Result<String, std::fmt::Error> {
+/// Returns the CPU time of a process so far.
+pub(crate) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    // The name is in brackets and can contain any text. User and system time are fields 12 and 13
+    // after it.
+    let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
+    let times = behind.split_whitespace().skip(11).take(2);
+    Ok(times.filter_map(|time| time.parse::<f64>().ok()).sum::<f64>() / TICKS_PER_SECOND)
+}
+
+/// Returns the value of a metric without labels, from the text format of Prometheus.
+pub(crate) fn metric(metrics: &str, name: &str) -> anyhow::Result<f64> {
+    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    let value = value.and_then(|value| value.parse().ok());
+    value.with_context(|| format!("the node has no metric `{name}`"))
+}
+
+/// Returns the disk space of a file or directory. Files that a node deletes meanwhile count as 0.
+fn disk_bytes(path: &Path) -> u64 {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| disk_bytes(&entry.path())).sum(),
+        Err(_) => fs::metadata(path).map_or(0, |file| file.blocks() * 512),
+    }
+}
+
+fn settings(nodes: &[Node], dir: &Path, more: Settings<'_>) -> Result<String, std::fmt::Error> {
+    let Settings { cluster, auth, sections } = more;
     let mut text = format!(
-        "[cluster]\nname = \"{NAME}\"\ncookie = \"{SECRET}\"\n\n[auth]\ntoken_secret = \
-         \"{SECRET}\"\n{auth}\n"
+        "[cluster]\nname = \"{NAME}\"\ncookie = \"{SECRET}\"\n{cluster}\n[auth]\ntoken_secret = \
+         \"{SECRET}\"\n{auth}\n{sections}\n"
     );
     for node in nodes {
         let data = toml::Value::String(dir.join(&node.name).to_string_lossy().into_owned());

@@ -1,58 +1,103 @@
-//! Comparison: the same load on another server, in the same run.
+//! Comparison: the same load on other servers, in the same run.
 
-use crate::Stage;
-use crate::ejabberd::{self, Ejabberd};
+use std::path::{Path, PathBuf};
+
+use crate::ejabberd::Ejabberd;
 use crate::figures::{Columns, Figure, Found, Goal, short};
 use crate::generator::{Generator, number, report};
+use crate::nats::{self, Nats, Positions};
 use crate::nodes::Nodes;
+use crate::{Stage, machine};
 
 const PAIRS: u32 = 50;
 const OUTSTANDING: u32 = 8;
 
+/// Server in the comparison.
+enum Server {
+    Rookery { nodes: usize },
+    Ejabberd(PathBuf),
+    Nats(PathBuf, Positions),
+}
+
 pub(crate) async fn compare(stage: &Stage) -> anyhow::Result<Found> {
     let mut found = Found::default();
-    let Some(ctl) = ejabberd::find() else {
-        found.notes.push("Skipped: `ejabberdctl` is not installed.".to_owned());
+    let others = installed(&mut found.notes);
+    if others.is_empty() {
         return Ok(found);
-    };
-    let mut columns = Columns::default();
-    for run in 0..stage.runs {
-        stage.say(&format!("run {}: ejabberd, then three nodes, then one", run + 1));
-        let theirs = theirs(stage, &ctl).await?;
-        let three = ours(stage, 3).await?;
-        let one = ours(stage, 1).await?;
-        columns.push(&[
-            theirs[0],
-            three[0],
-            one[0],
-            three[0] / theirs[0].max(1.0),
-            theirs[1],
-            three[1],
-            one[1],
-            theirs[2],
-            three[2],
-            one[2],
-        ]);
     }
-    let medians = columns.medians();
-    let rows = [("ejabberd, one node, without flushes", 0), ("three nodes", 1), ("one node", 2)];
-    let rows = rows.map(|(what, at)| {
-        let cells = [medians[at], medians[4 + at], medians[7 + at]].map(short);
-        [vec![what.to_owned()], cells.to_vec()].concat()
-    });
+    let own = [("rookery, three nodes", 3), ("rookery, one node", 1)];
+    let own = own.map(|(name, nodes)| (name.to_owned(), Server::Rookery { nodes }));
+    let mut servers: Vec<_> =
+        own.into_iter().chain(others).map(|server| (server, Columns::default())).collect();
+    for run in 1..=stage.runs {
+        for ((name, server), columns) in &mut servers {
+            let values = server.measure(stage).await?;
+            stage.say(&format!("run {run}: {name}: {} msg/s", short(values[0])));
+            columns.push(&values);
+        }
+    }
+    let mut rows = Vec::new();
+    for ((name, server), mut columns) in servers {
+        let cells = columns.medians().into_iter().map(short);
+        rows.push([name.clone()].into_iter().chain(cells).collect());
+        let figure = Figure::new(&name, "msg/s", columns.take(0));
+        let what = format!("rookery on three nodes, compared with {name}");
+        let ratio = server.goal().map(|goal| found.figures[0].against(&figure, what).goal(goal));
+        found.figures.push(figure);
+        found.figures.extend(ratio);
+    }
     let head = vec!["50 pairs × 8", "msg/s with receipts", "receipt p50 ms", "p99 ms"];
-    found.tables.push((head, rows.to_vec()));
-    for (at, what) in
-        ["ejabberd over WebSocket", "rookery, three nodes", "rookery, one node"].iter().enumerate()
-    {
-        found.figures.push(Figure::new(*what, "msg/s", columns.take(at)));
-    }
-    let times = Figure::new("rookery on three nodes, compared with ejabberd", "×", columns.take(3));
-    found.figures.push(times.goal(Goal::AtLeast(4.0)));
+    found.tables.push((head, rows));
     Ok(found)
 }
 
-async fn theirs(stage: &Stage, ctl: &std::path::PathBuf) -> anyhow::Result<[f64; 3]> {
+/// Returns the other servers with their names, and adds a note for each missing one.
+fn installed(notes: &mut Vec<String>) -> Vec<(String, Server)> {
+    let mut servers = Vec::new();
+    match machine::find("ejabberdctl") {
+        Some(ctl) => servers.push(("one ejabberd without flushes".into(), Server::Ejabberd(ctl))),
+        None => notes.push("Skipped: `ejabberdctl` is not installed.".to_owned()),
+    }
+    match machine::find("nats-server").map(|program| (nats::version(&program), program)) {
+        Some((Ok(version), program)) => {
+            for (kind, positions) in
+                [("replicated", Positions::Replicated), ("volatile", Positions::Volatile)]
+            {
+                let name = format!("NATS JetStream {version}, {kind} positions");
+                servers.push((name, Server::Nats(program.clone(), positions)));
+            }
+        }
+        Some((Err(why), _)) => notes.push(format!("Skipped: {why}.")),
+        None => notes.push("Skipped: `nats-server` is not installed.".to_owned()),
+    }
+    servers
+}
+
+impl Server {
+    /// Returns the goal for the throughput of three nodes, compared with this server.
+    fn goal(&self) -> Option<Goal> {
+        match self {
+            Self::Rookery { .. } => None,
+            Self::Ejabberd(_) => Some(Goal::AtLeast(4.0)),
+            Self::Nats(..) => Some(Goal::AtLeast(2.1)),
+        }
+    }
+
+    /// Returns the receipts per second, and p50 and p99 of the time until a receipt in ms.
+    async fn measure(&self, stage: &Stage) -> anyhow::Result<[f64; 3]> {
+        match self {
+            Self::Rookery { nodes } => ours(stage, *nodes).await,
+            Self::Ejabberd(ctl) => ejabberd(stage, ctl).await,
+            Self::Nats(program, positions) => {
+                Nats::start(stage, program)?
+                    .measure(*positions, PAIRS, OUTSTANDING, stage.seconds)
+                    .await
+            }
+        }
+    }
+}
+
+async fn ejabberd(stage: &Stage, ctl: &Path) -> anyhow::Result<[f64; 3]> {
     let server = Ejabberd::start(stage, ctl).await?;
     let mut client = tokio::process::Command::new(std::env::current_exe()?);
     client.args([
@@ -79,7 +124,7 @@ fn three(report: &serde_json::Value) -> [f64; 3] {
         .map(|pointer| number(report, pointer))
 }
 
-/// Measures the other server, in a child process of the benchmark.
+/// Measures ejabberd, in a child process of the benchmark.
 pub(crate) fn talk(port: u16, seconds: f64) -> anyhow::Result<()> {
     crate::xmpp::run(port, PAIRS as usize, OUTSTANDING as usize, seconds)
 }

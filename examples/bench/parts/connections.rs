@@ -152,7 +152,7 @@ fn short_of_files(stage: &Stage, found: &mut Found) {
 }
 
 /// Returns the CPU time of all nodes, in per cent of one core.
-async fn percent(nodes: &Nodes) -> anyhow::Result<f64> {
+pub(super) async fn percent(nodes: &Nodes) -> anyhow::Result<f64> {
     let (begin, before) = (clock::monotonic(), nodes.cpu()?);
     tokio::time::sleep(WATCHED).await;
     Ok(100.0 * (nodes.cpu()? - before) / begin.elapsed().as_secs_f64())

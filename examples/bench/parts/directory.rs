@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::Stage;
 use crate::figures::{Figure, Found, Goal, median};
-use crate::nodes::{NAME, Nodes, SECRET};
+use crate::nodes::{NAME, Nodes, SECRET, Settings};
 
 const FIRST_NAMES: [&str; 7] = ["Zoë", "José", "Anna", "Łukasz", "Mei", "Olivia", "Алёна"];
 const LAST_NAMES: [&str; 5] = ["Müller", "García", "Smith", "Nguyễn", "Okafor"];
@@ -117,7 +117,8 @@ impl Api {
 pub(super) async fn directory(stage: &Stage) -> anyhow::Result<Found> {
     let accounts = if stage.quick { 5_000 } else { 100_000 };
     let mut found = Found::default();
-    let mut nodes = Nodes::with_auth(stage, 1, "directory = true").await?;
+    let settings = Settings { auth: "directory = true", ..Settings::default() };
+    let mut nodes = Nodes::with(stage, 1, settings).await?;
     stage.say(&format!("creating {accounts} accounts"));
     let api = Api::new(&nodes, accounts)?;
     let created = stream::iter(0..accounts).map(|user| api.create(user));

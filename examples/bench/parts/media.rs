@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use crate::Stage;
 use crate::figures::{Columns, Figure, Found, Goal, short};
 use crate::generator::{number, report};
-use crate::nginx::{self, Nginx};
+use crate::nginx::Nginx;
 use crate::nodes::{NAME, Nodes, SECRET};
 
 const MIB: usize = 1 << 20;
@@ -112,7 +112,7 @@ impl Server {
 pub(super) async fn media(stage: &Stage) -> anyhow::Result<Found> {
     let mut found = Found::default();
     let mut columns = Columns::default();
-    let nginx = nginx::find();
+    let nginx = crate::machine::find("nginx");
     if nginx.is_none() {
         found.notes.push("`nginx` is not installed, so there is no comparison.".to_owned());
     }

@@ -1,5 +1,7 @@
 //! Benchmark parts: measurements that can run separately.
 
+mod accounts;
+mod aged_mailboxes;
 mod backup;
 mod comparison;
 mod connections;
@@ -10,6 +12,8 @@ mod kernel_events;
 mod machine_limits;
 mod media;
 mod messages;
+mod shards;
+mod variants;
 
 use clap::ValueEnum;
 
@@ -37,6 +41,16 @@ pub(crate) enum Part {
     Events,
     /// Memory and CPU time of idle users, and of a cluster without users.
     Idle,
+    /// Raft entries, written bytes and memory, with mailboxes that have a month of history.
+    Aged,
+    /// A million accounts, or those of --accounts. Needs 26 GiB of disk, so --all leaves it out.
+    Accounts,
+    /// CPU time of an idle cluster, before and after traffic between all of 256 shards.
+    Shards,
+    /// CPU time and throughput with four lanes, compared with one.
+    Lanes,
+    /// CPU time and throughput, compared with the program of --baseline. Not part of --all.
+    Baseline,
     /// Logins, and 10,000 clients that reconnect at once.
     Storm,
     /// Search for people among 100,000 accounts.
@@ -45,7 +59,7 @@ pub(crate) enum Part {
     Failover,
     /// Restart of all nodes in turn, at full load.
     Restart,
-    /// The same load on ejabberd, if it is installed.
+    /// The same load on ejabberd and NATS JetStream, if they are installed.
     Compare,
     /// Uploads and downloads, compared with nginx, and messages beside uploads.
     Media,
@@ -57,7 +71,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// Parts of `--all`, in the order of measurement.
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 17] = [
         Self::Throughput,
         Self::Latency,
         Self::Offline,
@@ -65,6 +79,9 @@ impl Part {
         Self::Cpu,
         Self::Events,
         Self::Idle,
+        Self::Aged,
+        Self::Shards,
+        Self::Lanes,
         Self::Storm,
         Self::Directory,
         Self::Failover,
@@ -87,11 +104,16 @@ impl Part {
             Self::Cpu => "CPU time per message",
             Self::Events => "Events per message",
             Self::Idle => "Idle users",
+            Self::Aged => "Aged mailboxes",
+            Self::Accounts => "Many accounts",
+            Self::Shards => "Idle shards",
+            Self::Lanes => "Lanes",
+            Self::Baseline => "Comparison with another version",
             Self::Storm => "Logins and reconnect storm",
             Self::Directory => "Directory",
             Self::Failover => "Loss of a node",
             Self::Restart => "Rolling restart",
-            Self::Compare => "Comparison with ejabberd",
+            Self::Compare => "Comparison with other servers",
             Self::Media => "Files",
             Self::Backup => "Backups",
             Self::Floors => "Limits of this machine",
@@ -144,6 +166,28 @@ impl Part {
                  were connected before. CPU time is user and system time of all three nodes, in\n\
                  per cent of one core."
             }
+            Self::Aged => {
+                "400 connected users, who have each sent and received 100 to 500 messages with\n\
+                 random bodies. Then single messages between random users, and a minute of\n\
+                 silence. All figures are for one of three replicas, and from one run. Those of a\n\
+                 message include its acknowledgements, its receipt, and the idle users meanwhile."
+            }
+            Self::Accounts => {
+                "Three nodes. Every tenth account has sent 25 messages and received 25. After a\n\
+                 restart, as many random users connect as the limit of open files allows, up to\n\
+                 36,000. They send 500 messages a second to random accounts, every second one to\n\
+                 a connected user. The costs of a\n\
+                 message include the idle users. Then one node is killed, and returns when the\n\
+                 traffic ends. All figures are from one run."
+            }
+            Self::Shards => {
+                "Each shard has one connected user, who sends one message to each other user. CPU\n\
+                 time is that of all three nodes."
+            }
+            Self::Lanes | Self::Baseline => {
+                "50 pairs of users, first at a fixed rate and then at full speed. CPU time is that\n\
+                 of all three nodes. The two variants run in turns, each time as a new cluster."
+            }
             Self::Storm => {
                 "*Logins*: 128 users at a time connect, authenticate with an existing token,\n\
                  resume and catch up. *Storm*: all users are disconnected at once and reconnect\n\
@@ -169,7 +213,10 @@ impl Part {
                 "The same load, 50 pairs × 8, with XMPP over WebSocket (RFC 7395) and receipts\n\
                  (XEP-0184). Messages are addressed to a user, not to a resource. One ejabberd\n\
                  keeps one volatile copy of each message, without accounts and archive. Three\n\
-                 rookery nodes keep three flushed copies, and one node keeps one. The servers\n\
+                 rookery nodes keep three flushed copies, and one node keeps one. Three NATS\n\
+                 servers keep three flushed copies of one stream with messages and receipts, and\n\
+                 of a consumer for each user, or one copy of the consumer in memory.\n\
+                 They use plain TCP without encryption. The servers\n\
                  run in turn, each alone on the machine."
             }
             Self::Media => {
@@ -197,6 +244,11 @@ impl Part {
             Self::Cpu => connections::cpu(stage).await,
             Self::Events => kernel_events::events(stage).await,
             Self::Idle => connections::idle(stage).await,
+            Self::Aged => aged_mailboxes::aged(stage).await,
+            Self::Accounts => accounts::accounts(stage).await,
+            Self::Shards => shards::shards(stage).await,
+            Self::Lanes => variants::lanes(stage).await,
+            Self::Baseline => variants::baseline(stage).await,
             Self::Storm => failures::storm(stage).await,
             Self::Directory => directory::directory(stage).await,
             Self::Failover => failures::failover(stage).await,

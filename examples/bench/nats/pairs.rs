@@ -1,0 +1,166 @@
+//! Pairs on NATS: the work of the load example, with one stream and a durable consumer for each user.
+//!
+//! The confirmation of the stream is the check mark. A receiver acknowledges as rarely as the client
+//! of this project, and then stores one receipt for all messages so far. All users share a stream,
+//! so that their messages can share a flush. Senders store no copies of their messages.
+
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use actors::clock;
+use anyhow::Context;
+use futures_util::future::try_join_all;
+use hdrhistogram::Histogram;
+use serde_json::json;
+use tokio::task::JoinSet;
+use tokio::time::timeout_at;
+
+use super::Positions;
+use super::client::{Client, Message};
+
+/// Size of a message body in bytes, as in the load example.
+const BODY: usize = 160;
+/// Duration of sending before the measurement, as in the load example.
+const WARMUP: Duration = Duration::from_secs(1);
+/// Maximum wait for receipts after the measurement, as in the load example.
+const GRACE: Duration = Duration::from_secs(15);
+/// Time for which an acknowledgement waits for further deliveries, as in `rookery_client`.
+const ACK_WAIT: Duration = Duration::from_millis(20);
+
+/// User of a pair. Each body is a number: that of the message, or of the newest received one.
+struct User {
+    client: Client,
+    /// Subject of the other user's mailbox.
+    peer: String,
+    /// Number of check marks.
+    confirmed: usize,
+    /// Number of deliveries.
+    deliveries: usize,
+    /// Number in the newest delivery.
+    newest: usize,
+    /// Due time and subject of the next acknowledgement.
+    ack: Option<(Instant, String)>,
+}
+
+/// Returns the receipts per second, and p50 and p99 of the time until a receipt in ms.
+pub(super) async fn measure(
+    servers: &[SocketAddr],
+    positions: Positions,
+    pairs: u32,
+    outstanding: u32,
+    seconds: f64,
+) -> anyhow::Result<[f64; 3]> {
+    let stream =
+        json!({"name": "chat", "subjects": ["mailbox.*"], "storage": "file", "num_replicas": 3});
+    Client::request(servers[0], "STREAM.CREATE.chat", &stream).await?;
+    let pairs = (0..pairs as usize).map(async |pair| {
+        let (sender, receiver) = (2 * pair, 2 * pair + 1);
+        let user = |user, peer| User::new(servers, positions, user, peer);
+        tokio::try_join!(user(sender, receiver), user(receiver, sender))
+    });
+    let pairs = try_join_all(pairs).await?;
+    let begin = clock::monotonic() + WARMUP;
+    let end = begin + Duration::from_secs_f64(seconds);
+    let mut tasks = JoinSet::new();
+    for (sender, receiver) in pairs {
+        tasks.spawn(timeout_at((end + GRACE).into(), async move {
+            tokio::select! {
+                times = sender.send(outstanding as usize, begin..end) => times,
+                Err(error) = receiver.receive() => Err(error),
+            }
+        }));
+    }
+    let mut latency = Histogram::<u64>::new(3)?;
+    while let Some(times) = tasks.join_next().await {
+        for time in times?.context("receipts are missing")?? {
+            latency.record(u64::try_from(time.as_micros())?)?;
+        }
+    }
+    let ms = |quantile| latency.value_at_quantile(quantile) as f64 / 1e3;
+    Ok([latency.len() as f64 / seconds, ms(0.5), ms(0.99)])
+}
+
+impl User {
+    /// Creates the user's consumer, and connects.
+    async fn new(
+        servers: &[SocketAddr],
+        positions: Positions,
+        user: usize,
+        peer: usize,
+    ) -> anyhow::Result<Self> {
+        let (server, name) = (servers[user % servers.len()], format!("u{user}"));
+        let is_volatile = positions == Positions::Volatile;
+        let replicas = if is_volatile { 1 } else { 3 };
+        let consumer = json!({"stream_name": "chat", "config": {
+            "durable_name": name, "ack_policy": "all",
+            "mem_storage": is_volatile, "num_replicas": replicas,
+            "filter_subject": format!("mailbox.{name}"),
+            "deliver_subject": format!("deliver.{name}"),
+        }});
+        Client::request(server, &format!("CONSUMER.DURABLE.CREATE.chat.{name}"), &consumer).await?;
+        let (client, peer) = (Client::connect(server, &name).await?, format!("mailbox.u{peer}"));
+        Ok(Self { client, peer, confirmed: 0, deliveries: 0, newest: 0, ack: None })
+    }
+
+    /// Sends messages. Returns the time until the receipt for each one sent during `measured`.
+    async fn send(
+        mut self,
+        outstanding: usize,
+        measured: Range<Instant>,
+    ) -> anyhow::Result<Vec<Duration>> {
+        let (mut sent, mut times) = (Vec::new(), Vec::new());
+        loop {
+            let now = clock::monotonic();
+            if now >= measured.end && self.newest == sent.len() {
+                return Ok(times);
+            }
+            while now < measured.end && sent.len() < self.confirmed + outstanding {
+                sent.push(now);
+                self.client.publish(&self.peer, sent.len(), &format!("{:0BODY$}", sent.len()));
+            }
+            let before = self.newest;
+            self.exchange().await?;
+            self.acknowledge();
+            let received = sent.get(before..self.newest).context("a receipt is out of order")?;
+            times.extend(received.iter().filter(|at| measured.contains(*at)).map(Instant::elapsed));
+        }
+    }
+
+    /// Answers messages with receipts. Ends only with an error.
+    async fn receive(mut self) -> anyhow::Result<()> {
+        loop {
+            self.exchange().await?;
+            anyhow::ensure!(self.newest == self.deliveries, "a message is missing or repeated");
+            if self.acknowledge() {
+                self.client.publish(&self.peer, self.newest, &self.newest.to_string());
+            }
+        }
+    }
+
+    /// Writes the queued commands, and waits for input or for the time of the acknowledgement.
+    async fn exchange(&mut self) -> anyhow::Result<()> {
+        self.client.flush().await?;
+        match self.ack {
+            Some((due, _)) => timeout_at(due.into(), self.client.read()).await.unwrap_or(Ok(()))?,
+            None => self.client.read().await?,
+        }
+        while let Some(message) = self.client.take()? {
+            let Message::Delivery { body, ack } = message else {
+                self.confirmed += 1;
+                continue;
+            };
+            self.deliveries += 1;
+            self.newest = body.parse()?;
+            let due = self.ack.take().map_or_else(|| clock::monotonic() + ACK_WAIT, |(due, _)| due);
+            self.ack = Some((due, ack));
+        }
+        Ok(())
+    }
+
+    /// Queues the acknowledgement if it is due. Returns whether it was.
+    fn acknowledge(&mut self) -> bool {
+        let due = self.ack.take_if(|(due, _)| *due <= clock::monotonic());
+        due.map(|(_, subject)| self.client.acknowledge(&subject)).is_some()
+    }
+}
