@@ -4,10 +4,17 @@
 //! the sending shard's replicated state. The number of the last applied envelope is part of the
 //! receiving shard's replicated state. So each envelope is applied exactly once, even after crashes
 //! and resends.
+//!
+//! Nearly all queues are empty. Such a queue is only a number in memory, and causes no periodic work.
+//!
+//! ```text
+//! stored for each receiving shard:   shard | number of the oldest envelope | envelopes | bytes
+//! ```
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ids::ShardId;
 use crate::mutant::{Mutant, is_planted};
@@ -22,18 +29,54 @@ struct Queue {
     bytes: usize,
 }
 
+impl Queue {
+    const fn empty(first: u64) -> Self {
+        Self { first, waiting: VecDeque::new(), bytes: 0 }
+    }
+}
+
 /// The queues of one sending shard, by receiving shard.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outbox {
+    /// Queues with envelopes.
     queues: BTreeMap<ShardId, Queue>,
+    /// Number of the next envelope of each other queue that was ever used.
+    empty: BTreeMap<ShardId, u64>,
+    /// Sum of the bytes of all queues.
+    bytes: usize,
+}
+
+impl Serialize for Outbox {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let empty = self.empty.iter().map(|(to, next)| (to, Cow::Owned(Queue::empty(*next))));
+        let others = self.queues.iter().map(|(to, queue)| (to, Cow::Borrowed(queue)));
+        empty.chain(others).collect::<BTreeMap<_, _>>().serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Outbox {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut outbox = Self::default();
+        for (to, queue) in BTreeMap::<ShardId, Queue>::deserialize(deserializer)? {
+            if queue.waiting.is_empty() {
+                outbox.empty.insert(to, queue.first);
+            } else {
+                outbox.bytes = outbox.bytes.saturating_add(queue.bytes);
+                outbox.queues.insert(to, queue);
+            }
+        }
+        Ok(outbox)
+    }
 }
 
 impl Outbox {
     pub(super) fn put(&mut self, to: ShardId, envelope: Envelope) {
-        let empty = || Queue { first: 1, waiting: VecDeque::new(), bytes: 0 };
+        let empty = || Queue::empty(self.empty.remove(&to).unwrap_or(1));
         let queue = self.queues.entry(to).or_insert_with(empty);
-        queue.bytes += weight(&envelope);
+        let bytes = weight(&envelope);
+        queue.bytes += bytes;
         queue.waiting.push_back(envelope);
+        self.bytes += bytes;
     }
 
     pub(super) fn taken(&mut self, by: ShardId, upto: u64) {
@@ -44,20 +87,29 @@ impl Outbox {
             let Some(envelope) = queue.waiting.pop_front() else {
                 break;
             };
-            queue.bytes = queue.bytes.saturating_sub(weight(&envelope));
+            let bytes = weight(&envelope).min(queue.bytes);
+            queue.bytes -= bytes;
             queue.first += 1;
+            self.bytes = self.bytes.saturating_sub(bytes);
         }
         if queue.waiting.is_empty() {
-            queue.waiting.shrink_to(4);
+            let next = queue.first;
+            self.clear(by, next);
         }
+    }
+
+    /// Replaces a queue by the number of its next envelope.
+    fn clear(&mut self, to: ShardId, next: u64) {
+        let bytes = self.queues.remove(&to).map_or(0, |queue| queue.bytes);
+        self.bytes = self.bytes.saturating_sub(bytes);
+        self.empty.insert(to, next);
     }
 
     /// Continues the numbers of a queue after envelopes that this shard has lost.
     pub(super) fn continue_after(&mut self, to: ShardId, upto: u64) {
         let (first, end) = self.range(to);
         if upto >= end {
-            let first = first.max(upto + 1);
-            self.queues.insert(to, Queue { first, waiting: VecDeque::new(), bytes: 0 });
+            self.clear(to, first.max(upto + 1));
         }
     }
 
@@ -65,7 +117,11 @@ impl Outbox {
     /// newest.
     #[must_use]
     pub fn range(&self, to: ShardId) -> (u64, u64) {
-        self.queues.get(&to).map_or((1, 1), |q| (q.first, q.first + q.waiting.len() as u64))
+        if let Some(queue) = self.queues.get(&to) {
+            return (queue.first, queue.first + queue.waiting.len() as u64);
+        }
+        let next = self.empty.get(&to).copied().unwrap_or(1);
+        (next, next)
     }
 
     /// Returns envelopes for a shard, beginning with number `first`: at most `count` and about
@@ -91,7 +147,7 @@ impl Outbox {
 
     /// Returns the shards whose queues are not empty.
     pub fn waiting(&self) -> impl Iterator<Item = ShardId> {
-        self.queues.iter().filter(|(_, queue)| !queue.waiting.is_empty()).map(|(to, _)| *to)
+        self.queues.keys().copied()
     }
 
     /// Approximate number of bytes queued for one shard.
@@ -102,12 +158,16 @@ impl Outbox {
 
     /// Approximate number of bytes in all queues.
     #[must_use]
-    pub fn weight(&self) -> usize {
-        self.queues.values().map(|queue| queue.bytes).sum()
+    pub const fn weight(&self) -> usize {
+        self.bytes
     }
 
     pub(super) fn check(&self) {
-        for queue in self.queues.values() {
+        let sum: usize = self.queues.values().map(|queue| queue.bytes).sum();
+        assert_eq!(sum, self.bytes, "the byte count of the outbox is wrong");
+        for (to, queue) in &self.queues {
+            assert!(!queue.waiting.is_empty(), "an empty queue is only a number");
+            assert!(!self.empty.contains_key(to), "a queue is either empty or not");
             let bytes: usize = queue.waiting.iter().map(weight).sum();
             assert_eq!(bytes, queue.bytes, "the byte count of a queue is wrong");
         }
@@ -181,6 +241,7 @@ mod tests {
     use proptest::prelude::{any, prop, prop_assert, prop_assert_eq, proptest};
 
     use super::*;
+    use crate::codec;
     use crate::ids::{GroupId, Seq, UserId};
     use crate::message::{EntryKind, REFERENCES_MAX};
 
@@ -206,6 +267,27 @@ mod tests {
             _ => 0,
         };
         (first..first + envelope.count()).collect()
+    }
+
+    #[test]
+    fn an_empty_queue_is_a_number_in_memory_and_a_queue_on_disk() {
+        let mut outbox = Outbox::default();
+        for to in (0..3).map(ShardId) {
+            outbox.put(to, envelope(4));
+        }
+        outbox.taken(ShardId(0), 1);
+        outbox.continue_after(ShardId(2), 8);
+        outbox.check();
+        assert_eq!(outbox.waiting().collect::<Vec<_>>(), [ShardId(1)]);
+        let stored: BTreeMap<ShardId, (u64, Vec<Envelope>, usize)> = BTreeMap::from([
+            (ShardId(0), (2, vec![], 0)),
+            (ShardId(1), (1, vec![envelope(4)], outbox.weight())),
+            (ShardId(2), (9, vec![], 0)),
+        ]);
+        assert_eq!(codec::encode(&outbox), codec::encode(&stored));
+        assert_eq!(codec::decode::<Outbox>(&codec::encode(&stored)).unwrap(), outbox);
+        outbox.put(ShardId(2), envelope(8));
+        assert_eq!(outbox.range(ShardId(2)), (9, 10));
     }
 
     #[test]

@@ -90,6 +90,9 @@ impl PendingCids {
     pub(super) fn applied(&mut self, from: ShardId, upto: u64) {
         if let Some(batches) = self.copies.get_mut(&from) {
             while batches.pop_front_if(|batch| batch.last <= upto).is_some() {}
+            if batches.is_empty() {
+                self.copies.remove(&from);
+            }
         }
     }
 
