@@ -1,12 +1,12 @@
-//! Single-node cluster: message expiry, idle users, and the failure of a shard worker.
+//! Single-node cluster: message expiry, idle users, entries of a message, and a failed shard worker.
 //!
 //! The node runs in this process, with the same actors as in production.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::net::TcpListener;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use actors::clock::{self, Clock};
@@ -330,6 +330,53 @@ async fn idle_users_need_no_entries_and_no_loaded_mailboxes_and_stay_reachable()
     assert!(matches!(sockets[2].told().await, ShardEvent::Typing { on: true, .. }));
     let accepted = send(&node, "alice", "u3", "c-1").await;
     assert_eq!(sockets[3].entry().await.what.mid(), Some(accepted.mid));
+    node.stop().await;
+}
+
+/// Clocks whose monotonic time can stop, so that no timer causes an entry.
+#[derive(Default)]
+struct Stoppable(OnceLock<Instant>);
+
+impl Clock for Stoppable {
+    fn monotonic(&self) -> Instant {
+        self.0.get().copied().unwrap_or_else(clock::monotonic)
+    }
+
+    fn wall(&self) -> Timestamp {
+        clock::wall()
+    }
+}
+
+/// Acknowledges the next entry, and waits until the leader has the acknowledgement.
+async fn acknowledge_next(socket: &mut Socket<'_>) -> Number {
+    let n = socket.entry().await.n;
+    socket.ask(ShardRequest::Acknowledge { generation: 1, n });
+    socket.ask(ShardRequest::Pull { generation: 1, after: n, limit: 1 });
+    assert!(matches!(socket.told().await, ShardEvent::Pulled { .. }));
+    n
+}
+
+#[tokio::test]
+async fn a_message_takes_four_entries_and_the_list_of_devices_has_the_senders_cursor() {
+    let (data, clocks) = (tempfile::tempdir().unwrap(), Arc::new(Stoppable::default()));
+    let node = start(&data, Arc::<Stoppable>::clone(&clocks)).await;
+    register(&node, "alice").await;
+    let (mut alice, mut bob) = (Socket::attach(&node, "alice"), Socket::attach(&node, "bob"));
+    assert_eq!((alice.backlog().await, bob.backlog().await), (vec![], vec![]));
+    let (mut last, mut receipt) = (Vec::new(), Number(0));
+    // The first messages overlap with the entries of the start.
+    for cid in ["c-1", "c-2", "c-3"] {
+        send(&node, "alice", "bob", cid).await;
+        clocks.0.get_or_init(clock::monotonic);
+        acknowledge_next(&mut alice).await;
+        acknowledge_next(&mut bob).await;
+        receipt = acknowledge_next(&mut alice).await;
+        last.push(node.workers().status().await[0].last);
+    }
+    assert_eq!(last[2] - last[1], 4);
+    let devices = node.router().ask(&user("alice"), Question::Devices, PATIENCE).await;
+    let Ok(Answer::Devices(devices)) = devices else { panic!("{devices:?}") };
+    assert_eq!(devices[0].acked, receipt);
     node.stop().await;
 }
 

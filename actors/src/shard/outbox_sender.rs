@@ -17,10 +17,6 @@ const COUNT: usize = 128;
 const BYTES: usize = 64 * 1024;
 /// Time without an acknowledgement after which all envelopes in flight are sent again.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
-/// Interval at which acknowledgements are committed, which removes their envelopes from the outbox.
-const TAKEN_EVERY: Duration = Duration::from_millis(500);
-/// Outbox size, in bytes, from which acknowledgements are committed at once.
-const OUTBOX_FULL: usize = 1024 * 1024;
 
 /// Consecutive envelopes to one shard, sent in one packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,8 +30,11 @@ pub struct EnvelopeBatch {
 }
 
 /// Progress of sending to one shard.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct SendWindow {
+    /// Number of the oldest unacknowledged envelope. The outbox keeps older ones until their
+    /// acknowledgement is committed.
+    first: u64,
     /// Number of the next envelope to send.
     next: u64,
     /// Time of the last acknowledgement, or of the first send after it.
@@ -45,12 +44,8 @@ struct SendWindow {
 /// Progress of sending to other shards and of receiving from them.
 #[derive(Debug, Default)]
 pub struct OutboxSender {
+    /// Windows of the queues that have envelopes.
     windows: BTreeMap<ShardId, SendWindow>,
-    /// Per receiving shard: the newest envelope that it has applied. Not yet proposed to this
-    /// shard's own replicas.
-    taken: BTreeMap<ShardId, u64>,
-    /// Time from which `taken` is proposed.
-    taken_due: Duration,
     /// Per sending shard: the newest received envelope that this leader has proposed.
     proposed: BTreeMap<ShardId, u64>,
 }
@@ -59,7 +54,9 @@ impl OutboxSender {
     /// Returns the batches that can be sent to one shard now, within the in-flight limit.
     pub fn send(&mut self, outbox: &Outbox, to: ShardId, now: Duration) -> Vec<EnvelopeBatch> {
         let (first, end) = outbox.range(to);
-        let window = self.windows.entry(to).or_insert(SendWindow { next: first, progress: now });
+        let window = self.windows.entry(to).or_default();
+        let first = first.max(window.first);
+        window.first = first;
         if window.next <= first {
             (window.next, window.progress) = (first, now);
         }
@@ -75,38 +72,34 @@ impl OutboxSender {
 
     /// Returns batches to send again, for every shard whose acknowledgement is overdue.
     pub fn resend(&mut self, outbox: &Outbox, now: Duration) -> Vec<EnvelopeBatch> {
+        self.windows.retain(|to, _| outbox.bytes_for(*to) > 0);
         let mut batches = Vec::new();
         for to in outbox.waiting() {
-            let (first, _) = outbox.range(to);
-            let window =
-                self.windows.entry(to).or_insert(SendWindow { next: first, progress: now });
-            if window.next > first && now < window.progress + RESEND_AFTER {
-                continue;
+            if self.windows.get(&to).is_some_and(|window| now >= window.progress + RESEND_AFTER) {
+                self.reroute(to);
             }
-            window.next = first;
             batches.extend(self.send(outbox, to, now));
         }
         batches
     }
 
-    /// Restarts sending to a shard whose leader has changed. The next `resend` repeats the whole
-    /// queue.
+    /// Restarts sending to a shard. The next `resend` repeats all unacknowledged envelopes.
     pub fn reroute(&mut self, to: ShardId) {
-        self.windows.remove(&to);
+        if let Some(window) = self.windows.get_mut(&to) {
+            window.next = window.first;
+        }
     }
 
-    /// Records that another shard has applied all envelopes up to and including `upto`.
-    pub fn taken(&mut self, outbox: &Outbox, by: ShardId, upto: u64, now: Duration) {
+    /// Records that another shard has applied all envelopes up to and including `upto`. Returns
+    /// whether this is new. The caller must then remove them from the outbox.
+    pub fn taken(&mut self, outbox: &Outbox, by: ShardId, upto: u64, now: Duration) -> bool {
         let (first, end) = outbox.range(by);
-        if upto < first || upto >= end {
-            return;
+        let window = self.windows.entry(by).or_default();
+        let is_new = (first.max(window.first)..end).contains(&upto);
+        if is_new {
+            (window.first, window.progress) = (upto + 1, now);
         }
-        let known = self.taken.entry(by).or_default();
-        *known = upto.max(*known);
-        if let Some(window) = self.windows.get_mut(&by) {
-            window.progress = now;
-            window.next = window.next.max(upto + 1);
-        }
+        is_new
     }
 
     /// Returns the approximate number of unacknowledged bytes for the receiving shard with the
@@ -115,27 +108,13 @@ impl OutboxSender {
     pub fn under_way(&self, outbox: &Outbox) -> usize {
         let left = |to: ShardId| {
             let (first, end) = outbox.range(to);
-            let taken = self.taken.get(&to).map_or(0, |upto| (upto + 1).saturating_sub(first));
+            let taken =
+                self.windows.get(&to).map_or(0, |window| window.first.saturating_sub(first));
             let (all, left) = (end - first, (end - first).saturating_sub(taken));
             let bytes = outbox.bytes_for(to) as u64 * left / all.max(1);
             usize::try_from(bytes).unwrap_or(usize::MAX)
         };
         outbox.waiting().map(left).max().unwrap_or(0)
-    }
-
-    /// Removes and returns the received acknowledgements, if it is time to propose them to this
-    /// shard's replicas.
-    pub fn take_acknowledgements(
-        &mut self,
-        outbox: &Outbox,
-        now: Duration,
-    ) -> BTreeMap<ShardId, u64> {
-        let is_due = outbox.weight() >= OUTBOX_FULL || now >= self.taken_due;
-        if is_due && !self.taken.is_empty() {
-            self.taken_due = now + TAKEN_EVERY;
-            return std::mem::take(&mut self.taken);
-        }
-        BTreeMap::new()
     }
 
     /// Decides whether to propose received envelopes: they must follow the last proposed envelope
@@ -153,5 +132,55 @@ impl OutboxSender {
     /// accepted again when they are resent.
     pub fn forget_proposed(&mut self) {
         self.proposed.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::{Seq, UserId};
+    use crate::packet::EnvelopeKind;
+
+    const TO: ShardId = ShardId(1);
+
+    fn outbox(envelopes: u64) -> Outbox {
+        let (mut outbox, user) = (Outbox::default(), UserId::parse("bob").unwrap());
+        for delivered in (1..=envelopes).map(Seq) {
+            let what = EnvelopeKind::Receipt { by: user.clone(), delivered, read: Seq(0) };
+            outbox.put(TO, Envelope { to: user.clone(), what });
+        }
+        outbox
+    }
+
+    fn ranges(batches: &[EnvelopeBatch]) -> Vec<(u64, usize)> {
+        batches.iter().map(|batch| (batch.first, batch.envelopes.len())).collect()
+    }
+
+    #[test]
+    fn only_unacknowledged_envelopes_are_sent_again() {
+        let (mut outbox, mut sender, now) = (outbox(3), OutboxSender::default(), Duration::ZERO);
+        assert_eq!(ranges(&sender.send(&outbox, TO, now)), [(1, 3)]);
+        assert_eq!(
+            [2, 2, 1, 4].map(|n| sender.taken(&outbox, TO, n, now)),
+            [true, false, false, false]
+        );
+        assert_eq!(sender.resend(&outbox, RESEND_AFTER / 2), []);
+        assert_eq!(ranges(&sender.resend(&outbox, RESEND_AFTER)), [(3, 1)]);
+        sender.reroute(TO);
+        assert_eq!(ranges(&sender.resend(&outbox, RESEND_AFTER)), [(3, 1)]);
+        assert!(sender.taken(&outbox, TO, 3, RESEND_AFTER));
+        assert_eq!(sender.resend(&outbox, RESEND_AFTER * 9), []);
+        outbox.taken(TO, 3);
+        sender.resend(&outbox, RESEND_AFTER * 9);
+        assert!(sender.windows.is_empty(), "an empty queue needs no window");
+    }
+
+    #[test]
+    fn an_acknowledgement_opens_the_window_before_it_is_committed() {
+        let (outbox, mut sender) = (outbox(IN_FLIGHT_MAX + 1), OutboxSender::default());
+        sender.send(&outbox, TO, Duration::ZERO);
+        assert_eq!(sender.resend(&outbox, Duration::ZERO), []);
+        sender.taken(&outbox, TO, 1, Duration::ZERO);
+        assert_eq!(ranges(&sender.resend(&outbox, Duration::ZERO)), [(IN_FLIGHT_MAX + 1, 1)]);
     }
 }

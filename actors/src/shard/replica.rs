@@ -17,6 +17,7 @@ mod empty_state;
 pub mod members;
 mod outputs;
 mod pace;
+mod piggyback;
 mod proposals;
 pub(crate) mod raft_input;
 #[cfg(test)]
@@ -25,6 +26,7 @@ mod tests;
 pub use catch_up::Lag;
 pub use outputs::{Outputs, Write};
 pub use pace::Pace;
+use piggyback::Piggyback;
 pub use proposals::Origin;
 use proposals::Proposals;
 
@@ -83,6 +85,7 @@ pub struct Replica {
     /// Whether clients wait for the effects of a pending command, so that it may be deferred only
     /// briefly.
     is_urgent: bool,
+    piggyback: Piggyback,
     proposals: Proposals,
     committed: VecDeque<Entry>,
     /// Steps that are not durable yet: the ticket of a write, and the last step that becomes
@@ -148,6 +151,7 @@ impl Replica {
             pending: Vec::new(),
             released: false,
             is_urgent: false,
+            piggyback: Piggyback::default(),
             proposals: Proposals::default(),
             committed: VecDeque::new(),
             writing: VecDeque::new(),
@@ -371,6 +375,7 @@ impl Replica {
             out.lost.extend(self.proposals.give_up());
             out.lost.extend(self.pending.drain(..).map(|(_, origin)| origin));
         }
+        self.piggyback = Piggyback::default();
         self.role = role;
         out.role_changed = true;
     }

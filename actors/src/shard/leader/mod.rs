@@ -182,6 +182,11 @@ impl ShardLeader {
             ShardRequest::Attach { .. } => self.attach(replica, ask, wall, chance, out),
             ShardRequest::Detach { generation } => {
                 self.ended(*session, generation);
+                // This session will not repeat its cursor to another leader.
+                if replica.has_piggybacked_cursor(user) {
+                    replica.propose_piggybacked();
+                    replica.release();
+                }
                 let input = user::Input::Detach { session: *session, generation };
                 out.push(Output::Connected(user.clone(), input));
             }
@@ -456,7 +461,9 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         if replica.role().serves {
-            self.outbox_sender.taken(replica.state().outbox(), by, upto, now);
+            if self.outbox_sender.taken(replica.state().outbox(), by, upto, now) {
+                replica.piggyback_taken(by, upto);
+            }
             self.release_group_messages(replica, now, out);
         }
     }

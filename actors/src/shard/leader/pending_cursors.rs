@@ -54,3 +54,22 @@ impl PendingCursors {
         });
     }
 }
+
+impl ShardLeader {
+    /// Whether an acknowledgement only moves a cursor. It then causes no receipt, and no sender
+    /// waits for room in the mailbox.
+    #[must_use]
+    pub fn only_moves_cursor(
+        &self,
+        state: &State,
+        user: &UserId,
+        device: &DeviceId,
+        n: Number,
+    ) -> bool {
+        state.mailbox(user).is_some_and(|mailbox| {
+            mailbox.device(device).is_some_and(|known| known.acked < n)
+                && !mailbox.delivers(n)
+                && !self.quota.is_reached(mailbox)
+        })
+    }
+}

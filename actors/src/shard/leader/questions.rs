@@ -78,8 +78,7 @@ impl ShardLeader {
         let mailbox = state.mailbox(user);
         let answer = match asked.question {
             Question::Devices if mailbox.is_some() => {
-                let devices = mailbox.map(|it| it.devices_seen(state.terms())).unwrap_or_default();
-                return out.push(Output::Devices(asked.user, requester, devices));
+                return self.list_devices(replica, asked, out);
             }
             Question::Cids { uses, all } => {
                 let question = CidQuestion { user: asked.user, requester, uses, all };

@@ -93,11 +93,34 @@ impl ShardLeader {
         if reads.is_empty() && !self.pending_cids.concerns(&asked.user) {
             return self.answer_own(replica, asked, out);
         }
-        let user = asked.user.clone();
         for change in reads {
             let _lost_with_the_question =
-                replica.propose(Command::Mailbox(user.clone(), change), Origin::Shard);
+                replica.propose(Command::Mailbox(asked.user.clone(), change), Origin::Shard);
         }
+        self.answer_after_pending(replica, asked, out);
+    }
+
+    /// Lists the devices of a user, after their piggybacked cursors are applied.
+    pub(super) fn list_devices(
+        &mut self,
+        replica: &mut Replica,
+        asked: MailboxQuestion,
+        out: &mut Vec<Output>,
+    ) {
+        if replica.has_piggybacked_cursor(&asked.user) {
+            self.answer_after_pending(replica, asked, out);
+        } else {
+            self.answer_own(replica, asked, out);
+        }
+    }
+
+    fn answer_after_pending(
+        &mut self,
+        replica: &mut Replica,
+        asked: MailboxQuestion,
+        out: &mut Vec<Output>,
+    ) {
+        let user = asked.user.clone();
         // This change has no effect, and is applied after all others.
         let reply = PendingReply::OwnQuestion(Box::new(asked));
         self.replies.propose_change(replica, user, Change::Expire, reply, out);
@@ -111,10 +134,14 @@ impl ShardLeader {
         asked: MailboxQuestion,
         out: &mut Vec<Output>,
     ) {
-        if !matches!(asked.question, Question::Groups) {
+        if !matches!(asked.question, Question::Groups | Question::Devices) {
             return self.search(replica, asked, out);
         }
         let mailbox = replica.state().mailbox(&asked.user);
+        if let (Question::Devices, Some(mailbox)) = (&asked.question, mailbox) {
+            let devices = mailbox.devices_seen(replica.state().terms());
+            return out.push(Output::Devices(asked.user, asked.requester, devices));
+        }
         let answer = mailbox.map(|mailbox| Answer::Groups(mailbox.groups()));
         out.push(Output::answer(asked.requester, answer.ok_or(Refusal::NotFound)));
     }

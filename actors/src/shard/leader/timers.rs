@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use super::{Output, ShardLeader};
 use crate::mailbox::rules::Policy;
-use crate::shard::replica::{Origin, Replica};
-use crate::shard::state::Command;
+use crate::shard::replica::Replica;
 
 impl ShardLeader {
     /// Runs all due work. The worker calls it about every 50 ms; it does nothing on a replica that
@@ -28,9 +27,7 @@ impl ShardLeader {
         self.retry_fetches(replica, now, out);
         self.release_group_messages(replica, now, out);
         self.push.tick(replica.state(), &self.cursors, &self.group_messages, now, out);
-        for (by, upto) in self.outbox_sender.take_acknowledgements(replica.state().outbox(), now) {
-            let _lost_is_resent = replica.propose(Command::Taken { by, upto }, Origin::Shard);
-        }
+        replica.tick_piggyback(now);
         let batches = self.outbox_sender.resend(replica.state().outbox(), now);
         out.extend(batches.into_iter().map(Output::Envelopes));
         if self.expiry.is_search_due(now) {

@@ -64,6 +64,9 @@ impl Replica {
         if self.has_deferred() {
             return;
         }
+        if self.has_pending() {
+            self.propose_piggybacked();
+        }
         let level = self.state.level();
         let mut pending = VecDeque::from(std::mem::take(&mut self.pending));
         while !pending.is_empty() {

@@ -7,7 +7,7 @@ use raft::{GetEntriesContext, Storage};
 
 use super::*;
 use crate::ids::UserId;
-use crate::ids::{Epoch, Timestamp};
+use crate::ids::{DeviceId, Epoch, Number, Timestamp};
 use crate::level::NEWEST;
 use crate::mailbox::change::{Change, Outcome};
 use crate::message::group::Call;
@@ -187,6 +187,44 @@ fn deferred_commands_share_the_entry_of_an_urgent_one() {
     trio.replicas[at].release();
     trio.settle();
     assert_eq!(trio.writes, 6);
+}
+
+#[test]
+fn piggybacked_commands_cause_no_entry_and_precede_the_next_command() {
+    let (mut trio, leader) = Trio::led();
+    let replica = &mut trio.replicas[usize::from(leader.0) - 1];
+    let (user, device) = (UserId::parse("ann").unwrap(), DeviceId::parse("phone").unwrap());
+    for n in [1, 3, 2] {
+        replica.piggyback_taken(ShardId(7), n);
+        replica.piggyback_cursor(user.clone(), device.clone(), Number(n));
+    }
+    let mut out = Outputs::default();
+    replica.release();
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
+    assert_eq!(out.writes, []);
+    let next = Command::Mailbox(user.clone(), Change::Erase);
+    replica.propose(next.clone(), Origin::Shard).unwrap();
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
+    let batch = decode_batch(&out.writes[0].entries[0]).unwrap().unwrap();
+    let cursor = Command::Mailbox(user, Change::Acknowledge { device, n: Number(3) });
+    assert_eq!(batch.commands, [Command::Taken { by: ShardId(7), upto: 3 }, cursor, next]);
+}
+
+#[test]
+fn piggybacked_commands_are_limited_in_time_and_number() {
+    let (mut trio, leader) = Trio::led();
+    let replica = &mut trio.replicas[usize::from(leader.0) - 1];
+    replica.piggyback_taken(ShardId(7), 1);
+    for halves in 4..=6 {
+        assert!(!replica.has_pending());
+        replica.tick_piggyback(piggyback::WAIT_MAX * halves / 2);
+    }
+    assert_eq!(replica.pending.len(), 1);
+    for number in 0..piggyback::CURSORS_MAX {
+        let user = UserId::parse(&format!("user{number}")).unwrap();
+        replica.piggyback_cursor(user, DeviceId::parse("phone").unwrap(), Number(1));
+    }
+    assert_eq!(replica.pending.len(), 1 + piggyback::CURSORS_MAX);
 }
 
 #[test]

@@ -333,6 +333,11 @@ impl ConnectedUsers {
         connected.flat_map(|c| &c.sessions).map(|a| (a.session.node, a.device.clone())).collect()
     }
 
+    /// Whether a device has an attached session.
+    pub(super) fn has_session_of(&self, user: &UserId, device: &DeviceId) -> bool {
+        self.by_user.get(user).is_some_and(|it| it.sessions.iter().any(|it| it.device == *device))
+    }
+
     /// Returns the sessions of a user.
     pub(super) fn sessions_at(&self, user: &UserId) -> impl Iterator<Item = SessionId> {
         let connected = self.by_user.get(user).into_iter();

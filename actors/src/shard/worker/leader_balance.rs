@@ -5,6 +5,17 @@ use crate::ids::NodeId;
 use crate::shard::replica::members::CAUGHT_UP;
 
 impl WorkerCore {
+    /// Begins or ends a drain. Proposes the piggybacked commands, which a transfer would lose.
+    pub(super) fn drain(&mut self, is_draining: bool) {
+        self.draining = is_draining;
+        for (shard, hosted) in &mut self.shards {
+            hosted.replica.propose_piggybacked();
+            hosted.replica.release();
+            self.flushes.mark_due(*shard);
+        }
+        self.schedule();
+    }
+
     /// Transfers leadership of some shards. Normally only a shard's preferred node receives it, but
     /// while this node drains or the shard moves away, other nodes can.
     pub(super) fn move_leaders(&mut self) {

@@ -210,7 +210,7 @@ impl WorkerCore {
             Msg::LinkFound => self.link_found(),
             Msg::LeaderChanged(shard) => self.leader_changed(shard),
             Msg::ChildGone(kind, id) => self.child_gone(kind, id),
-            Msg::Drain(is_draining) => self.draining = is_draining,
+            Msg::Drain(is_draining) => self.drain(is_draining),
             Msg::Inspect(reply) => self.inspect(reply),
             Msg::Checkpoint => self.checkpoint_all(),
             Msg::Host(shards) => self.host(shards),

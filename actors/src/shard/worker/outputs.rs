@@ -202,7 +202,19 @@ impl WorkerCore {
                     hosted.leader.read(&hosted.replica, user, read, &mut out);
                 }
                 user::Output::Cursor { device, n } => {
-                    hosted.leader.cursor(&hosted.replica, user, device, n, &mut out);
+                    let can_wait = !self.draining
+                        && self.users.has_session_of(user, &device)
+                        && hosted.leader.only_moves_cursor(
+                            hosted.replica.state(),
+                            user,
+                            &device,
+                            n,
+                        );
+                    if can_wait {
+                        hosted.replica.piggyback_cursor(user.clone(), device, n);
+                    } else {
+                        hosted.leader.cursor(&hosted.replica, user, device, n, &mut out);
+                    }
                 }
                 user::Output::Empty { handled } => self.users.remove_if_idle(user, handled),
             }
