@@ -78,8 +78,8 @@ pub const IDLE: Duration = Duration::from_secs(30);
 /// Messages to the actor.
 #[derive(Debug)]
 pub enum Msg {
-    /// An input for the send queue.
-    Input(Input),
+    /// Inputs for the send queue, in order. Their outputs return together.
+    Inputs(Vec<Input>),
     /// The idle timer fired: checks whether `IDLE` has passed without input.
     IdleDue,
     /// Panics on purpose. Tests use it to show that a crash of this actor loses nothing. Only code
@@ -147,7 +147,7 @@ impl Actor for Mailbox {
         state: &mut State,
     ) -> Result<(), ActorProcessingErr> {
         match message {
-            Msg::Input(input) => state.input(&myself, input),
+            Msg::Inputs(inputs) => state.inputs(&myself, inputs),
             Msg::IdleDue => state.idle_due(&myself),
             Msg::Crash => panic!("crash requested by a test"),
         }
@@ -169,13 +169,15 @@ impl State {
         clock::monotonic().saturating_duration_since(self.started)
     }
 
-    fn input(&mut self, myself: &ActorRef<Msg>, input: Input) {
+    fn inputs(&mut self, myself: &ActorRef<Msg>, inputs: Vec<Input>) {
         self.touched = self.now();
-        let mut outputs = Vec::new();
-        self.send_queue.handle(self.touched, input, &mut outputs);
+        let mut outputs = Vec::with_capacity(inputs.len());
+        for input in inputs {
+            self.send_queue.handle(self.touched, input, &mut outputs);
+        }
         outputs.retain(|output| match output {
             Output::FlushIn(after) => {
-                myself.send_after(*after, || Msg::Input(Input::FlushDue));
+                myself.send_after(*after, || Msg::Inputs(vec![Input::FlushDue]));
                 false
             }
             Output::Propose { .. } | Output::Tell(..) | Output::Idle { .. } => true,

@@ -452,7 +452,7 @@ mod actor {
         for n in 1..=3 {
             let input =
                 Input::Acknowledge { device: device("phone"), n: Number(n), delivers: true };
-            actor.cast(Msg::Input(input)).unwrap();
+            actor.cast(Msg::Inputs(vec![input])).unwrap();
         }
         done.1.notified().await;
         while done.0.lock().unwrap().len() < 2 {

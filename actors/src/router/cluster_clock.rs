@@ -43,11 +43,19 @@ impl ClusterClock {
     #[must_use]
     pub fn correction(&self, own: Timestamp, running: Duration) -> i64 {
         let own = distance(own, running);
+        let is_near = |other: &i64| u128::from(other.abs_diff(own)) <= TOLERANCE.as_millis();
+        // Each request reads the clock, so the usual case needs no allocation.
+        if self.others.values().all(is_near) {
+            return 0;
+        }
         let mut clocks: Vec<i64> = self.others.values().copied().chain([own]).collect();
         clocks.sort_unstable();
-        let off = clocks[(clocks.len() - 1) / 2].saturating_sub(own);
-        let near = u128::from(off.unsigned_abs()) <= TOLERANCE.as_millis();
-        if near || is_planted(Mutant::ExpiresByLocalClock) { 0 } else { off }
+        let median = clocks[(clocks.len() - 1) / 2];
+        if is_near(&median) || is_planted(Mutant::ExpiresByLocalClock) {
+            0
+        } else {
+            median.saturating_sub(own)
+        }
     }
 
     /// Returns the time that leaders on this node must use, from the node's present clocks.

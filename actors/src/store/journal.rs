@@ -1,7 +1,7 @@
 //! Journal: write-ahead log with the Raft logs of all shards of this node.
 //!
 //! Owns      `<data>/journal`, a raft-engine with one region per shard (region = shard + 1).
-//! Promises  to call each `done` in the order of submission, and only after all records up to it
+//! Promises  to pass each `done` its tickets in order, and only after all records up to them
 //!           are on disk. Records that arrive during a flush share the next one. Opening cuts an
 //!           incomplete last batch; any damage before it is an error.
 //! Never     answers after a failed write. Never keeps a file for the sake of compacted

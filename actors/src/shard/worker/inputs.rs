@@ -46,7 +46,7 @@ impl WorkerCore {
         if matches!(ask.ask, ShardRequest::Question { .. }) {
             self.users.mark_asked(&ask.user, now);
         }
-        let mut out = Vec::new();
+        let mut out = std::mem::take(&mut self.spare_outputs);
         hosted.leader.ask(&mut hosted.replica, ask, now, wall, self.host.random(), &mut out);
         self.touch_if_due(shard);
         self.carry_out(shard, out);
@@ -146,7 +146,7 @@ impl WorkerCore {
         if shard == map::SHARD {
             self.offer_map();
         }
-        let mut out = Vec::new();
+        let mut out = std::mem::take(&mut self.spare_outputs);
         if done.role_changed {
             self.role_changed(shard);
         }
@@ -174,8 +174,8 @@ impl WorkerCore {
         } else {
             records.extend(writes);
         }
-        let (images, messages) = done.messages.into_iter().partition(carries_image);
-        self.outgoing.raft(shard, messages);
+        let images = done.messages.extract_if(.., |message| carries_image(message)).collect();
+        self.outgoing.raft(shard, done.messages);
         self.queue_transfers(shard, images);
         if let Some(snapshot) = done.install {
             self.install(shard, &snapshot);

@@ -15,6 +15,8 @@ pub(super) struct MailboxActors {
     host: Arc<dyn Host>,
     by_owner: HashMap<UserId, MailboxActor>,
     owner_of: HashMap<ActorId, UserId>,
+    /// Owners of the actors with undelivered inputs.
+    due: Vec<UserId>,
     /// Number of actors started so far.
     started: u64,
 }
@@ -22,13 +24,21 @@ pub(super) struct MailboxActors {
 /// A running mailbox actor.
 struct MailboxActor {
     actor: Box<dyn Child<mailbox::Msg>>,
-    /// Number of inputs sent to the actor.
+    /// Number of inputs sent to the actor, including the undelivered ones.
     sent: u64,
+    /// Inputs for the next call of `deliver`.
+    undelivered: Vec<send_queue::Input>,
 }
 
 impl MailboxActors {
     pub(super) fn new(host: Arc<dyn Host>) -> Self {
-        Self { host, by_owner: HashMap::new(), owner_of: HashMap::new(), started: 0 }
+        Self {
+            host,
+            by_owner: HashMap::new(),
+            owner_of: HashMap::new(),
+            due: Vec::new(),
+            started: 0,
+        }
     }
 
     /// Whether the actor of a mailbox is running.
@@ -58,7 +68,8 @@ impl MailboxActors {
             let arguments = mailbox::Arguments { owner: user.clone(), tickets, port };
             let Some(actor) = self.host.start_mailbox(arguments) else { return };
             self.owner_of.insert(actor.id(), user.clone());
-            self.by_owner.insert(user.clone(), MailboxActor { actor, sent: 0 });
+            self.by_owner
+                .insert(user.clone(), MailboxActor { actor, sent: 0, undelivered: Vec::new() });
         }
         self.send_if_running(&user, input);
     }
@@ -67,7 +78,19 @@ impl MailboxActors {
     pub(super) fn send_if_running(&mut self, user: &UserId, input: send_queue::Input) {
         if let Some(active) = self.by_owner.get_mut(user) {
             active.sent += 1;
-            active.actor.send(mailbox::Msg::Input(input));
+            if active.undelivered.is_empty() {
+                self.due.push(user.clone());
+            }
+            active.undelivered.push(input);
+        }
+    }
+
+    /// Passes all inputs since the last call to their actors, in one message for each actor.
+    pub(super) fn deliver(&mut self) {
+        for user in self.due.drain(..) {
+            if let Some(active) = self.by_owner.get_mut(&user) {
+                active.actor.send(mailbox::Msg::Inputs(std::mem::take(&mut active.undelivered)));
+            }
         }
     }
 

@@ -70,11 +70,12 @@ use std::time::Duration;
 
 use ractor::{ActorProcessingErr, RpcReplyPort};
 
+use super::leader::Output;
 use super::replica::{Pace, Replica};
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::mailbox::rules::Policy;
 use crate::router::Router;
-use crate::store::StoreError;
+use crate::store::{StoreError, Written};
 use checkpoint::MemoryBudget;
 use connected_users::ConnectedUsers;
 use deferred_proposals::DeferredProposals;
@@ -105,6 +106,8 @@ pub struct WorkerCore {
     host: Arc<dyn Host>,
     started: Duration,
     storage: Arc<dyn Storage>,
+    /// Callback of all journal writes. The journal calls it once for each of its flushes.
+    on_written: Written,
     router: Router,
     settings: Settings,
     shards: BTreeMap<ShardId, HostedShard>,
@@ -123,6 +126,8 @@ pub struct WorkerCore {
     announce: bool,
     draining: bool,
     ticks: u64,
+    /// Empty list for the next outputs of a shard leader, which saves its allocation.
+    spare_outputs: Vec<Output>,
     /// Number of the newest checkpoint transfer, in either direction.
     last_transfer: u64,
     transfer_queue: TransferQueue,
@@ -143,7 +148,9 @@ impl WorkerCore {
         workers: usize,
     ) -> Self {
         let memory_budget = settings.memory_budget / workers.max(1);
+        let worker = Arc::clone(&host);
         Self {
+            on_written: Arc::new(move |written| worker.send(Msg::Written(written))),
             outgoing: OutgoingPackets::new(router.clone(), Arc::clone(&host)),
             mailboxes: MailboxActors::new(Arc::clone(&host)),
             users: ConnectedUsers::new(Arc::clone(&host), settings.limits),
@@ -164,6 +171,7 @@ impl WorkerCore {
             announce: false,
             draining: false,
             ticks: 0,
+            spare_outputs: Vec::new(),
             last_transfer: 0,
             transfer_queue: TransferQueue::new(workers),
             catch_up: CatchUp::new(workers),
@@ -217,6 +225,7 @@ impl WorkerCore {
             Msg::Crash(user) => self.crash(&user),
             Msg::CrashOne(chance) => self.crash_one(chance),
         }
+        self.mailboxes.deliver();
         self.refused.take().map_or(Ok(()), |error| Err(error.into()))
     }
 
@@ -296,9 +305,7 @@ impl WorkerCore {
             }
         }
         if !records.is_empty() {
-            let worker = Arc::clone(&self.host);
-            let done = move |written| worker.send(Msg::Written(written));
-            self.storage.log(records, Arc::new(done));
+            self.storage.log(records, Arc::clone(&self.on_written));
         }
         for (shard, node) in self.outgoing.flush() {
             if let Some(hosted) = self.shards.get_mut(&shard) {

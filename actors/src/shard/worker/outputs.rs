@@ -11,10 +11,20 @@ use crate::shard::replica::Origin;
 use crate::shard::state::Command;
 use crate::user::rules as user;
 
+/// Maximum capacity of a list of outputs that is used again.
+const SPARE_OUTPUTS_MAX: usize = 1024;
+
 impl WorkerCore {
     /// Carries out the outputs of the shard leader.
-    pub(super) fn carry_out(&mut self, shard: ShardId, outputs: Vec<Output>) {
+    pub(super) fn carry_out(&mut self, shard: ShardId, mut outputs: Vec<Output>) {
         let Some(term) = self.shards.get(&shard).map(|hosted| hosted.role.term) else { return };
+        self.carry_out_each(shard, term, outputs.drain(..));
+        if (self.spare_outputs.capacity()..=SPARE_OUTPUTS_MAX).contains(&outputs.capacity()) {
+            self.spare_outputs = outputs;
+        }
+    }
+
+    fn carry_out_each(&mut self, shard: ShardId, term: u64, outputs: impl Iterator<Item = Output>) {
         for output in outputs {
             match output {
                 Output::Mailbox(user, input) => {
@@ -188,7 +198,7 @@ impl WorkerCore {
         if !hosted.role.serves || hosted.role.term != term {
             return;
         }
-        let mut out = Vec::new();
+        let mut out = std::mem::take(&mut self.spare_outputs);
         for output in outputs {
             match output {
                 user::Output::Tell(session, tell) => {

@@ -250,24 +250,19 @@ impl Writer {
         Ok(())
     }
 
-    /// Calls each `done` once, in order. Adjacent submissions with the same callback share one
-    /// call.
+    /// Calls each `done` once, with the tickets of all its submissions in order.
     fn answer(&self, submissions: Vec<Submission>) {
-        let mut waiting: Option<(Written, Vec<(ShardId, u64)>)> = None;
+        let mut calls: Vec<(Written, Vec<(ShardId, u64)>)> = Vec::new();
         for (records, done) in submissions {
             let entries = records.iter().map(|record| record.entries.len() as u64).sum();
             self.shared.pulse.answered(records.len() as u64, entries, weight(&records));
             let tickets = records.iter().map(|record| (record.shard, record.ticket));
-            match &mut waiting {
-                Some((same, all)) if Arc::ptr_eq(same, &done) => all.extend(tickets),
-                other => {
-                    if let Some((done, all)) = other.replace((done, tickets.collect())) {
-                        done(all);
-                    }
-                }
+            match calls.iter_mut().find(|(known, _)| Arc::ptr_eq(known, &done)) {
+                Some((_, all)) => all.extend(tickets),
+                None => calls.push((done, tickets.collect())),
             }
         }
-        if let Some((done, all)) = waiting {
+        for (done, all) in calls {
             done(all);
         }
     }

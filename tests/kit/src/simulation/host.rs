@@ -104,7 +104,7 @@ impl Actors {
         match timer {
             Timer::Worker(message) => self.send(message()),
             Timer::MergeDue(id) => {
-                self.tell_mailbox(id, mailbox::Msg::Input(send_queue::Input::FlushDue));
+                self.tell_mailbox(id, mailbox::Msg::Inputs(vec![send_queue::Input::FlushDue]));
             }
         }
     }
@@ -152,10 +152,12 @@ impl Actors {
     pub(crate) fn mailbox_turn(&self, id: ActorId, now: Duration) {
         let Some(mut actor) = self.inner().mailboxes.remove(&id) else { return };
         match actor.inbox.pop_front() {
-            Some(mailbox::Msg::Input(input)) => {
+            Some(mailbox::Msg::Inputs(inputs)) => {
                 let mut out = Vec::new();
-                actor.send_queue.handle(now, input, &mut out);
-                actor.send_queue.check();
+                for input in inputs {
+                    actor.send_queue.handle(now, input, &mut out);
+                    actor.send_queue.check();
+                }
                 if actor.send_queue.is_idle() && self.inner().rng.one_in(20) {
                     out.push(send_queue::Output::Idle { handled: actor.send_queue.handled() });
                 }

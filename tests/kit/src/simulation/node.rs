@@ -492,7 +492,7 @@ impl Node {
         if env.answers_early(self.index, mid) {
             let outcome = Outcome::Accepted(Accepted { mid, seq: Seq(1), at, dup: false });
             let input = send_queue::Input::Outcome { ticket, outcome };
-            self.actors.tell_mailbox_of(owner, mailbox::Msg::Input(input));
+            self.actors.tell_mailbox_of(owner, mailbox::Msg::Inputs(vec![input]));
         }
         let mailbox = self.worker.replicas().find_map(|replica| replica.state().mailbox(owner));
         if env.plant == Plant::PushesEarly
