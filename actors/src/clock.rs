@@ -73,6 +73,21 @@ pub fn until_phase(every: Duration, phase: Duration) -> Duration {
     rest_of_period(since + phase, every)
 }
 
+/// Returns the time since the wall clock showed a multiple of `every`.
+#[expect(clippy::disallowed_methods, reason = "the one reader of the clock")]
+pub(crate) fn since_multiple(every: Duration) -> Duration {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Duration::from_nanos_u128(since.as_nanos().checked_rem(every.as_nanos()).unwrap_or_default())
+}
+
+/// Blocks a thread so that its work collects. Unlike in a wait, new work does not wake the thread.
+#[expect(clippy::disallowed_methods, reason = "the pause waits for no condition")]
+pub(crate) fn pause(time: Duration) {
+    if !time.is_zero() {
+        std::thread::sleep(time);
+    }
+}
+
 /// Returns the time from `now` to a multiple of `every`: between 1/8 and 9/8 of `every`. A closer
 /// multiple is skipped, so that a timer that expires early does not expire twice.
 fn rest_of_period(now: Duration, every: Duration) -> Duration {

@@ -32,6 +32,7 @@ use crate::ids::ShardId;
 
 mod anchor;
 mod file;
+mod flush_pace;
 mod preallocation;
 mod reader;
 mod recovery;

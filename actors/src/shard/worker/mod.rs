@@ -29,10 +29,9 @@
 //! send per peer and several wake-ups, here and on the nodes that answer. Their answers arrive in
 //! batches and are not delayed again.
 //!
-//! At moderate rates, nearly every message has a Raft round of its own. The wake-ups of the round
-//! then cost more than its work, because the processor's caches are cold. Collecting messages for
-//! longer would share the wake-ups, but delay each delivery. Flushing the journal on this thread
-//! would save two of them, but a slow disk would then stop all sockets of the node.
+//! The wake-ups of a Raft round cost more than its work, because the processor's caches are cold.
+//! So a busy journal lets several rounds share a flush (`store/journal/flush_pace.rs`). Flushing on
+//! this thread would save two wake-ups, but a slow disk would then stop all sockets of the node.
 
 mod account_events;
 mod actor;
@@ -276,6 +275,10 @@ impl WorkerCore {
     fn schedule(&mut self) {
         if !self.flushes.has_work(!self.outgoing.is_empty()) {
             return;
+        }
+        if !self.flushes.has_work(false) {
+            // Only packets wait. Most are answers, which the journal has delayed already.
+            return self.flush_at_once();
         }
         match self.flushes.request_paced(self.now()) {
             Some(Duration::ZERO) => {

@@ -13,6 +13,7 @@ use raft::eraftpb::{ConfState, Entry, HardState};
 use raft_engine::{Command, LogBatch};
 
 use super::anchor::Anchor;
+use super::flush_pace::{Flush, FlushPace, PERIOD};
 use super::recovery::{CONF, FIRST, HARD, START, START_VERSION};
 use super::retention::{FileSpan, Retention};
 use super::stats::{StatsRecorder, weight};
@@ -140,7 +141,10 @@ impl Writer {
 
     fn serve(&mut self, orders_in: &Receiver<Job>) -> Result<(), StoreError> {
         let mut batch = LogBatch::default();
+        let (mut pace, started) = (FlushPace::default(), clock::monotonic());
+        let running = || clock::monotonic().saturating_duration_since(started);
         while let Ok(order) = orders_in.recv() {
+            let began = running();
             let (submissions, open) = gather(order, orders_in);
             for (records, _) in &submissions {
                 self.stage_all(&mut batch, records)?;
@@ -149,10 +153,13 @@ impl Writer {
                 self.stage_commits(&mut batch)?;
             }
             self.write(&mut batch)?;
+            let count = u32::try_from(submissions.len()).unwrap_or(u32::MAX);
             self.answer(submissions);
             if !open {
                 break;
             }
+            let (ended, phase) = (running(), clock::since_multiple(PERIOD));
+            clock::pause(pace.pause_after(Flush { began, ended, phase, submissions: count }));
         }
         Ok(())
     }
