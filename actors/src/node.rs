@@ -6,6 +6,7 @@ mod introduction;
 mod map_sync;
 mod peer_progress;
 mod restored_data;
+mod worker_runtime;
 mod workers;
 
 use std::net::TcpListener;
@@ -299,8 +300,7 @@ impl Node {
         &mut self,
         arguments: worker::Arguments,
     ) -> Result<ActorRef<worker::Msg>, StartError> {
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(text)?;
+        let runtime = worker_runtime::build(arguments.workers).map_err(text)?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
         let name = format!("worker-{}", self.threads.len());

@@ -17,6 +17,9 @@ use actors::user::rules::Limits as UserLimits;
 use super::facts;
 use crate::config::{self, Config};
 
+/// Maximum number of threads that read mailboxes. Below it, their number grows with the workers.
+const READERS_MAX: usize = 32;
+
 /// Returns the options of the chat core.
 pub(super) fn of(
     config: &Config,
@@ -38,6 +41,8 @@ pub(super) fn of(
     store.journal.wrote = Some(|took| {
         metrics::histogram!("rookery_journal_write_seconds").record(took.as_secs_f64());
     });
+    let workers = usize::from(config.process.lanes);
+    store.checkpoints.readers = (store.checkpoints.readers * workers).min(READERS_MAX);
     if config.storage.unsafe_disk {
         store.disk = DiskTrust::Unsafe;
     }
@@ -75,7 +80,7 @@ pub(super) fn of(
         data: own.data.clone(),
         shards: config.cluster.shards,
         replicas: config.cluster.replicas,
-        workers: usize::from(config.process.lanes),
+        workers,
         settings,
         facts: facts::of(config),
         store,

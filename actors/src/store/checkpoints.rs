@@ -35,8 +35,6 @@ mod writer;
 pub use layout::VALUE_BYTES_MAX;
 pub(super) use recovery::{OpenDatabase, open};
 
-const READERS: usize = 2;
-
 /// Keys of a shard with their values.
 pub type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -151,6 +149,8 @@ pub struct CheckpointOptions {
     pub flush_every: Duration,
     /// Size at which a file of the value log is complete, in bytes.
     pub value_file_bytes: u64,
+    /// Number of threads that read values, at least 1.
+    pub readers: usize,
     /// Callback for a failed write.
     pub fatal: Fatal,
 }
@@ -163,6 +163,7 @@ impl CheckpointOptions {
             cache_bytes: 6 << 20,
             flush_every: Duration::from_millis(500),
             value_file_bytes: 64 << 20,
+            readers: 2,
             fatal,
         }
     }
@@ -183,9 +184,10 @@ impl Checkpoints {
             let thread = std::thread::Builder::new().name(name.to_owned()).spawn(run);
             thread.map(|thread| threads.push(thread)).map_err(io("start a thread for", &dir))
         };
+        let readers = options.readers;
         let writer = writer::Writer::new(disk.clone(), log, found, options);
         spawn("checkpoints", Box::new(move || writer.run(&orders_in)))?;
-        for _ in 0..READERS {
+        for _ in 0..readers {
             let (disk, questions) = (disk.clone(), Arc::clone(&questions));
             spawn("checkpoint-reads", Box::new(move || answer_all(&disk, &questions)))?;
         }
