@@ -119,7 +119,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     background.push(tokio::spawn(decommission));
     let operators = operator_routes(&config, &own, node.router(), &view, &drain);
     let operators = operators.merge(files.operator_routes()).merge(backups.routes());
-    let env = gateway_env(&config, &own, node.router(), &registry, &tokens, senders.web, started);
+    let env = gateway_env(&config, &own, &node, &registry, &tokens, senders.web, started);
     let clients = client_routes(&config, node.router(), env, &view, &rest, &files);
     let routes = (clients, admin_routes(&config, &own, &view, rest, operators));
     let mut served =
@@ -215,14 +215,15 @@ fn operator_routes(
 fn gateway_env(
     config: &Config,
     own: &config::Node,
-    router: &Router,
+    node: &chat::Node,
     registry: &Arc<ConnectionRegistry>,
     tokens: &Arc<Tokens>,
     web_push: Option<Arc<WebPush>>,
     started: Instant,
 ) -> Arc<GatewayEnv> {
-    let limits = &config.limits;
+    let (limits, router) = (&config.limits, node.router());
     Arc::new(GatewayEnv {
+        workers: node.runtimes().into(),
         backend: Arc::new(router.clone()),
         tokens: Arc::new(SocketTokens::new(Arc::clone(tokens), router.clone())),
         registry: Arc::clone(registry),

@@ -16,7 +16,7 @@ use hyper_util::rt::TokioIo;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
 use super::wire::Code;
-use super::{ConnectionRefused, Format, GatewayEnv, serve};
+use super::{ConnectionRefused, Format, GatewayEnv, serve, thread_affinity};
 use crate::audit;
 
 /// Length of a `Sec-WebSocket-Key`: 16 bytes in base64.
@@ -38,10 +38,10 @@ pub fn upgrade(env: &Arc<GatewayEnv>, from: Option<IpAddr>, mut request: Request
     // The task of the handshake ends and releases its memory. A smaller task serves the WebSocket.
     tokio::spawn(async move {
         match upgraded.await {
-            Ok(upgraded) => {
-                let socket = serve(TokioIo::new(upgraded), format, task_env, slot);
-                tokio::spawn(audit::of_client(from, socket));
-            }
+            Ok(upgraded) => thread_affinity::spawn(&task_env.workers, |report| {
+                let (io, env) = (TokioIo::new(upgraded), Arc::clone(&task_env));
+                audit::of_client(from, serve(io, format, env, slot, report))
+            }),
             Err(error) => tracing::debug!(%error, "WebSocket upgrade failed"),
         }
     });

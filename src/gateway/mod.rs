@@ -39,6 +39,7 @@ mod signals;
 mod socket;
 #[cfg(test)]
 mod tests;
+mod thread_affinity;
 mod wire;
 
 use std::sync::Arc;
@@ -51,6 +52,7 @@ use actors::packet::{LeaderRequest, Signal};
 use actors::router::{Inbound, NoLeader, Router};
 use actors::session;
 use futures_util::future::BoxFuture;
+use tokio::runtime::Handle;
 
 pub use crate::auth::{TokenRefused, VerifiedToken};
 pub use crate::protocol::group_links::GroupLinks;
@@ -66,6 +68,8 @@ pub use wire::{Code, Error, Format};
 pub struct GatewayEnv {
     /// Access to the shard leaders.
     pub backend: Arc<dyn Backend>,
+    /// Runtimes of the shard workers, in their order.
+    pub workers: Arc<[Handle]>,
     /// Verifier of access tokens.
     pub tokens: Arc<dyn Tokens>,
     /// Registry of all connections of this node.

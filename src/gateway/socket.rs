@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::ids::{Conversation, MessageId, SessionId, ShardId, UserId, millis};
+use actors::ids::{Conversation, MessageId, SessionId, ShardId, UserId, millis, shard_of};
 use actors::inbox::{Inbox, inbox};
 use actors::packet::{LeaderRequest, Signal};
 use actors::router::Inbound;
@@ -23,6 +23,7 @@ use super::connection_registry::{ConnectionSlot, Pulse, UserSlot};
 use super::load_limit::Share;
 use super::rules::Connection;
 use super::shrinking_stream::ShrinkingStream;
+use super::thread_affinity::ShardReport;
 use super::wire::{Encoder, Format, Greeting, Outgoing, Request, decode};
 use super::{GatewayEnv, VerifiedToken, audit_events};
 use crate::traffic_metrics;
@@ -59,13 +60,14 @@ pub fn serve<Io>(
     format: Format,
     env: Arc<GatewayEnv>,
     slot: ConnectionSlot,
+    report: ShardReport,
 ) -> impl Future<Output = ()> + Send
 where
     Io: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     // Boxed before the future is created: otherwise, each state of the future would reserve memory
     // for a copy.
-    let socket = Box::new(Socket::new(io, format, ConnectionGuard::take(env, slot)));
+    let socket = Box::new(Socket::new(io, format, ConnectionGuard::take(env, slot, report)));
     async move {
         let (socket, end) = socket.run().await;
         let Socket { ws, guard, .. } = *socket;
@@ -116,17 +118,18 @@ struct ConnectionGuard {
     pulse: Arc<Pulse>,
     user_slot: Option<UserSlot>,
     slot: ConnectionSlot,
+    report: ShardReport,
 }
 
 impl ConnectionGuard {
-    fn take(env: Arc<GatewayEnv>, slot: ConnectionSlot) -> Self {
+    fn take(env: Arc<GatewayEnv>, slot: ConnectionSlot, report: ShardReport) -> Self {
         let (sender, inbox) = inbox();
         let id = env.backend.open_session(sender);
         let session = Session::new(id, env.backend.shards(), Arc::clone(&env.limits.session));
         let share = Share::of(&env.registry.load_limit);
         let connection = Connection::new(session, share, &env.limits, env.now());
         let pulse = env.registry.enter(id);
-        Self { env, id, connection, inbox, pulse, user_slot: None, slot }
+        Self { env, id, connection, inbox, pulse, user_slot: None, slot, report }
     }
 }
 
@@ -453,6 +456,9 @@ impl ConnectionGuard {
                 let slot = env.registry.take_user_slot(&verified.user, max);
                 *user_slot = Some(slot.ok_or(NotAdmitted::TooMany)?);
                 own.is_known();
+            }
+            if let Some(report) = self.report.take() {
+                let _stopping = report.send(shard_of(&verified.user, env.backend.shards()));
             }
             Ok(verified)
         };

@@ -529,7 +529,7 @@ async fn a_socket_is_small() {
     let node = node(|_| ());
     let (_near, far) = tokio::io::duplex(64);
     let slot = node.env.registry.take_slot(&node.env.limits, None, Duration::ZERO).unwrap();
-    let size = size_of_val(&serve(far, Format::Json, Arc::clone(&node.env), slot));
+    let size = size_of_val(&serve(far, Format::Json, Arc::clone(&node.env), slot, None));
     assert!(size < 2_600, "{size}");
 }
 

@@ -14,6 +14,7 @@ use hyper::rt::{Sleep, Timer};
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::runtime::{self, Handle};
 
 use super::server::SEND_BUFFER;
 
@@ -24,11 +25,21 @@ pub(super) struct ClientStream {
     reads: Arc<AtomicUsize>,
     /// Signal that the connection becomes a WebSocket. The next write clears it.
     upgrades: Arc<AtomicBool>,
+    is_websocket: bool,
+    /// Runtime that waits for the events of the socket.
+    registered: runtime::Id,
 }
 
 impl ClientStream {
     pub(super) fn new(tcp: TcpStream, ahead: Vec<u8>) -> Self {
-        Self { tcp, ahead, reads: Arc::default(), upgrades: Arc::default() }
+        Self {
+            tcp,
+            ahead,
+            reads: Arc::default(),
+            upgrades: Arc::default(),
+            is_websocket: false,
+            registered: Handle::current().id(),
+        }
     }
 
     /// Waits for the first byte, and leaves it unread. `None` if the client has closed the connection.
@@ -50,10 +61,25 @@ impl ClientStream {
     fn writer(&mut self) -> Pin<&mut TcpStream> {
         if self.upgrades.load(Ordering::Relaxed) {
             self.upgrades.store(false, Ordering::Relaxed);
+            self.is_websocket = true;
             // With a larger buffer, a slow client is only noticed later.
             let _ = SockRef::from(&self.tcp).set_send_buffer_size(SEND_BUFFER);
         }
         Pin::new(&mut self.tcp)
+    }
+
+    /// Registers the socket with the present runtime, if its task has moved. Each event would
+    /// otherwise wake two threads.
+    fn follow_task(&mut self) {
+        let present = Handle::current().id();
+        if std::mem::replace(&mut self.registered, present) == present {
+            return;
+        }
+        // Without a free file descriptor, the socket still works through the previous runtime.
+        let copy = SockRef::from(&self.tcp).try_clone();
+        if let Ok(tcp) = copy.and_then(|copy| TcpStream::from_std(copy.into())) {
+            self.tcp = tcp;
+        }
     }
 
     /// Returns the timer for the request heads of this connection.
@@ -68,6 +94,9 @@ impl AsyncRead for ClientStream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if self.is_websocket {
+            self.follow_task();
+        }
         let before = buffer.filled().len();
         if self.ahead.is_empty() {
             std::task::ready!(Pin::new(&mut self.tcp).poll_read(cx, buffer))?;
@@ -175,6 +204,26 @@ mod tests {
 
     const HEAD: Duration = Duration::from_millis(50);
     const LONG: Duration = Duration::from_secs(30);
+
+    #[test]
+    fn a_websocket_that_has_moved_does_not_need_its_previous_runtime() {
+        let runtime = || runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let (previous, next) = (runtime(), runtime());
+        let listener = previous.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+        let mut client = next.block_on(TcpStream::connect(listener.local_addr().unwrap())).unwrap();
+        let mut stream = previous.block_on(async {
+            let mut stream = ClientStream::new(listener.accept().await.unwrap().0, Vec::new());
+            stream.upgrade_flag().store(true, Ordering::Relaxed);
+            stream.write_u8(1).await.unwrap();
+            stream
+        });
+        next.block_on(async {
+            client.write_u8(2).await.unwrap();
+            assert_eq!(timeout(LONG, stream.read_u8()).await.unwrap().unwrap(), 2);
+            stream.write_u8(3).await.unwrap();
+            assert_eq!(client.read_u16().await.unwrap().to_be_bytes(), [1, 3]);
+        });
+    }
 
     #[tokio::test]
     async fn the_first_bytes_of_a_head_shorten_the_time() {

@@ -261,6 +261,7 @@ pub(super) fn node(change: impl FnOnce(&mut Limits)) -> Node {
     });
     let env = GatewayEnv {
         backend: Arc::clone(&model) as Arc<dyn Backend>,
+        workers: Arc::default(),
         tokens: Arc::new(SessionsSupervisor),
         registry,
         limits,
@@ -281,7 +282,7 @@ impl Node {
     pub(super) async fn connect(&self, format: Format) -> Client {
         let (near, far) = tokio::io::duplex(16 * 1024);
         let slot = self.env.registry.take_slot(&self.env.limits, None, Duration::ZERO).unwrap();
-        tokio::spawn(serve(far, format, Arc::clone(&self.env), slot));
+        tokio::spawn(serve(far, format, Arc::clone(&self.env), slot, None));
         let ws = WebSocketStream::from_raw_socket(near, Role::Client, None).await;
         Client(ws)
     }

@@ -87,7 +87,9 @@ async fn clients_connect_by_https_and_certificates_are_renewed() {
     let at = |name: &str| dir.path().join(name).display().to_string();
     let certificate = renew(dir.path());
     let (public, private) = (at("certificate.pem"), at("key.pem"));
-    let settings = format!("[tls]\ncertificate = \"{public}\"\nkey = \"{private}\"");
+    // With several workers, an encrypted socket also moves to another thread.
+    let settings =
+        format!("[process]\nlanes = 4\n[tls]\ncertificate = \"{public}\"\nkey = \"{private}\"");
     let cluster = Cluster::prepared(ROOKERY, 1, &settings);
     cluster.start_all();
     let (url, trust) = (cluster.url("a"), trusting(&certificate));
