@@ -114,10 +114,10 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         Files::start(&config, &own, &rest, node.router(), files, listeners.client_settings())?;
     view.add_media(files.media());
     let (drain, listening) = NodeDrain::new(&config, &node, &registry, &view);
-    let decommission =
-        decommission::watch(node.router().clone(), Arc::clone(&drain), own.data.clone());
-    background.push(tokio::spawn(decommission));
-    let operators = operator_routes(&config, &own, node.router(), &view, &drain);
+    let removal = decommission::watch(node.router().clone(), Arc::clone(&drain), own.data.clone());
+    let nodes = admin::Nodes::new(&config, &own, node.router().clone(), view.clone());
+    background.extend([tokio::spawn(removal), tokio::spawn(nodes.clone().adopt_first_zones())]);
+    let operators = admin::drain_routes(&view, &drain).merge(nodes.routes());
     let operators = operators.merge(files.operator_routes()).merge(backups.routes());
     let env = gateway_env(&config, &own, &node, &registry, &tokens, senders.web, started);
     let clients = client_routes(&config, node.router(), env, &view, &rest, &files);
@@ -196,19 +196,6 @@ fn relay(config: &Config, own: &config::Node) -> Result<Option<Relay>, NodeError
     let Some(address) = own.turn_listen else { return Ok(None) };
     let relay = Relay::start(config, own, address);
     relay.map(Some).map_err(|source| NodeError::Listen { address, source })
-}
-
-/// Returns the calls of operators about the drain and the nodes.
-fn operator_routes(
-    config: &Config,
-    own: &config::Node,
-    router: &Router,
-    view: &Arc<View>,
-    drain: &Arc<NodeDrain>,
-) -> Routes {
-    let (data, media) = (own.data.clone(), config.media.clone());
-    let nodes = admin::nodes_routes(router.clone(), data, view.clone(), media);
-    admin::drain_routes(view, drain).merge(nodes)
 }
 
 /// Returns the settings and services that all WebSocket connections share.

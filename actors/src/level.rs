@@ -62,6 +62,7 @@
 //! Each shard stores a [directory](crate::directory) of its accounts.
 //! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).
 //! Name records store the readable names of an external issuer's users.
+//! The cluster map can have zones (`map/encoding.rs`).
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).
 //! The head of a shard has registers (`register.rs`).

@@ -1,27 +1,31 @@
-//! Placement: nodes of each shard and of each file, by rendezvous hashing.
+//! Placement: nodes of each shard and of each file.
+//!
+//! A cluster begins with [`place`], which each node computes for itself. Every later placement of the
+//! shards comes from [`balance`], and is stored in the cluster map. Files follow a [`FileLayout`].
+
+mod balancer;
+mod file_layout;
+#[cfg(test)]
+mod tests;
+mod zones;
 
 use std::collections::BTreeMap;
 
 use crate::ids::{NodeId, ShardId};
 
-/// Returns the nodes that keep each shard, the preferred leader first. The preferred leaders are
-/// spread evenly over the nodes.
+pub use balancer::balance;
+pub use file_layout::FileLayout;
+pub use zones::Zones;
+
+/// Nodes that keep each shard, the preferred leader first.
+pub type Placement = BTreeMap<ShardId, Vec<NodeId>>;
+
+/// Returns the first placement of a cluster. The result must be the same in all versions of the
+/// program, because the first members of each Raft group follow from it.
 #[must_use]
-pub fn place(shards: u16, nodes: &[NodeId], replicas: u16) -> BTreeMap<ShardId, Vec<NodeId>> {
-    let mut leads: BTreeMap<NodeId, u32> = nodes.iter().map(|node| (*node, 0)).collect();
-    let mut placement = BTreeMap::new();
-    for shard in (0..shards).map(ShardId) {
-        let mut ranked = rank(shard.0, nodes);
-        ranked.truncate(usize::from(replicas.max(1)));
-        let leader = ranked.iter().copied().min_by_key(|node| leads[node]);
-        if let Some(leader) = leader {
-            *leads.entry(leader).or_default() += 1;
-            ranked.retain(|node| *node != leader);
-            ranked.insert(0, leader);
-        }
-        placement.insert(shard, ranked);
-    }
-    placement
+pub fn place(shards: u16, nodes: &[NodeId], replicas: u16) -> Placement {
+    let first = |shard| rank(shard, nodes).into_iter().take(replicas.max(1).into()).collect();
+    with_leaders((0..shards).map(|shard| (ShardId(shard), first(shard))).collect())
 }
 
 /// Orders nodes by their suitability for a key: a shard, or the placement prefix of a file.
@@ -31,8 +35,21 @@ pub fn place(shards: u16, nodes: &[NodeId], replicas: u16) -> BTreeMap<ShardId, 
 #[must_use]
 pub fn rank(key: u16, nodes: &[NodeId]) -> Vec<NodeId> {
     let mut ranked = nodes.to_vec();
-    ranked.sort_by_key(|node| std::cmp::Reverse(score(key, *node)));
+    ranked.sort_by_cached_key(|node| std::cmp::Reverse(score(key, *node)));
     ranked
+}
+
+/// Orders the nodes of each shard, so that the preferred leaders are spread evenly.
+fn with_leaders(mut placement: Placement) -> Placement {
+    let mut leads: BTreeMap<NodeId, u32> = BTreeMap::new();
+    for (shard, nodes) in &mut placement {
+        *nodes = rank(shard.0, nodes);
+        if let Some(at) = (0..nodes.len()).min_by_key(|at| leads.get(&nodes[*at]).copied()) {
+            *leads.entry(nodes[at]).or_default() += 1;
+            nodes[..=at].rotate_right(1);
+        }
+    }
+    placement
 }
 
 fn score(key: u16, node: NodeId) -> u64 {
@@ -40,48 +57,4 @@ fn score(key: u16, node: NodeId) -> u64 {
     bytes[..2].copy_from_slice(&key.to_le_bytes());
     bytes[2..].copy_from_slice(&node.0.to_le_bytes());
     xxhash_rust::xxh3::xxh3_64(&bytes)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn nodes(count: u16) -> Vec<NodeId> {
-        (1..=count).map(NodeId).collect()
-    }
-
-    #[test]
-    fn every_shard_has_its_replicas_on_different_nodes() {
-        for count in 1..8 {
-            for (_, at) in place(64, &nodes(count), 3) {
-                let mut different = at.clone();
-                different.sort();
-                different.dedup();
-                assert_eq!(different.len(), usize::from(count.min(3)));
-                assert_eq!(at.len(), different.len());
-            }
-        }
-    }
-
-    #[test]
-    fn leaders_are_spread_evenly() {
-        for count in 1..8 {
-            let mut leads: BTreeMap<NodeId, i32> = BTreeMap::new();
-            for (_, at) in place(64, &nodes(count), 3) {
-                *leads.entry(at[0]).or_default() += 1;
-            }
-            let (least, most) = (leads.values().min().unwrap(), leads.values().max().unwrap());
-            assert!(most - least <= 3, "{leads:?}");
-        }
-    }
-
-    #[test]
-    fn a_new_node_moves_only_its_own_share() {
-        let (before, after) = (place(64, &nodes(5), 3), place(64, &nodes(6), 3));
-        for (shard, at) in after {
-            for node in at.iter().filter(|node| node.0 != 6) {
-                assert!(before[&shard].contains(node), "{shard} moved to {node}");
-            }
-        }
-    }
 }

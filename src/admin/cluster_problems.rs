@@ -183,16 +183,23 @@ const BEHIND_MAX: u64 = 1_000;
 /// stopped, because they soon will be, and replicas far behind their leader do not count.
 #[must_use]
 pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
+    lost_without_all(view, &[node])
+}
+
+/// Returns the shards that would lose their majority if all these nodes stopped.
+pub(super) fn lost_without_all(view: &ClusterView, stopped: &[&str]) -> Vec<u16> {
     let stays = |name: &str| {
         let mut nodes = view.nodes.iter();
-        name != node && nodes.any(|other| other.name == name && other.state == NodeState::Up)
+        !stopped.contains(&name)
+            && nodes.any(|other| other.name == name && other.state == NodeState::Up)
     };
     let is_lost = |shard: &&ShardView| {
         let votes = |one: &&ReplicaView| {
             !one.joining && one.behind.is_none_or(|behind| behind <= BEHIND_MAX) && stays(&one.node)
         };
         let voting = shard.replicas.iter().filter(votes).count();
-        shard.replicas.iter().any(|one| one.node == node) && voting * 2 <= shard.replicas.len()
+        shard.replicas.iter().any(|one| stopped.contains(&one.node.as_str()))
+            && voting * 2 <= shard.replicas.len()
     };
     view.shards.iter().filter(is_lost).map(|shard| shard.shard).collect()
 }

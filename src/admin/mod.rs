@@ -22,6 +22,7 @@ mod settled_view;
 mod tests;
 mod token;
 mod view;
+mod zones;
 
 use std::sync::Arc;
 
@@ -45,13 +46,14 @@ pub use cluster_problems::{
 pub use drain::{Drain, StopInProgress, drain_routes};
 pub use guard::Guard;
 pub use metrics_recorder::{Recorder, RecorderTaken};
-pub use nodes::nodes_routes;
+pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use token::AdminTokens;
 pub use view::{
     ClusterView, FilesView, LevelView, MetricsView, MissingView, NodeState, NodeView, Part,
     ProblemView, ReplicaView, SessionView, ShardView, WhereQuery, WhereView,
 };
+pub use zones::{ZoneView, add_zones, zone_lines};
 
 /// Access to the state of the node.
 pub trait StatusSource: Send + Sync {

@@ -27,26 +27,20 @@ const POLL: Duration = Duration::from_millis(10);
 const COPIED_PER_SECOND: u64 = 20 << 20;
 /// Rough number of replicas that get or lose their vote in a second, for the same estimate.
 const MOVED_PER_SECOND: u64 = 8;
+/// Time between two attempts to adopt the first zones.
+const ADOPT_EVERY: Duration = Duration::from_millis(500);
+/// Size of the moved shards from which the first zones need an operator, in bytes.
+const UNATTENDED_BYTES_MAX: u64 = 1 << 30;
+/// Number of stored files from which the first zones need an operator.
+const UNATTENDED_FILES_MAX: u64 = 1_000;
 
-struct Nodes {
+/// Planner of the changes of the nodes.
+pub struct Nodes {
     cluster: Cluster,
     /// Data directory of this node.
     data: PathBuf,
     observed: Arc<dyn StatusSource>,
     media: config::Media,
-}
-
-/// Returns the calls about the nodes. They check no token: the caller adds this.
-pub fn nodes_routes(
-    cluster: Cluster,
-    data: PathBuf,
-    observed: Arc<dyn StatusSource>,
-    media: config::Media,
-) -> Router {
-    Router::new()
-        .route("/admin/nodes", get(list).post(change))
-        .route("/admin/nodes/plan", post(plan))
-        .with_state(Arc::new(Nodes { cluster, data, observed, media }))
 }
 
 /// `GET /admin/nodes`
@@ -66,6 +60,7 @@ async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
     }
     let waiting = situation.waiting.into_iter().map(|waiting| MemberView {
         name: waiting.contact.name,
+        zone: waiting.zone,
         state: MemberState::Waiting,
         up: true,
         dial: waiting.contact.dial,
@@ -85,10 +80,10 @@ async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanV
 /// `POST /admin/nodes`
 async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
     let (map, plan) = nodes.plan(&body).await?;
-    let version = map.version;
+    let (version, level) = (map.version, map.level());
     nodes.cluster.change_map(map, COMMIT_WITHIN).await.map_err(|refusal| match refusal {
         Refusal::Conflict => outdated(),
-        Refusal::Upgrading => upgrading(),
+        Refusal::Upgrading => upgrading(level),
         _ => {
             let detail = "no answer from the leader of shard 0; see with `rookery nodes` whether \
                           the change has begun, and otherwise repeat it";
@@ -106,6 +101,71 @@ async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<Pla
 }
 
 impl Nodes {
+    /// Creates the planner of one node.
+    #[must_use]
+    pub fn new(
+        config: &config::Config,
+        own: &config::Node,
+        cluster: Cluster,
+        observed: Arc<dyn StatusSource>,
+    ) -> Arc<Self> {
+        Arc::new(Self { cluster, data: own.data.clone(), observed, media: config.media.clone() })
+    }
+
+    /// Returns the calls about the nodes. They check no token: the caller adds this.
+    pub fn routes(self: Arc<Self>) -> Router {
+        Router::new()
+            .route("/admin/nodes", get(list).post(change))
+            .route("/admin/nodes/plan", post(plan))
+            .with_state(self)
+    }
+
+    /// Gives a new or small cluster its configured zones. Ends with the first change of the map.
+    pub async fn adopt_first_zones(self: Arc<Self>) {
+        let cluster = &self.cluster;
+        while cluster.map().is_first() && cluster.configured_zones().of(cluster.me()).is_some() {
+            tokio::time::sleep(ADOPT_EVERY).await;
+            let map = cluster.nodes();
+            if !self.may_adopt_zones(&map) {
+                continue;
+            }
+            self.observed.count_files().await;
+            let Some(files) = self.observed.cluster().files.filter(|files| !files.counting) else {
+                continue;
+            };
+            let situation = self.situation(&map).await;
+            let is_small = |plan: &Plan| {
+                describe(&map, plan, &situation).bytes < UNATTENDED_BYTES_MAX
+                    && files.stored < UNATTENDED_FILES_MAX
+            };
+            match rules::plan(&map, &Request::Rebalance, &situation) {
+                Ok(plan) if is_small(&plan) => {
+                    if cluster.change_map(plan.map, COMMIT_WITHIN).await.is_ok() {
+                        return tracing::info!("zones adopted");
+                    }
+                }
+                Err(refused) if refused.is_temporary() => {}
+                _ => return tracing::warn!("zones not in effect: run `rookery nodes rebalance`"),
+            }
+        }
+    }
+
+    /// Returns whether this node leads the shard of an unchanged map, and all nodes have a zone.
+    fn may_adopt_zones(&self, map: &ClusterMap) -> bool {
+        let (cluster, zones) = (&self.cluster, self.cluster.configured_zones());
+        map.is_first()
+            && cluster.serving_leader(map::SHARD).is_some_and(|(_, node)| node == cluster.me())
+            && map.nodes.keys().all(|node| zones.of(*node).is_some())
+            && self.require_level(map, map::ZONES_LEVEL).is_ok()
+    }
+
+    /// Refuses a level that a node does not allow.
+    fn require_level(&self, map: &ClusterMap, level: u8) -> Result<(), Problem> {
+        let levels = self.cluster.levels();
+        let is_known = map.nodes.keys().all(|node| levels.may_know(*node, level));
+        if is_known { Ok(()) } else { Err(upgrading(level)) }
+    }
+
     /// Returns the next map for the request in a body, and its description.
     async fn plan(&self, body: &[u8]) -> Result<(ClusterMap, PlanView), Problem> {
         let mut asked: NodesChange = serde_json::from_slice(body).map_err(|error| {
@@ -115,13 +175,11 @@ impl Nodes {
         if asked.version.is_some_and(|version| version != map.version) {
             return Err(outdated());
         }
-        let levels = self.cluster.levels();
-        if map.nodes.keys().any(|node| !levels.may_know(*node, map::LEVEL)) {
-            return Err(upgrading());
-        }
+        self.require_level(&map, map::LEVEL)?;
         let situation = self.situation(&map).await;
         let lost = asked.lost.take();
         let plan = rules::plan(&map, &request(asked)?, &situation).map_err(refused)?;
+        self.require_level(&map, plan.map.level())?;
         let mut view = describe(&map, &plan, &situation);
         self.observed.count_files().await;
         let copies = (self.media.copies_under(&map), self.media.copies_under(&plan.map));
@@ -157,16 +215,18 @@ impl Nodes {
 }
 
 fn request(asked: NodesChange) -> Result<Request, Problem> {
-    let NodesChange { add, remove, rename, copies, .. } = asked;
-    match (add.is_empty() && remove.is_empty(), rename, copies) {
-        (false, None, None) => Ok(Request::Nodes { add, remove }),
-        (true, Some((_, to)), None) if !config::is_name(&to) => {
+    let NodesChange { add, remove, rename, copies, rebalance, .. } = asked;
+    match (add.is_empty() && remove.is_empty(), rename, copies, rebalance) {
+        (false, None, None, false) => Ok(Request::Nodes { add, remove }),
+        (true, Some((_, to)), None, false) if !config::is_name(&to) => {
             Err(Problem::new(Code::BadRequest, format!("the new name {}", config::not_a_name(&to))))
         }
-        (true, Some((from, to)), None) => Ok(Request::Rename { from, to }),
-        (true, None, Some(copies)) => Ok(Request::Copies(copies)),
+        (true, Some((from, to)), None, false) => Ok(Request::Rename { from, to }),
+        (true, None, None, true) => Ok(Request::Rebalance),
+        (true, None, Some(copies), false) => Ok(Request::Copies(copies)),
         _ => {
-            let detail = "invalid request body: send `add` and `remove`, or `rename`, or `copies`";
+            let detail = "invalid request body: send `add` and `remove`, or `rename`, or `copies`, \
+                          or `rebalance`";
             Err(Problem::new(Code::BadRequest, detail))
         }
     }
@@ -183,11 +243,10 @@ fn outdated() -> Problem {
     Problem::new(Code::Conflict, detail)
 }
 
-fn upgrading() -> Problem {
+fn upgrading(level: u8) -> Problem {
     let detail = format!(
-        "changes of the nodes need level {}; finish the upgrade of all nodes, and wait until \
-         `rookery status` shows this level",
-        map::LEVEL
+        "changes of the nodes need level {level}; finish the upgrade of all nodes, and wait until \
+         `rookery status` shows this level"
     );
     Problem::new(Code::Conflict, detail)
 }
@@ -195,6 +254,7 @@ fn upgrading() -> Problem {
 fn view(map: &ClusterMap, situation: &Situation) -> NodesView {
     let member = |(node, member): (&NodeId, &map::Member)| MemberView {
         name: member.name.clone(),
+        zone: map.zones.of(*node).map(str::to_owned),
         state: match member.role {
             Role::Member => MemberState::Member,
             Role::Joining => MemberState::Joining,
@@ -247,6 +307,8 @@ fn describe(before: &ClusterMap, plan: &Plan, situation: &Situation) -> PlanView
         shards_short: down.clone().filter(|down| *down > 0).count(),
         survives_meanwhile: least.saturating_sub(down.max().unwrap_or_default()),
         survives: survived(plan.map.replicas()),
+        spare_zones: (!plan.map.zones.is_empty())
+            .then(|| plan.map.spare_zones().into_iter().map(str::to_owned).collect()),
         ..PlanView::default()
     }
 }
@@ -257,6 +319,9 @@ fn include_files(plan: &mut PlanView, files: &FilesView) {
     let after = plan.file_copies.map(|(_, after)| after);
     let survived = |nodes: usize, copies: usize| nodes.min(copies.saturating_sub(1));
     plan.survives = after.into_iter().fold(plan.survives, survived);
+    if after == Some(1) {
+        plan.spare_zones.iter_mut().for_each(Vec::clear);
+    }
     let meanwhile = after.into_iter().chain(files.fewest_copies);
     plan.survives_meanwhile = meanwhile.fold(plan.survives_meanwhile, survived);
 }

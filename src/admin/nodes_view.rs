@@ -34,6 +34,9 @@ pub struct NodesView {
 pub struct MemberView {
     /// Name of the node.
     pub name: String,
+    /// Zone in the cluster map, or that of a waiting node. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// Part of the node in the cluster.
     pub state: MemberState,
     /// Whether the node is reachable.
@@ -88,6 +91,9 @@ pub struct NodesChange {
     pub rename: Option<(String, String)>,
     /// New number of replicas of each shard.
     pub copies: Option<u16>,
+    /// Whether to adopt the configured zones, and to even out the replicas.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub rebalance: bool,
     /// Version from the plan. The request is refused if the map has another one.
     pub version: Option<u64>,
     /// Lost nodes of the plan. The request is refused if it would lose another one.
@@ -117,6 +123,9 @@ pub struct PlanView {
     pub survives_meanwhile: usize,
     /// Number of nodes that may fail after the change.
     pub survives: usize,
+    /// Zones of which one may fail after the change. Omitted without zones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spare_zones: Option<Vec<String>>,
     /// Number of copies of each photo and file before and after the change. Omitted with a bucket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_copies: Option<(usize, usize)>,
@@ -129,7 +138,9 @@ impl NodesView {
     /// Returns whether a change is running, or files may lack copies that the nodes can still make.
     #[must_use]
     pub fn is_unfinished(&self) -> bool {
-        self.changing || self.files.as_ref().is_some_and(|files| files.counting || files.short > 0)
+        let waits =
+            |files: &FilesView| files.counting || files.short > 0 || files.in_one_zone.is_some();
+        self.changing || self.files.as_ref().is_some_and(waits)
     }
 }
 

@@ -6,6 +6,7 @@ use actors::ids::{GroupId, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::certificates::CertificateView;
+use super::zones::ZoneView;
 
 /// `GET /admin/cluster`
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -35,6 +36,12 @@ pub struct ClusterView {
     /// Stored photos and other files. Omitted while the node starts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<FilesView>,
+    /// Zones of the cluster map, ordered by name. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub zones: Vec<ZoneView>,
+    /// Names of the nodes whose configured zone differs from that in the map. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edited_zones: Vec<String>,
     /// Certificates of the answering node. Omitted without `[acme]`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<CertificateView>,
@@ -80,6 +87,12 @@ pub struct FilesView {
     /// Number of files that would be unreachable without a node, by its name. Omitted if empty.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub only_on: BTreeMap<String, u64>,
+    /// Number of files that would be unreachable without a zone, by its name. Omitted if empty.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub only_in: BTreeMap<String, u64>,
+    /// Number of files that should get a copy in a second zone. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub in_one_zone: Option<u64>,
     /// Names of the nodes that run without files, or whose port for files cannot be reached.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<String>,

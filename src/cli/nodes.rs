@@ -105,6 +105,15 @@ enum Command {
         #[command(flatten)]
         how: ChangeOptions,
     },
+    /// Adopt the zones in the configurations of the nodes, and even out the shards.
+    ///
+    /// First set `zone` in the own [[node]] section of each node, and restart it. Without zones, the
+    /// command only evens out the shards.
+    #[command(after_help = "Example: rookery nodes rebalance --dry-run --config cluster.toml")]
+    Rebalance {
+        #[command(flatten)]
+        how: ChangeOptions,
+    },
     /// Show the progress of the running change until it ends, and all files have their copies.
     #[command(after_help = "Example: rookery nodes wait --config cluster.toml")]
     Wait,
@@ -139,6 +148,7 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
         Some(Command::Rename { node, name, how }) => {
             (NodesChange { rename: Some((node, name)), ..none }, how)
         }
+        Some(Command::Rebalance { how }) => (NodesChange { rebalance: true, ..none }, how),
         Some(Command::Copies { copies, how }) => {
             (NodesChange { copies: Some(copies), ..none }, how)
         }

@@ -5,9 +5,10 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use actors::archive::{self, Contents, FilePool, Kind, Restore, Snapshot, Target};
-use actors::files::{DIRECTORIES, FileId, Stored, rules};
+use actors::files::{DIRECTORIES, FileId, Stored};
 use actors::ids::NodeId;
 use actors::map::ClusterMap;
+use actors::placement::FileLayout;
 use actors::store::{DiskTrust, ExpectedIdentity, StoreId, install_real_fsync};
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
@@ -257,7 +258,7 @@ async fn write_files(
         let mut files = list.directory(prefix)?;
         let before = done;
         done += files.iter().filter(|(_, stored)| !stored.blocked).count() as u64;
-        if rules::storage_nodes(prefix, &nodes, copies).contains(&me) {
+        if FileLayout::default().storage_nodes(prefix, &nodes, copies).contains(&me) {
             if options.without_damaged_files {
                 files.retain(|(id, stored)| stored.blocked || is_undamaged(&pool, id, stored));
             }

@@ -8,7 +8,7 @@ use hyper::{Method, StatusCode};
 pub(crate) use rookery::admin::leaderless;
 use rookery::admin::{
     ClusterView, LevelView, MissingView, NodeState, NodeView, ReplicaView, ShardView, joining,
-    lost_without, missing, needed,
+    lost_without, missing, needed, zone_lines,
 };
 
 use super::admin::Access;
@@ -244,6 +244,7 @@ fn table(view: &ClusterView, url: &str) -> Vec<String> {
         lines.push(format!("shards without a leader: {}", lost.join(" ")));
     }
     lines.extend(file_lines(view));
+    lines.extend(zone_lines(view));
     lines.extend(view.certificates.iter().map(|certificate| certificate.summary(view.time)));
     if view.changing {
         lines.push("a change of the nodes is running: `rookery nodes wait` follows it".to_owned());

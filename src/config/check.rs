@@ -8,7 +8,7 @@ mod media;
 mod push;
 mod turn;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv6Addr, SocketAddr};
 
 use super::problem::{Finding, Findings, Page};
@@ -120,9 +120,30 @@ fn nodes(findings: &mut Findings, config: &Config) {
         }
     }
     clashes(findings, &config.nodes);
+    zones(findings, &config.nodes);
     if config.nodes.len() == 2 {
         let what = "with 2 nodes, messages are refused while one node is down; use 1 or 3 nodes";
         findings.unwise("node", what);
+    }
+}
+
+fn zones(findings: &mut Findings, nodes: &[Node]) {
+    let names: BTreeSet<&String> = nodes.iter().filter_map(|node| node.zone.as_ref()).collect();
+    for (i, node) in (1..).zip(nodes) {
+        let key = format!("node[{i}].zone");
+        match &node.zone {
+            Some(zone) if zone.len() > 63 || !is_host(zone) => {
+                let what = format!("must be 1 to 63 characters of a-z 0-9 - . _, not {zone:?}");
+                findings.wrong(key, what);
+            }
+            None if !names.is_empty() => {
+                findings.unwise(key, "is missing; zones take effect only if every node has one");
+            }
+            _ => {}
+        }
+    }
+    if names.len() == 2 && nodes.len() > 2 {
+        findings.unwise("node", "with 2 zones, the loss of one can stop the chat; use 3 zones");
     }
 }
 

@@ -15,6 +15,8 @@ const MEDIA_PORT: u16 = 300;
 pub struct Node {
     /// Name, unique in the cluster.
     pub name: String,
+    /// Group of nodes that can fail together, in lower case.
+    pub zone: Option<String>,
     /// Address for clients (HTTP and WebSocket).
     pub listen: SocketAddr,
     /// Address for operators (metrics and cluster status).
@@ -64,6 +66,7 @@ pub struct MediaAddress {
 #[serde(deny_unknown_fields)]
 struct NodeText {
     name: String,
+    zone: Option<String>,
     listen: SocketAddr,
     admin_listen: Option<SocketAddr>,
     cluster_listen: Option<SocketAddr>,
@@ -106,6 +109,7 @@ impl From<NodeText> for Node {
             media,
             redirect_listen: text.redirect_listen,
             name: text.name,
+            zone: text.zone.map(|zone| zone.trim().to_ascii_lowercase()),
             listen: text.listen,
             cluster_listen,
             expects_peers: text.cluster_listen.is_some(),

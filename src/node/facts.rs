@@ -4,7 +4,7 @@ use actors::facts::{self, Facts, Hash};
 use actors::ids::millis;
 use aws_lc_rs::hmac;
 
-use crate::config::{Config, Durability, Secret};
+use crate::config::{Config, Durability, Node, Secret};
 
 /// Returns the settings that this node shows to the others. The secrets are keyed hashes.
 pub(super) fn of(config: &Config) -> Facts {
@@ -28,6 +28,14 @@ pub(super) fn of(config: &Config) -> Facts {
         .with(facts::TOKEN_SECRET, &hash("auth.token_secret", &[&config.auth.token_secret]))
         .with(facts::OLD_SECRETS, &hash("auth.old_secrets", &old))
         .with(facts::PUSH_SECRET, &hash("push.secret", &push))
+}
+
+/// Adds the zone of this node, if it has one.
+pub(super) fn with_zone(facts: Facts, own: &Node) -> Facts {
+    match &own.zone {
+        Some(zone) => facts.with(facts::ZONE, zone),
+        None => facts,
+    }
 }
 
 /// Returns a hash of secrets that does not depend on their order. The name separates settings with

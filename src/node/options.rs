@@ -82,7 +82,7 @@ pub(super) fn of(
         replicas: config.cluster.replicas,
         workers,
         settings,
-        facts: facts::of(config),
+        facts: facts::with_zone(facts::of(config), own),
         store,
         timing: Timing {
             probe: config.link.probe,

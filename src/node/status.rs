@@ -343,14 +343,14 @@ impl StatusSource for View {
             changing: map.is_changing,
             level: self.level(),
             problems: self.problems(),
-            missing: Vec::new(),
-            files: None,
             certificates: self.certificates.views(),
             time: clock::wall().0,
+            ..ClusterView::default()
         };
         self.add_metrics(&map, &mut view);
         self.mark_empty_disks(&map, &mut view);
         view.files = self.files(&map, &view.nodes);
+        admin::add_zones(&mut view, &map, &self.router.configured_zones());
         view.missing = admin::missing(&view);
         lock(&self.outages).add_to(&mut view);
         view

@@ -81,6 +81,8 @@ pub const MOVES: Field<Moves> = Field::new(26);
 pub const CONTACT: Field<Contact> = Field::new(27);
 /// Time of the last complete backup, if there is one. Missing if the program knows no backups.
 pub const LAST_BACKUP: Field<Option<Timestamp>> = Field::new(28);
+/// Zone in the node's own configuration. Missing if it has none.
+pub const ZONE: Field<String> = Field::new(29);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::clock;
 use crate::ids::{NodeId, Timestamp};
+use crate::placement::FileLayout;
 
 /// Time between two searches for abandoned uploads.
 const CLEAN_EVERY: Duration = Duration::from_secs(60 * 60);
@@ -37,6 +38,11 @@ pub trait Peers: Send + Sync {
 
     /// Returns the number of nodes that should store each file.
     fn copies(&self) -> usize;
+
+    /// Returns the placement under the present cluster map.
+    fn layout(&self) -> Arc<FileLayout> {
+        Arc::default()
+    }
 
     /// Returns the time that decides about deletions. Until it is known, returns 0.
     fn now(&self) -> Timestamp;
@@ -140,6 +146,7 @@ struct Round {
     members: Vec<Member>,
     /// Number of nodes that store each file.
     copies: usize,
+    layout: Arc<FileLayout>,
     now: Timestamp,
     /// Summaries of the reachable nodes, and of this one.
     summaries: BTreeMap<NodeId, Summary>,
@@ -254,7 +261,8 @@ impl<P: Peers> Repair<P> {
             }
         }
         members.retain(|member| !self.peers.is_leaving(member.node));
-        Ok(Round { members, copies: self.peers.copies().max(1), now: self.peers.now(), summaries })
+        let (copies, layout) = (self.peers.copies().max(1), self.peers.layout());
+        Ok(Round { members, copies, layout, now: self.peers.now(), summaries })
     }
 
     /// Compares one directory, and copies and deletes its files.
@@ -301,6 +309,10 @@ impl<P: Peers> Repair<P> {
             }
         }
         for (id, holders) in files {
+            // A round can take hours. Nodes with different layouts would both delete their copies.
+            if self.peers.layout() != round.layout {
+                break;
+            }
             if let Some(action) = view.decide(prefix, &holders) {
                 found.note(self.perform(&id, action, &holders, round.now).await)?;
             }
@@ -309,7 +321,8 @@ impl<P: Peers> Repair<P> {
     }
 
     fn view<'a>(&self, round: &'a Round) -> View<'a> {
-        View { me: self.me, members: &round.members, copies: round.copies, now: round.now }
+        let Round { members, copies, layout, now, .. } = round;
+        View { me: self.me, members, copies: *copies, layout, now: *now }
     }
 
     async fn perform(

@@ -2,15 +2,16 @@
 //!
 //! Each node applies these rules to its own copies. They are safe without agreement between the
 //! nodes:
-//! - A node deletes a surplus copy only if all storage nodes have one. All of these precede it in
-//!   the ranking. So the first copies in the ranking stay, even if the nodes have different views.
+//! - A node deletes a surplus copy only if all storage nodes have one. The first of them precedes
+//!   it in the ranking, and without zones all do. So the first copy in the ranking stays, even if the
+//!   nodes have different views or maps.
 //! - `Stored::merged` has the same result in any order. So all copies end with the same expiry date.
 
 use std::collections::BTreeMap;
 
 use super::record::Stored;
 use crate::ids::{NodeId, Timestamp};
-use crate::placement::rank;
+use crate::placement::FileLayout;
 
 /// Node that can store files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub struct View<'a> {
     pub members: &'a [Member],
     /// Number of nodes that store each file.
     pub copies: usize,
+    /// Placement under the cluster map of this node.
+    pub layout: &'a FileLayout,
     /// Time of the cluster clock.
     pub now: Timestamp,
 }
@@ -60,15 +63,6 @@ impl Stored {
     }
 }
 
-/// Returns the storage nodes of new files with this placement prefix. `nodes` are the nodes that are
-/// reachable and have free space. Returns fewer than `copies` only if there are fewer nodes.
-#[must_use]
-pub fn storage_nodes(prefix: u16, nodes: &[NodeId], copies: usize) -> Vec<NodeId> {
-    let mut ranked = rank(prefix, nodes);
-    ranked.truncate(copies);
-    ranked
-}
-
 impl View<'_> {
     /// Returns the storage nodes of a stored file. A full node keeps its copies, but gets no others.
     #[must_use]
@@ -76,7 +70,7 @@ impl View<'_> {
         let suitable =
             self.members.iter().filter(|member| member.has_space || has_copy(member.node));
         let nodes: Vec<NodeId> = suitable.map(|member| member.node).collect();
-        storage_nodes(prefix, &nodes, self.copies)
+        self.layout.storage_nodes(prefix, &nodes, self.copies)
     }
 
     /// Decides about this node's copy of a file. `holders` are the reachable nodes that have one.

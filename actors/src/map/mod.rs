@@ -13,7 +13,11 @@
 //!
 //! A change has two versions. The first has the new placement, and marks nodes as joining or leaving.
 //! The second follows when all shards have moved, and lacks the nodes that have left.
+//!
+//! Zones enter the map only through such a change. So neither a new program nor an edited
+//! configuration lets two nodes disagree about the placement.
 
+mod encoding;
 pub mod remote_lookup;
 pub mod rules;
 #[cfg(test)]
@@ -24,16 +28,20 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{NodeId, ShardId};
-use crate::placement::place;
+use crate::placement::{Placement, Zones, place};
+use encoding::EncodedMap;
 
 /// Shard whose log orders the versions of the map. A separate Raft group would need agreed first
 /// members, and an existing cluster has none after its nodes have replaced their disks.
 pub const SHARD: ShardId = ShardId(0);
 /// First level that knows changes of the map.
 pub const LEVEL: u8 = 2;
+/// First level that knows zones.
+pub const ZONES_LEVEL: u8 = 3;
 
 /// Nodes of a cluster, and the placement of its shards.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "EncodedMap", into = "EncodedMap")]
 pub struct ClusterMap {
     /// Number of changes since the creation of the cluster.
     pub version: u64,
@@ -46,7 +54,7 @@ pub struct ClusterMap {
     /// Wanted number of replicas of each shard. A cluster with fewer nodes has fewer.
     pub copies: u16,
     /// Nodes whose replicas should vote, for each shard. The preferred leader is first.
-    pub placement: BTreeMap<ShardId, Vec<NodeId>>,
+    pub placement: Placement,
     /// Second node of a cluster that has grown from one node. Copies all shards without a vote: with
     /// two votes, the failure of either node would stop the cluster.
     pub standby: Option<NodeId>,
@@ -54,6 +62,8 @@ pub struct ClusterMap {
     pub is_changing: bool,
     /// Number of voting replicas of each shard before the last change. 0 in version 0.
     pub replicas_before: usize,
+    /// Zones of all nodes, or of none. Empty in version 0.
+    pub zones: Zones,
 }
 
 /// Node in the map.
@@ -164,6 +174,7 @@ impl ClusterMap {
             standby: None,
             is_changing: false,
             replicas_before: 0,
+            zones: Zones::default(),
         }
     }
 
@@ -171,6 +182,23 @@ impl ClusterMap {
     #[must_use]
     pub const fn is_first(&self) -> bool {
         self.version == 0
+    }
+
+    /// Returns the first level that can read this map.
+    #[must_use]
+    pub fn level(&self) -> u8 {
+        if self.zones.is_empty() { LEVEL } else { ZONES_LEVEL }
+    }
+
+    /// Returns the zones without which the remaining nodes, and each shard, keep a majority.
+    #[must_use]
+    pub fn spare_zones(&self) -> Vec<&str> {
+        let [_, nodes] = self.quorums();
+        let is_spare = |zone: &&str| {
+            let mut groups = self.placement.values().chain([&nodes]);
+            groups.all(|group| self.zones.count(zone, group) * 2 < group.len())
+        };
+        self.zones.names(&nodes).into_iter().filter(is_spare).collect()
     }
 
     /// Returns the number of the node with this name.

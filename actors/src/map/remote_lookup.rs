@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! request    sealed `Request`      or, for a restored node, nothing sealed with `ORIGIN`
+//!            with `WITH_ZONE`, the zone of the waiting node follows
 //! answer     sealed `Answer`       or a sealed `Option<Origin>`
 //! ```
 //! A link needs the numbers of both nodes. A new node has none yet, and the number of a removed node
@@ -10,10 +11,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterMap, Contact};
+use crate::codec;
 use crate::ids::{Incarnation, NodeId};
 
 /// Version of both formats.
 pub const VERSION: u8 = 1;
+/// Version of the request of a waiting node that has a zone.
+const WITH_ZONE: u8 = 2;
 /// Version of the question for the [`Origin`], and of its answer.
 pub const ORIGIN: u8 = 128;
 
@@ -37,6 +41,25 @@ pub struct Request {
     pub waiting: Option<Candidate>,
 }
 
+impl Request {
+    /// Encodes the request in the oldest format that can hold it.
+    pub(crate) fn seal(&self) -> Vec<u8> {
+        match self.waiting.as_ref().and_then(|waiting| waiting.zone.as_ref()) {
+            Some(zone) => codec::seal(WITH_ZONE, &(self, zone)),
+            None => codec::seal(VERSION, self),
+        }
+    }
+
+    /// Decodes a request of either format.
+    pub(crate) fn open(bytes: &[u8]) -> Option<Self> {
+        codec::open(VERSION, bytes).ok().or_else(|| {
+            let (mut request, zone): (Self, String) = codec::open(WITH_ZONE, bytes).ok()?;
+            request.waiting.as_mut()?.zone = Some(zone);
+            Some(request)
+        })
+    }
+}
+
 /// Node that waits to be added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Candidate {
@@ -48,6 +71,9 @@ pub struct Candidate {
     pub free_bytes: Option<u64>,
     /// Newest level that its program knows.
     pub newest_level: u8,
+    /// Zone in its configuration. Encoded after the request.
+    #[serde(skip)]
+    pub zone: Option<String>,
 }
 
 /// Map of a node that takes part in the cluster.

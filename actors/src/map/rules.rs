@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::remote_lookup::Candidate;
-use super::{ClusterMap, Contact, LEVEL, Member, Moves, Role};
+use super::{ClusterMap, Contact, Member, Moves, Role};
 use crate::ids::NodeId;
 use crate::mutant::{Mutant, is_planted};
-use crate::placement::place;
+use crate::placement::{Zones, balance};
 
 /// Maximum number of replicas of a shard.
 pub const COPIES_MAX: u16 = 7;
@@ -30,6 +30,8 @@ pub enum Request {
     },
     /// Sets the number of replicas of each shard.
     Copies(u16),
+    /// Adopts the configured zones, and evens out the replicas.
+    Rebalance,
 }
 
 /// State of the cluster, as the planning node knows it.
@@ -39,6 +41,8 @@ pub struct Situation {
     pub up: BTreeSet<NodeId>,
     /// Nodes that wait to be added.
     pub waiting: Vec<Candidate>,
+    /// Zones in the configurations of the reachable nodes.
+    pub zones: Zones,
     /// Number of shards without a leader.
     pub leaderless: usize,
     /// Estimated size of one shard on disk, in bytes.
@@ -78,10 +82,14 @@ pub enum Refused {
     )]
     NotWaiting(String),
     /// The program of a waiting node lacks the level of the cluster.
+    #[error("node {0} does not allow level {1}; install this version, or raise cluster.level_max")]
+    Outdated(String, u8),
+    /// A node lacks a zone, although others have one.
     #[error(
-        "node {0} does not allow level {LEVEL}; install this version, or raise cluster.level_max"
+        "node {0} has no zone, but other nodes have one; set `zone` in its own [[node]] section, and \
+         restart it"
     )]
-    Outdated(String),
+    NoZone(String),
     /// Too few nodes would remain.
     #[error(
         "{copies} copies of each shard need {copies} nodes, but the cluster would have {nodes}; use \
@@ -161,13 +169,16 @@ pub fn plan(map: &ClusterMap, request: &Request, situation: &Situation) -> Resul
         _ if map.is_changing => return Err(Refused::Changing),
         Request::Rename { from, to } => rename(&mut next, from, to, situation)?,
         Request::Copies(copies) => set_copies(&mut next, *copies)?,
+        Request::Rebalance => rebalance(&mut next, situation)?,
     }
     // The first version may have surplus replicas from an edited configuration.
     if next == *map && !(map.is_first() && matches!(request, Request::Copies(_))) {
         return Err(Refused::Nothing);
     }
     check_health(&next, situation)?;
-    arrange(map, &mut next);
+    if matches!(request, Request::Nodes { .. } | Request::Copies(_)) {
+        arrange(map, &mut next);
+    }
     next.replicas_before = replicas_before(map);
     (next.version, next.is_changing) = (map.version + 1, true);
     measure(map, next, situation)
@@ -193,6 +204,7 @@ pub fn finished(map: &ClusterMap, moves: &BTreeMap<NodeId, Moves>) -> Option<Clu
     let mut next = ClusterMap { version: map.version + 1, is_changing: false, ..map.clone() };
     next.nodes.retain(|_, member| member.role.stays());
     next.nodes.values_mut().for_each(|member| member.role = Role::Member);
+    next.zones = map.zones.only(&map.staying());
     Some(next)
 }
 
@@ -254,10 +266,14 @@ fn add(next: &mut ClusterMap, names: &[String], situation: &Situation) -> Result
         }
         let waiting = situation.waiting.iter().find(|waiting| waiting.contact.name == *name);
         let waiting = waiting.ok_or_else(|| Refused::NotWaiting(name.clone()))?;
-        if waiting.newest_level < LEVEL {
-            return Err(Refused::Outdated(name.clone()));
+        if waiting.newest_level < next.level() {
+            return Err(Refused::Outdated(name.clone(), next.level()));
         }
         next.last = next.last.next();
+        if !next.zones.is_empty() {
+            let zone = waiting.zone.clone().ok_or_else(|| Refused::NoZone(name.clone()))?;
+            next.zones.set(next.last, zone);
+        }
         let (name, contact) = (name.clone(), waiting.contact.clone());
         let first_directory = Some(waiting.directory);
         next.nodes
@@ -290,6 +306,20 @@ fn set_copies(next: &mut ClusterMap, copies: u16) -> Result<(), Refused> {
         return Err(Refused::TooManyCopies { nodes, copies });
     }
     next.copies = copies;
+    Ok(())
+}
+
+fn rebalance(next: &mut ClusterMap, situation: &Situation) -> Result<(), Refused> {
+    // An unreachable node reports no zone.
+    check_health(next, situation)?;
+    let nodes = next.staying();
+    next.zones = situation.zones.only(&nodes);
+    let without = nodes.iter().find(|node| next.zones.of(**node).is_none());
+    if let Some(node) = without.filter(|_| !next.zones.is_empty()) {
+        return Err(Refused::NoZone(next.name(*node)));
+    }
+    let [_, voters] = next.quorums();
+    next.placement = balance(&next.placement, &voters, &next.zones, next.copies);
     Ok(())
 }
 
@@ -336,7 +366,7 @@ fn arrange(map: &ClusterMap, next: &mut ClusterMap) {
     if let Some(promoted) = map.standby.filter(|node| voters.contains(node)) {
         next.nodes.entry(promoted).and_modify(|member| member.role = Role::Joining);
     }
-    next.placement = place(map.shards(), &voters, next.copies);
+    next.placement = balance(&map.placement, &voters, &next.zones, next.copies);
 }
 
 /// Counts the shards that move, and refuses a plan that would fill a disk.

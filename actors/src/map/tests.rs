@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use super::remote_lookup::Candidate;
 use super::rules::{Refused, Request, Situation, finished, plan};
 use super::*;
+use crate::codec;
 
 const SHARDS: u16 = 16;
 
@@ -35,6 +36,7 @@ fn situation(map: &ClusterMap, down: &str) -> Situation {
         directory: 7,
         free_bytes: Some(100 << 20),
         newest_level: LEVEL,
+        zone: None,
     };
     let waiting =
         names("abcdefg").iter().filter(|name| map.find(name).is_none()).map(waits).collect();
@@ -158,9 +160,62 @@ fn a_renamed_node_is_found_by_both_names() {
     assert_eq!(begin(&map, &rename("b", "berlin"), ""), Err(Refused::Nothing));
 }
 
+/// Plans a rebalance with one letter for the zone of each of the first nodes.
+fn rebalance(map: &ClusterMap, zones: &str) -> Result<ClusterMap, Refused> {
+    let zones = map.nodes.keys().copied().zip(names(zones)).collect();
+    let changing = plan(map, &Request::Rebalance, &Situation { zones, ..situation(map, "") })?.map;
+    Ok(finished(&changing, &all_moved(&changing)).unwrap())
+}
+
+#[test]
+fn a_rebalance_adopts_the_zones_of_all_nodes_or_of_none() {
+    let map = created("abcdef");
+    assert_eq!(rebalance(&map, "xxyyz"), Err(Refused::NoZone("f".into())));
+    assert!(rebalance(&map, "xxxyyy").unwrap().spare_zones().is_empty());
+    assert_eq!(rebalance(&map, "xxxyyz").unwrap().spare_zones(), ["y", "z"]);
+    let zoned = rebalance(&map, "xxyyzz").unwrap();
+    assert_eq!((zoned.spare_zones(), zoned.level()), (vec!["x", "y", "z"], ZONES_LEVEL));
+    assert_eq!(rebalance(&zoned, "xxyyzz"), Err(Refused::Nothing));
+    assert_eq!(begin(&zoned, &Request::Rebalance, "b"), Err(Refused::Down("b".into())));
+    let plain = rebalance(&zoned, "").unwrap();
+    assert_eq!((plain.level(), plain.placement), (LEVEL, zoned.placement));
+}
+
+#[test]
+fn a_node_joins_a_cluster_with_zones_only_with_its_own() {
+    let map = rebalance(&created("abcdef"), "xxyyzz").unwrap();
+    let replace = |newest_level, zone: Option<&str>| {
+        let (mut situation, zone) = (situation(&map, "f"), zone.map(str::to_owned));
+        let waiting = Some(Candidate { newest_level, zone, ..situation.waiting.remove(0) });
+        let sent = remote_lookup::Request { cluster: "nest".into(), grown_from: None, waiting };
+        situation.waiting.extend(remote_lookup::Request::open(&sent.seal()).unwrap().waiting);
+        plan(&map, &nodes("g", "f"), &situation)
+    };
+    assert_eq!(replace(LEVEL, Some("z")), Err(Refused::Outdated("g".into(), ZONES_LEVEL)));
+    assert_eq!(replace(ZONES_LEVEL, None), Err(Refused::NoZone("g".into())));
+    let plan = replace(ZONES_LEVEL, Some("z")).unwrap();
+    assert_eq!(plan.receives, [(NodeId(7), 8)].into());
+    let ended = finished(&plan.map, &all_moved(&plan.map)).unwrap();
+    assert_eq!((ended.spare_zones().len(), ended.zones.of(NodeId(6))), (3, None));
+}
+
+#[test]
+fn a_map_without_zones_has_the_encoding_of_level_2() {
+    for is_changing in [false, true] {
+        let map = ClusterMap { is_changing, replicas_before: 3, ..created("abc") };
+        let start = (map.version, &map.founders, &map.nodes, map.last, map.copies, &map.placement);
+        assert_eq!(codec::encode(&map), codec::encode(&(start, map.standby, is_changing, 3_usize)));
+        let zoned = ClusterMap { is_changing, ..rebalance(&created("abc"), "xyz").unwrap() };
+        for map in [map, zoned] {
+            assert_eq!(codec::decode(&codec::encode(&map)), Ok(map));
+        }
+    }
+}
+
 fn request() -> impl Strategy<Value = Request> {
     prop_oneof![
         4 => ("[a-g]{0,2}", "[a-g]{0,2}").prop_map(|(add, remove)| nodes(&add, &remove)),
+        1 => Just(Request::Rebalance),
         1 => (0_u16..8).prop_map(Request::Copies),
     ]
 }

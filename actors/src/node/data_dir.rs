@@ -9,7 +9,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -17,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use super::{Options, StartError, text};
 use crate::cluster::Lookup;
 use crate::codec;
+use crate::facts;
 use crate::ids::NodeId;
 use crate::map::remote_lookup::{self, Answer, Candidate, Request};
 use crate::map::{ClusterMap, Member};
@@ -184,6 +184,7 @@ async fn wait(
             directory: located.store.incarnations.directory.0,
             free_bytes: store::free_bytes(&options.data),
             newest_level: options.settings.levels.newest(),
+            zone: options.facts.get(facts::ZONE),
         };
         if request.waiting.replace(waiting).is_some() {
             sleep(LOOK_UP_EVERY).await;
@@ -203,22 +204,22 @@ pub(super) async fn ask_all(
     request: &Request,
     within: Duration,
 ) -> Vec<Answer> {
-    ask_for(lookup, addresses, remote_lookup::VERSION, request, within).await
+    ask_for(lookup, addresses, remote_lookup::VERSION, &request.seal(), within).await
 }
 
-/// Sends a request to all addresses at once. Returns the answers that arrive in time, and not
+/// Sends a sealed request to all addresses at once. Returns the answers that arrive in time, and not
 /// long after the first one. The other requests continue, because they announce a waiting node.
 pub(super) async fn ask_for<T: DeserializeOwned + Send + 'static>(
     lookup: &Lookup,
     addresses: &BTreeSet<String>,
     version: u8,
-    request: &(impl Serialize + Sync),
+    request: &[u8],
     within: Duration,
 ) -> Vec<T> {
     let mut asked = JoinSet::new();
     for address in addresses {
         let address = address.clone();
-        let (lookup, request) = (lookup.clone(), codec::seal(version, request));
+        let (lookup, request) = (lookup.clone(), request.to_vec());
         asked.spawn(async move {
             let answer = timeout(within, lookup.ask(&address, &request)).await.ok()?.ok()?;
             codec::open(version, &answer).ok()

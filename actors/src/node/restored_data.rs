@@ -12,6 +12,7 @@ use super::data_dir::{self, ANSWER_WITHIN, DataDir, LOG_EVERY, LOOK_UP_EVERY};
 use super::{Options, StartError};
 use crate::archive::{ArchiveError, RestoreState, RestoredCluster};
 use crate::cluster::Lookup;
+use crate::codec;
 use crate::ids::NodeId;
 use crate::map::remote_lookup::{self, Origin};
 use crate::shard::worker::Disks;
@@ -54,10 +55,12 @@ async fn agree(options: &Options, written: &RestoredCluster) -> Result<u128, Sta
     let others = options.members.iter().filter(|member| member.name != own.name);
     let addresses: BTreeSet<String> = others.map(|member| member.dial.clone()).collect();
     let lookup = Lookup::new(&options.cookie)?;
+    let request = codec::seal(remote_lookup::ORIGIN, &());
     let (mut round, mut was_silent) = (0, true);
     loop {
         let answers: Vec<Option<Origin>> =
-            data_dir::ask_for(&lookup, &addresses, remote_lookup::ORIGIN, &(), ANSWER_WITHIN).await;
+            data_dir::ask_for(&lookup, &addresses, remote_lookup::ORIGIN, &request, ANSWER_WITHIN)
+                .await;
         if let Some(same) = answers.iter().flatten().find(|it| it.snapshot == written.snapshot) {
             return Ok(same.seed);
         }

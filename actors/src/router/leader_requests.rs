@@ -165,8 +165,8 @@ impl Router {
                     Question::EraseMessage { .. }
                     | Question::Subscribe { .. }
                     | Question::EndSubscription(_)
-                    | Question::Signal(_)
-                    | Question::ChangeMap(_) => 2,
+                    | Question::Signal(_) => 2,
+                    Question::ChangeMap(map) => map.level(),
                     Question::GetRegister(_) | Question::SetRegister(_) => register::LEVEL,
                     Question::Keys(call) => call.level(),
                     Question::Group { call, .. } if call.level() > 2 => call.level(),

@@ -322,10 +322,11 @@ impl Router {
             map.nodes.keys().copied().filter(|node| self.replica(*node).is_some()).collect();
         let leaders = map.placement.keys().map(|shard| self.serving_leader(*shard));
         let leaderless = leaders.filter(Option::is_none).count();
+        let zones = self.configured_zones();
         let mut state = self.membership();
         state.waiting.retain(|_, (_, at)| now.saturating_sub(*at) < WAITING_FOR);
         let waiting = state.waiting.values().map(|(waiting, _)| waiting.clone()).collect();
-        Situation { up, waiting, leaderless, ..Situation::default() }
+        Situation { up, waiting, zones, leaderless, ..Situation::default() }
     }
 
     /// Commits the next version of the map. Fails with `Conflict` if another one was first.
@@ -335,7 +336,7 @@ impl Router {
 
     /// Answers a lookup, if this node takes part in the cluster of the asking node.
     pub(super) fn answer_lookup(&self, request: &[u8]) -> Option<Vec<u8>> {
-        let request: Request = codec::open(remote_lookup::VERSION, request).ok()?;
+        let request = Request::open(request)?;
         let incarnation = self.replica(self.me())?.incarnation();
         let mut state = self.membership();
         if request.cluster != state.cluster {

@@ -24,6 +24,7 @@ use crate::level::{self, KnownLevels};
 use crate::map::{ClusterMap, Contact};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::Packet;
+use crate::placement::Zones;
 
 /// Time between two reports of this node's progress.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -281,6 +282,16 @@ impl Router {
     /// Returns the addresses that a linked node has reported.
     pub(super) fn contact_of(&self, node: NodeId) -> Option<Contact> {
         self.read_facts(node, |facts| facts.get(facts::CONTACT))?
+    }
+
+    /// Returns the zones in the configurations of this node and of the linked nodes.
+    #[must_use]
+    pub fn configured_zones(&self) -> Zones {
+        let admission = self.admission();
+        let peers = admission.peers.iter();
+        let linked = peers.filter_map(|(node, peer)| Some((*node, peer.facts.as_ref()?)));
+        let all = linked.chain([(self.me(), &admission.own.settings)]);
+        all.filter_map(|(node, facts)| Some((node, facts.get(facts::ZONE)?))).collect()
     }
 
     /// Reads the facts that a linked node has reported.

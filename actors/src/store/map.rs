@@ -14,6 +14,8 @@ use crate::map::{ClusterMap, Contact};
 
 const FILE: &str = "map";
 const VERSION: u8 = 1;
+/// Version of a map with zones. An older program must not take it for damaged.
+const WITH_ZONES: u8 = 2;
 
 /// Storage of the cluster map.
 #[derive(Debug, Clone)]
@@ -30,14 +32,16 @@ impl MapStore {
 
     /// Replaces the map durably and atomically. Blocks until it is on disk.
     pub fn keep(&self, map: &ClusterMap) -> Result<(), StoreError> {
-        replace(&self.dir, FILE, &codec::seal(VERSION, map))
+        let version = if map.zones.is_empty() { VERSION } else { WITH_ZONES };
+        replace(&self.dir, FILE, &codec::seal(version, map))
     }
 
     /// Reads the map. Returns `None` if the nodes of the cluster have never changed.
     pub fn read(&self) -> Result<Option<ClusterMap>, StoreError> {
         let file = self.dir.join(FILE);
         let Some(bytes) = read_if_present(&file)? else { return Ok(None) };
-        codec::open(VERSION, &bytes).map(Some).map_err(|error| match error {
+        let version = if bytes.first() == Some(&VERSION) { VERSION } else { WITH_ZONES };
+        codec::open(version, &bytes).map(Some).map_err(|error| match error {
             BadBytes::Version { found, newest } if found > newest => {
                 StoreError::Newer { file, found: found.into(), newest: newest.into() }
             }

@@ -8,11 +8,14 @@ use crate::cli::status::align;
 /// Returns the table of the nodes, and the state of the cluster.
 pub(super) fn list(view: &NodesView) -> Vec<String> {
     let row = |node: &MemberView| {
-        [node.name.clone(), state(node), node.shards.to_string(), node.dial.clone()]
+        [node.name.clone(), state(node), node.shards.to_string(), node.dial.clone(), zone(node)]
     };
-    let head = ["NODE", "STATE", "SHARDS", "ADDRESS"].map(str::to_owned);
+    let head = ["NODE", "STATE", "SHARDS", "ADDRESS", zone_head(&view.nodes)].map(str::to_owned);
     let mut lines = align(&[vec![head], view.nodes.iter().map(row).collect()].concat());
     lines.push(progress(view));
+    if is_uneven(view) {
+        lines.push("to even out the shards: rookery nodes rebalance".to_owned());
+    }
     let waiting = names(view, |node| node.state == MemberState::Waiting).join(" ");
     if !waiting.is_empty() {
         lines.push(format!("to add the waiting nodes: rookery nodes add {waiting}"));
@@ -31,9 +34,10 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
     let row = |node: &MemberView| {
         let receives = node.receives.unwrap_or_default().to_string();
         let free = node.free_bytes.map_or_else(|| "-".to_owned(), size);
-        [node.name.clone(), state(node), node.shards.to_string(), receives, free]
+        [node.name.clone(), state(node), node.shards.to_string(), receives, free, zone(node)]
     };
-    let head = ["NODE", "STATE", "SHARDS AFTER", "RECEIVES", "FREE DISK"].map(str::to_owned);
+    let head = ["NODE", "STATE", "SHARDS AFTER", "RECEIVES", "FREE DISK", zone_head(&plan.nodes)]
+        .map(str::to_owned);
     let mut lines = align(&[vec![head], plan.nodes.iter().map(row).collect()].concat());
     lines.push(match plan.moves {
         0 => "no shard is copied".to_owned(),
@@ -69,6 +73,7 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
     }
     let (meanwhile, after) = (failures(plan.survives_meanwhile), failures(plan.survives));
     lines.push(format!("the cluster survives {meanwhile} during the change, and {after} after it"));
+    lines.extend(plan.spare_zones.as_deref().map(spare_zones));
     lines.extend(file_warnings(plan));
     if plan.copies == 1 && !plan.nodes.iter().any(|node| node.standby) {
         lines.push(
@@ -76,6 +81,30 @@ pub(super) fn plan(plan: &PlanView) -> Vec<String> {
         );
     }
     lines
+}
+
+/// Returns whether a node has more than 1.15 times the mean of the replicas, plus one. With zones,
+/// this follows from their sizes.
+fn is_uneven(view: &NodesView) -> bool {
+    let members = || view.nodes.iter().filter(|node| node.state == MemberState::Member);
+    let all: usize = members().map(|node| node.shards).sum();
+    let limit = all * 115 / (100 * members().count().max(1)) + 1;
+    !view.changing && members().any(|node| node.zone.is_none() && node.shards > limit)
+}
+
+fn zone(node: &MemberView) -> String {
+    node.zone.clone().unwrap_or_default()
+}
+
+fn zone_head(nodes: &[MemberView]) -> &'static str {
+    if nodes.iter().any(|node| node.zone.is_some()) { "ZONE" } else { "" }
+}
+
+fn spare_zones(zones: &[String]) -> String {
+    match zones {
+        [] => "warning: the cluster then needs every zone; see docs/operations/zones.md".to_owned(),
+        zones => format!("then the cluster can lose one of these zones: {}", zones.join(", ")),
+    }
 }
 
 fn file_warnings(plan: &PlanView) -> Vec<String> {
@@ -99,8 +128,8 @@ fn files_progress(view: &NodesView) -> Option<String> {
     if files.counting {
         return Some("counting the photos and files".to_owned());
     }
-    let short = plural(files.short as usize, "file");
-    (files.short > 0).then(|| format!("waiting for the copies of {short}"))
+    let short = files.short.max(files.in_one_zone.unwrap_or_default());
+    (short > 0).then(|| format!("waiting for the copies of {}", plural(short as usize, "file")))
 }
 
 /// Returns one line about the running change, or about the cluster without one.
@@ -176,6 +205,16 @@ fn time(seconds: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_list_recommends_a_rebalance_only_for_uneven_loads() {
+        let recommends = |loads: [usize; 4]| {
+            let nodes = loads.map(|shards| MemberView { shards, ..MemberView::default() }).into();
+            list(&NodesView { nodes, ..NodesView::default() }).concat().contains("rebalance")
+        };
+        assert!(recommends([12, 4, 4, 4]));
+        assert!(!recommends([7, 7, 5, 5]));
+    }
 
     #[test]
     fn the_list_offers_a_replacement_only_for_a_member_that_is_down() {

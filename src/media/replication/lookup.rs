@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::files::{FileId, Stored, rules};
+use actors::files::{FileId, Stored};
 use actors::ids::NodeId;
+use actors::placement::rank;
 use futures_util::future::join_all;
 
 use super::backend::Store;
@@ -38,8 +39,8 @@ pub(crate) enum Search {
 }
 
 impl Media {
-    /// Returns the storage nodes for files with this placement prefix: the first nodes in its rank
-    /// order that answer and have space. Refuses if there are too few, because a single copy does not
+    /// Returns the storage nodes for files with this placement prefix, chosen among the nodes
+    /// that answer and have space. Refuses if there are too few, because a single copy does not
     /// count as safe.
     pub(in crate::media) async fn storage(&self, prefix: u16) -> Result<Vec<Store>, Problem> {
         if let Some(bucket) = self.bucket() {
@@ -53,7 +54,7 @@ impl Media {
         members.extend(self.status().has_space.then_some(self.me));
         members.retain(|node| self.peers.stays(*node));
         let copies = self.copies();
-        let chosen = rules::storage_nodes(prefix, &members, copies);
+        let chosen = self.peers.layout().storage_nodes(prefix, &members, copies);
         if chosen.len() < copies {
             let detail = "too few nodes are up and have disk space for a new file; try again later";
             let problem = Problem::new(Code::Unavailable, detail);
@@ -81,8 +82,7 @@ impl Media {
     /// Returns all other nodes with a media service, in the rank order of this prefix.
     pub(in crate::media) fn others(&self, prefix: u16) -> Vec<Store> {
         let members: Vec<NodeId> = self.peers.all().keys().copied().collect();
-        let ranked = rules::storage_nodes(prefix, &members, members.len());
-        ranked.into_iter().filter_map(|node| self.store(node)).collect()
+        rank(prefix, &members).into_iter().filter_map(|node| self.store(node)).collect()
     }
 
     /// Finds a file. `None` if every node reports that it is missing.

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use actors::files::MediaKey;
+use actors::files::{DIRECTORIES, MediaKey};
 use actors::ids::NodeId;
 use actors::map::{ClusterMap, Member, Role};
+use actors::placement::FileLayout;
 
 use super::peer_client::{self, ClusterClock, NodeClient, Peer};
 use crate::config;
@@ -25,6 +26,8 @@ pub(crate) struct Peers {
     settings: config::Media,
     /// Peers of the map that was seen last.
     known: Mutex<Option<(Arc<ClusterMap>, PeerMap)>>,
+    /// Layout of the map that was seen last.
+    layout: Mutex<Option<(Arc<ClusterMap>, Arc<FileLayout>)>>,
 }
 
 impl Peers {
@@ -43,6 +46,7 @@ impl Peers {
             client: peer_client::client(),
             settings,
             known: Mutex::default(),
+            layout: Mutex::default(),
         }
     }
 
@@ -75,6 +79,19 @@ impl Peers {
         let all: PeerMap = Arc::new(map.others(self.me).filter_map(peer).collect());
         *known = Some((map, Arc::clone(&all)));
         all
+    }
+
+    /// Returns the placement of the files under the present map.
+    pub(crate) fn layout(&self) -> Arc<FileLayout> {
+        let map = (self.nodes)();
+        let mut known = self.layout.lock().unwrap_or_else(PoisonError::into_inner);
+        known.take_if(|(seen, _)| !Arc::ptr_eq(seen, &map));
+        let (_, layout) = known.get_or_insert_with(|| {
+            let copies = self.settings.copies_under(&map);
+            let layout = FileLayout::new(DIRECTORIES, &map.staying(), &map.zones, copies);
+            (map, Arc::new(layout))
+        });
+        Arc::clone(layout)
     }
 
     /// Returns one peer.

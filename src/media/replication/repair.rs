@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use actors::files::repair::{NoAnswer, Peers, Summary};
 use actors::files::{Entries, FileId, Stored};
 use actors::ids::{NodeId, Timestamp};
+use actors::placement::FileLayout;
 use bytes::Bytes;
 
 use super::peer_client::Peer;
@@ -40,6 +41,10 @@ impl Peers for RemoteNodes {
 
     fn copies(&self) -> usize {
         self.peers.copies()
+    }
+
+    fn layout(&self) -> Arc<FileLayout> {
+        self.peers.layout()
     }
 
     fn now(&self) -> Timestamp {

@@ -79,6 +79,13 @@ fn described(
             tally.files(|holders| holders.contains(&id) && !holders.iter().any(is_elsewhere));
         (files > 0 && copies > 1).then(|| (node.name.clone(), files))
     });
+    let zones = map.zones.names(&counted.count.nodes);
+    let only_in = zones.iter().filter_map(|zone| {
+        let is_elsewhere = |node: &NodeId| map.zones.of(*node) != Some(*zone) && up.contains(node);
+        let files = tally.files(|at| map.zones.count(zone, at) > 0 && !at.iter().any(is_elsewhere));
+        (files > 0).then(|| ((*zone).to_owned(), files))
+    });
+    let in_one_zone = tally.files(|holders| map.zones.names(holders).len() == 1);
     FilesView {
         stored: tally.files(|holders| !holders.is_empty()),
         fewest_copies: tally.fewest_copies(),
@@ -87,6 +94,8 @@ fn described(
         unreachable: tally.files(<[NodeId]>::is_empty) - counted.lost(),
         lost: counted.lost(),
         only_on: only_on.collect(),
+        only_in: only_in.collect(),
+        in_one_zone: (in_one_zone > 0 && copies > 1 && zones.len() > 1).then_some(in_one_zone),
         ..FilesView::default()
     }
 }

@@ -42,8 +42,18 @@ impl Block {
     /// Reserves a free block. Panics if there is none.
     #[must_use]
     pub fn reserve() -> Self {
-        let start = rand::rng().random_range(0..BLOCKS);
-        let found = (start..BLOCKS).chain(0..start).find_map(Self::try_reserve);
+        Self::reserve_for(NODES_MAX).remove(0)
+    }
+
+    /// Reserves adjacent blocks, so that this many nodes have consecutive ports. Panics if there are
+    /// none.
+    #[must_use]
+    pub fn reserve_for(nodes: u16) -> Vec<Self> {
+        let (count, start) = (nodes.div_ceil(NODES_MAX), rand::rng().random_range(0..BLOCKS));
+        let found = (start..BLOCKS)
+            .chain(0..start)
+            .filter(|first| first % BLOCKS_IN_ROW + count <= BLOCKS_IN_ROW)
+            .find_map(|first| (first..first + count).map(Self::try_reserve).collect());
         found.expect("no free ports between 10000 and 31000")
     }
 

@@ -32,6 +32,7 @@ cluster.cookie = "another-cookie-for-tests-only"
 cluster.replicas = 1
 cluster.level_max = 1
 node.a.name = "x"
+node.c.zone = "east"
 node.a.cluster_dial = "127.0.0.1:LINKS_OF_C"
 node.c.listen = "127.0.0.1:SPARE"
 node.c.admin_listen = "127.0.0.1:SPARE"

@@ -10,3 +10,4 @@ mod lost_disk;
 mod mismatched_nodes;
 mod quorum;
 mod scarce_resources;
+mod zones;

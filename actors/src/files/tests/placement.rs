@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
-use super::super::rules::{Action, Member, View, storage_nodes};
+use super::super::rules::{Action, Member, View};
 use super::super::{FileId, Stored};
 use super::key;
 use crate::ids::{NodeId, Timestamp};
+use crate::placement::FileLayout;
 
 const NODES: u16 = 5;
 const COPIES: usize = 2;
@@ -84,7 +85,8 @@ impl Cluster {
         }
         let member = |node: &NodeId| Member { node: *node, has_space: !self.full.contains(node) };
         let members: Vec<Member> = reachable.iter().map(member).collect();
-        let view = View { me, members: &members, copies: COPIES, now: self.now };
+        let layout = &FileLayout::default();
+        let view = View { me, members: &members, copies: COPIES, layout, now: self.now };
         let ids: BTreeSet<FileId> =
             reachable.iter().flat_map(|node| self.nodes[node].keys().copied()).collect();
         let mut is_changed = false;
@@ -139,7 +141,7 @@ proptest! {
                     nodes.retain(|node| !cluster.full.contains(node));
                     let (id, until) = (id(file), Timestamp(until));
                     let stored = Stored { size: 5, sha256: [file; 32], sealed: true, until, blocked: false };
-                    let nodes = storage_nodes(id.prefix(), &nodes, COPIES);
+                    let nodes = FileLayout::default().storage_nodes(id.prefix(), &nodes, COPIES);
                     let is_blocked = cluster.holders(&id, &nodes).values().any(|s| s.blocked);
                     if nodes.len() < COPIES || is_blocked {
                         continue;
@@ -197,7 +199,7 @@ proptest! {
         cluster.settle();
         let all: Vec<NodeId> = cluster.nodes.keys().copied().collect();
         for (id, promised) in &promised {
-            let expected = storage_nodes(id.prefix(), &all, COPIES);
+            let expected = FileLayout::default().storage_nodes(id.prefix(), &all, COPIES);
             prop_assert_eq!(cluster.places(id), expected.into_iter().collect::<BTreeSet<_>>());
             for stored in cluster.holders(id, &all).values() {
                 prop_assert_eq!(stored, promised);
@@ -210,7 +212,7 @@ proptest! {
 fn a_full_node_keeps_its_files_but_gets_no_others() {
     let mut cluster = Cluster::new();
     let all = cluster.reachable(u8::MAX);
-    let nodes = storage_nodes(id(1).prefix(), &all, COPIES);
+    let nodes = FileLayout::default().storage_nodes(id(1).prefix(), &all, COPIES);
     let stored = Stored { size: 5, sha256: [1; 32], sealed: true, until: NOW, blocked: false };
     cluster.nodes.get_mut(&nodes[0]).unwrap().insert(id(1), stored);
     cluster.full.extend([nodes[0], nodes[1]]);
@@ -238,4 +240,25 @@ fn expired_files_are_deleted_on_all_nodes_unless_one_has_a_later_date() {
     cluster.settle();
     assert_eq!(cluster.places(&id(1)).len(), 0);
     assert_eq!(cluster.places(&id(2)).len(), COPIES);
+}
+
+proptest! {
+    /// All holders decide at the same moment, each under another map and with other members.
+    #[test]
+    fn nodes_with_different_zones_never_delete_the_last_copy(
+        views in prop::collection::vec(("[xyz]{5}", any::<[bool; 5]>()), 1..=5),
+        prefix in 0_u16..8,
+    ) {
+        let all: Vec<NodeId> = (1..=NODES).map(NodeId).collect();
+        let holders = all.iter().take(views.len()).map(|node| (*node, Stored::BLOCKED)).collect();
+        let keeps = |(&me, (zones, sees)): (&NodeId, &(String, [bool; 5]))| {
+            let zones = all.iter().copied().zip(zones.chars().map(String::from)).collect();
+            let layout = &FileLayout::new(8, &all, &zones, COPIES);
+            let seen = all.iter().zip(sees).filter(|(node, sees)| **sees || **node == me);
+            let members: Vec<_> = seen.map(|(&node, _)| Member { node, has_space: true }).collect();
+            let view = View { me, members: &members, copies: COPIES, layout, now: NOW };
+            view.decide(prefix, &holders).is_none()
+        };
+        prop_assert!(all.iter().zip(&views).any(keeps));
+    }
 }

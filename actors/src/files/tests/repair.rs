@@ -10,10 +10,10 @@ use rand::{Rng, SeedableRng};
 
 use super::super::census::Census;
 use super::super::repair::{NoAnswer, Peers, Repair, RepairOptions, Summary};
-use super::super::rules::storage_nodes;
 use super::*;
 use crate::clock;
 use crate::ids::NodeId;
+use crate::placement::FileLayout;
 
 const NODES: u16 = 3;
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -142,7 +142,7 @@ impl Cluster {
     async fn store(&self, bytes: &Bytes) -> FileId {
         let (_, id) = upload_of("ann", bytes);
         let running: Vec<NodeId> = self.repairs.keys().copied().collect();
-        for node in storage_nodes(id.prefix(), &running, 2) {
+        for node in FileLayout::default().storage_nodes(id.prefix(), &running, 2) {
             store(&self.disk(node), "ann", bytes).await.unwrap();
         }
         id
@@ -183,7 +183,7 @@ impl Cluster {
 }
 
 fn ranked(id: &FileId) -> Vec<NodeId> {
-    storage_nodes(id.prefix(), &[NodeId(1), NodeId(2), NodeId(3)], 3)
+    FileLayout::default().storage_nodes(id.prefix(), &[NodeId(1), NodeId(2), NodeId(3)], 3)
 }
 
 fn first_two(id: &FileId) -> BTreeSet<NodeId> {

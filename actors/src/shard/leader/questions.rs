@@ -7,7 +7,7 @@ use crate::directory;
 use crate::ids::{Epoch, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::Mailbox;
-use crate::map::{self, ClusterMap};
+use crate::map::ClusterMap;
 use crate::message::Refusal;
 use crate::packet::{
     Answer, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
@@ -166,7 +166,7 @@ impl ShardLeader {
         requester: Requester,
         out: &mut Vec<Output>,
     ) {
-        if replica.state().level() < map::LEVEL {
+        if replica.state().level() < map.level() {
             return out.push(Output::refusal(requester, Refusal::Upgrading));
         }
         self.replies.propose(

@@ -46,7 +46,7 @@ pub struct Cluster {
     program: Program,
     config: Config,
     dir: TempDir,
-    _ports: Block,
+    _ports: Vec<Block>,
     share: Option<Arc<Share>>,
 }
 
@@ -89,10 +89,9 @@ impl Cluster {
     /// Writes the configuration of a cluster, but starts no node. Blocks until the machine has room
     /// for another cluster.
     pub fn prepared(program: Program, nodes: u16, settings: &str) -> Self {
-        assert!(nodes <= ports::NODES_MAX);
         let share = Some(capacity::reserve(Load::Light));
-        let (dir, ports) = (program.scratch(), Block::reserve());
-        let text = Config::dev(nodes, ports.port(), dir.path(), SECRET, COOKIE);
+        let (dir, ports) = (program.scratch(), Block::reserve_for(nodes));
+        let text = Config::dev(nodes, ports[0].port(), dir.path(), SECRET, COOKIE);
         let file = dir.path().join("cluster.toml");
         fs::write(&file, format!("{text}\n{settings}\n")).unwrap();
         let config = Config::load(&file).unwrap_or_else(|error| panic!("{error}"));

@@ -188,6 +188,8 @@ pub struct Counts {
     /// Versions of the cluster map, and replicas that were deleted after their shard had moved.
     pub versions: u64,
     pub discards: u64,
+    /// Outages of a whole zone.
+    pub zones_lost: u64,
 }
 
 impl Counts {
@@ -213,6 +215,7 @@ impl Counts {
         self.risen += other.risen;
         self.versions += other.versions;
         self.discards += other.discards;
+        self.zones_lost += other.zones_lost;
     }
 
     /// Returns whether all counters are above 0.
@@ -230,7 +233,8 @@ impl Counts {
             refused,
         ];
         let of_users = [self.notices, self.copies, self.presence, self.typing];
-        let of_operators = [self.weeks_off, self.risen, self.versions, self.discards];
+        let of_operators =
+            [self.weeks_off, self.risen, self.versions, self.discards, self.zones_lost];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
         all.into_iter().all(|count| *count > 0)
     }

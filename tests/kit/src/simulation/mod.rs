@@ -17,6 +17,7 @@ mod oracle;
 mod planted_bugs;
 mod sockets;
 mod world;
+mod zone_outage;
 
 pub use campaign::{Failure, Summary, all_but, campaign, outcome, shrink};
 pub use environment::{Counts, Plant};

@@ -13,6 +13,7 @@ use actors::packet::{LeaderRequest, Question, ShardRequest};
 use super::environment::{At, Event, Plant, begins_old};
 use super::node::{index_of, node_id};
 use super::world::{MS, World};
+use super::zone_outage::{ZONES, zone_of};
 use crate::rng::mix;
 
 /// Number of machines in a run with an operator. Each added node takes the next one.
@@ -25,6 +26,8 @@ pub(crate) enum Changes {
     OfThree,
     /// The cluster begins with one node, and can have any number of copies.
     OfOne,
+    /// The cluster begins with six nodes, and first gets zones. The run ends with the loss of one.
+    InZones,
 }
 
 impl Changes {
@@ -32,12 +35,16 @@ impl Changes {
     pub(crate) fn of(seed: u64, plant: Plant) -> Option<Self> {
         let turn = mix(seed ^ 0x3A9) % 8;
         let has_operator = match plant {
-            Plant::Nothing => turn < 3,
+            Plant::Nothing => turn < 4,
             #[cfg(debug_assertions)]
             Plant::Rule(Mutant::EndsChangeEarly | Mutant::RemovesEarly) => true,
             _ => false,
         };
-        let changes = if turn.is_multiple_of(2) { Self::OfOne } else { Self::OfThree };
+        let changes = match turn {
+            3 => Self::InZones,
+            0 | 2 | 4 | 6 => Self::OfOne,
+            _ => Self::OfThree,
+        };
         (has_operator && !begins_old(seed)).then_some(changes)
     }
 
@@ -45,6 +52,7 @@ impl Changes {
         match self {
             Self::OfThree => 3,
             Self::OfOne => 1,
+            Self::InZones => 2 * ZONES,
         }
     }
 }
@@ -75,7 +83,7 @@ impl World {
                 _ => self.look_up(index),
             }
         }
-        if !self.healed && self.env.rng.one_in(3) {
+        if (!self.healed || self.lacks_zones(&newest)) && self.env.rng.one_in(3) {
             self.request();
         }
     }
@@ -104,19 +112,32 @@ impl World {
             contact: contact(node_id(index)),
             directory: self.env.incarnations[index].directory.0,
             free_bytes: None,
-            newest_level: map::LEVEL,
+            newest_level: map::ZONES_LEVEL,
+            zone: Some(zone_of(node_id(index))),
         });
-        let situation = Situation { waiting: waiting.collect(), ..router.situation() };
+        let zones = map.nodes.keys().map(|node| (*node, zone_of(*node))).collect();
+        let situation = Situation { waiting: waiting.collect(), zones, ..router.situation() };
         let request = self.choose(&map, &situation);
         if let Ok(plan) = plan(&map, &request, &situation) {
-            let keeps_three = self.env.changes == Some(Changes::OfThree);
-            if plan.map.replicas() >= 3 || !keeps_three {
+            let is_wanted = match self.env.changes {
+                Some(Changes::OfThree) => plan.map.replicas() >= 3,
+                Some(Changes::InZones) => plan.map.spare_zones().len() == ZONES,
+                _ => true,
+            };
+            if is_wanted {
                 self.node(*index, 0, At::Commit(Box::new(plan.map)));
             }
         }
     }
 
+    fn lacks_zones(&self, map: &ClusterMap) -> bool {
+        self.env.changes == Some(Changes::InZones) && map.zones.is_empty()
+    }
+
     fn choose(&mut self, map: &ClusterMap, situation: &Situation) -> Request {
+        if self.lacks_zones(map) {
+            return Request::Rebalance;
+        }
         let rng = &mut self.env.rng;
         if rng.one_in(4) {
             return Request::Copies([1, 3, 5][rng.below(3)]);
@@ -135,6 +156,7 @@ impl World {
             self.nodes[index].as_ref().is_some_and(|node| node.router.map() == newest)
         };
         let all_use_it = newest.nodes.keys().all(|node| uses_it(index_of(*node)));
-        (newest.is_changing || !all_use_it).then(|| format!("the map has not settled: {newest:?}"))
+        (newest.is_changing || !all_use_it || self.lacks_zones(&newest))
+            .then(|| format!("the map has not settled: {newest:?}"))
     }
 }

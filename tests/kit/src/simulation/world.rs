@@ -84,7 +84,12 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
     let faults = world.env.rng.between(12, 25) * SECOND * world.env.pace.isqrt();
     world.until(faults, |_| false);
     world.heal();
-    let drained = world.until(faults + DRAINED_WITHIN, World::is_drained);
+    let mut drained = world.until(faults + DRAINED_WITHIN, World::is_drained);
+    if drained && world.env.changes == Some(Changes::InZones) {
+        world.lose_zone();
+        world.heal();
+        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+    }
     if !drained {
         if scenario.plant == Plant::Nothing {
             world.explain();
@@ -185,7 +190,7 @@ impl World {
         }
     }
 
-    fn until(&mut self, end: u64, done: impl Fn(&mut Self) -> bool) -> bool {
+    pub(crate) fn until(&mut self, end: u64, done: impl Fn(&mut Self) -> bool) -> bool {
         let mut look = self.env.now;
         while self.env.now < end {
             let Some(event) = self.env.next() else { panic!("the event queue is empty") };
