@@ -74,6 +74,10 @@ pub(crate) async fn run(options: Options) -> Outcome {
         }
     };
     warn_of_other_secrets(&from, &config)?;
+    let (saved, wanted) = (from.contents.shards, config.cluster.shards);
+    if saved != wanted {
+        eprintln!("cluster.shards changes from {saved} to {wanted}; use {wanted} on all nodes");
+    }
     for target in &targets {
         target.write_shards(&from, &mut progress::line(&target.node().node, "shards"))?;
         write_files(&from, &config, target, &options).await?;

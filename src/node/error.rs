@@ -167,8 +167,7 @@ pub const fn archive_exit_code(error: &ArchiveError) -> u8 {
         | ArchiveError::NoData(_)
         | ArchiveError::Owner(_)
         | ArchiveError::Inside(..)
-        | ArchiveError::Mixed(..)
-        | ArchiveError::Shards { .. } => 2,
+        | ArchiveError::Mixed(..) => 2,
         _ => 1,
     }
 }

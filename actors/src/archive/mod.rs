@@ -12,6 +12,7 @@
 //! 4. The description with all checksums is written last (`table_of_contents`).
 //!
 //! `restore` checks all of it (`verification`), and applies the logs to the checkpoints (`replay`).
+//! It can move the mailboxes into another number of shards (`redistribution`).
 //! A restored node completes the work at its first start (`restore_state`).
 //!
 //! ```text
@@ -34,6 +35,7 @@ mod consistent_cut;
 mod file_pool;
 mod offline_archive;
 mod pair_file;
+mod redistribution;
 mod replay;
 mod restore;
 mod restore_state;
@@ -155,16 +157,6 @@ pub enum ArchiveError {
          missing; add --incomplete to save them, or stop all nodes first"
     )]
     Moments,
-    /// The configuration has another number of shards.
-    #[error(
-        "the archive has {archive} shards; set `cluster.shards` to this number, not to {wanted}"
-    )]
-    Shards {
-        /// Number in the archive.
-        archive: u16,
-        /// Number in the configuration.
-        wanted: u16,
-    },
     /// A data directory cannot be opened or written.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -1,5 +1,6 @@
 //! Restore: writes the data directory of one node from an archive or a backup.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use raft::eraftpb::{ConfState, HardState};
 
 use super::pair_file::{CHUNK_BYTES, PairReader, log_file, shard_file};
+use super::redistribution::NewShards;
 use super::replay::{self, wait};
 use super::restore_state::{FILE, RestoreState, RestoredCluster};
 use super::{
@@ -24,7 +26,9 @@ use crate::store::{
 };
 
 /// Size of the changed mailboxes from which a replay writes a checkpoint, in bytes.
-const REPLAYED_BYTES: usize = 32 << 20;
+pub(super) const REPLAYED_BYTES: usize = 32 << 20;
+/// Folder of the scratch store, during a restore into another number of shards.
+const SCRATCH: &str = "scratch";
 /// Contents of a data directory that a restore leaves in place.
 const KEPT: [&str; 4] = ["media", "LOCK", FILE, "restore.new"];
 
@@ -58,10 +62,6 @@ pub struct Target {
 impl Target {
     /// Reserves a data directory. It must be empty, or have an earlier attempt that no node has used.
     pub fn reserve(dir: &Path, mut to: Restore, from: &Snapshot) -> Result<Self, ArchiveError> {
-        let (archive, wanted) = (from.contents.shards, to.node.shards);
-        if archive != wanted {
-            return Err(ArchiveError::Shards { archive, wanted });
-        }
         check_owner(dir)?;
         let before = RestoreState::read(dir)?;
         let is_free = match &before {
@@ -117,7 +117,7 @@ impl Target {
         from: &Snapshot,
         progress: Progress<'_>,
     ) -> Result<(), ArchiveError> {
-        let (Self { dir, to, .. }, contents) = (self, &from.contents);
+        let Self { dir, to, .. } = self;
         let lock = store::lock(dir)?;
         if matches!(RestoreState::read(dir)?, None | Some(RestoreState::Started(_))) {
             // A node has run here during the check.
@@ -129,20 +129,19 @@ impl Target {
         }
         drop(lock);
         let nodes: Vec<NodeId> = (1..).map(NodeId).take(to.node.members.len()).collect();
-        let placement = place(contents.shards, &nodes, to.replicas);
-        let keeps = |saved: &&SavedShard| placement[&saved.shard].contains(&to.node.node_id);
-        let own: Vec<&SavedShard> = contents.saved.iter().filter(keeps).collect();
-        let mut options = options(to.disk);
-        options.checkpoints.flush_every = Duration::from_millis(1);
-        let (store, _) = Store::open(dir, &to.node, options)?;
-        let (disks, written) = (Disks::of(&store), self.written(from));
-        let result = (1..).zip(&own).try_for_each(|(done, saved)| {
-            let voters = placement[&saved.shard].iter();
-            let voters = voters.map(|node| ReplicaId::of(*node, written.incarnation).0).collect();
-            write_shard(&disks, from, saved, &Replicas { voters, learners: Vec::new() })?;
-            progress(done, own.len() as u64);
-            Ok::<(), ArchiveError>(())
-        });
+        let written = self.written(from);
+        let replicas = |nodes: &[NodeId]| {
+            let voters = nodes.iter().map(|node| ReplicaId::of(*node, written.incarnation).0);
+            Replicas { voters: voters.collect(), learners: Vec::new() }
+        };
+        let mut placement = place(to.node.shards, &nodes, to.replicas);
+        placement.retain(|_, nodes| nodes.contains(&to.node.node_id));
+        let own = placement.iter().map(|(shard, nodes)| (*shard, replicas(nodes))).collect();
+        let store = self.open(dir, to.node.shards)?;
+        let result = match from.contents.shards == to.node.shards {
+            true => copy_shards(&Disks::of(&store), from, &own, progress),
+            false => self.redistribute(&Disks::of(&store), from, &own, progress),
+        };
         store.close();
         result?;
         // Without an incarnation, the data would count as that of an earlier one.
@@ -152,6 +151,28 @@ impl Target {
     /// Lets the node start. Shards and files must be on disk.
     pub fn finish(self, from: &Snapshot) -> Result<(), ArchiveError> {
         Ok(RestoreState::Written(self.written(from)).write(&self.dir)?)
+    }
+
+    fn open(&self, dir: &Path, shards: u16) -> Result<Store, StoreError> {
+        let mut options = options(self.to.disk);
+        options.checkpoints.flush_every = Duration::from_millis(1);
+        Ok(Store::open(dir, &ExpectedIdentity { shards, ..self.to.node.clone() }, options)?.0)
+    }
+
+    fn redistribute(
+        &self,
+        disks: &Disks,
+        from: &Snapshot,
+        own: &BTreeMap<ShardId, Replicas>,
+        progress: Progress<'_>,
+    ) -> Result<(), ArchiveError> {
+        let dir = self.dir.join(SCRATCH);
+        let scratch = self.open(&dir, from.contents.shards)?;
+        let new = NewShards { disks, shards: self.to.node.shards, own };
+        let result = new.write(from, &Disks::of(&scratch), progress);
+        scratch.close();
+        drop(scratch);
+        result.and(remove(&dir))
     }
 
     fn written(&self, from: &Snapshot) -> RestoredCluster {
@@ -168,13 +189,29 @@ impl Target {
     }
 }
 
-/// Writes the state of one shard, and a log that continues after it.
-fn write_shard(
+/// Writes saved shards as they are, each with a log that continues after its state.
+fn copy_shards(
+    disks: &Disks,
+    from: &Snapshot,
+    own: &BTreeMap<ShardId, Replicas>,
+    progress: Progress<'_>,
+) -> Result<(), ArchiveError> {
+    let kept = from.contents.saved.iter().filter_map(|it| Some((it, own.get(&it.shard)?)));
+    for (done, (saved, replicas)) in (1..).zip(kept) {
+        let at = write_state(disks, from, saved, replicas)?;
+        reset_log(disks, saved.shard, at, replicas)?;
+        progress(done, own.len() as u64);
+    }
+    Ok(())
+}
+
+/// Writes the last state of a saved shard as a checkpoint. Returns its position.
+pub(super) fn write_state(
     disks: &Disks,
     from: &Snapshot,
     saved: &SavedShard,
     replicas: &Replicas,
-) -> Result<(), ArchiveError> {
+) -> Result<LogStart, ArchiveError> {
     let SavedShard { shard, mut at, .. } = *saved;
     if at.index > 0 {
         import(disks, &from.dir, saved, replicas)?;
@@ -184,7 +221,7 @@ fn write_shard(
         let state = restore_state(shard, from.contents.shards, disks)?;
         at = replay_log(disks, state, log, replicas)?;
     }
-    Ok(reset_log(disks, shard, at, replicas)?)
+    Ok(at)
 }
 
 /// Writes the saved keys and values of a shard as its checkpoint.
@@ -236,7 +273,7 @@ fn replay_log(
 }
 
 /// Writes the changes of a state to disk, and frees their memory.
-fn checkpoint(
+pub(super) fn checkpoint(
     disks: &Disks,
     state: &mut State,
     replicas: &Replicas,
@@ -253,7 +290,7 @@ fn checkpoint(
 }
 
 /// Writes an empty log that begins after this position.
-fn reset_log(
+pub(super) fn reset_log(
     disks: &Disks,
     shard: ShardId,
     at: LogStart,

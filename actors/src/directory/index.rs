@@ -143,7 +143,8 @@ impl Index {
         before.next_back().map_or("", |(start, _)| start.as_str())
     }
 
-    fn put(&mut self, entry: Entry) {
+    /// Adds or replaces a whole entry.
+    pub(crate) fn put(&mut self, entry: Entry) {
         let start = self.start_of(&entry.user).to_owned();
         let mut entries = self.blocks.remove(&start).unwrap_or_default().entries;
         match position(&entries, &entry.user) {

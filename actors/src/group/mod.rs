@@ -184,6 +184,11 @@ impl Group {
         Ok(())
     }
 
+    /// Sets the number of shards, which only a restore changes.
+    pub(crate) fn set_shards(&mut self, shards: u16) {
+        (self.shards, self.index.roster) = (shards, None);
+    }
+
     /// Returns the members, grouped by the shard of their mailbox.
     pub fn roster(&mut self) -> Roster {
         if let Some(roster) = &self.index.roster {

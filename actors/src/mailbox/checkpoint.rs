@@ -179,6 +179,12 @@ pub fn head_of(key: &[u8]) -> Option<UserId> {
     std::str::from_utf8(&rest[..end]).ok().and_then(|name| UserId::parse_owner(name).ok())
 }
 
+/// Returns the owner of any key of a mailbox.
+pub(crate) fn owner_of(key: &[u8]) -> Option<UserId> {
+    let name = key.strip_prefix(&[PREFIX])?.split(|byte| *byte == 0).next()?;
+    UserId::parse_owner(std::str::from_utf8(name).ok()?).ok()
+}
+
 /// Returns the keys of a head that consists of `chunks` chunks.
 #[must_use]
 pub fn head_keys(user: &UserId, chunks: u16) -> Vec<Vec<u8>> {

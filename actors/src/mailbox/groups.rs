@@ -99,6 +99,13 @@ impl Mailbox {
         self.group.as_deref()
     }
 
+    /// Tells the group, if there is one, the number of shards after a restore.
+    pub(crate) fn set_shards(&mut self, shards: u16) {
+        if let Some(group) = &mut self.group {
+            group.set_shards(shards);
+        }
+    }
+
     /// Stores a new message to the group if its sender is a member. The caller has already answered
     /// retries.
     pub(super) fn post(

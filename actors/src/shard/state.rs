@@ -8,6 +8,7 @@ mod expiry;
 mod fuzzing;
 mod memory;
 mod purge;
+mod redistribution;
 mod schedule;
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,7 @@ use crate::mutant::{Mutant, is_planted};
 use crate::packet::Envelope;
 pub(crate) use fuzzing::{fuzz, seeds};
 use memory::{Loaded, Usage};
+pub(crate) use redistribution::Redistribution;
 pub(crate) use schedule::PUSH_LOOK_BACK;
 pub use schedule::SCHEDULE_PREFIX;
 use schedule::Schedule;

@@ -1,4 +1,4 @@
-//! Archive: a stopped cluster continues with another number of nodes, from files alone.
+//! Archive: a stopped cluster continues with another number of nodes or shards, from files alone.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
+use testkit::cluster::config_edit::edited;
 use testkit::cluster::disks::copy_directory;
 
 use crate::offline_fixture::Chat;
@@ -32,12 +33,12 @@ async fn stop_all(cluster: &Cluster) {
 }
 
 #[tokio::test]
-async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
+async fn an_archive_moves_a_cluster_to_another_number_of_nodes_and_shards() {
     let dir = ROOKERY.scratch();
     let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
     let ann = chat.cluster.user("ann").await;
     let files = uploads(&chat.cluster, &ann, &[100; 8]).await;
-    for (step, nodes) in [1, 5, 3].into_iter().enumerate() {
+    for (step, (nodes, shards)) in [(1, 256), (5, 12), (3, 12)].into_iter().enumerate() {
         stop_all(&chat.cluster).await;
         let names = chat.cluster.names();
         let data: Vec<_> = names.iter().map(|name| chat.cluster.data(name)).collect();
@@ -52,6 +53,8 @@ async fn an_archive_moves_a_cluster_to_another_number_of_nodes() {
         assert!(code == Some(2) && text.contains("is not empty"), "{text}");
 
         let next = Cluster::prepared(ROOKERY, nodes, "");
+        std::fs::write(next.config_file(), edited(&next, &format!("cluster.shards = {shards}")))
+            .unwrap();
         let names = next.names();
         let mut arguments = vec!["restore", "--from", saved.to_str().unwrap()];
         names.iter().for_each(|name| arguments.extend(["--name", name]));

@@ -20,6 +20,7 @@ use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::client::web;
 use testkit::cluster::Cluster;
+use testkit::cluster::config_edit::edited;
 use testkit::cluster::disks::copy_directory;
 use testkit::deadline::eventually;
 
@@ -164,6 +165,31 @@ async fn stop_all(cluster: &Cluster) {
 async fn start_all(cluster: &Cluster, program: impl Fn() -> Command) {
     cluster.names().iter().for_each(|name| cluster.start_node_by(program(), name));
     cluster.ready().await;
+}
+
+#[tokio::test]
+async fn an_archive_of_the_previous_release_gets_another_number_of_shards() {
+    let Some(previous) = previous() else { return };
+    let with_shards = |shards: u16| {
+        let cluster = Cluster::prepared(ROOKERY, 1, "");
+        let text = edited(&cluster, &format!("cluster.shards = {shards}"));
+        fs::write(cluster.config_file(), text).unwrap();
+        cluster
+    };
+    let (old, new, saved) = (with_shards(4), with_shards(16), ROOKERY.scratch());
+    start_all(&old, || Command::new(&previous)).await;
+    let chat = Chat::start(old).await;
+    chat.cluster.kill9_all();
+    let mut archive = Command::new(&previous);
+    archive.args(["archive", "--data"]).arg(chat.cluster.data("a")).arg("--to").arg(saved.path());
+    let output = archive.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    backup::done(&new, &["restore", "--keep-epochs", saved.path().to_str().unwrap()]).await;
+    start_all(&new, || newer(0)).await;
+    rises(&new, NEWEST).await;
+    let mut chat = chat.moved_to(new);
+    chat.store(5, 10).await;
+    chat.serves_all().await;
 }
 
 /// External issuer of tokens, with the user carol.
