@@ -5,7 +5,7 @@
 //! period of the wall clock. The replicas of an entry then wait at the same time, and their answers
 //! share frames. Different clocks cost only a part of this gain.
 //!
-//! An idle journal never pauses, nor does one whose flushes take a whole period.
+//! An idle journal never pauses, nor does one whose flushes are large or take a whole period.
 
 use std::time::Duration;
 
@@ -17,8 +17,12 @@ pub(super) const PERIOD: Duration = Duration::from_millis(4);
 const BUSY_EVERY: Duration = Duration::from_millis(2);
 /// Number of submissions above that rate which cause no pause.
 const BURST: u32 = 16;
-/// Number of flushes in a row with a single submission after which pauses count as useless. A lone
-/// client that waits for each answer would only become slower.
+/// Size of a flush that is efficient without a pause, in bytes.
+const LARGE_BYTES: u64 = 16 * 1024;
+/// Number of submissions in a flush from which a pause is useful.
+const USEFUL_MIN: u32 = 3;
+/// Number of useless pauses in a row that suspends them. A lone client that waits for each answer
+/// would only become slower.
 const USELESS_MAX: u32 = 6;
 /// Time without pauses after useless ones.
 const SUSPENSION: Duration = Duration::from_millis(200);
@@ -34,6 +38,8 @@ pub(super) struct Flush {
     pub(super) phase: Duration,
     /// Number of submissions that shared it.
     pub(super) submissions: u32,
+    /// Size of its entries, in bytes.
+    pub(super) bytes: u64,
 }
 
 /// Load of the journal, which decides about its pauses.
@@ -41,7 +47,7 @@ pub(super) struct Flush {
 pub(super) struct FlushPace {
     /// State of the rate limit for submissions.
     free_at: Duration,
-    /// Number of flushes in a row that were busy, but had a single submission.
+    /// Number of flushes in a row that were busy, but had few submissions.
     useless: u32,
     suspended_until: Duration,
 }
@@ -49,15 +55,15 @@ pub(super) struct FlushPace {
 impl FlushPace {
     /// Returns the pause before the next flush: zero, or the rest of the period.
     pub(super) fn pause_after(&mut self, flush: Flush) -> Duration {
-        let Flush { began, ended: now, phase, submissions } = flush;
+        let Flush { began, ended: now, phase, submissions, bytes } = flush;
         let burst = BUSY_EVERY * BURST;
         let (free_at, excess) = charge(self.free_at, now, BUSY_EVERY * submissions, burst);
         // The limit lets the pauses end soon after the load.
         self.free_at = free_at.min(now + burst * 2);
-        if excess.is_zero() || now < self.suspended_until {
+        if excess.is_zero() || bytes >= LARGE_BYTES || now < self.suspended_until {
             return Duration::ZERO;
         }
-        self.useless = if submissions > 1 { 0 } else { self.useless + 1 };
+        self.useless = if submissions >= USEFUL_MIN { 0 } else { self.useless + 1 };
         if self.useless >= USELESS_MAX {
             (self.useless, self.suspended_until) = (0, now + SUSPENSION);
         }
@@ -76,7 +82,7 @@ mod tests {
     fn flush(began: Duration, took: Duration, submissions: u32) -> Flush {
         let ended = began + took;
         let phase = Duration::from_nanos_u128(ended.as_nanos() % PERIOD.as_nanos());
-        Flush { began, ended, phase, submissions }
+        Flush { began, ended, phase, submissions, bytes: u64::from(submissions) * 512 }
     }
 
     /// Submits at a steady rate for a second. Returns the pause after each flush.
@@ -105,18 +111,22 @@ mod tests {
     }
 
     #[test]
-    fn a_low_rate_and_a_slow_disk_cause_no_pause() {
+    fn a_low_rate_a_slow_disk_and_large_flushes_cause_no_pause() {
         for (rate, took) in [(300, FAST), (5_000, PERIOD)] {
             let pauses = pauses(&mut FlushPace::default(), SECOND, rate, took);
             assert!(pauses.iter().all(Duration::is_zero));
         }
+        let pause =
+            |submissions| FlushPace::default().pause_after(flush(SECOND, FAST, submissions));
+        assert_eq!([31, 32].map(|count| pause(count).is_zero()), [false, true]);
     }
 
     #[test]
     fn a_lone_client_that_waits_for_each_answer_keeps_its_speed() {
         let (mut pace, mut now) = (FlushPace::default(), Duration::ZERO);
-        for _ in 0..5_000 {
-            now += FAST + pace.pause_after(flush(now, FAST, 1));
+        for round in 0..5_000 {
+            // Some flushes also have a copy or a receipt.
+            now += FAST + pace.pause_after(flush(now, FAST, 1 + round % 2));
         }
         assert!(now < FAST * 6_000, "{now:?}");
     }

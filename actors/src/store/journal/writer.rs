@@ -154,12 +154,16 @@ impl Writer {
             }
             self.write(&mut batch)?;
             let count = u32::try_from(submissions.len()).unwrap_or(u32::MAX);
+            let bytes = submissions.iter().map(|(records, _)| weight(records)).sum();
             self.answer(submissions);
             if !open {
                 break;
             }
-            let (ended, phase) = (running(), clock::since_multiple(PERIOD));
-            clock::pause(pace.pause_after(Flush { began, ended, phase, submissions: count }));
+            if self.sync {
+                let (ended, phase) = (running(), clock::since_multiple(PERIOD));
+                let flush = Flush { began, ended, phase, submissions: count, bytes };
+                clock::pause(pace.pause_after(flush));
+            }
         }
         Ok(())
     }
