@@ -1,5 +1,5 @@
-//! Garbage collection of the value log: frees files with little live data, step by step with each
-//! flush.
+//! Garbage collection of the value log: frees files with little live data, and old files with any
+//! dead data, step by step with each flush.
 //!
 //! The collector copies the live records of a file to the newest file, and then deletes the old
 //! one. To find files worth freeing, it first counts the live bytes of each file by reading all
@@ -162,8 +162,10 @@ impl Writer {
     /// leftovers exist: these can point to records that never reached the disk.
     fn worth_freeing(&self) -> Option<u64> {
         let is_counted = matches!(self.collector.counted, UsageCount::All) && !self.has_trash();
-        let stuck = &self.collector.stuck;
-        is_counted.then(|| self.log.emptiest(|number| stuck.contains(&number))).flatten()
+        let is_stuck = |number: u64| self.collector.stuck.contains(&number);
+        is_counted
+            .then(|| self.log.emptiest(is_stuck).or_else(|| self.log.overdue(is_stuck)))
+            .flatten()
     }
 
     /// Returns whether there are keys to count or files to free.

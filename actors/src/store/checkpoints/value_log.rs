@@ -191,6 +191,14 @@ impl ValueLog {
         candidates.min_by_key(|(_, usage)| usage.live).map(|(number, _)| *number)
     }
 
+    /// Returns the oldest file with a dead record, once the log has written twice its size since.
+    /// Otherwise erased data could stay for ever between the records of unused mailboxes.
+    pub(super) fn overdue(&self, skipped: impl Fn(u64) -> bool) -> Option<u64> {
+        let mut old = self.files.range(..self.next.saturating_sub(2 * self.files.len() as u64 + 2));
+        let found = old.find(|(number, usage)| usage.live < usage.bytes && !skipped(**number));
+        found.map(|(number, _)| *number)
+    }
+
     /// Deletes a file.
     pub(super) fn remove(&mut self, file: u64) -> Result<(), StoreError> {
         let path = path_of(&self.dir, file);

@@ -402,6 +402,21 @@ fn a_damaged_long_value_is_an_error_that_names_it() {
 }
 
 #[test]
+fn a_deleted_value_between_live_ones_leaves_the_disk() {
+    let dir = voted_dir();
+    let store = with_small_files(dir.path());
+    let all: Pairs = (0..9_u8).map(|key| (vec![key], vec![key; 16 * 1024])).collect();
+    put(&store, 3, all.clone(), Vec::new());
+    put(&store, 4, Vec::new(), vec![vec![0]]);
+    let oldest = files(&values_dir(dir.path()), "").into_iter().min().unwrap();
+    for index in 5..45 {
+        put(&store, index, vec![(vec![99], vec![99; 64 * 1024])], Vec::new());
+    }
+    assert!(!oldest.exists());
+    assert_eq!(store.checkpoints.scan(S, b"").unwrap()[..8], all[1..]);
+}
+
+#[test]
 fn files_with_dead_values_are_freed() {
     let dir = voted_dir();
     let store = with_small_files(dir.path());
