@@ -81,7 +81,7 @@ impl Schedule {
 
     /// Gives the unknown mailboxes their rows, from all segments in the order of their keys.
     pub(super) fn restore(&mut self, segments: &[Pair]) -> Result<(), BadBytes> {
-        let mut all = Vec::new();
+        let mut all: Vec<(UserId, Row)> = Vec::new();
         for (stored_key, value) in segments {
             let rows: Vec<(UserId, Row)> = codec::decode(level::read(value)?.bytes)?;
             if *stored_key != self.add_segment(rows.len()) {
@@ -89,7 +89,10 @@ impl Schedule {
             }
             all.extend(rows);
         }
-        // Of equal keys, the map keeps the last value.
+        // The stable sort keeps the newest row of each user in front.
+        all.reverse();
+        all.sort_by(|(one, _), (other, _)| one.cmp(other));
+        all.dedup_by(|(one, _), (other, _)| one == other);
         let mut rows: BTreeMap<UserId, Row> = all.into_iter().collect();
         if rows.keys().eq(&self.unknown) {
             self.unknown.clear();
