@@ -62,7 +62,7 @@ impl Terms {
     #[must_use]
     pub fn seen(&self, device: &Device) -> Timestamp {
         let known = device.term.and_then(|own| self.0.iter().find(|(term, _)| *term >= own.get()));
-        known.map_or(device.seen, |(_, time)| device.seen.max(*time))
+        known.map_or(device.seen, |(_, time)| *time)
     }
 }
 
