@@ -29,7 +29,8 @@ pub(super) struct ExpiryTimer {
     attached_until: Duration,
     /// Time of the newest entry at the previous search.
     searched_at: Timestamp,
-    /// First user of a search that has left work. The next one follows when this user is done.
+    /// First user of a search that has left work. The next search follows within a second after
+    /// this user is done.
     backlog: Option<UserId>,
     /// Whether a checkpoint waits for an entry.
     is_entry_requested: bool,
@@ -62,13 +63,6 @@ impl ExpiryTimer {
         now: Duration,
         policies: impl FnOnce() -> Vec<Option<Policy>>,
     ) {
-        if self
-            .backlog
-            .as_ref()
-            .is_some_and(|first| replica.state_mut().due(1).first() != Some(first))
-        {
-            self.search_due = now;
-        }
         if now < self.policy_due.min(self.search_due) {
             return;
         }
@@ -78,14 +72,17 @@ impl ExpiryTimer {
         if std::mem::take(&mut self.is_entry_requested) || policy != present {
             let _again_next_time = replica.propose(Command::Policy(policy), Origin::Shard);
         }
-        if self.is_search_due(now) {
+        let is_done = |first| replica.state_mut().due(1).first() != Some(first);
+        if self.is_search_due(now) || self.backlog.as_ref().is_some_and(is_done) {
             self.search(replica, now, policy);
         }
     }
 
     fn search(&mut self, replica: &mut Replica, now: Duration, policy: Policy) {
         let due = replica.state_mut().due(MAILBOXES_MAX);
-        self.search_due = now + SEARCH_EVERY;
+        if self.is_search_due(now) {
+            self.search_due = now + SEARCH_EVERY;
+        }
         self.backlog = due.first().filter(|_| due.len() == MAILBOXES_MAX).cloned();
         let clock = replica.state().now();
         // From level 2 on, more entries would not make the expiry clock faster.

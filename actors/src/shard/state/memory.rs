@@ -4,7 +4,7 @@
 //! `refresh_changed` later updates the sum of the sizes and the schedule. Eviction uses the clock
 //! algorithm: a mailbox that has changed since its last turn gets a second chance.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use super::{ColdMailbox, Slot, State, WarmMailbox};
 use crate::ids::UserId;
@@ -23,8 +23,6 @@ pub(super) struct Loaded {
     stale: Vec<UserId>,
     /// Sum of `Usage::bytes`.
     bytes: usize,
-    /// Mailboxes with erased messages in runs on disk.
-    pub(super) to_purge: BTreeSet<UserId>,
 }
 
 /// Accounting for one mailbox in memory.
@@ -61,7 +59,7 @@ impl State {
             let Slot::Warm(warm) = slot else { continue };
             let chunks = warm.stored.chunks();
             let is_unsaved = chunks == 0 || self.dirty.contains(&user);
-            if is_unsaved || self.loaded.to_purge.contains(&user) || keep(&user) {
+            if is_unsaved || self.schedule.to_purge.contains(&user) || keep(&user) {
                 kept.push(user);
             } else if std::mem::take(&mut warm.usage.is_used) {
                 self.loaded.turns.push_back(user);
@@ -106,11 +104,6 @@ impl State {
         let before = std::mem::replace(&mut warm.usage.bytes, weight(&warm.mailbox));
         self.loaded.bytes = self.loaded.bytes + warm.usage.bytes - before;
         self.schedule.update(user, &warm.mailbox, now);
-        if warm.mailbox.run_to_purge(None).is_some() {
-            self.loaded.to_purge.insert(user.clone());
-        } else {
-            self.loaded.to_purge.remove(user);
-        }
     }
 
     /// Puts a mailbox into memory that is not there yet.

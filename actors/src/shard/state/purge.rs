@@ -8,6 +8,9 @@ use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::Effect;
 use crate::message::{Entry, EntryKind, ErasureTarget};
 
+/// Maximum number of mailboxes that one search asks to load. Commands wait behind these reads.
+const LOADS_MAX: usize = 16;
+
 impl State {
     /// Updates the time at which the first message of a mailbox disappears.
     pub(in crate::shard) fn note_end(&mut self, user: &UserId, effect: &Effect) {
@@ -30,25 +33,38 @@ impl State {
     }
 
     /// Returns the mailboxes with messages whose time is over, with those messages in memory.
+    /// Only a few of the mailboxes are on disk.
     pub fn ended(&mut self, now: Timestamp) -> Vec<(UserId, Vec<ErasureTarget>)> {
         let due: Vec<UserId> = self.schedule.ends.up_to(now).cloned().collect();
-        let mut all = Vec::new();
+        let (mut all, mut loads) = (Vec::new(), 0);
         for user in due {
             let mut ended = Vec::new();
             if let Some(Slot::Warm(warm)) = self.slots.get(&user) {
                 ended = warm.mailbox.ended(now);
                 self.find_end(&user);
+            } else if loads < LOADS_MAX {
+                loads += 1;
+            } else {
+                continue;
             }
             all.push((user, ended));
         }
         all
     }
 
+    /// Returns a few mailboxes to load because their purge was interrupted, by a restart for
+    /// example, with the number of chunks of each head.
+    #[must_use]
+    pub fn unloaded_to_purge(&self) -> Vec<(UserId, u16)> {
+        let cold = |user: &UserId| self.cold(user).map(|chunks| (user.clone(), chunks));
+        self.schedule.to_purge.iter().filter_map(cold).take(LOADS_MAX).collect()
+    }
+
     /// Returns runs on disk to read, at most one of each mailbox in memory. See
     /// `Mailbox::run_to_purge`.
     pub fn runs_to_clean(&mut self, now: Option<Timestamp>) -> Vec<(UserId, SealedRun)> {
         self.refresh_changed();
-        let mut users = self.loaded.to_purge.clone();
+        let mut users = self.schedule.to_purge.clone();
         if let Some(now) = now {
             users.extend(self.schedule.ends.up_to(now).cloned());
         }

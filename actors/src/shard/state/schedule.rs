@@ -48,6 +48,7 @@ struct Row {
     end: Option<Timestamp>,
     unacknowledged: Option<Timestamp>,
     term: Option<u64>,
+    needs_purge: bool,
 }
 
 /// Rows of one shard, by column.
@@ -59,6 +60,8 @@ pub(super) struct Schedule {
     pub(super) ends: PriorityMap<Timestamp>,
     /// Term of the oldest attachment.
     pub(super) terms: PriorityMap<u64>,
+    /// Mailboxes with erased messages in runs on disk.
+    pub(super) to_purge: BTreeSet<UserId>,
     /// Time of the newest entry, if it is recent and a device lacks a message.
     unacknowledged: PriorityMap<Timestamp>,
     /// Mailboxes without a row.
@@ -103,6 +106,8 @@ impl Schedule {
         self.ends = column(&rows, |row| row.end);
         self.unacknowledged = column(&rows, |row| row.unacknowledged);
         self.terms = column(&rows, |row| row.term);
+        self.to_purge =
+            rows.into_iter().filter(|(_, row)| row.needs_purge).map(|(user, _)| user).collect();
         Ok(())
     }
 
@@ -122,6 +127,10 @@ impl Schedule {
             self.ends.set(user, mailbox.next_end()),
             self.unacknowledged.set(user, is_unacknowledged.then_some(newest)),
             self.terms.set(user, mailbox.oldest_term()),
+            match mailbox.run_to_purge(None) {
+                Some(_) => self.to_purge.insert(user.clone()),
+                None => self.to_purge.remove(user),
+            },
         ];
         if changes.contains(&true) {
             self.changed.insert(user.clone());
@@ -210,6 +219,7 @@ impl Schedule {
             end: self.ends.get(user),
             unacknowledged: self.unacknowledged.get(user),
             term: self.terms.get(user),
+            needs_purge: self.to_purge.contains(user),
         }
     }
 

@@ -5,11 +5,11 @@ pub(super) mod head;
 mod memory_budget;
 mod progress;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::connected_users::ConnectedUsers;
-use super::mailbox_actors::MailboxActors;
 use super::transfer::OutgoingTransfer;
 use super::{HostedShard, Msg, WorkerCore, purge};
 use crate::codec::BadBytes;
@@ -44,12 +44,14 @@ impl WorkerCore {
                 hosted.checkpoints.request();
             }
             let due = turn == at as u128 * round / count;
+            let runs = if due { purge::runs(hosted, wall) } else { Vec::new() };
             if due && excess > 0 {
-                evict(hosted, excess, &self.mailboxes, &self.users, now);
+                let purged: BTreeSet<&UserId> = runs.iter().map(|(_, user, _)| user).collect();
+                let is_busy =
+                    |user: &UserId| self.mailboxes.is_running(user) || purged.contains(user);
+                evict(hosted, excess, is_busy, &self.users, now);
             }
-            if due {
-                to_clean.extend(purge::runs(hosted, wall));
-            }
+            to_clean.extend(runs);
             if due && hosted.checkpoints.needs_entry(hosted.replica.state()) {
                 hosted.leader.request_entry();
             }
@@ -139,7 +141,7 @@ impl WorkerCore {
 fn evict(
     hosted: &mut HostedShard,
     bytes: usize,
-    mailboxes: &MailboxActors,
+    is_busy: impl Fn(&UserId) -> bool,
     users: &ConnectedUsers,
     now: Duration,
 ) {
@@ -153,7 +155,7 @@ fn evict(
     let keeps_connected = state.level() < last_seen::LEVEL;
     let is_in_use = |user: &UserId| {
         let is_pending = |device: &_| hosted.leader.has_pending_cursor(user, device);
-        mailboxes.is_running(user)
+        is_busy(user)
             || (keeps_connected && users.is_connected(user))
             || users.is_active(user, now, is_pending)
     };

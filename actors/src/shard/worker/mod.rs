@@ -366,6 +366,7 @@ impl WorkerCore {
         self.runs.tick(now);
         self.update_presence(now);
         self.checkpoint_some();
+        self.resume_purges();
         self.backfill_directory();
         self.continue_transfers();
         // Raft forgets at each election timeout which replicas were active, so this check runs out

@@ -23,6 +23,16 @@ pub(super) fn runs(hosted: &mut HostedShard, wall: Timestamp) -> Vec<(ShardId, U
 }
 
 impl WorkerCore {
+    /// Loads mailboxes whose purge was interrupted. Each replica does this itself.
+    pub(super) fn resume_purges(&mut self) {
+        let readable = self.replicas().filter(|it| !it.is_installing() && !it.lacks_state());
+        let unloaded = readable
+            .map(|it| (it.shard(), it.state().unloaded_to_purge()))
+            .find(|(_, users)| !users.is_empty());
+        let Some((shard, users)) = unloaded else { return };
+        users.iter().for_each(|(user, chunks)| self.load(shard, user, *chunks));
+    }
+
     /// Proposes the erasure of a message that a search has found.
     pub(super) fn propose_erasure(
         &mut self,

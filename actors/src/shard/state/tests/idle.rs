@@ -132,6 +132,26 @@ fn a_restart_with_10_000_mailboxes_loads_only_those_with_work() {
 }
 
 #[test]
+fn a_purge_continues_after_a_restart() {
+    let (mut shard, owner) = (Shard::new(3, 2), user("u1"));
+    shard.send("u1", Extra::new(Some(60), Some("x".repeat(40_000).into())));
+    shard.pass(HOUR);
+    let (_, ended) = shard.state.ended(shard.wall).remove(0);
+    shard.checkpoint();
+    shard.change("u1", Change::EndMessages(ended));
+    shard.restart();
+    assert_eq!(shard.state.unloaded_to_purge(), [(owner.clone(), 1)]);
+    shard.load(&owner);
+    assert_eq!(shard.state.evict(usize::MAX, |_| false), 0);
+    let (_, run) = shard.state.runs_to_clean(None).remove(0);
+    let entries = checkpoint::entries(&shard.disk[&checkpoint::log_key(&owner, run)]).unwrap();
+    shard.state.clean_run(&owner, run, &entries, shard.wall);
+    shard.restart();
+    assert_eq!(shard.state.unloaded_to_purge(), []);
+    assert!(shard.disk.values().all(|value| !value.windows(8).any(|it| it == b"xxxxxxxx")));
+}
+
+#[test]
 fn the_schedule_writes_little_and_stays_small() {
     let mut shard = Shard::new(3, 600);
     shard.restart();
