@@ -41,6 +41,11 @@ impl CidUse {
         Self { cid: hash(cid), meaning: content.fingerprint(to) as u64 }
     }
 
+    /// Returns the hash of a `cid`.
+    pub(crate) fn hash_of(cid: &Cid) -> u64 {
+        hash(cid)
+    }
+
     /// Returns the short hash of a `cid`.
     #[must_use]
     pub fn short_of(cid: &Cid) -> u32 {

@@ -81,9 +81,7 @@ impl Group {
     /// members. Each progress is reported once.
     pub fn due_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<(UserId, Watermarks)> {
         let mut senders = BTreeSet::new();
-        let delivered = Kind { of: |marks| &mut marks.delivered, set: |index| &index.delivered };
-        let read = Kind { of: |marks| &mut marks.read, set: |index| &index.read };
-        for kind in [delivered, read] {
+        for kind in KINDS {
             self.sweep(kind, posts, &mut senders);
         }
         let receipts = senders.into_iter().filter_map(|user| {
@@ -92,6 +90,32 @@ impl Group {
             self.members.contains_key(&user).then_some((user, Watermarks { delivered, read }))
         });
         receipts.collect()
+    }
+
+    /// Returns a range that covers the lookups of `due_receipts` after any change.
+    #[must_use]
+    pub fn unreported(&self) -> (Seq, Seq) {
+        (self.reported.read.min(self.reported.delivered), Seq(u64::MAX))
+    }
+
+    /// Returns ranges that cover the lookups of `due_receipts` after a member's receipt. For
+    /// several receipts, their ranges together do: lookups begin only when one of the two slowest
+    /// members moves.
+    #[must_use]
+    pub fn lookups_after_receipt(&self, by: &UserId, had: Watermarks) -> Vec<(Seq, Seq)> {
+        let had = Watermarks { delivered: had.delivered.max(had.read), ..had };
+        let mut ranges = Vec::new();
+        for kind in KINDS {
+            let mark = |mut marks: Watermarks| *(kind.of)(&mut marks);
+            let mut lowest = (kind.set)(&self.index).iter();
+            let (Some(slowest), Some(second)) = (lowest.next(), lowest.next()) else { continue };
+            let end = |(at, user): &(Seq, UserId)| {
+                if user == by && mark(had) > *at { Seq(u64::MAX) } else { *at }
+            };
+            ranges.push((mark(self.reported), end(slowest)));
+            ranges.push((mark(self.members[&slowest.1].ahead).max(slowest.0), end(second)));
+        }
+        ranges
     }
 
     fn sweep(&mut self, kind: Kind, posts: SenderLookup<'_>, senders: &mut BTreeSet<UserId>) {
@@ -134,6 +158,11 @@ struct Kind {
     of: fn(&mut Watermarks) -> &mut Seq,
     set: fn(&Index) -> &BTreeSet<(Seq, UserId)>,
 }
+
+const KINDS: [Kind; 2] = [
+    Kind { of: |marks| &mut marks.delivered, set: |index| &index.delivered },
+    Kind { of: |marks| &mut marks.read, set: |index| &index.read },
+];
 
 /// Returns the lowest progress of all members except one. `None` if there are no others.
 fn lowest_except(marks: &BTreeSet<(Seq, UserId)>, but: &UserId) -> Option<Seq> {

@@ -22,6 +22,7 @@ mod fuzz_target;
 mod list_reader;
 mod list_writer;
 mod loader;
+mod paged_lists;
 mod rows;
 mod tracked_queue;
 
@@ -30,7 +31,9 @@ use std::collections::BTreeMap;
 use erasure_part::ErasurePart;
 pub(crate) use fuzz_target::{fuzz, seeds};
 use list_writer::ListWriter;
+pub use list_writer::set_run_rows;
 pub use loader::{Loader, account_summary, profile};
+pub use paged_lists::RowRun;
 use rows::{List, ListHead, ListRuns, RunList};
 use serde::{Deserialize, Serialize};
 pub(super) use tracked_queue::TrackedQueue;
@@ -209,6 +212,7 @@ pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> C
     writer.rows(List::Erasures, erasures.first(), |start| erasures.from(start));
     if level >= LISTS_LEVEL {
         save_queues(mailbox, &mut writer);
+        paged_lists::save_summaries(mailbox, &mut writer);
     }
     let (lists, mut changes) = writer.finish();
     save_head(mailbox, stored, &lists, level, &mut changes);
@@ -364,7 +368,8 @@ fn bare_head(mailbox: &Mailbox) -> Head {
     }
 }
 
-/// Returns a hash of the state on which replicas must agree (XXH3, 64 bit).
+/// Returns a hash of the state on which replicas must agree (XXH3, 64 bit). Comparable only
+/// between mailboxes that have no `runs_on_disk`.
 ///
 /// The size of the undelivered entries and the conversation index are left out. A replica that was
 /// restored from an older checkpoint format starts counting them later than the others. The outcome

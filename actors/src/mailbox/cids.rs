@@ -4,16 +4,20 @@
 //! that a `cid` was already used for another recipient: it receives a copy of each message that its
 //! owner sends.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::indexed_queue::{IndexedQueue, Keyed};
+use super::indexed_queue::Keyed;
 use super::lazy_box::LazyBox;
+use super::paged_queue::{PagedQueue, PagedRow};
 use super::rules::Now;
 use crate::ids::Timestamp;
 use crate::message::CidUse;
+
+/// Maximum number of `cid`s sent to a session at once. If the user has used more in 30 days, the
+/// session asks about each one.
+pub const LISTED_MAX: usize = 8_192;
 
 /// A `cid` of the owner, and the time at which the copy of its message arrived.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,19 +34,23 @@ impl Keyed for Row {
     }
 }
 
+impl PagedRow for Row {
+    type Bounds = ();
+
+    fn at(&self) -> Timestamp {
+        self.at
+    }
+
+    fn bounds(_: &[&Self]) {}
+}
+
 /// The owner's recent `cid`s, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cids {
-    rows: LazyBox<IndexedQueue<Row>>,
+    pub(super) rows: LazyBox<PagedQueue<Row>>,
 }
 
 impl Cids {
-    /// Restores the list from its stored rows. `gone` is the absolute number of the first row.
-    #[must_use]
-    pub fn restore(gone: u64, rows: VecDeque<Row>) -> Self {
-        Self { rows: IndexedQueue::restore(gone, rows).into() }
-    }
-
     /// Records the `cid` of an accepted message. If the same `cid` still belongs to another
     /// message, that older record is kept.
     pub(super) fn push(&mut self, cid: CidUse, at: Timestamp, expiry: Duration) {
@@ -56,10 +64,10 @@ impl Cids {
         self.rows.find(u128::from(cid.cid))
     }
 
-    /// Returns whether the `cid` belongs to a message.
+    /// Returns whether the `cid` belongs to a message. Ignores runs on disk.
     #[must_use]
     pub fn contains(&self, cid: CidUse) -> bool {
-        self.find(cid).is_some()
+        self.rows.has_in_memory(cid.cid.into())
     }
 
     /// Returns whether the `cid` already belongs to a different message.
@@ -72,29 +80,37 @@ impl Cids {
     /// Returns the short hashes of all `cid`s, or `None` if there are more than `max`.
     #[must_use]
     pub fn short(&self, max: usize) -> Option<Vec<u32>> {
-        let rows = self.rows.all();
-        (rows.len() <= max).then(|| rows.iter().map(|row| row.cid.short()).collect())
+        let rows = self.rows.older_rows(|()| true).chain(self.rows.recent().all());
+        (self.count() <= max).then(|| rows.map(|row| row.cid.short()).collect())
+    }
+
+    /// Returns the number of rows, including those on disk.
+    pub(super) fn count(&self) -> usize {
+        (self.rows.recent().end() - self.first()) as usize
     }
 
     /// Returns the arrival time of the oldest row.
     #[must_use]
     pub fn oldest_at(&self) -> Option<Timestamp> {
-        self.rows.all().front().map(|row| row.at)
+        self.rows.oldest_at()
     }
 
-    /// Removes old rows. See `IndexedQueue::count_old`.
+    /// Removes old rows. See `PagedQueue::count_old`.
     pub(super) fn forget_old(
         &mut self,
         old: impl Fn(Timestamp) -> bool,
         ahead: impl Fn(Timestamp) -> bool,
     ) {
-        let count = self.rows.count_old(|row| old(row.at), |row| ahead(row.at));
-        self.rows.forget(count, |_| true);
+        if let Some(rows) = self.rows.used() {
+            rows.forget(rows.count_old(old, ahead), |_| true);
+        }
     }
 
     /// Removes all rows.
     pub(super) fn forget_all(&mut self) {
-        self.rows.forget(usize::MAX, |_| true);
+        if let Some(rows) = self.rows.used() {
+            rows.forget_all();
+        }
     }
 
     /// Returns the absolute number of the oldest row.
@@ -103,21 +119,21 @@ impl Cids {
         self.rows.first()
     }
 
-    /// Returns all rows from this absolute number on.
+    /// Returns the rows from this absolute number on, as far as they follow all runs on disk.
     pub fn from(&self, first: u64) -> impl Iterator<Item = &Row> {
-        self.rows.from(first)
+        self.rows.recent().from(first)
     }
 
     /// Returns the approximate memory size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
         const ROW_AND_INDEX: usize = 40;
-        self.rows.all().len() * ROW_AND_INDEX
+        self.rows.weight(ROW_AND_INDEX)
     }
 
     pub(super) fn check(&self) {
         assert!(
-            self.rows.found().all(|at| at >= self.rows.first()),
+            self.rows.recent().found().all(|at| at >= self.rows.first()),
             "the index has no removed rows"
         );
     }

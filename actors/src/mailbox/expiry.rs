@@ -24,7 +24,7 @@ impl Policy {
 
 impl Now {
     /// Returns whether `span` has passed since `at`.
-    fn is_over(&self, at: Timestamp, span: Duration) -> bool {
+    pub(super) fn is_over(&self, at: Timestamp, span: Duration) -> bool {
         at.after(span) <= self.cautious
     }
 }
@@ -98,10 +98,14 @@ impl Mailbox {
         let expiry = now.policy.expiry;
         let count = self.ledger.count_old(|at| now.is_over(at, expiry), |at| at > now.wall);
         let exact = self.ledger.last_of(count);
-        let coarse = self.arrived.newest_old(|since| now.is_over(since, to_the_end_of(expiry)));
-        let due = exact.max(coarse);
+        let due = exact.max(self.overdue_by_marks(now));
         // Entries that every device has are dropped by the history limit, not by expiry.
         if due > self.slowest() { due } else { Number(0) }
+    }
+
+    /// Returns the newest entry whose time mark is older than `expiry`, or 0.
+    pub(super) fn overdue_by_marks(&self, now: Now) -> Number {
+        self.arrived.newest_old(|since| now.is_over(since, to_the_end_of(now.policy.expiry)))
     }
 
     /// Drops the entries up to `n`, and tells the senders of undelivered messages that these

@@ -33,7 +33,7 @@ pub(super) struct IndexedQueue<T> {
 }
 
 impl<T> IndexedQueue<T> {
-    const NEW: Self = Self { rows: VecDeque::new(), gone: 0, by_key: HashTable::new() };
+    pub(super) const NEW: Self = Self { rows: VecDeque::new(), gone: 0, by_key: HashTable::new() };
 }
 
 impl<T> Default for IndexedQueue<T> {
@@ -82,6 +82,16 @@ impl<T: Keyed> IndexedQueue<T> {
         self.note(self.end() - 1);
     }
 
+    /// Adds the row before the oldest one.
+    pub(super) fn push_front(&mut self, row: T) {
+        let has_newer = self.find(row.key()).is_some();
+        self.rows.push_front(row);
+        self.gone -= 1;
+        if !has_newer {
+            self.note(self.gone);
+        }
+    }
+
     /// Adds a row to the index, in place of an older row with the same key.
     fn note(&mut self, at: u64) {
         let Self { rows, gone, by_key } = self;
@@ -98,19 +108,6 @@ impl<T: Keyed> IndexedQueue<T> {
     pub(super) fn find(&self, key: u128) -> Option<&T> {
         let row = |at: u64| &self.rows[(at - self.gone) as usize];
         self.by_key.find(SEED.hash_one(key), |at| row(*at).key() == key).map(|at| row(*at))
-    }
-
-    /// Returns the number of old rows. `old` tells whether a row's time is old, and `ahead` whether
-    /// it is in the future.
-    ///
-    /// Such a time comes from a clock that was ahead. A row before an old row is old, whatever its
-    /// time.
-    pub(super) fn count_old(&self, old: impl Fn(&T) -> bool, ahead: impl Fn(&T) -> bool) -> usize {
-        let count = self.rows.iter().take_while(|row| old(row)).count();
-        if self.rows.get(count).is_some_and(ahead) {
-            return self.rows.iter().rposition(old).map_or(count, |last| last + 1);
-        }
-        count
     }
 
     /// Removes at most `most` of the oldest rows, up to the first one for which `may_go` is false.

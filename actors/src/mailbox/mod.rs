@@ -23,7 +23,7 @@
 //! | subject | modules |
 //! |---|---|
 //! | entries and their indexes | `log`, `conversation_index`, `time_index`, `backlog_size` |
-//! | repeated messages | `dedup_ledger`, `cids` |
+//! | repeated messages | `dedup_ledger`, `cids`, `paged_queue` |
 //! | delivery and reading | `devices`, `peer_counters`, `receipts` |
 //! | groups | `groups` |
 //! | account | `password`, `logins`, `user_settings`, `push_subscriptions`, `key_directory` |
@@ -57,6 +57,7 @@ pub mod key_directory;
 mod lazy_box;
 pub mod log;
 mod logins;
+mod paged_queue;
 mod password;
 pub mod peer_counters;
 mod push_subscriptions;

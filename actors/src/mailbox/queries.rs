@@ -14,11 +14,13 @@ use crate::message::{DeviceInfo, Position, Resume, Resumed, Send};
 use crate::packet::Start;
 
 impl Mailbox {
-    /// Returns whether an acknowledgement up to `n` causes a delivery receipt.
+    /// Returns whether an acknowledgement up to `n` causes a delivery receipt. Assumes that it does
+    /// if the rows are on disk: the answer only decides how soon the acknowledgement is proposed.
     #[must_use]
     pub fn delivers(&self, n: Number) -> bool {
         n > self.delivered
-            && (self.ledger.between(self.delivered, n).next().is_some()
+            && (!self.ledger.runs_between(self.delivered, n).is_empty()
+                || self.ledger.between(self.delivered, n).next().is_some()
                 || self.memberships.has_undelivered_to(n))
     }
 

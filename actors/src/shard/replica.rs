@@ -20,6 +20,7 @@ mod pace;
 mod piggyback;
 mod proposals;
 pub(crate) mod raft_input;
+mod read_ahead;
 #[cfg(test)]
 mod tests;
 
@@ -29,6 +30,7 @@ pub use pace::Pace;
 use piggyback::Piggyback;
 pub use proposals::Origin;
 use proposals::Proposals;
+use read_ahead::{ReadAhead, request_reads};
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -88,6 +90,7 @@ pub struct Replica {
     piggyback: Piggyback,
     proposals: Proposals,
     committed: VecDeque<Entry>,
+    read_ahead: ReadAhead,
     /// Steps that are not durable yet: the ticket of a write, and the last step that becomes
     /// durable with it.
     writing: VecDeque<(u64, u64)>,
@@ -154,6 +157,7 @@ impl Replica {
             piggyback: Piggyback::default(),
             proposals: Proposals::default(),
             committed: VecDeque::new(),
+            read_ahead: ReadAhead::default(),
             writing: VecDeque::new(),
             held: VecDeque::new(),
             installing: false,
@@ -341,10 +345,9 @@ impl Replica {
                     return;
                 }
             };
-            let missing = self.state.missing(&batch);
-            if !missing.is_empty() {
+            if request_reads(&self.state, &batch, out) > 0 {
                 self.proposals.put_back(position, batch);
-                out.missing = missing;
+                self.read_ahead.request(&self.state, &self.committed, out);
                 return;
             }
             self.committed.pop_front();

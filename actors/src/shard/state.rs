@@ -9,6 +9,7 @@ mod fuzzing;
 mod memory;
 mod purge;
 mod redistribution;
+mod row_runs;
 mod schedule;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 pub use super::command::{Batch, Command, ShardEffect};
+use super::expiry_clock::ExpiryClock;
 use super::head::Head;
 use super::outbox::Outbox;
 use crate::codec::{self, BadBytes};
@@ -215,7 +217,7 @@ impl State {
         self.head.clock.wall == Timestamp(0)
     }
 
-    /// Applies one batch. All mailboxes that it changes must be in memory (see `missing`).
+    /// Applies one batch. Its mailboxes and rows must be in memory (`missing`, `missing_runs`).
     pub fn apply(
         &mut self,
         index: u64,
@@ -226,7 +228,7 @@ impl State {
         // Invariant: entries are applied once each, in the order of the log.
         debug_assert_eq!(index, self.applied + 1);
         self.skip(index, term);
-        self.advance_clock(&batch);
+        self.head.clock = self.clock_after(&batch);
         self.head.terms.advance(term, self.head.clock.wall);
         batch.commands.into_iter().map(|command| self.execute(command, happened)).collect()
     }
@@ -236,14 +238,14 @@ impl State {
         if is_planted(Mutant::RulesOfProgram) { level::newest() } else { self.head.level }
     }
 
-    fn advance_clock(&mut self, batch: &Batch) {
-        let level = self.rules();
-        let Head { clock, policy, .. } = &mut self.head;
-        if level < 2 {
+    fn clock_after(&self, batch: &Batch) -> ExpiryClock {
+        let Head { mut clock, policy, .. } = self.head;
+        if self.rules() < 2 {
             clock.advance_by_steps(batch.wall);
         } else {
             clock.advance(batch.wall, batch.elapsed, policy.longest());
         }
+        clock
     }
 
     /// The clocks and settings with which commands are applied.

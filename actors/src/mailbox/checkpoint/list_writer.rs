@@ -7,6 +7,9 @@
 //!
 //! Below level 3, the head has no rows, and each checkpoint writes a list's only open run again.
 
+use std::cell::Cell;
+use std::collections::VecDeque;
+
 use serde::Serialize;
 
 use super::rows::{List, ListHead, ListRuns, OpenRun, Runs};
@@ -26,6 +29,16 @@ const CID_RUN_ROWS: u64 = 640;
 const HEAD_ENTRY_BYTES: usize = 512;
 /// Size at which the newest rows of another list leave the head, in bytes.
 const HEAD_ROW_BYTES: usize = 192;
+
+thread_local! {
+    static RUN_ROWS: Cell<Option<u64>> = const { Cell::new(None) };
+}
+
+/// Sets the rows in the ledger and `cid` runs that this thread seals, or the default with `None`.
+/// With short runs, the small mailboxes of a simulation have runs on disk.
+pub fn set_run_rows(rows: Option<u64>) {
+    RUN_ROWS.set(rows);
+}
 
 /// Writer of one checkpoint of one mailbox.
 pub(super) struct ListWriter<'a> {
@@ -107,6 +120,11 @@ impl<'a> ListWriter<'a> {
         self.record(list, first, runs, newest);
     }
 
+    /// Returns the first and the last row of each sealed run of a list.
+    pub(super) fn sealed(&self, list: List) -> &VecDeque<(u64, u64)> {
+        &self.stored.get(list).sealed
+    }
+
     /// Returns the lists for the head, and the changes of all runs.
     pub(super) fn finish(self) -> (Vec<ListHead>, Changes) {
         (self.heads, self.changes)
@@ -147,7 +165,7 @@ impl<'a> ListWriter<'a> {
         if is_incremental {
             let new = self.encode_run(list, &mut from(runs.end().max(first)));
             let limit = if list == List::Log { HEAD_ENTRY_BYTES } else { HEAD_ROW_BYTES };
-            if new.bytes.len() < limit {
+            if new.bytes.len() < limit && !self.is_full(list, new.rows, new.bytes.len()) {
                 return new.bytes;
             }
             self.delete_merged(list, &mut runs.open, &new);
@@ -198,10 +216,14 @@ impl<'a> ListWriter<'a> {
         run
     }
 
-    const fn is_full(&self, list: List, rows: u64, bytes: usize) -> bool {
+    fn is_full(&self, list: List, rows: u64, bytes: usize) -> bool {
         match list {
-            List::Ledger if self.level >= LISTS_LEVEL => rows >= LEDGER_RUN_ROWS,
-            List::Cids if self.level >= LISTS_LEVEL => rows >= CID_RUN_ROWS,
+            List::Ledger if self.level >= LISTS_LEVEL => {
+                rows >= RUN_ROWS.get().unwrap_or(LEDGER_RUN_ROWS)
+            }
+            List::Cids if self.level >= LISTS_LEVEL => {
+                rows >= RUN_ROWS.get().unwrap_or(CID_RUN_ROWS)
+            }
             _ => bytes >= RUN_BYTES,
         }
     }

@@ -8,7 +8,8 @@ use serde::de::DeserializeOwned;
 use super::list_reader::ListReader;
 use super::rows::{COUNTER_END, List, ListHead, ListRuns, RunList};
 use super::{
-    CheckpointIndex, ErasurePart, Groups, Head, Index, LISTS_LEVEL, ReferencePart, Tail, run_key,
+    CheckpointIndex, ErasurePart, Groups, Head, Index, LISTS_LEVEL, ReferencePart, Tail,
+    paged_lists, run_key,
 };
 use crate::codec::{self, BadBytes};
 use crate::directory::AccountSummary;
@@ -16,12 +17,13 @@ use crate::group::AccessRules;
 use crate::ids::{Number, Seq, UserId};
 use crate::level::{self, Payload};
 use crate::mailbox::backlog_size::BacklogSize;
-use crate::mailbox::cids::{self, Cids};
+use crate::mailbox::cids::Cids;
 use crate::mailbox::conversation_index::ConversationIndex;
-use crate::mailbox::dedup_ledger::{Ledger, Row};
+use crate::mailbox::dedup_ledger::Ledger;
 use crate::mailbox::devices::last_seen::Attachments;
 use crate::mailbox::erasure::ErasedIds;
 use crate::mailbox::key_directory::KeyDirectory;
+use crate::mailbox::lazy_box::LazyBox;
 use crate::mailbox::log::Log;
 use crate::mailbox::peer_counters::Peers;
 use crate::mailbox::push_subscriptions::Subscriptions;
@@ -203,6 +205,7 @@ pub struct Loader {
     owner: UserId,
     whole: FullHead,
     stored: CheckpointIndex,
+    is_partial: bool,
 }
 
 impl Loader {
@@ -215,17 +218,35 @@ impl Loader {
         }
         let chunks = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
         let stored = CheckpointIndex { chunks, lists: list_runs(&whole)? };
-        Ok(Self { owner, whole, stored })
+        Ok(Self { owner, whole, stored, is_partial: false })
     }
 
-    /// Returns the keys to read next: all runs except the sealed runs of log entries.
+    /// Leaves the sealed runs of the ledger and of the `cid`s on disk (see `paged_queue`). Has no
+    /// effect on data of levels 1 and 2, which has no summaries of them.
+    #[must_use]
+    pub fn partial(self) -> Self {
+        Self { is_partial: self.whole.optional.lists.is_some(), ..self }
+    }
+
+    /// Returns the keys to read next: the runs that do not stay on disk. Sealed runs of log entries
+    /// always stay.
     #[must_use]
     pub fn keys(&self) -> Vec<Vec<u8>> {
         self.runs().map(|(list, first)| run_key(&self.owner, list, first)).collect()
     }
 
     fn runs(&self) -> impl Iterator<Item = (List, u64)> {
-        self.stored.lists.all()
+        self.stored.lists.all().filter(|(list, run)| !self.stays_on_disk(*list, *run))
+    }
+
+    fn stays_on_disk(&self, list: List, run: u64) -> bool {
+        let first = match list {
+            List::Ledger if self.is_partial => self.whole.head.first_row,
+            List::Cids if self.is_partial => self.whole.tail.first_cid,
+            _ => return false,
+        };
+        // A partly removed run is read, because its summary lacks the time of the oldest row.
+        (first..self.stored.lists.get(list).sealed_end()).contains(&run)
     }
 
     /// Restores the mailbox from the values of `keys()`.
@@ -259,8 +280,8 @@ impl FullHead {
             group.restore(&joined, referred.upto, group_access, Seq(h.head.0));
             group.restore_former(removed.former);
         }
-        let rows: VecDeque<Row> = reader.rows(List::Ledger, h.first_row)?;
-        let cids: VecDeque<cids::Row> = reader.rows(List::Cids, tail.first_cid)?;
+        let rows = paged_lists::read(reader, List::Ledger, List::LedgerSummaries, h.first_row)?;
+        let cids = paged_lists::read(reader, List::Cids, List::CidSummaries, tail.first_cid)?;
         let removals = reader.rows(List::Erasures, removed.first)?;
         let entries = reader.all::<Entry>(List::Log)?.into_iter();
         let warm = entries.filter_map(|entry| entry.after(h.low)).collect();
@@ -279,8 +300,8 @@ impl FullHead {
             settled: h.settled,
             arrived: h.arrived,
             log,
-            ledger: Ledger::restore(h.first_row, rows),
-            cids: Cids::restore(tail.first_cid, cids),
+            ledger: Ledger { rows: LazyBox::from(rows) },
+            cids: Cids { rows: LazyBox::from(cids) },
             memberships: groups.memberships,
             group: groups.group,
             conversations: conversations.into(),

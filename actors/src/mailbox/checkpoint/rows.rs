@@ -38,6 +38,10 @@ pub(super) enum List {
     Settled = b's',
     /// Steps of the backlog size.
     Backlog = b'b',
+    /// Summaries of the sealed runs of `Ledger`.
+    LedgerSummaries = b'D',
+    /// Summaries of the sealed runs of `Cids`.
+    CidSummaries = b'C',
 }
 
 /// A run that will be merged with later rows.

@@ -1,17 +1,15 @@
 //! Questions about client ids: tells a session whether a `cid` is free, and reserves it if so.
 
 use super::Output;
+use super::load_queue::needed_read;
 use super::pending_cids::PendingCids;
 use crate::ids::UserId;
-use crate::mailbox::cids::Cids;
+use crate::mailbox::cids::{Cids, LISTED_MAX};
 use crate::mailbox::rules::Mailbox;
 use crate::message::CidUse;
 use crate::packet::{Answer, Requester};
 use crate::shard::state::State;
 
-/// Maximum number of client ids sent to a session at once. If the user has used more in 30 days,
-/// the session asks about each id.
-const CIDS_TOLD_MAX: usize = 8_192;
 /// Maximum number of undecided questions. A session without an answer asks again.
 const UNDECIDED_MAX: usize = 1_000;
 
@@ -53,7 +51,7 @@ impl CidQuestions {
             }
             return;
         }
-        let mut all = if all { cids.short(CIDS_TOLD_MAX) } else { None };
+        let mut all = if all { cids.short(LISTED_MAX) } else { None };
         if let Some(all) = &mut all {
             all.extend(pending.iter().map(|pending| pending.short()));
         }
@@ -72,7 +70,14 @@ impl CidQuestions {
         out: &mut Vec<Output>,
     ) {
         for question in std::mem::take(&mut self.undecided) {
-            self.answer(state, pending_cids, question, out);
+            // The mailbox may have been evicted since the question arrived.
+            let runs = |mailbox: &Mailbox| mailbox.runs_for_cids(&question.uses, question.all);
+            if let Some(read) = needed_read(state, &question.user, runs) {
+                out.push(read);
+                self.undecided.push(question);
+            } else {
+                self.answer(state, pending_cids, question, out);
+            }
         }
     }
 }

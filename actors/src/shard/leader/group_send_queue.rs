@@ -182,9 +182,7 @@ impl ShardLeader {
         mid: MessageId,
         out: &mut Vec<Output>,
     ) {
-        if let Some(chunks) = replica.state().cold(&ask.user) {
-            return self.load_queue.push(ask, chunks, out);
-        }
+        let Some(ask) = self.load_queue.admit_again(replica.state(), ask, out) else { return };
         self.send(replica, ask, mid, out);
     }
 }

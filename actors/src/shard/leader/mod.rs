@@ -165,11 +165,7 @@ impl ShardLeader {
         if !replica.role().serves {
             return out.push(Output::not_leader(ask.session, ask.shard));
         }
-        if let Some(chunks) = replica.state().cold(&ask.user)
-            && !matches!(ask.ask, ShardRequest::Alive)
-        {
-            return self.load_queue.push(ask, chunks, out);
-        }
+        let Some(ask) = self.load_queue.admit(replica.state(), ask, out) else { return };
         if !replica.state().knows(&ask.user) && is_refused_to_unknown(&ask.ask) {
             return self.confirm_unknown(replica, ask, out);
         }

@@ -4,6 +4,7 @@ use super::{Notice, Source};
 use crate::group::Roster;
 use crate::ids::{Conversation, DeviceId, NodeId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
+use crate::mailbox::checkpoint::RowRun;
 use crate::mailbox::log::SealedRun;
 use crate::mailbox::send_queue;
 use crate::message::access::Access;
@@ -54,6 +55,8 @@ pub enum Output {
     /// Request to read the mailbox's head, in this many chunks, from disk. Afterwards the worker
     /// calls `Replica::state_mut().warm` and `warmed`.
     Load(UserId, u16),
+    /// Request to read runs of a mailbox's ledger and `cid`s. Afterwards the worker calls `warmed`.
+    LoadRows(UserId, Vec<RowRun>),
     /// Request to read this run of the user's log from disk. Afterwards the worker calls
     /// `run_loaded`.
     LoadRun(UserId, SealedRun, RunPurpose),

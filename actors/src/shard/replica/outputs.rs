@@ -6,6 +6,7 @@ use super::Origin;
 use crate::ids::UserId;
 use crate::level::UnknownLevel;
 use crate::mailbox::change::Outcome;
+use crate::mailbox::checkpoint::RowRun;
 use crate::shard::raft_log::LogPosition;
 use crate::shard::state::ShardEffect;
 
@@ -41,6 +42,8 @@ pub struct Outputs {
     /// Mailboxes to load from disk before more entries can be applied, with the number of chunks of
     /// each head.
     pub missing: Vec<(UserId, u16)>,
+    /// Runs of mailboxes in memory to read before more entries can be applied.
+    pub missing_runs: Vec<(UserId, Vec<RowRun>)>,
     /// A checkpoint to install. The host stores its data and then calls `installed`.
     pub install: Option<Snapshot>,
     /// Whether the role, the term or the known leader changed.
@@ -59,6 +62,7 @@ impl Outputs {
             && self.happened.is_empty()
             && self.lost.is_empty()
             && self.missing.is_empty()
+            && self.missing_runs.is_empty()
             && self.install.is_none()
             && !self.role_changed
             && self.unknown_level.is_none()

@@ -47,8 +47,11 @@ impl WorkerCore {
             let runs = if due { purge::runs(hosted, wall) } else { Vec::new() };
             if due && excess > 0 {
                 let purged: BTreeSet<&UserId> = runs.iter().map(|(_, user, _)| user).collect();
-                let is_busy =
-                    |user: &UserId| self.mailboxes.is_running(user) || purged.contains(user);
+                let is_busy = |user: &UserId| {
+                    self.mailboxes.is_running(user)
+                        || self.reads.is_loading(user)
+                        || purged.contains(user)
+                };
                 evict(hosted, excess, is_busy, &self.users, now);
             }
             to_clean.extend(runs);

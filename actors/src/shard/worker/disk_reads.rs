@@ -1,4 +1,4 @@
-//! Disk reads: loads evicted mailboxes and old log entries from the checkpoints.
+//! Disk reads: loads evicted mailboxes, their rows and old log entries from the checkpoints.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -8,16 +8,20 @@ use super::run_cache::Entries;
 use super::{Host, HostedShard, Msg, StateVersion, Storage, WorkerCore};
 use crate::codec::BadBytes;
 use crate::ids::{ShardId, UserId};
-use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader, RowRun};
 use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::Mailbox;
 use crate::mutant::{Mutant, is_planted};
 use crate::shard::leader::RunPurpose;
+use crate::shard::state::State;
 use crate::store::StoreError;
 
 /// Maximum number of reads of profile summaries at the same time. Further requests are dropped, and
 /// the requesting node repeats them.
 const PROFILE_READS_MAX: usize = 1_000;
+
+/// A run with its value, which is empty if the disk lacks the run.
+pub(super) type RowRunBytes = (RowRun, Vec<u8>);
 
 /// The disk reads that a worker waits for.
 #[derive(Debug, Default)]
@@ -46,6 +50,11 @@ impl DiskReads {
 
     pub(super) const fn end_backfill(&mut self) {
         self.has_backfill = false;
+    }
+
+    /// Returns whether a mailbox, or a run of its rows, is being read.
+    pub(super) fn is_loading(&self, user: &UserId) -> bool {
+        self.mailboxes.contains(user)
     }
 
     /// Marks a mailbox as being loaded. Returns false if it was already marked.
@@ -79,20 +88,61 @@ impl WorkerCore {
         read: Result<(Mailbox, CheckpointIndex), StoreError>,
         user: UserId,
     ) {
-        self.reads.end_mailbox(&user);
+        self.finish_load(version, &user, |state| {
+            read.map(|(mailbox, stored)| state.warm(user.clone(), mailbox, stored))
+        });
+    }
+
+    /// Starts reading runs of a ledger and of `cid`s. A mailbox has one read at a time. At its end,
+    /// the waiting entries and requests ask again.
+    pub(super) fn load_rows(&mut self, shard: ShardId, user: UserId, mut runs: Vec<RowRun>) {
+        let Some(version) = self.shards.get(&shard).map(HostedShard::version) else { return };
+        if !self.reads.begin_mailbox(&user) {
+            return;
+        }
+        runs.sort_unstable();
+        runs.dedup();
+        let keys = runs.iter().map(|run| run.key(&user)).collect();
+        let worker = Arc::clone(&self.host);
+        let reply = Box::new(move |values: Result<Vec<Option<Vec<u8>>>, StoreError>| {
+            let values = values.map(|values| values.into_iter().map(Option::unwrap_or_default));
+            let read = values.map(|values| runs.into_iter().zip(values).collect());
+            worker.send(Msg::RowsRead(version, Box::new(read), user));
+        });
+        self.storage.load(shard, keys, reply);
+    }
+
+    /// Puts runs into their mailbox and continues the requests that wait for them.
+    pub(super) fn rows_read(
+        &mut self,
+        version: StateVersion,
+        read: Result<Vec<RowRunBytes>, StoreError>,
+        user: &UserId,
+    ) {
+        self.finish_load(version, user, |state| {
+            let added = read?.iter().try_for_each(|(run, bytes)| state.add_run(user, *run, bytes));
+            added.map_err(|why| bad_mailbox(version.shard, user, why))
+        });
+    }
+
+    /// Ends the read of a mailbox. `insert` puts the data into the state.
+    fn finish_load(
+        &mut self,
+        version: StateVersion,
+        user: &UserId,
+        insert: impl FnOnce(&mut State) -> Result<(), StoreError>,
+    ) {
+        self.reads.end_mailbox(user);
         let shard = version.shard;
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         // During the installation of a checkpoint, the disk is ahead of the state.
         let is_current = hosted.version() == version && !hosted.replica.is_installing();
         if is_current || is_planted(Mutant::WarmsLate) {
-            match read {
-                Ok((mailbox, stored)) => {
-                    hosted.replica.state_mut().warm(user.clone(), mailbox, stored);
-                }
-                Err(StoreError::Replaced { .. }) => {}
+            match insert(hosted.replica.state_mut()) {
+                Ok(()) | Err(StoreError::Replaced { .. }) => {}
                 Err(error) => {
-                    hosted.leader.fetch_lost(&user);
-                    self.resume_events(shard, &user);
+                    hosted.leader.fetch_lost(user);
+                    self.resume_events(shard, user);
                     return self.damaged(shard, &error);
                 }
             }
@@ -100,10 +150,10 @@ impl WorkerCore {
         // If another checkpoint was installed during the read, the loaded data is discarded. The
         // waiting requests then start another read.
         let mut out = Vec::new();
-        hosted.leader.fetch_warmed(&hosted.replica, &user, &mut out);
-        let waited = hosted.leader.warmed(&user);
+        hosted.leader.fetch_warmed(&hosted.replica, user, &mut out);
+        let waited = hosted.leader.warmed(user);
         self.carry_out(shard, out);
-        self.resume_events(shard, &user);
+        self.resume_events(shard, user);
         waited.into_iter().for_each(|ask| self.ask(ask));
         self.touch(shard);
     }
@@ -167,7 +217,7 @@ impl WorkerCore {
     }
 }
 
-/// Reads the rest of a mailbox after its head, and sends the whole mailbox to the worker.
+/// Reads the rest of a mailbox after its head, and sends the mailbox to the worker.
 fn load_rest(
     worker: Arc<dyn Host>,
     storage: &dyn Storage,
@@ -182,7 +232,7 @@ fn load_rest(
         Loader::new(user.clone(), &chunks).map_err(|why| bad_mailbox(shard, &user, why))
     });
     let loader = match loader {
-        Ok(loader) => loader,
+        Ok(loader) => loader.partial(),
         Err(error) => {
             worker.send(Msg::Warmed(version, Box::new(Err(error)), user));
             return;

@@ -180,9 +180,8 @@ impl WorkerCore {
         if let Some(snapshot) = done.install {
             self.install(shard, &snapshot);
         }
-        for (user, chunks) in done.missing {
-            self.load(shard, &user, chunks);
-        }
+        done.missing.into_iter().for_each(|(user, chunks)| self.load(shard, &user, chunks));
+        done.missing_runs.into_iter().for_each(|(user, runs)| self.load_rows(shard, user, runs));
         self.carry_out(shard, out);
     }
 

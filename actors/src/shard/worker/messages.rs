@@ -6,6 +6,7 @@ use std::time::Duration;
 use ractor::{ActorId, RpcReplyPort};
 use raft::eraftpb::Entry;
 
+use super::disk_reads::RowRunBytes;
 use super::transfer::Exported;
 use super::{HostedShard, StateVersion, child_actors, directory, profiles, run_cache};
 use crate::clock::Clock;
@@ -77,6 +78,8 @@ pub enum Msg {
     UserIdle(ActorId, UserId, user::rules::User),
     /// A mailbox loaded from disk.
     Warmed(StateVersion, Box<Result<(Mailbox, CheckpointIndex), StoreError>>, UserId),
+    /// Runs of a ledger and of `cid`s were read from disk.
+    RowsRead(StateVersion, Box<Result<Vec<RowRunBytes>, StoreError>>, UserId),
     /// A run of log entries loaded from disk.
     RunRead(ShardId, UserId, SealedRun, Result<run_cache::Entries, StoreError>, RunPurpose),
     /// Profile summaries loaded from disk for a session.

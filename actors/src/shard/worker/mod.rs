@@ -192,6 +192,7 @@ impl WorkerCore {
                 self.user(shard, term, &user, outputs);
             }
             Msg::UserIdle(actor, user, known) => self.users.user_idle(actor, &user, known),
+            Msg::RowsRead(from, read, user) => self.rows_read(from, *read, &user),
             Msg::Warmed(from, read, user) => self.warmed(from, *read, user),
             Msg::RunRead(shard, user, run, entries, purpose) => {
                 self.run_read(shard, &user, run, entries, purpose)

@@ -73,6 +73,7 @@ impl WorkerCore {
                     self.outgoing.leader(from, packet);
                 }
                 Output::Load(user, chunks) => self.load(shard, &user, chunks),
+                Output::LoadRows(user, runs) => self.load_rows(shard, user, runs),
                 Output::LoadRun(user, run, read) => self.load_run(shard, user, run, read),
                 Output::Visibility(user, whom) => self.visibility(shard, &user, whom.as_ref()),
                 Output::Wake(notice) => {

@@ -252,6 +252,11 @@ impl Drive {
         opening.finish(&values).ok()
     }
 
+    /// Reads a value of a checkpoint at once.
+    pub(crate) fn value(&self, shard: ShardId, key: &[u8]) -> Option<Vec<u8>> {
+        self.disk().images.get(&shard)?.pairs.get(key).cloned()
+    }
+
     /// Returns the counters since the last call.
     pub(crate) fn take_counts(&self) -> Counts {
         std::mem::take(&mut self.disk().counts)

@@ -161,6 +161,8 @@ pub struct Counts {
     pub resent_keys: u64,
     pub loads: u64,
     pub runs: u64,
+    /// Reads on demand of sealed runs of a ledger or of `cid`s.
+    pub row_reads: u64,
     /// Messages sent to an isolated node. `refused` counts the refused ones.
     pub cut_off: u64,
     pub refused: u64,
@@ -200,6 +202,7 @@ impl Counts {
         self.resent_keys += other.resent_keys;
         self.loads += other.loads;
         self.runs += other.runs;
+        self.row_reads += other.row_reads;
         self.cut_off += other.cut_off;
         self.refused += other.refused;
         self.conflicts += other.conflicts;
@@ -229,6 +232,7 @@ impl Counts {
             self.resent_keys,
             loads,
             runs,
+            self.row_reads,
             cut_off,
             refused,
         ];

@@ -25,6 +25,7 @@ use actors::router::{Introduction, Router};
 use actors::session::{Identity, Limits};
 use actors::shard::leader::{Notice, Quota};
 use actors::shard::replica::{Pace, Replica};
+use actors::shard::state::State;
 use actors::shard::worker::{self, Host as _, Msg, Push, Settings, WorkerCore};
 use actors::store;
 use actors::user::{self, rules as user_rules};
@@ -449,6 +450,7 @@ impl Node {
     fn worker_turn(&mut self, env: &mut Environment) {
         let Some(message) = self.actors.next_message() else { return };
         let sends = planted_sends(&message, env);
+        env.counts.row_reads += u64::from(matches!(message, Msg::RowsRead(..)));
         self.worker.handle(message).expect("no disk fails");
         for (owner, ticket, mid, send) in sends {
             self.answer_early(&owner, ticket, mid, &send, env);
@@ -542,6 +544,7 @@ impl Node {
                 };
                 replica.state_mut().warm(user, mailbox, stored);
             }
+            read_all_runs(replica.state_mut(), &self.drive);
         }
     }
 }
@@ -549,6 +552,16 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         self.actors.end();
+    }
+}
+
+/// Reads the runs that the mailboxes in memory have left on disk.
+fn read_all_runs(state: &mut State, drive: &Drive) {
+    for user in state.users().cloned().collect::<Vec<_>>() {
+        for run in state.mailbox(&user).map(|it| it.runs_on_disk()).unwrap_or_default() {
+            let Some(bytes) = drive.value(state.shard(), &run.key(&user)) else { continue };
+            state.add_run(&user, run, &bytes).expect("a sealed run is valid");
+        }
     }
 }
 

@@ -79,6 +79,10 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         Plant::Rule(mutant) => Some(mutant),
         _ => None,
     });
+    // Planted bugs must fail with their own message, and not with one about a run.
+    let has_short_runs =
+        scenario.plant == Plant::Nothing && !mix(scenario.seed ^ 0x5EA1).is_multiple_of(4);
+    actors::mailbox::checkpoint::set_run_rows(has_short_runs.then_some(3));
     let mut world = World::new(scenario);
     // Runs with slower clients take longer.
     let faults = world.env.rng.between(12, 25) * SECOND * world.env.pace.isqrt();

@@ -1,0 +1,62 @@
+//! Read-ahead: while one committed entry waits for the disk, starts the reads of the next ones.
+
+use std::collections::VecDeque;
+
+use raft::eraftpb::Entry;
+
+use super::{Outputs, decode_batch};
+use crate::shard::state::{Batch, State};
+
+/// Number of reads in advance at which a shard stops. More mailboxes could be evicted before their
+/// turn, and would delay the reads of other shards.
+const READS_MAX: usize = 32;
+/// Maximum number of entries that are decoded in advance.
+const ENTRIES_MAX: usize = 256;
+
+/// Progress of the read-ahead.
+#[derive(Default)]
+pub(super) struct ReadAhead {
+    /// Index of the newest entry whose reads were requested.
+    requested: u64,
+    /// Index of the waiting entry for each read in advance.
+    reads: VecDeque<u64>,
+}
+
+impl ReadAhead {
+    /// Requests the reads for the entries after the first one, once for each entry. An entry that
+    /// still lacks data at its turn requests it again.
+    pub(super) fn request(
+        &mut self,
+        state: &State,
+        committed: &VecDeque<Entry>,
+        out: &mut Outputs,
+    ) {
+        let Some(first) = committed.front() else { return };
+        self.reads.retain(|index| *index > first.index);
+        let done = committed.partition_point(|entry| entry.index <= self.requested);
+        for entry in committed.iter().take(ENTRIES_MAX + 1).skip(done.max(1)) {
+            if self.reads.len() >= READS_MAX {
+                return;
+            }
+            match decode_batch(entry) {
+                Ok(Some(batch)) => {
+                    let count = request_reads(state, &batch, out);
+                    self.reads.extend(std::iter::repeat_n(entry.index, count));
+                }
+                Ok(None) => {}
+                // This program cannot read the entries after an unknown level.
+                Err(_) => return,
+            }
+            self.requested = entry.index;
+        }
+    }
+}
+
+/// Requests the mailboxes and runs that a batch lacks. Returns the number of reads.
+pub(super) fn request_reads(state: &State, batch: &Batch, out: &mut Outputs) -> usize {
+    let (mailboxes, runs) = (state.missing(batch), state.missing_runs(batch));
+    let count = mailboxes.len() + runs.len();
+    out.missing.extend(mailboxes);
+    out.missing_runs.extend(runs);
+    count
+}
