@@ -11,6 +11,7 @@
 //! Source: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm". The library
 //! is raft-rs. The calls below follow the order that its asynchronous `Ready` requires.
 
+mod back_pressure;
 mod batch;
 mod catch_up;
 mod empty_state;
@@ -96,6 +97,8 @@ pub struct Replica {
     writing: VecDeque<(u64, u64)>,
     /// Messages that may leave only when their step is durable, by step.
     held: VecDeque<(u64, Vec<Message>)>,
+    /// The newest confirmation of entries that waits until more of them are applied.
+    delayed: Option<Message>,
     installing: bool,
     /// Set when the data of a received checkpoint is on disk: the write that completes the
     /// installation, and the checkpoint's last index.
@@ -160,6 +163,7 @@ impl Replica {
             read_ahead: ReadAhead::default(),
             writing: VecDeque::new(),
             held: VecDeque::new(),
+            delayed: None,
             installing: false,
             installed: None,
             role,
@@ -225,6 +229,7 @@ impl Replica {
             }
             self.take_ready(out);
         }
+        self.send_delayed(out);
     }
 
     fn take_ready(&mut self, out: &mut Outputs) {
@@ -292,7 +297,7 @@ impl Replica {
     fn durable(&mut self, number: u64, out: &mut Outputs) {
         self.raft.on_persist_ready(number);
         while let Some((_, held)) = self.held.pop_front_if(|(held, _)| *held <= number) {
-            out.messages.extend(held);
+            held.into_iter().for_each(|message| self.send_or_delay(message, out));
         }
         // The library accepts an entry as applied only after it is in the log on disk. So the
         // installation ends here, and not when the state is in memory.

@@ -50,7 +50,8 @@ impl Replica {
         if !progress.is_some_and(|it| self.needs_journal(it) && it.next_idx == first) {
             return;
         }
-        if entries.is_empty() {
+        // An empty follower needs only the state, and not the history with its erased texts.
+        if entries.is_empty() || first == 1 {
             self.raft.mut_store().retained.drop_through(first);
         }
         self.raft.mut_store().retained.set_page(entries);

@@ -12,7 +12,7 @@ use crate::shard::state::State;
 impl Replica {
     /// Processes a message from another replica.
     pub fn step(&mut self, message: Message) {
-        if self.installing || message.to != self.raft.raft.id {
+        if self.installing || message.to != self.raft.raft.id || self.has_no_room_for(&message) {
             return;
         }
         // A replica without state cannot serve requests, so it ignores a leadership transfer. The

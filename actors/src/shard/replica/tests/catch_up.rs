@@ -53,3 +53,28 @@ fn a_follower_gets_a_checkpoint_if_the_journal_lacks_its_entries() {
     assert!(leader.owes_checkpoint(follower));
     assert_eq!(next_read(leader), None);
 }
+
+#[test]
+fn a_follower_takes_entries_no_faster_than_it_applies_them() {
+    use back_pressure::{DELAYS_ABOVE, DROPS_ABOVE};
+    let (mut trio, leader) = Trio::led();
+    let leader = usize::from(leader.0) - 1;
+    let slow = (leader + 1) % 3;
+    // The follower waits for a mailbox from its disk.
+    let state = &mut trio.replicas[slow].state;
+    let (head, at) = (state.checkpoint().0, state.applied());
+    let on_disk = [(UserId::parse("u0").unwrap(), 1)].into();
+    let cold = State::restore(ShardId(0), 1, at, &head, on_disk).unwrap();
+    let loaded = std::mem::replace(state, cold);
+    for _ in 0..DROPS_ABOVE + 1_500 {
+        trio.propose(leader, vec![register(0, "hash".into())]);
+    }
+    trio.tick(60);
+    let matched = |trio: &Trio| trio.replicas[leader].progress(ALL[slow]).unwrap().0;
+    assert!(matched(&trio) < at.0 + DELAYS_ABOVE + 5, "{}", matched(&trio));
+    assert!(trio.replicas[slow].last_index() < DROPS_ABOVE + 1_000);
+    trio.replicas[slow].state = loaded;
+    trio.tick(9);
+    let last = trio.replicas[leader].last_index();
+    assert_eq!((matched(&trio), trio.replicas[slow].state().applied().0), (last, last));
+}

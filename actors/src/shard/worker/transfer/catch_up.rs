@@ -5,7 +5,8 @@
 //! 2. Raft asks for such an entry, and learns that it is unavailable for now.
 //! 3. The worker reads a page of entries on another thread. Raft sends it as an ordinary message
 //!    (`replica/catch_up.rs`), so a follower of any version understands it.
-//! 4. If the journal has dropped the entry, the follower gets a checkpoint.
+//! 4. The follower confirms the page when it has applied most of it (`replica/back_pressure.rs`).
+//! 5. If the journal has dropped the entry, the follower gets a checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
