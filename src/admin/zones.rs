@@ -5,7 +5,7 @@ use actors::map::ClusterMap;
 use actors::placement::Zones;
 use serde::{Deserialize, Serialize};
 
-use super::cluster_problems::{lost_without_all, nodes};
+use super::cluster_problems::{down, lost_without_all, nodes};
 use super::view::{ClusterView, NodeState};
 
 /// One zone of the cluster map.
@@ -40,7 +40,11 @@ pub fn add_zones(view: &mut ClusterView, map: &ClusterMap, configured: &Zones) {
 /// Returns the lines about the zones for `rookery status`.
 #[must_use]
 pub fn zone_lines(view: &ClusterView) -> Vec<String> {
+    let down = down(view);
     let line = |ZoneView { name, nodes, needed }: &ZoneView| match needed {
+        None if nodes.iter().all(|node| down.contains(&node.as_str())) => {
+            format!("zone {name} ({}) is down: the cluster works without it", nodes.join(", "))
+        }
         None => format!("zone {name} ({}): the cluster can lose it", nodes.join(", ")),
         Some(reason) => format!("zone {name} ({}) is needed: {reason}", nodes.join(", ")),
     };
@@ -61,7 +65,7 @@ fn needed(view: &ClusterView, zone: &str, inside: &[&str]) -> Option<String> {
     }
     let others = view.nodes.iter().filter(|node| !inside.contains(&node.name.as_str()));
     if others.filter(|node| node.state == NodeState::Up).count() * 2 <= view.nodes.len() {
-        return Some("the other running nodes are no majority of all nodes".to_owned());
+        return Some("at most half of the nodes run without it".to_owned());
     }
     let Some(files) = view.files.as_ref().filter(|files| !files.counting && files.copies > 0)
     else {

@@ -145,6 +145,16 @@ fn zones(findings: &mut Findings, nodes: &[Node]) {
     if names.len() == 2 && nodes.len() > 2 {
         findings.unwise("node", "with 2 zones, the loss of one can stop the chat; use 3 zones");
     }
+    for name in names.iter().filter(|_| names.len() > 2) {
+        if 2 * nodes.iter().filter(|node| node.zone.as_ref() == Some(*name)).count() >= nodes.len()
+        {
+            let what = format!(
+                "zone {name} has half of the nodes or more, so its loss stops the chat; use zones \
+                 of equal size"
+            );
+            findings.unwise("node", what);
+        }
+    }
 }
 
 fn one_node(findings: &mut Findings, key: &str, node: &Node) {

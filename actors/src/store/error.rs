@@ -10,6 +10,10 @@ use crate::codec::BadBytes;
 use crate::ids::ShardId;
 use crate::level::UnknownLevel;
 
+/// Way to the configured number of shards.
+const OTHER_SHARDS: &str =
+    "restore this node from a backup; see \"Another number of shards\" in docs/backup.md";
+
 /// Reason why the store did not open, or why it stopped.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
@@ -40,8 +44,9 @@ pub enum StoreError {
     /// path.
     #[error(
         "{} has {what} {found}, but the configuration has {wanted}: correct the configuration or \
-         use another data directory",
-        file.display()
+         {}",
+        file.display(),
+        if *what == "shards" { OTHER_SHARDS } else { "use another data directory" }
     )]
     Foreign {
         /// Identity file.

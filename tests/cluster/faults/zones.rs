@@ -60,6 +60,7 @@ async fn nine_nodes_go_on_without_one_of_three_zones() {
     traffic.finish().await;
     cluster.ready().await;
     answers(&cluster, "status", 1, "zone east (a, b, c) is needed: 6 of 6 shards").await;
+    answers(&cluster, "status", 1, ") is down: the cluster works without it").await;
     serves_files(&cluster, &alice, &files).await;
     eventually("node a should miss three storage nodes", || async {
         let view = cluster.view("a").await;
