@@ -32,6 +32,23 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// Visits the owners of the mailboxes that the commands need, some of them several times.
+    pub(super) fn for_each_owner(&self, mut visit: impl FnMut(&UserId)) {
+        for command in &self.commands {
+            match command {
+                Command::Mailbox(user, _) => visit(user),
+                Command::Receive { envelopes, .. } => {
+                    envelopes.iter().flat_map(Envelope::owners).for_each(&mut visit);
+                }
+                Command::Taken { .. }
+                | Command::Policy(_)
+                | Command::Level { .. }
+                | Command::Map(_)
+                | Command::SetRegister(_) => {}
+            }
+        }
+    }
+
     /// Encodes the batch in the format of a level.
     #[must_use]
     pub fn encode(&self, level: u8) -> Vec<u8> {

@@ -33,7 +33,6 @@ use crate::map::ClusterMap;
 use crate::message::group::Call;
 use crate::message::{Refusal, keys};
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::Envelope;
 pub(crate) use fuzzing::{fuzz, seeds};
 use memory::{Loaded, Usage};
 pub(crate) use redistribution::Redistribution;
@@ -142,24 +141,11 @@ impl State {
     #[must_use]
     pub fn missing(&self, batch: &Batch) -> Vec<(UserId, u16)> {
         let mut missing = BTreeMap::new();
-        let mut need = |user: &UserId| {
-            if let Some(Slot::Cold(cold)) = self.slots.get(user) {
-                missing.insert(user.clone(), cold.chunks);
+        batch.for_each_owner(|user| {
+            if let Some(chunks) = self.cold(user) {
+                missing.insert(user.clone(), chunks);
             }
-        };
-        for command in &batch.commands {
-            match command {
-                Command::Mailbox(user, _) => need(user),
-                Command::Receive { envelopes, .. } => {
-                    envelopes.iter().flat_map(Envelope::owners).for_each(&mut need);
-                }
-                Command::Taken { .. }
-                | Command::Policy(_)
-                | Command::Level { .. }
-                | Command::Map(_)
-                | Command::SetRegister(_) => {}
-            }
-        }
+        });
         missing.into_iter().collect()
     }
 

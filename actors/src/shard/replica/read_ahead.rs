@@ -1,10 +1,11 @@
 //! Read-ahead: while one committed entry waits for the disk, starts the reads of the next ones.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use raft::eraftpb::Entry;
 
-use super::{Outputs, decode_batch};
+use super::{Outputs, Replica, decode_batch};
+use crate::ids::UserId;
 use crate::shard::state::{Batch, State};
 
 /// Number of reads in advance at which a shard stops. More mailboxes could be evicted before their
@@ -49,6 +50,20 @@ impl ReadAhead {
             }
             self.requested = entry.index;
         }
+    }
+}
+
+impl Replica {
+    /// Evicts mailboxes like [`State::evict`], except those of the entry that waits for the disk.
+    /// On a slow disk, it could otherwise lose one mailbox while it waits for the next, without end.
+    pub fn evict(&mut self, bytes: usize, keep: impl Fn(&UserId) -> bool) -> usize {
+        let mut needed = BTreeSet::new();
+        if let Some(Ok(Some(batch))) = self.committed.front().map(decode_batch) {
+            batch.for_each_owner(|user| {
+                needed.insert(user.clone());
+            });
+        }
+        self.state.evict(bytes, |user| needed.contains(user) || keep(user))
     }
 }
 

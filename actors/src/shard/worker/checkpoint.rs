@@ -153,18 +153,17 @@ fn evict(
     if hosted.checkpoints.is_running() && !is_planted(Mutant::CoolsEarly) {
         return;
     }
-    let state = hosted.replica.state_mut();
     // Below this level, each sign of life would load the mailbox again.
-    let keeps_connected = state.level() < last_seen::LEVEL;
+    let keeps_connected = hosted.replica.state().level() < last_seen::LEVEL;
     let is_in_use = |user: &UserId| {
         let is_pending = |device: &_| hosted.leader.has_pending_cursor(user, device);
         is_busy(user)
             || (keeps_connected && users.is_connected(user))
             || users.is_active(user, now, is_pending)
     };
-    let freed = state.evict(bytes, is_in_use);
+    let freed = hosted.replica.evict(bytes, is_in_use);
     if freed > 0 {
-        tracing::debug!(shard = %state.shard(), bytes = freed, "mailboxes evicted");
+        tracing::debug!(shard = %hosted.replica.shard(), bytes = freed, "mailboxes evicted");
     }
 }
 

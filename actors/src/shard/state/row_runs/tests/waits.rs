@@ -57,6 +57,23 @@ fn a_waiting_entry_starts_a_limited_number_of_loads_for_later_entries() {
 }
 
 #[test]
+fn eviction_leaves_a_waiting_entry_the_mailboxes_that_it_already_has() {
+    let mut shard = Stored::new(3, &["ann", "bob", "eve"]);
+    shard.evict();
+    let mut replica = elected(shard.state);
+    for name in ["ann", "bob"] {
+        replica.propose(append("dan", name, 1), Origin::Leader(1)).unwrap();
+    }
+    for name in ["eve", "ann", "bob"] {
+        assert!(advance(&mut replica).outcomes.is_empty());
+        shard.disk.load(replica.state_mut(), &user(name));
+        replica.evict(usize::MAX, |_| false);
+    }
+    assert_eq!(advance(&mut replica).outcomes.len(), 2);
+    assert!(replica.state().cold(&user("eve")).is_some());
+}
+
+#[test]
 fn a_repetition_waits_for_its_run_and_no_message_overtakes_it() {
     let Stored { state, mut disk } = filled(3, 1_000);
     let (bob, mut replica) = (user("bob"), elected(state));
