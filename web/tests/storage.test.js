@@ -110,15 +110,20 @@ browserTest(
     const second = await ann.context().newPage();
     await second.goto(ann.url());
     await ready(second);
+    // A toast disappears after seconds, so the page itself presses its button and records the answer.
     const askForUpdate = async () => {
-      await eventually(async () => {
-        await second.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
-        return second.getByRole("button", { name: "Reload" }).isVisible();
+      await second.waitForFunction(() => {
+        document.dispatchEvent(new Event("visibilitychange"));
+        const reload = document.querySelector(".toast button");
+        if (reload?.textContent !== "Reload") return false;
+        const [toasts, texts] = [reload.closest(".toasts"), (window.toastTexts = [])];
+        new MutationObserver(() => texts.push(toasts.textContent)).observe(toasts, { childList: true });
+        reload.click();
+        return true;
       });
-      await second.getByRole("button", { name: "Reload" }).dispatchEvent("click");
-      await second
-        .getByText("Rookery reloads when your call, recording or upload is over.")
-        .waitFor({ state: "attached" });
+      await second.waitForFunction(() =>
+        window.toastTexts.includes("Rookery reloads when your call, recording or upload is over."),
+      );
     };
     await askForUpdate();
     await ann.getByRole("button", { name: "Send", exact: true }).click();

@@ -45,9 +45,10 @@ async fn delivery_continues_after_the_last_acknowledged_entry() {
     fill(&cluster, &bob, 10).await;
     let mut socket = Socket::login(&cluster.url("b"), &bob.token, "phone").await;
     socket.backlog().await;
-    // The `pong` proves that the node has read the acknowledgement.
     socket.tell("ping", json!({"n": 4})).await;
-    socket.event("pong").await;
+    // This request follows the acknowledgement to the leader. A login elsewhere could overtake it.
+    let list = socket.request("device.list", json!({})).await.unwrap();
+    assert_eq!(list["devices"][0]["acked_n"], 4);
     socket.leave().await;
     // Nodes store acknowledgements with a delay. Without a crash, no entry is repeated.
     let mut socket = Socket::connect(&cluster.url("c")).await;
