@@ -20,9 +20,9 @@ const ABSENT: usize = 2;
 /// Maximum time for a start, and for catching up.
 const PATIENCE: Duration = Duration::from_secs(900);
 /// Free disk space that a run needs, in bytes: a fixed part, and a part for each account.
-const DISK: (f64, f64) = (3.0 * GIB, 24.0 * KIB);
+const DISK: (f64, f64) = (3.0 * GIB, 12.0 * KIB);
 /// Available memory that a run needs, in the same form.
-const MEMORY: (f64, f64) = (2.0 * GIB, 8.0 * KIB);
+const MEMORY: (f64, f64) = (2.0 * GIB, 5.0 * KIB);
 
 /// Measurement with one number of accounts.
 struct Run<'a> {

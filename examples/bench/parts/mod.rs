@@ -43,7 +43,7 @@ pub(crate) enum Part {
     Idle,
     /// Raft entries, written bytes and memory, with mailboxes that have a month of history.
     Aged,
-    /// A million accounts, or those of --accounts. Needs 26 GiB of disk, so --all leaves it out.
+    /// A million accounts, or those of --accounts. Needs 15 GiB of disk, so --all leaves it out.
     Accounts,
     /// CPU time of an idle cluster, before and after traffic between all of 256 shards.
     Shards,
