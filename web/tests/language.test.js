@@ -129,6 +129,8 @@ async function visitMedia(ann) {
   await ann.getByRole("button", { name: phrase("Save") }).waitFor();
   await close(ann);
   await click(ann, "Record a voice message");
+  // The button has no effect until the microphone is open.
+  await ann.locator("compose-box time").filter({ hasText: /[1-9]/ }).waitFor();
   await click(ann, "Pause");
   await ann.getByRole("button", { name: phrase("Listen") }).waitFor();
   await ann.reload();
