@@ -115,7 +115,7 @@ browserTest(
       await second.waitForFunction(() => {
         document.dispatchEvent(new Event("visibilitychange"));
         const reload = document.querySelector(".toast button");
-        if (reload?.textContent !== "Reload") return false;
+        if (reload?.textContent !== "Reload" || !reload.checkVisibility()) return false;
         const [toasts, texts] = [reload.closest(".toasts"), (window.toastTexts = [])];
         new MutationObserver(() => texts.push(toasts.textContent)).observe(toasts, { childList: true });
         reload.click();

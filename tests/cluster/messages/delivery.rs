@@ -46,6 +46,7 @@ async fn delivery_continues_after_the_last_acknowledged_entry() {
     let mut socket = Socket::login(&cluster.url("b"), &bob.token, "phone").await;
     socket.backlog().await;
     socket.tell("ping", json!({"n": 4})).await;
+    socket.event("pong").await;
     // This request follows the acknowledgement to the leader. A login elsewhere could overtake it.
     socket.request("device.list", json!({})).await.unwrap();
     socket.leave().await;
