@@ -172,12 +172,18 @@ impl Mailbox {
         self.user_settings.last_seen == LastSeen::Nobody
     }
 
+    /// Returns whether a user is the owner, or the owner has written to that user.
+    #[must_use]
+    pub fn is_contact(&self, user: &UserId) -> bool {
+        *user == self.owner || self.peer(user).sent > Seq(0)
+    }
+
     /// Returns whether a user may see the owner's presence and last-seen time.
     #[must_use]
     pub fn shows_itself_to(&self, user: &UserId) -> bool {
         let shown = match self.user_settings.last_seen {
             LastSeen::Everyone => true,
-            LastSeen::Contacts => self.peer(user).sent > Seq(0),
+            LastSeen::Contacts => self.is_contact(user),
             LastSeen::Nobody => false,
         };
         *user == self.owner || shown && !self.blocks(user)
