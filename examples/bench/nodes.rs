@@ -328,6 +328,13 @@ impl Nodes {
     }
 }
 
+/// Returns an access token for a user, valid for a day.
+pub(crate) fn token(user: &str) -> anyhow::Result<String> {
+    let (tokens, user) =
+        (rookery::auth::Tokens::new(SECRET, NAME), actors::ids::UserId::parse(user)?);
+    Ok(tokens.issue(&user, Duration::from_secs(86_400))?.token)
+}
+
 /// Returns the CPU time of a process so far.
 pub(crate) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;

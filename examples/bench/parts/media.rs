@@ -1,7 +1,6 @@
 //! Files: throughput of uploads and downloads, and their effect on messages.
 
 use std::convert::Infallible;
-use std::time::Duration;
 
 use actors::clock;
 use anyhow::Context;
@@ -16,7 +15,7 @@ use crate::Stage;
 use crate::figures::{Columns, Figure, Found, Goal, short};
 use crate::generator::{number, report};
 use crate::nginx::Nginx;
-use crate::nodes::{NAME, Nodes, SECRET};
+use crate::nodes::{Nodes, token};
 
 const MIB: usize = 1 << 20;
 /// Size of the measured file in MiB.
@@ -51,9 +50,7 @@ impl File {
 impl Server {
     /// Returns the media service of the first node.
     async fn of(nodes: &Nodes, user: &str) -> anyhow::Result<Self> {
-        let tokens = rookery::auth::Tokens::new(SECRET, NAME);
-        let user = actors::ids::UserId::parse(user).context("invalid name")?;
-        let token = tokens.issue(&user, Duration::from_secs(86_400)).context("no token")?.token;
+        let token = token(user)?;
         let urls = nodes.urls();
         let url = urls.split(',').next().unwrap_or_default();
         let call = rookery::client::http::call::<Value>;

@@ -8,6 +8,7 @@ mod connections;
 mod directory;
 mod failures;
 mod file_step_costs;
+mod greed;
 mod kernel_events;
 mod machine_limits;
 mod media;
@@ -53,6 +54,8 @@ pub(crate) enum Part {
     Baseline,
     /// Logins, and 10,000 clients that reconnect at once.
     Storm,
+    /// Delivery times beside an account that floods all nodes.
+    Greed,
     /// Search for people among 100,000 accounts.
     Directory,
     /// Loss of a node under load.
@@ -71,7 +74,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// Parts of `--all`, in the order of measurement.
-    pub(crate) const ALL: [Self; 17] = [
+    pub(crate) const ALL: [Self; 18] = [
         Self::Throughput,
         Self::Latency,
         Self::Offline,
@@ -83,6 +86,7 @@ impl Part {
         Self::Shards,
         Self::Lanes,
         Self::Storm,
+        Self::Greed,
         Self::Directory,
         Self::Failover,
         Self::Restart,
@@ -110,6 +114,7 @@ impl Part {
             Self::Lanes => "Lanes",
             Self::Baseline => "Comparison with another version",
             Self::Storm => "Logins and reconnect storm",
+            Self::Greed => "A greedy account",
             Self::Directory => "Directory",
             Self::Failover => "Loss of a node",
             Self::Restart => "Rolling restart",
@@ -193,6 +198,11 @@ impl Part {
                  resume and catch up. *Storm*: all users are disconnected at once and reconnect\n\
                  at once."
             }
+            Self::Greed => {
+                "50 pairs send at a fixed rate. The greedy account has two sockets on each node,\n\
+                 with 64 unanswered requests each: messages of 32,000 bytes and of one, new groups\n\
+                 and signals. It ignores refusals, and shares the cores with the nodes."
+            }
             Self::Directory => {
                 "One node with 100,000 accounts, or 5,000 with `--quick`. It restarts before the\n\
                  searches, so the mailboxes are on disk. Each time is the median of 50 requests\n\
@@ -250,6 +260,7 @@ impl Part {
             Self::Lanes => variants::lanes(stage).await,
             Self::Baseline => variants::baseline(stage).await,
             Self::Storm => failures::storm(stage).await,
+            Self::Greed => greed::greed(stage).await,
             Self::Directory => directory::directory(stage).await,
             Self::Failover => failures::failover(stage).await,
             Self::Restart => failures::restart(stage).await,

@@ -72,10 +72,10 @@ async fn no_message_is_lost_duplicated_or_reordered_under_faults() {
 #[tokio::test]
 async fn a_backup_under_traffic_has_each_confirmed_message_and_file() {
     let (dir, plan) = plan("a_backup");
-    let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Backup]);
-    let plan = Plan { users: 30, rate: 100, group_size: 10, lasts, faults_min: 1, faults, ..plan };
+    let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Greed, Fault::Backup]);
+    let plan = Plan { users: 30, rate: 100, group_size: 10, lasts, faults_min: 2, faults, ..plan };
     let (faults, counts) = clean(dir, plan).await;
-    assert!(faults == 1 && counts.acknowledged >= 200, "too few messages: {counts:?}");
+    assert!(faults == 2 && counts.acknowledged >= 200, "too few messages: {counts:?}");
 }
 
 #[tokio::test]

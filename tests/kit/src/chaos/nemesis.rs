@@ -3,6 +3,7 @@
 //! Waits after each fault until the cluster is healthy, and records both moments in the history.
 
 mod backup;
+mod greed;
 mod maintenance;
 mod membership;
 mod operator;
@@ -74,6 +75,8 @@ pub enum Fault {
     WrongClock,
     /// Empties a running node as an operator does, and takes this back.
     Drain,
+    /// Lets one account flood all nodes.
+    Greed,
     /// Restarts each node with a newer version, and lets the level rise. Happens once in a run.
     Upgrade,
     /// Stops all nodes, saves an archive, deletes all data, and restores it.
@@ -89,7 +92,7 @@ pub enum Fault {
 }
 
 /// All kinds of fault.
-pub const FAULTS: [Fault; 28] = [
+pub const FAULTS: [Fault; 29] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -112,6 +115,7 @@ pub const FAULTS: [Fault; 28] = [
     Fault::OldCopy,
     Fault::WrongClock,
     Fault::Drain,
+    Fault::Greed,
     Fault::Upgrade,
     Fault::Join,
     Fault::Backup,
@@ -154,6 +158,7 @@ impl Fault {
             Self::OldCopy => "old_copy",
             Self::WrongClock => "wrong_clock",
             Self::Drain => "drain",
+            Self::Greed => "greed",
             Self::Upgrade => "upgrade",
             Self::Restore => "restore",
             Self::Backup => "backup",
@@ -233,6 +238,7 @@ impl Nemesis {
                 self.small_disk.is_some() && members.contains(&cluster.last_original())
             }
             Fault::FewThreads => self.limits_threads,
+            Fault::Greed => cluster.is_upgraded(),
             Fault::Upgrade => !cluster.is_upgraded(),
             Fault::Join | Fault::Replace => cluster.is_upgraded() && !cluster.spares().is_empty(),
             Fault::Leave => cluster.is_upgraded() && members.len() > COPIES,
@@ -289,7 +295,7 @@ impl Nemesis {
         match fault {
             Fault::KillMajority => (0..=count / 2).map(after).collect(),
             Fault::KillAll | Fault::Roll | Fault::Upgrade | Fault::Restore => members,
-            Fault::Storm => Vec::new(),
+            Fault::Storm | Fault::Greed => Vec::new(),
             Fault::CutOneWay => vec![after(0), after(distance)],
             Fault::FullDisk => vec![cluster.last_original()],
             Fault::Join => vec![spare()],
@@ -362,6 +368,7 @@ impl Nemesis {
             Fault::OldCopy => self.old_copy(cluster, index, span).await,
             Fault::WrongClock => self.wrong_clock(cluster, index, span).await,
             Fault::Drain => drain(cluster, index, span).await,
+            Fault::Greed => self.greed(cluster, 2 * span).await,
             Fault::Upgrade => upgrade(cluster).await,
             Fault::Restore => self.restore(cluster).await,
             Fault::Backup => self.backup(cluster, index, span).await,

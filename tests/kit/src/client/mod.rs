@@ -1,6 +1,7 @@
 //! Test clients: plain sockets and HTTP requests, independent of the project's client library, and
 //! mocks of the servers that a node calls.
 
+pub mod greedy_account;
 pub mod mock_server;
 pub mod schema_check;
 pub mod signer;
