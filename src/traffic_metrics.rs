@@ -23,6 +23,11 @@ pub(crate) fn answered(refused: Option<Code>, took: Duration) {
     }
 }
 
+/// Counts a request that was refused because of this limit.
+pub(crate) fn limit_reached(limit: &'static str) {
+    metrics::counter!("rookery_limit_refusals_total", "limit" => limit).increment(1);
+}
+
 /// Returns the number of accepted messages since the start, and the sum of their times.
 pub(crate) fn accepted() -> (u64, Duration) {
     let [count, micros] = ACCEPTED.each_ref().map(|total| total.load(Ordering::Relaxed));

@@ -9,6 +9,7 @@ pub mod group;
 pub mod history;
 pub mod invitation;
 pub mod keys;
+mod limit;
 pub mod people;
 mod refusal;
 pub mod sign_in;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 pub use content::{Content, Extra, TTL_S};
 pub use entry::{Entry, EntryKind, REFERENCES_MAX};
 pub use erasure::ErasureTarget;
+pub use limit::Limit;
 pub use refusal::Refusal;
 
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};

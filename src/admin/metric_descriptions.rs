@@ -31,6 +31,7 @@ const ALL: &[(&str, &str)] = &[
     ),
     ("rookery_journal_write_seconds", "Duration of a journal write with its flush."),
     ("rookery_level", "Lowest level of the shards on this node."),
+    ("rookery_limit_refusals_total", "Requests refused because a share was used up."),
     ("rookery_link_reaped_total", "Times at which a silent node was disconnected."),
     ("rookery_link_rtt_seconds", "Round trip time to another node."),
     ("rookery_link_too_long_total", "Dropped packets that were too long. Above 0, report a bug."),

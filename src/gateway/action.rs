@@ -57,6 +57,16 @@ pub(super) fn done(id: Option<Box<str>>, actions: &mut Vec<Action>) {
     }
 }
 
+impl Action {
+    /// Returns the name of the limit because of which this action refuses a request.
+    pub(super) const fn limit(&self) -> Option<&'static str> {
+        match self {
+            Self::Tell(Outgoing::Err { error, .. }) => error.limit,
+            _ => None,
+        }
+    }
+}
+
 pub(super) fn refuse(re: Option<Box<str>>, error: Error) -> Action {
     Action::Tell(Outgoing::Err { re, error })
 }

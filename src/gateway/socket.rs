@@ -328,6 +328,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
             let (mut links, mut checked) = (Vec::new(), Vec::new());
             for action in queue.drain(..) {
                 audit_events::record(&action);
+                action.limit().into_iter().for_each(traffic_metrics::limit_reached);
                 match action {
                     Action::Tell(outgoing) => outgoings.said.push(outgoing),
                     Action::LookUp(request, users) => guard.look_up(request, users),

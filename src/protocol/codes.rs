@@ -126,6 +126,8 @@ impl From<Refusal> for Code {
                 Self::Conflict
             }
             Refusal::MailboxFull => Self::MailboxFull,
+            Refusal::Limit(limit) if limit.retry() => Self::MailboxFull,
+            Refusal::Limit(_) => Self::TooLarge,
             Refusal::Gone => Self::Gone,
             Refusal::TooManyDevices
             | Refusal::NotAMember

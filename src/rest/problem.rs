@@ -13,6 +13,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::auth::{NotAdmitted, NotRenewed, PasswordRefused, SigningFailed, TokenRefused};
+use crate::traffic_metrics;
 
 pub use crate::protocol::codes::Code;
 
@@ -44,6 +45,7 @@ pub struct Problem {
     detail: Cow<'static, str>,
     field: Option<&'static str>,
     reason: Option<Reason>,
+    limit: Option<&'static str>,
     retry_after: Option<Duration>,
     challenge: Option<&'static str>,
 }
@@ -66,6 +68,7 @@ impl Problem {
             detail: detail.into(),
             field: None,
             reason: None,
+            limit: None,
             retry_after: None,
             challenge: matches!(code, Code::Unauthenticated).then_some("Bearer"),
         }
@@ -93,6 +96,12 @@ impl Problem {
     /// Adds the reason for which a link or a passkey was refused.
     pub(super) fn because(self, reason: &'static str) -> Self {
         Self { reason: Some(Reason(reason)), ..self }
+    }
+
+    /// Adds the name of the limit that was reached. The answer counts in the metric of that limit.
+    #[must_use]
+    pub fn limit(self, limit: &'static str) -> Self {
+        Self { limit: Some(limit), ..self }
     }
 
     /// Adds the time after which a retry can succeed.
@@ -141,6 +150,10 @@ pub(super) struct Body<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     reason: Option<&'static str>,
+    /// Name of the limit that was reached, such as `stored_bytes`. Missing in other errors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    limit: Option<&'static str>,
     /// Id of the request in the server's log, the same as in the header `X-Request-Id`.
     // The middleware `request_context` adds the request id.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -150,6 +163,9 @@ pub(super) struct Body<'a> {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
+        if let Some(limit) = self.limit {
+            traffic_metrics::limit_reached(limit);
+        }
         let body = Body {
             r#type: "about:blank",
             title: self.status.canonical_reason().unwrap_or("Error"),
@@ -160,6 +176,7 @@ impl IntoResponse for Problem {
             retry_after_ms: self.retry_after.map(millis),
             field: self.field,
             reason: self.reason.map(|reason| reason.0),
+            limit: self.limit,
             request_id: None,
         };
         let json = serde_json::to_vec(&body).unwrap_or_default();
@@ -194,10 +211,12 @@ impl From<Refusal> for Problem {
         let wait_s = match refusal {
             Refusal::SignIn(refused) => return refused.into(),
             Refusal::MailboxFull | Refusal::Upgrading => Some(60),
+            Refusal::Limit(limit) if limit.retry() => Some(60),
             Refusal::Unavailable | Refusal::Overloaded => Some(1),
             _ => None,
         };
         let mut problem = Self::new(refusal.into(), refusal.to_string());
+        problem.limit = refusal.limit();
         if refusal == Refusal::Revoked {
             problem.challenge =
                 Some("Bearer error=\"invalid_token\", error_description=\"revoked\"");
@@ -211,7 +230,8 @@ impl From<Refusal> for Problem {
 
 impl From<Refused> for Problem {
     fn from(refused: Refused) -> Self {
-        let problem = Self::new(refused.into(), refused.to_string());
+        let limit = Refusal::SignIn(refused).limit();
+        let problem = Self { limit, ..Self::new(refused.into(), refused.to_string()) };
         match refused {
             Refused::UnknownLink => problem.because("unknown"),
             Refused::UsedLink => problem.because("used"),

@@ -19,3 +19,4 @@ mod faults;
 mod files;
 mod messages;
 mod operations;
+mod shares;

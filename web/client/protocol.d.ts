@@ -533,6 +533,8 @@ export type RemoveDeviceRequest = {
 export type RequestError = {
   /** Machine-readable reason. */
   code: ErrorCode;
+  /** Name of the limit that was reached, such as `stored_bytes`. Missing in other errors. */
+  limit?: string;
   /** Explanation for developers. With the code `bad_request`, the text begins with the name of the wrong field. */
   message: string;
   /** Whether the same request can succeed later. */
@@ -1210,6 +1212,8 @@ export type Problem = {
   detail: string;
   /** Name of the wrong field, parameter or header. Missing if the error concerns none. */
   field?: string;
+  /** Name of the limit that was reached, such as `stored_bytes`. Missing in other errors. */
+  limit?: string;
   /** Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or `invalid`. Missing in other errors. */
   reason?: string;
   /** Id of the request in the server's log, the same as in the header `X-Request-Id`. */

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::sign_in;
+use super::{Limit, sign_in};
 
 /// Reason for which a request to a mailbox was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -90,6 +90,9 @@ pub enum Refusal {
     /// A link or a passkey was refused. Since level 3.
     #[error(transparent)]
     SignIn(#[from] sign_in::Refused),
+    /// A share of the account is used up. Since level 3.
+    #[error(transparent)]
+    Limit(#[from] Limit),
 }
 
 impl Refusal {
@@ -97,5 +100,22 @@ impl Refusal {
     #[must_use]
     pub const fn retry(self) -> bool {
         matches!(self, Self::MailboxFull | Self::Unavailable | Self::Overloaded | Self::Upgrading)
+            || matches!(self, Self::Limit(limit) if limit.retry())
+    }
+
+    /// Returns the name of the limit that was reached, for errors and metrics.
+    #[must_use]
+    pub const fn limit(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Limit(limit) => limit.name(),
+            Self::MailboxFull => "mailbox",
+            Self::TooManyDevices => "devices",
+            Self::GroupFull => "group_members",
+            Self::TooManyBlocked => "blocked_users",
+            Self::ChainFull => "device_chain",
+            Self::SignIn(sign_in::Refused::TooManyInvitations) => "invitations",
+            Self::SignIn(sign_in::Refused::TooManyPasskeys) => "passkeys",
+            _ => return None,
+        })
     }
 }

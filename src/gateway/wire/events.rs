@@ -319,13 +319,7 @@ impl Encoder<'_> {
             None => frame.null(),
         }
         frame.key("err");
-        frame.map(3 + usize::from(error.retry_after_ms.is_some()));
-        frame.key("code").text(error.code.as_str());
-        frame.key("message").text(&error.message);
-        frame.key("retry").flag(error.code.retry());
-        if let Some(after) = error.retry_after_ms {
-            frame.key("retry_after_ms").number(after);
-        }
+        error.write(&mut frame);
         finish(frame)
     }
 

@@ -76,19 +76,36 @@ pub struct Error {
     pub message: Cow<'static, str>,
     /// Time to wait before a retry, in milliseconds.
     pub retry_after_ms: Option<u64>,
+    /// Name of the limit that was reached.
+    pub limit: Option<&'static str>,
 }
 
 impl Error {
     /// Creates an error without a retry time.
     #[must_use]
     pub fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Self {
-        Self { code, message: message.into(), retry_after_ms: None }
+        Self { code, message: message.into(), retry_after_ms: None, limit: None }
     }
 
     /// Creates a `rate_limited` error with a retry time.
     #[must_use]
     pub fn too_fast(message: &'static str, wait: Duration) -> Self {
         Self { retry_after_ms: Some(millis(wait).max(1)), ..Self::new(Code::RateLimited, message) }
+    }
+
+    fn write(&self, frame: &mut writer::Writer) {
+        let optional =
+            usize::from(self.retry_after_ms.is_some()) + usize::from(self.limit.is_some());
+        frame.map(3 + optional);
+        frame.key("code").text(self.code.as_str());
+        frame.key("message").text(&self.message);
+        frame.key("retry").flag(self.code.retry());
+        if let Some(after) = self.retry_after_ms {
+            frame.key("retry_after_ms").number(after);
+        }
+        if let Some(limit) = self.limit {
+            frame.key("limit").text(limit);
+        }
     }
 }
 
@@ -99,7 +116,8 @@ impl From<Refusal> for Error {
             Refusal::Upgrading => Some(60_000),
             _ => None,
         };
-        Self { retry_after_ms, ..Self::new(refusal.into(), refusal.to_string()) }
+        let limit = refusal.limit();
+        Self { retry_after_ms, limit, ..Self::new(refusal.into(), refusal.to_string()) }
     }
 }
 

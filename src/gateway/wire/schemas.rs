@@ -462,6 +462,9 @@ pub(crate) struct RequestError {
     /// Time to wait before a retry, in milliseconds. Missing if no time is known.
     #[schema(nullable = false)]
     retry_after_ms: Option<u64>,
+    /// Name of the limit that was reached, such as `stored_bytes`. Missing in other errors.
+    #[schema(nullable = false)]
+    limit: Option<String>,
 }
 
 /// Schema of the field `err` of a reply.

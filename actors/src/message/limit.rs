@@ -1,0 +1,48 @@
+//! Limits: the shares of an account that a shard leader can find used up. Since level 3.
+
+use serde::{Deserialize, Serialize};
+
+/// Share of an account that is used up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Limit {
+    /// Storage of the account, at a message. The message can wait in the client's outbox.
+    #[error(
+        "your account has used up its storage; wait until old messages are deleted, or ask the \
+         operator to raise mailbox.stored_max_mib"
+    )]
+    StoredMessages,
+    /// Storage of the account, at a change of a group. Clients must not wait for it.
+    #[error("{}", Self::StoredMessages)]
+    StoredChanges,
+    /// Room for this stranger, or for all strangers, in the recipient's mailbox.
+    #[error("the recipient's mailbox is full for senders who are no contacts; try again later")]
+    StrangerShare,
+    /// Groups that the account has created or joined.
+    #[error(
+        "you have created or joined too many groups lately; wait, or ask the operator to raise \
+         mailbox.groups_max"
+    )]
+    Groups,
+    /// Groups to which others have added a user.
+    #[error("this user was added to too many groups; send the link of the group instead")]
+    Memberships,
+}
+
+impl Limit {
+    /// Returns the name in errors and metrics.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::StoredMessages | Self::StoredChanges => "stored_bytes",
+            Self::StrangerShare => "stranger_share",
+            Self::Groups => "groups",
+            Self::Memberships => "memberships",
+        }
+    }
+
+    /// Returns whether clients should repeat the request.
+    #[must_use]
+    pub const fn retry(self) -> bool {
+        matches!(self, Self::StoredMessages | Self::StrangerShare)
+    }
+}
