@@ -150,11 +150,16 @@ pub struct Mailbox {
     /// Time within which authors can erase a message for everyone.
     #[serde(rename = "erase_hours", deserialize_with = "units::hours")]
     pub erase_within: Duration,
-    /// Maximum number of undelivered entries in one mailbox, without group messages.
+    /// Maximum number of undelivered direct messages in one mailbox.
     pub entries_max: u32,
-    /// Maximum size of the undelivered entries in one mailbox, in bytes.
+    /// Maximum size of these messages, in bytes.
     #[serde(rename = "bytes_max_mib", deserialize_with = "units::mebibytes")]
     pub bytes_max: u64,
+    /// Maximum storage of one account, in bytes. 0 stands for 32 times `bytes_max`.
+    #[serde(rename = "stored_max_mib", deserialize_with = "units::mebibytes")]
+    pub stored_max: u64,
+    /// Maximum number of groups that an account has lately created or joined, or was added to.
+    pub groups_max: u32,
 }
 
 impl Default for Mailbox {
@@ -165,6 +170,8 @@ impl Default for Mailbox {
             erase_within: Duration::from_secs(48 * units::HOUR),
             entries_max: 20_000,
             bytes_max: 64 << 20,
+            stored_max: 0,
+            groups_max: 2_000,
         }
     }
 }

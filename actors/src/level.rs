@@ -60,6 +60,7 @@
 //!
 //! **Level 3** gives each device a long-lived key package.
 //! Each shard stores a [directory](crate::directory) of its accounts.
+//! Mailboxes count the storage of accounts and the room of strangers (`mailbox/shares/mod.rs`).
 //! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).
 //! Name records store the readable names of an external issuer's users.
 //! The cluster map can have zones (`map/encoding.rs`).

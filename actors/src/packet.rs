@@ -12,6 +12,7 @@ mod heartbeat;
 mod presence;
 mod profiles;
 mod questions;
+mod reservation;
 mod signal;
 
 pub use entry_fan_out::Push;
@@ -21,6 +22,7 @@ pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
 pub use questions::{Answer, Question, Requester};
+pub use reservation::{Cost, GroupClaim, GroupClaimKind, MessageClaim, Reserved, Verdict};
 pub use signal::Signal;
 
 use bytes::Bytes;

@@ -189,10 +189,10 @@ fn session() -> Session {
 fn no_cids(out: &[Output]) -> Option<ShardEvent> {
     out.iter().find_map(|output| match output {
         Output::LeaderRequest(LeaderRequest {
-            ask: ShardRequest::Question { request, question: Question::Cids { uses, .. } },
+            ask: ShardRequest::Question { request, question: Question::Reserve { claims, .. } },
             ..
         }) => {
-            let answer = Answer::Cids { taken: vec![false; uses.len()], all: Some(Vec::new()) };
+            let answer = Answer::Cids { taken: vec![false; claims.len()], all: Some(Vec::new()) };
             Some(ShardEvent::Answer { request: *request, answer: Ok(answer) })
         }
         _ => None,

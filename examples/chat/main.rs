@@ -414,7 +414,8 @@ impl Chat {
             Some(fault) if fault.code == "unavailable" => {
                 "the cluster cannot store messages at the moment".to_owned()
             }
-            Some(fault) if fault.code == "mailbox_full" => {
+            // The own storage has the same code.
+            Some(fault) if fault.code == "mailbox_full" && fault.message.contains("recipient") => {
                 let whose = self.conversation.peer().unwrap_or("a member");
                 format!("the mailbox of {whose} is full")
             }

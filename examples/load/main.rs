@@ -34,7 +34,7 @@ use std::time::Duration;
 use clap::Parser;
 use futures_util::future::{join_all, try_join_all};
 use hyper::Method;
-use rookery_client::{Connection, Event, Happened, http};
+use rookery_client::{Connection, Event, Happened, Letter, http};
 use tokio::task::{JoinSet, LocalSet};
 
 use self::sender::Sender;
@@ -277,12 +277,12 @@ async fn marks(clients: Rc<Clients>) {
 
 /// Lets the senders send, and waits until the receivers have all messages.
 async fn pairs(clients: &Rc<Clients>) -> anyhow::Result<()> {
-    let mut receivers = receivers(clients).await?;
     let senders = (0..clients.arguments.pairs).map(|i| {
         let clients = Rc::clone(clients);
         async move { clients.ready(&sender_name(&clients.run, i), 2 * i, "sender").await }
     });
     let senders = try_join_all(senders).await?;
+    let mut receivers = receivers(clients).await?;
     let readers = match clients.arguments.pages {
         Some(_) => Some(history_readers::prepare(clients).await?),
         None => None,
@@ -315,6 +315,7 @@ async fn receivers(clients: &Rc<Clients>) -> anyhow::Result<JoinSet<()>> {
     });
     for (i, mut connection) in try_join_all(connections).await?.into_iter().enumerate() {
         if clients.arguments.offline {
+            greet(clients, i, &mut connection).await?;
             connection.shut();
             while connection.step().await.is_some() {}
         } else {
@@ -322,6 +323,19 @@ async fn receivers(clients: &Rc<Clients>) -> anyhow::Result<JoinSet<()>> {
         }
     }
     Ok(tasks)
+}
+
+/// Makes the sender of a pair a contact of its receiver. A stranger gets only a part of a mailbox.
+async fn greet(clients: &Clients, pair: usize, receiver: &mut Connection) -> anyhow::Result<()> {
+    let to = format!("u:{}", sender_name(&clients.run, pair));
+    receiver.send(Letter::text(&to, format!("{}-hello", clients.salt), "hello"))?;
+    while let Some(happened) = receiver.step().await {
+        if let Happened::Answered { result, .. } = happened {
+            result?;
+            break;
+        }
+    }
+    Ok(())
 }
 
 fn drainers(clients: &Rc<Clients>) -> JoinSet<()> {

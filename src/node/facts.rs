@@ -20,6 +20,8 @@ pub(super) fn of(config: &Config) -> Facts {
         .with(facts::DURABILITY, &durability.to_owned())
         .with(facts::ENTRIES_MAX, &u64::from(config.mailbox.entries_max))
         .with(facts::BYTES_MAX, &config.mailbox.bytes_max)
+        .with(facts::STORED_MAX, &config.mailbox.stored_max)
+        .with(facts::GROUPS_MAX, &u64::from(config.mailbox.groups_max))
         .with(facts::TICK, &millis(config.raft.tick))
         .with(facts::ELECTION_TICKS, &u64::from(config.raft.election_ticks))
         .with(facts::HEARTBEAT_TICKS, &u64::from(config.raft.heartbeat_ticks))

@@ -54,12 +54,7 @@ pub(super) fn of(
             ..Pace::default()
         },
         tick: config.raft.tick,
-        quota: Quota {
-            entries_max: u64::from(config.mailbox.entries_max),
-            bytes_max: config.mailbox.bytes_max,
-            erase_within: config.mailbox.erase_within,
-            ..Quota::default()
-        },
+        quota: quota(config),
         policy: Policy { expiry: config.mailbox.expiry, history: config.mailbox.history },
         large_group: LARGE_GROUP,
         limits: UserLimits { window, ..UserLimits::default() },
@@ -89,5 +84,19 @@ pub(super) fn of(
             suspect: config.link.suspect,
             ..Timing::default()
         },
+    }
+}
+
+fn quota(Config { mailbox, .. }: &Config) -> Quota {
+    Quota {
+        entries_max: mailbox.entries_max.into(),
+        bytes_max: mailbox.bytes_max,
+        stored_max: match mailbox.stored_max {
+            0 => 32 * mailbox.bytes_max,
+            bytes => bytes,
+        },
+        groups_max: mailbox.groups_max.into(),
+        erase_within: mailbox.erase_within,
+        ..Quota::default()
     }
 }

@@ -12,7 +12,7 @@ use actors::ids::{GroupId, UserId};
 use actors::message::Refusal;
 use actors::message::group::{Call, Info, MEMBERS_MAX, Posters, TEXT_BYTES_MAX, TITLE_BYTES_MAX};
 use actors::message::people::is_visible;
-use actors::packet::{Answer, Question};
+use actors::packet::{Answer, GroupClaim, Question};
 use actors::router::ProfilePurpose;
 use axum::Json;
 use axum::body::Body;
@@ -283,7 +283,7 @@ pub(super) async fn add(
         ("user" = User, Path, description = "Name of the user to remove.", example = "carol"),
     ),
     responses((status = 200, description = "The user is not a member of the group.", body = EmptyResponse)),
-    extensions(("x-codes" = json!(["not_found", "forbidden"]))),
+    extensions(("x-codes" = json!(["not_found", "forbidden", "too_large"]))),
 )]
 pub(super) async fn remove(
     State(rest): State<Arc<Rest>>,
@@ -311,7 +311,7 @@ pub(super) async fn remove(
     ),
     request_body(content = SetMemberRoleRequest, example = json!({"role": "admin"})),
     responses((status = 200, description = "The member has the role.", body = EmptyResponse)),
-    extensions(("x-codes" = json!(["not_found", "forbidden", "conflict"]))),
+    extensions(("x-codes" = json!(["not_found", "forbidden", "conflict", "too_large"]))),
 )]
 pub(super) async fn set_role(
     State(rest): State<Arc<Rest>>,
@@ -354,8 +354,20 @@ pub(super) async fn leave(
 }
 
 async fn ask(rest: &Rest, group: &GroupId, by: UserId, call: Call) -> Result<Response, Problem> {
+    reserve(rest, group, &by, &call).await?;
     question(rest, group, Question::Group { by, call: Box::new(call) }).await?;
     Ok(Json(EmptyResponse {}).into_response())
+}
+
+/// Reserves the storage for a user's command to a group.
+pub(super) async fn reserve(
+    rest: &Rest,
+    group: &GroupId,
+    by: &UserId,
+    call: &Call,
+) -> Result<(), Problem> {
+    rest.backend.ask(by, GroupClaim::question(group, call), rest.timeout).await?;
+    Ok(())
 }
 
 async fn question(rest: &Rest, group: &GroupId, question: Question) -> Result<Answer, Problem> {

@@ -192,6 +192,11 @@ async fn create_for(
             false => group_of_operators(&group)?,
         };
         if invitation.groups.iter().all(|(known, _)| *known != group.0) {
+            if owner.is_user() {
+                // The inviter pays for the additions, and a registration must not fail for that.
+                let addition = actors::message::group::Call::Add(Vec::new());
+                groups::reserve(rest, &group.0, owner, &addition).await?;
+            }
             invitation.groups.push(group);
         }
     }

@@ -52,6 +52,10 @@ pub const DURABILITY: Field<String> = Field::new(12);
 pub const ENTRIES_MAX: Field<u64> = Field::new(13);
 /// Maximum size of the undelivered entries in a mailbox, in bytes.
 pub const BYTES_MAX: Field<u64> = Field::new(14);
+/// Maximum storage of an account in bytes, or 0 for the default.
+pub const STORED_MAX: Field<u64> = Field::new(31);
+/// Maximum number of new groups of an account.
+pub const GROUPS_MAX: Field<u64> = Field::new(32);
 /// Length of a Raft tick, in milliseconds.
 pub const TICK: Field<u64> = Field::new(15);
 /// Minimum number of ticks without a heartbeat before an election.

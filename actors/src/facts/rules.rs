@@ -109,6 +109,20 @@ const SETTINGS: &[Setting] = &[
         "the limit of a mailbox depends on the node that leads its shard",
     ),
     setting(
+        &super::STORED_MAX,
+        "mailbox.stored_max_mib",
+        Kind::MiB,
+        WARNS,
+        "the limit of an account depends on the node that leads its shard",
+    ),
+    setting(
+        &super::GROUPS_MAX,
+        "mailbox.groups_max",
+        Kind::Number,
+        WARNS,
+        "the limit of an account depends on the node that leads its shard",
+    ),
+    setting(
         &super::DURABILITY,
         "storage.durability",
         Kind::Text,

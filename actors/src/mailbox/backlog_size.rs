@@ -1,4 +1,5 @@
 //! Backlog size: the number of bytes in the undelivered entries of a log, for the mailbox's quota.
+//! From level 3 on, `shares` counts instead.
 
 use serde::{Deserialize, Serialize};
 

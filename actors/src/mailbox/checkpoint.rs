@@ -47,6 +47,7 @@ use super::log::SealedRun;
 use super::password::Password;
 use super::peer_counters::Peers;
 use super::rules::Mailbox;
+use super::shares::Shares;
 use super::time_index::TimeIndex;
 use crate::codec::{self, BadBytes};
 use crate::group::{AccessRules, Group};
@@ -212,6 +213,7 @@ pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> C
     writer.rows(List::Erasures, erasures.first(), |start| erasures.from(start));
     if level >= LISTS_LEVEL {
         save_queues(mailbox, &mut writer);
+        save_shares(mailbox, &mut writer);
         paged_lists::save_summaries(mailbox, &mut writer);
     }
     let (lists, mut changes) = writer.finish();
@@ -231,6 +233,14 @@ fn save_queues(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
     writer.queue(List::Arrived, &mut mailbox.arrived.0);
     writer.queue(List::Settled, &mut mailbox.settled.0);
     writer.queue(List::Backlog, &mut mailbox.backlog.steps);
+}
+
+fn save_shares(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
+    let mut unused = Shares::default();
+    let shares = mailbox.shares.used().unwrap_or(&mut unused);
+    writer.queue(List::Waiting, &mut shares.waiting.steps);
+    writer.queue(List::Usage, &mut shares.usage.0);
+    writer.queue(List::Additions, &mut shares.additions);
 }
 
 fn save_head(
@@ -385,6 +395,9 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     // Without these parts, states of level 1 keep their hash.
     if *mailbox.access() != Access::new() {
         codec::append(&mut bytes, mailbox.access());
+    }
+    if !mailbox.shares.is_unused() {
+        codec::append(&mut bytes, &*mailbox.shares);
     }
     let group_access = group_access(mailbox);
     if group_access != AccessRules::default() {

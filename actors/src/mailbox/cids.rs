@@ -73,8 +73,17 @@ impl Cids {
     /// Returns whether the `cid` already belongs to a different message.
     #[must_use]
     pub fn clash(&self, cid: CidUse, now: Now) -> bool {
-        let known = self.find(cid).filter(|row| row.at.after(now.policy.expiry) > now.cautious);
-        known.is_some_and(|row| row.cid.clashes(cid))
+        self.unexpired(cid, now).is_some_and(|row| row.cid.clashes(cid))
+    }
+
+    /// Returns whether this message is stored, so that its recipient recognises a retry.
+    #[must_use]
+    pub fn is_stored(&self, cid: CidUse, now: Now) -> bool {
+        self.unexpired(cid, now).is_some_and(|row| row.cid == cid)
+    }
+
+    fn unexpired(&self, cid: CidUse, now: Now) -> Option<&Row> {
+        self.find(cid).filter(|row| row.at.after(now.policy.expiry) > now.cautious)
     }
 
     /// Returns the short hashes of all `cid`s, or `None` if there are more than `max`.

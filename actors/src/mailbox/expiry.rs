@@ -9,7 +9,8 @@ use crate::ids::{Number, Timestamp};
 use crate::packet::EnvelopeKind;
 
 impl Policy {
-    fn history_of_references(self) -> Duration {
+    /// Returns the longest time for which a mailbox keeps a message, or a reference to it.
+    pub(super) fn history_of_references(self) -> Duration {
         const CLOCKS_APART: Duration = Duration::from_secs(86_400);
         let span = self.expiry.saturating_mul(2).saturating_add(self.history);
         to_the_end_of(span).saturating_add(CLOCKS_APART)
@@ -121,7 +122,7 @@ impl Mailbox {
         }
         self.drop_entries(n);
         self.delivered = self.delivered.max(n);
-        self.backlog.drop_to(n);
+        self.free_room(n);
         self.memberships.expire_to(n);
         self.forget_gone();
     }

@@ -4,8 +4,7 @@ mod memberships;
 
 use std::sync::Arc;
 
-use memberships::adds_user;
-pub(super) use memberships::{Membership, Memberships};
+pub(super) use memberships::{Membership, Memberships, adds_user};
 
 use super::dedup_ledger::{Ledger, Row};
 use super::rules::{Effect, Fanout, Mailbox, Now};

@@ -22,7 +22,8 @@
 //!
 //! | subject | modules |
 //! |---|---|
-//! | entries and their indexes | `log`, `conversation_index`, `time_index`, `backlog_size` |
+//! | entries and their indexes | `log`, `conversation_index`, `time_index` |
+//! | limits | [`shares`], `backlog_size` |
 //! | repeated messages | `dedup_ledger`, `cids`, `paged_queue` |
 //! | delivery and reading | `devices`, `peer_counters`, `receipts` |
 //! | groups | `groups` |
@@ -65,6 +66,7 @@ mod queries;
 mod receipts;
 pub mod rules;
 pub mod send_queue;
+pub mod shares;
 mod sign_in;
 #[cfg(test)]
 mod tests;

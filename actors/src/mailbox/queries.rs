@@ -6,6 +6,7 @@ use super::key_directory::KeyDirectory;
 use super::log::Log;
 use super::peer_counters::Peer;
 use super::rules::Mailbox;
+use super::shares::Shares;
 use super::sign_in::SignIn;
 use super::user_settings::UserSettings;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, UserId};
@@ -139,6 +140,7 @@ impl Mailbox {
             + self.arrived.weight()
             + self.settled.weight()
             + self.backlog.weight()
+            + self.shares.used_weight(Shares::weight)
             + self.memberships.weight()
             + self.group.as_ref().map_or(0, |group| group.weight())
             + self.user_settings.used_weight(UserSettings::weight)
@@ -163,7 +165,7 @@ impl Mailbox {
     }
 
     /// Returns the approximate size of the undelivered entries in bytes: never too low, and at most
-    /// 16 KiB too high.
+    /// 16 KiB too high. Counts only entries from below level 3.
     #[must_use]
     pub const fn undelivered_bytes(&self) -> u64 {
         self.backlog.bytes()

@@ -127,7 +127,7 @@ impl Mailbox {
             effects.push(receipt(UserId::of_group(group), &self.owner, had));
         });
         self.delivered = n;
-        self.backlog.drop_to(n);
+        self.free_room(n);
     }
 }
 

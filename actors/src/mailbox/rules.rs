@@ -22,6 +22,7 @@ use super::log::Log;
 use super::password::Password;
 use super::peer_counters::Peers;
 use super::push_subscriptions::Subscriptions;
+use super::shares::{Shares, Usage};
 use super::sign_in::SignIn;
 use super::time_index::TimeIndex;
 use super::user_settings::UserSettings;
@@ -144,8 +145,10 @@ pub struct Mailbox {
     pub(super) peers: Peers,
     /// Newest entry that at least one device has acknowledged, together with all entries before it.
     pub(super) delivered: Number,
-    /// Size of the entries after `delivered`.
+    /// Size of the entries after `delivered`, below level 3.
     pub(super) backlog: BacklogSize,
+    /// Counters for the limits of the owner and of senders.
+    pub(super) shares: LazyBox<Shares>,
     /// Times at which entries had been acknowledged by every device.
     pub(super) settled: TimeIndex,
     /// Times at which entries arrived.
@@ -186,6 +189,7 @@ impl Mailbox {
             peers: Peers::default(),
             delivered: Number(0),
             backlog: BacklogSize::default(),
+            shares: LazyBox::default(),
             settled: TimeIndex::default(),
             arrived: TimeIndex::default(),
             log: Log::default(),
@@ -312,6 +316,9 @@ impl Mailbox {
                 self.record(EntryKind::Expired { conv, mid, seq }, now, effects);
             }
             EnvelopeKind::Erased(message) => self.erase_copy(message, now, effects),
+            EnvelopeKind::Charge { bytes, joins, .. } => {
+                self.charge(Usage { bytes, groups: joins.into() }, now);
+            }
         }
     }
 
@@ -332,11 +339,11 @@ impl Mailbox {
         let at = now.time_after(self.log.newest_at());
         let newest_at = self.log.newest_at();
         let mut entry = Entry { n: self.log.head().next(), at, what };
+        self.count_entry(&entry, now);
         // The author's copy of a note to oneself can arrive after the note was erased.
         self.hide_erased(std::slice::from_mut(&mut entry));
         let last = entry.last();
         self.arrived.mark(at, last, now.policy.expiry);
-        self.backlog.push(last, entry.weight());
         self.conversations.push(&entry, newest_at, now.level);
         effects.push(Effect::Logged(entry.clone()));
         self.log.push(entry);

@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::change::{Change, Outcome};
+use super::shares::{InFlight, Proposal, Room};
 use crate::ids::{Conversation, DeviceId, MessageId, Number, Seq, SessionId, UserId};
 use crate::message::{Refusal, Send};
 use crate::packet::{ShardEvent, StreamPosition};
@@ -51,8 +52,9 @@ pub enum Input {
         send: Box<Send>,
         /// Server id for the message, unless the message was stored before.
         mid: MessageId,
-        /// Result of the checks that the shard leader has made before.
-        admission: Result<(), Refusal>,
+        /// Result of the checks that the shard leader has made before, and the room for the
+        /// sender. `None` if the message takes no room.
+        admission: Result<Option<Room>, Refusal>,
     },
     /// A device has received all entries up to `n`.
     Acknowledge {
@@ -135,7 +137,7 @@ enum Admission {
 pub struct SendQueue {
     owner: UserId,
     streams: BTreeMap<SessionId, Stream>,
-    in_flight: BTreeMap<u64, (SessionId, StreamPosition)>,
+    in_flight: InFlight,
     /// Last ticket used.
     tickets: u64,
     handled: u64,
@@ -155,7 +157,7 @@ impl SendQueue {
         Self {
             owner,
             streams: BTreeMap::new(),
-            in_flight: BTreeMap::new(),
+            in_flight: InFlight::NEW,
             tickets: NO_TICKET,
             handled: 0,
             acks: BTreeMap::new(),
@@ -179,7 +181,7 @@ impl SendQueue {
         self.handled += u64::from(input != Input::FlushDue);
         match input {
             Input::Send { session, position, send, mid, admission } => {
-                self.send(session, position, Change::Append { mid, send }, admission, out);
+                self.send(session, position, mid, send, admission, out);
             }
             Input::Acknowledge { device, n, delivers } => {
                 self.acknowledge(device, n);
@@ -209,8 +211,9 @@ impl SendQueue {
         &mut self,
         session: SessionId,
         position: StreamPosition,
-        change: Change,
-        admission: Result<(), Refusal>,
+        mid: MessageId,
+        send: Box<Send>,
+        admission: Result<Option<Room>, Refusal>,
         out: &mut Vec<Output>,
     ) {
         match self.admit(session, position) {
@@ -221,8 +224,12 @@ impl SendQueue {
                 return;
             }
         }
-        let room = self.in_flight.len() < IN_FLIGHT_MAX;
-        let admission = admission.and(if room { Ok(()) } else { Err(Refusal::Overloaded) });
+        let admission = admission.and_then(|room| {
+            if self.in_flight() >= IN_FLIGHT_MAX {
+                return Err(Refusal::Overloaded);
+            }
+            self.in_flight.insert(self.tickets + 1, session, position, &send, room)
+        });
         if let Err(refusal) = admission {
             if refusal.retry() {
                 self.break_stream(session, position.generation);
@@ -231,8 +238,7 @@ impl SendQueue {
             return;
         }
         self.tickets += 1;
-        self.in_flight.insert(self.tickets, (session, position));
-        out.push(Output::Propose { ticket: self.tickets, change });
+        out.push(Output::Propose { ticket: self.tickets, change: Change::Append { mid, send } });
     }
 
     fn admit(&mut self, session: SessionId, position: StreamPosition) -> Admission {
@@ -283,7 +289,7 @@ impl SendQueue {
     }
 
     fn answer(&mut self, ticket: u64, outcome: Outcome, out: &mut Vec<Output>) {
-        let Some((session, position)) = self.in_flight.remove(&ticket) else {
+        let Some(Proposal { session, position, .. }) = self.in_flight.remove(ticket) else {
             return;
         };
         let result = match outcome {
@@ -296,7 +302,7 @@ impl SendQueue {
 
     /// Handles the loss of a proposal. A lost generation is reported with a single `Broken`.
     fn lose(&mut self, ticket: u64, out: &mut Vec<Output>) {
-        let Some((session, position)) = self.in_flight.remove(&ticket) else {
+        let Some(Proposal { session, position, .. }) = self.in_flight.remove(ticket) else {
             return;
         };
         if position.generation == 0 {
@@ -366,7 +372,7 @@ impl SendQueue {
     /// or read.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.in_flight.is_empty() && !self.has_pending()
+        self.in_flight() == 0 && !self.has_pending()
     }
 
     /// Returns the number of inputs handled, without `FlushDue`.
@@ -384,13 +390,13 @@ impl SendQueue {
     /// Returns the number of proposed sends without an outcome.
     #[must_use]
     pub fn in_flight(&self) -> usize {
-        self.in_flight.len()
+        self.in_flight.tickets().len()
     }
 
     /// Panics if an invariant is broken.
     pub fn check(&self) {
         assert!(self.streams.len() <= STREAMS_MAX, "at most {STREAMS_MAX} streams");
-        assert!(self.in_flight.len() <= IN_FLIGHT_MAX, "at most {IN_FLIGHT_MAX} sends in flight");
+        assert!(self.in_flight() <= IN_FLIGHT_MAX, "at most {IN_FLIGHT_MAX} sends in flight");
         assert!(
             self.acks.len() + self.reads.len() < PENDING_MAX,
             "fewer than {PENDING_MAX} changes wait"
@@ -400,7 +406,7 @@ impl SendQueue {
             "a flush is requested for waiting changes"
         );
         assert!(
-            self.in_flight.keys().all(|t| (1..=self.tickets).contains(t)),
+            self.in_flight.tickets().all(|t| (1..=self.tickets).contains(t)),
             "all tickets in flight were issued"
         );
         assert!(

@@ -56,17 +56,18 @@ struct Bench {
     clock: Timestamp,
     policy: Policy,
     mids: u128,
+    level: u8,
 }
 
 impl Bench {
     fn new(history_days: u32) -> Self {
         let mailbox = Mailbox::new(user("bob"), Epoch(1));
-        Self { mailbox, clock: CREATED_AT, policy: policy(history_days), mids: 0 }
+        Self { mailbox, clock: CREATED_AT, policy: policy(history_days), mids: 0, level: NEWEST }
     }
 
     fn now(&self) -> Now {
         Now {
-            level: crate::level::NEWEST,
+            level: self.level,
             wall: self.clock,
             cautious: self.clock,
             policy: self.policy,
@@ -316,7 +317,7 @@ fn the_clock_that_expires_follows_a_jump_in_steps_and_never_goes_back() {
 
 #[test]
 fn bytes_wait_until_a_device_has_them_or_they_expire() {
-    let mut bench = Bench::new(30);
+    let mut bench = Bench { level: 2, ..Bench::new(30) };
     bench.connect("phone").unwrap();
     let one = bench.append("alice", "c1").1;
     let Effect::Logged(entry) = &one[0] else { panic!("expected a log entry first, got {one:?}") };
@@ -335,7 +336,7 @@ fn bytes_wait_until_a_device_has_them_or_they_expire() {
 
 #[test]
 fn heads_from_before_people_ids_and_bytes_were_kept_are_read() {
-    let mut bench = Bench::new(30);
+    let mut bench = Bench { level: 2, ..Bench::new(30) };
     bench.connect("phone").unwrap();
     bench.append("alice", "c1").0.unwrap();
     bench.ack("phone", 1);
@@ -366,7 +367,7 @@ fn heads_from_before_people_ids_and_bytes_were_kept_are_read() {
 
 #[test]
 fn replicas_that_count_bytes_from_different_moments_agree() {
-    let mut bench = Bench::new(30);
+    let mut bench = Bench { level: 2, ..Bench::new(30) };
     bench.connect("phone").unwrap();
     bench.append("alice", "c1").0.unwrap();
     let mut stored = CheckpointIndex::default();

@@ -84,6 +84,15 @@ pub enum EnvelopeKind {
     },
     /// Notice to the author of a message: the message was erased for everyone. Since level 2.
     Erased(ErasureTarget),
+    /// Notice to the author of a group's next entry: the storage that it takes. Since level 3.
+    Charge {
+        /// The group.
+        group: GroupId,
+        /// Size of all copies and references.
+        bytes: u64,
+        /// Whether the author creates or joins the group.
+        joins: bool,
+    },
 }
 
 impl Envelope {

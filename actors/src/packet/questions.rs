@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Presence, Signal, backup};
+use super::{GroupClaim, MessageClaim, Presence, Reserved, Signal, backup};
 use crate::directory;
 use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, UserId};
 use crate::map::ClusterMap;
@@ -171,6 +171,15 @@ pub enum Question {
     /// To `register::SHARD`: write a register. Refused with `Conflict` if it has another version
     /// than the expected one. Since level 3.
     SetRegister(Box<register::Write>),
+    /// Check `cid`s like `Cids`, and reserve storage for their messages. Since level 3.
+    Reserve {
+        /// The messages, in the order in which they will be sent.
+        claims: Vec<MessageClaim>,
+        /// Whether the answer should also list all `cid`s in use.
+        all: bool,
+    },
+    /// Reserve storage for the user's command to a group. Since level 3.
+    ReserveForGroup(Box<GroupClaim>),
 }
 
 impl From<directory::Change> for Question {
@@ -283,6 +292,8 @@ pub enum Answer {
     Title(Box<str>),
     /// Content of a register. Since level 3.
     Register(Register),
+    /// Result of a reservation. Since level 3.
+    Reserved(Box<Reserved>),
 }
 
 impl Answer {

@@ -10,9 +10,10 @@ use crate::clock;
 use crate::directory;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
-use crate::message::{Accepted, CidUse, Refusal, Send, sign_in};
+use crate::message::{Accepted, CidUse, Limit, Refusal, Send, sign_in};
 use crate::packet::{
-    Answer, LeaderRequest, Question, SessionPacket, ShardEvent, ShardRequest, StreamPosition,
+    Answer, Cost, LeaderRequest, MessageClaim, Question, SessionPacket, ShardEvent, ShardRequest,
+    StreamPosition, Verdict,
 };
 use crate::register;
 
@@ -72,17 +73,19 @@ impl Router {
     /// Sends one message outside any stream. Repeats it until the answer arrives, and fails with
     /// `Unavailable` after `within`.
     ///
-    /// First asks the sender's own mailbox about the `cid`. Fails with `Conflict` if the `cid`
+    /// First reserves `cid` and storage at the own mailbox. Fails with `Conflict` if the `cid`
     /// belongs to another message. Returns after the copy for the sender's mailbox has arrived
     /// there, so that the sender's next question is answered with this message.
     pub async fn send_once(&self, send: Send, within: Duration) -> Result<Accepted, Refusal> {
         let deadline = clock::monotonic() + within;
         let (from, cid) = (send.from.clone(), send.cid_use());
-        let question = Question::Cids { uses: vec![cid], all: false };
-        if let Answer::Cids { taken, .. } = self.ask(&send.from, question, within).await?
-            && taken.contains(&true)
-        {
-            return Err(Refusal::Conflict);
+        let claims = vec![MessageClaim { cid, cost: Cost::of_message(&send) }];
+        let answer = self.ask(&from, Question::Reserve { claims, all: false }, within).await?;
+        match answer.into_reserved().unwrap_or_default().verdicts.first() {
+            Some(Verdict::Granted) => {}
+            Some(Verdict::CidTaken) => return Err(Refusal::Conflict),
+            Some(Verdict::StorageFull) => return Err(Limit::StoredMessages.into()),
+            None => return Err(Refusal::Unavailable),
         }
         let (to, position) = (send.to.owner(), StreamPosition { generation: 0, count: 0 });
         let ask = ShardRequest::Send { position, send: Box::new(send) };
@@ -149,6 +152,33 @@ impl Router {
             }
         }
         Ok(None)
+    }
+
+    /// Converts a reservation for a leader that knows none. Returns `None` if nothing is left to
+    /// ask: the session then has its answer.
+    pub(super) fn without_reservation(
+        &self,
+        leader: NodeId,
+        mut asked: LeaderRequest,
+    ) -> Option<LeaderRequest> {
+        let is_older = || !self.levels().may_know(leader, 3);
+        let ShardRequest::Question { request, question } = &mut asked.ask else {
+            return Some(asked);
+        };
+        match question {
+            Question::Reserve { claims, all } if is_older() => {
+                let uses = claims.iter().map(|claim| claim.cid).collect();
+                *question = Question::Cids { uses, all: *all };
+            }
+            Question::ReserveForGroup(_) if is_older() => {
+                let answer = Ok(Answer::Reserved(Box::default()));
+                let tell = ShardEvent::Answer { request: *request, answer };
+                self.tell(self.me(), SessionPacket { session: asked.session, tell });
+                return None;
+            }
+            _ => {}
+        }
+        Some(asked)
     }
 
     /// Refuses a request that the leader's program does not know. Returns whether it did.

@@ -276,6 +276,7 @@ impl Router {
             self.worker(ask.shard).ok_or(NoLeader)?.ask(ask);
             return Ok(());
         }
+        let Some(ask) = self.without_reservation(leader, ask) else { return Ok(()) };
         if self.refuse_too_new(leader, &ask) {
             return Ok(());
         }

@@ -3,13 +3,16 @@
 //! The first send of a session asks the user's mailbox which ids are in use. The session learns
 //! later ids from the log entries that it forwards. Nearly every send therefore leaves at once.
 //! Only a send with a doubtful id waits for the mailbox's answer.
+//!
+//! The same question reserves storage. Its answer has a credit for further sends, and a send beyond
+//! that credit waits, too.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::RequestRef;
 use crate::message::{CidUse, Send};
-use crate::packet::Question;
+use crate::packet::{Cost, MessageClaim, Question, Verdict};
 
 /// Maximum number of ids kept (64 KiB). If the user has more, the mailbox is asked about each send.
 const KNOWN_MAX: usize = 16_384;
@@ -25,6 +28,8 @@ pub(super) struct Cids {
     waiting: VecDeque<HeldSend>,
     asked: Option<OpenQuestion>,
     questions: u32,
+    /// Cost of the sends that may leave without a question.
+    credit: Cost,
 }
 
 /// Ids known to be in use, as short forms (32-bit hashes).
@@ -46,6 +51,12 @@ pub(super) struct HeldSend {
     pub(super) send: Box<Send>,
     pub(super) since: Duration,
     pub(super) cid: CidUse,
+}
+
+impl HeldSend {
+    pub(super) fn claim(&self) -> MessageClaim {
+        MessageClaim { cid: self.cid, cost: Cost::of_message(&self.send) }
+    }
 }
 
 #[derive(Debug)]
@@ -70,11 +81,24 @@ impl Cids {
 
     /// Whether the id may stand for another message. `knows_all_cids` means that the session has
     /// heard of every id in use.
-    pub(super) fn is_doubtful(&self, cid: CidUse, knows_all_cids: bool) -> bool {
+    fn is_doubtful(&self, cid: CidUse, knows_all_cids: bool) -> bool {
         match &self.known {
             KnownCids::All(known) => !knows_all_cids || known.binary_search(&cid.short()).is_ok(),
             KnownCids::Nothing | KnownCids::TooMany => true,
         }
+    }
+
+    /// Pays for a send with the credit, unless it needs a question. Returns whether it did.
+    pub(super) fn pay(&mut self, claim: MessageClaim, knows_all_cids: bool) -> bool {
+        let rest = self.credit.without(claim.cost);
+        let rest = rest.filter(|_| !self.is_doubtful(claim.cid, knows_all_cids));
+        self.credit = rest.unwrap_or(self.credit);
+        rest.is_some()
+    }
+
+    /// Replaces the credit.
+    pub(super) const fn set_credit(&mut self, credit: Cost) {
+        self.credit = credit;
     }
 
     /// Remembers the use of an id. At most `max` uses are kept.
@@ -130,8 +154,9 @@ impl Cids {
         self.questions += 1;
         let (request, of) = (OWN | self.questions, self.waiting.len());
         self.asked = Some(OpenQuestion { request, of, at: now });
-        let uses = self.waiting.iter().map(|held| held.cid).collect();
-        Some((request, Question::Cids { uses, all: matches!(self.known, KnownCids::Nothing) }))
+        let claims = self.waiting.iter().map(HeldSend::claim).collect();
+        let all = matches!(self.known, KnownCids::Nothing);
+        Some((request, Question::Reserve { claims, all }))
     }
 
     /// Drops the open question, because its leader may be gone, so that it is asked again.
@@ -139,14 +164,13 @@ impl Cids {
         self.asked = None;
     }
 
-    /// Handles an answer. Returns the sends that it covers, each with a flag whether its id is
-    /// taken.
+    /// Handles an answer. Returns the sends that it covers, each with its verdict.
     pub(super) fn answered(
         &mut self,
         request: u32,
-        taken: Vec<bool>,
+        verdicts: Vec<Verdict>,
         all: Option<Vec<u32>>,
-    ) -> Vec<(HeldSend, bool)> {
+    ) -> Vec<(HeldSend, Verdict)> {
         let Some(asked) = self.asked.take_if(|asked| asked.request == request) else {
             return Vec::new();
         };
@@ -159,15 +183,14 @@ impl Cids {
                 _ => KnownCids::TooMany,
             };
         }
-        let of = asked.of.min(taken.len()).min(self.waiting.len());
-        self.waiting.drain(..of).zip(taken).collect()
+        let of = asked.of.min(verdicts.len()).min(self.waiting.len());
+        self.waiting.drain(..of).zip(verdicts).collect()
     }
 
-    /// Removes and returns the oldest waiting send if its id is not doubtful and no question is
-    /// open.
+    /// Removes and returns the oldest waiting send if it needs no question and none is open.
     pub(super) fn next(&mut self, knows_all_cids: bool) -> Option<HeldSend> {
-        let cid = self.waiting.front()?.cid;
-        if self.asked.is_some() || self.is_doubtful(cid, knows_all_cids) {
+        let claim = self.waiting.front()?.claim();
+        if self.asked.is_some() || !self.pay(claim, knows_all_cids) {
             return None;
         }
         self.waiting.pop_front()

@@ -1,15 +1,15 @@
 //! Send streams: a session's unanswered messages, first in, first out for each recipient.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::cids::{Cids, HeldSend};
 use super::rules::PresenceWatches;
 use super::{Limits, Output, RequestRef};
 use crate::ids::{Cid, SessionId, ShardId, UserId, shard_of};
-use crate::message::{Accepted, CidUse, Refusal, Send};
+use crate::message::{Accepted, CidUse, Limit, Refusal, Send};
 use crate::mutant::{Mutant, is_planted};
-use crate::packet::{LeaderRequest, ShardRequest, StreamPosition};
+use crate::packet::{Cost, LeaderRequest, Reserved, ShardRequest, StreamPosition, Verdict};
 
 /// Context of one call: the session, its settings and the time.
 #[derive(Debug, Clone, Copy)]
@@ -130,7 +130,7 @@ impl Streams {
         self.count += 1;
         let held = HeldSend { request, send: Box::new(send), since: context.now, cid };
         // A message never overtakes earlier ones that wait.
-        if self.cids.is_empty() && !self.cids.is_doubtful(cid, context.knows_all_cids) {
+        if self.cids.is_empty() && self.cids.pay(held.claim(), context.knows_all_cids) {
             self.forward(context, held, out);
         } else {
             self.cids.wait(held);
@@ -182,20 +182,37 @@ impl Streams {
         if full { Err(Refusal::Overloaded) } else { Ok(()) }
     }
 
-    /// Handles the mailbox's answer about the ids of the oldest waiting sends: forwards or refuses
-    /// each.
+    /// Handles the mailbox's answer about the oldest waiting sends: forwards or refuses each.
     pub(super) fn told(
         &mut self,
         context: Context<'_>,
-        told: Vec<(HeldSend, bool)>,
+        request: u32,
+        Reserved { verdicts, all, credit }: Reserved,
         out: &mut Vec<Output>,
     ) {
-        for (held, taken) in told {
-            if taken {
+        let told = self.cids.answered(request, verdicts, all);
+        if !told.is_empty() {
+            // The leader does not know the unanswered sends that an earlier credit has paid for.
+            let forwarded = self.to.values().flat_map(|stream| &stream.waiting);
+            let mut costs = forwarded.map(|pending| Cost::of_message(&pending.send));
+            self.cids.set_credit(costs.try_fold(credit, Cost::without).unwrap_or_default());
+        }
+        // Conversations with a refused message, which later ones must not overtake.
+        let mut refused = BTreeSet::new();
+        for (held, verdict) in told {
+            if verdict == Verdict::CidTaken {
                 self.cids.forget(held.cid);
                 self.refuse(held.request, &held.send, Refusal::Conflict, out);
+            } else if verdict == Verdict::StorageFull || refused.contains(&held.send.to) {
+                self.refuse(held.request, &held.send, Limit::StoredMessages.into(), out);
+                refused.insert(held.send.to);
             } else {
                 self.forward(context, held, out);
+            }
+        }
+        if !refused.is_empty() {
+            for held in self.cids.take(|held| refused.contains(&held.send.to)) {
+                self.refuse(held.request, &held.send, Limit::StoredMessages.into(), out);
             }
         }
         self.go_on(context, out);

@@ -1,6 +1,7 @@
 //! Session tests: single calls of the rules, and a randomised model with failing leaders and links.
 
 mod model;
+mod reservations;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,9 +116,9 @@ fn ready() -> Session {
 fn asked(out: &[Output]) -> Vec<(u32, Vec<CidUse>, bool)> {
     let question = |output: &Output| match output {
         Output::LeaderRequest(LeaderRequest {
-            ask: ShardRequest::Question { request, question: Question::Cids { uses, all } },
+            ask: ShardRequest::Question { request, question: Question::Reserve { claims, all } },
             ..
-        }) => Some((*request, uses.clone(), *all)),
+        }) => Some((*request, claims.iter().map(|claim| claim.cid).collect(), *all)),
         _ => None,
     };
     out.iter().filter_map(question).collect()

@@ -4,11 +4,17 @@ use std::sync::Arc;
 
 use super::command::ShardEffect;
 use super::state::State;
+use crate::group::Roster;
 use crate::ids::{Epoch, Number, ShardId, UserId, shard_of};
 use crate::mailbox::rules::{Effect, Fanout};
+use crate::mailbox::shares;
+use crate::message::group::News;
 use crate::message::{Entry, EntryKind};
 use crate::packet::backup::Mark;
-use crate::packet::{Envelope, EnvelopeKind};
+use crate::packet::{Cost, Envelope, EnvelopeKind};
+
+/// Bytes charged for a member's reference to a message of a large group.
+const REFERENCE_BYTES: u64 = 32;
 
 impl State {
     /// Returns the progress of the envelopes to and from each shard, in the order of their numbers.
@@ -64,6 +70,12 @@ impl State {
             }
             _ => None,
         };
+        if self.now().level >= shares::LEVEL {
+            let copies_at = place.as_ref().map(|(_, senders)| *senders);
+            // The charge precedes the author's own copy, which ends the reservation.
+            let charge = charge(&what, &roster, copies_at).map(Effect::Enclose);
+            self.spread(group, charge.into_iter().collect(), happened);
+        }
         for (to, members) in roster.iter() {
             let (what, cid) = match &place {
                 Some((referred, senders)) if to != senders => (referred.clone(), None),
@@ -100,6 +112,34 @@ impl State {
             }
         }
     }
+}
+
+/// Returns the envelope that tells an author the cost of a group's entry. With `copies_at`, only
+/// the members in that shard store copies. Leaving is free, and so is the role of a successor.
+fn charge(what: &EntryKind, roster: &Roster, copies_at: Option<ShardId>) -> Option<Envelope> {
+    let (group, author, copy, joins) = match what {
+        EntryKind::GroupMessage { group, from, content, .. } => {
+            (group, from, Cost::of_copy(content.weight()), false)
+        }
+        EntryKind::Group { group, by, news, .. } => {
+            let copy = Cost::of_copy(news.weight());
+            match &**news {
+                News::Left => return None,
+                News::Role { user, admin: true } if user == by => return None,
+                // Joining also pays for leaving.
+                News::Added { users, .. } if users.contains(by) => (group, by, 2 * copy, true),
+                news => (group, by, copy, matches!(news, News::Created { .. })),
+            }
+        }
+        _ => return None,
+    };
+    let of_members = roster.iter().map(|(shard, members)| {
+        let has_copies = copies_at.is_none_or(|at| at == *shard);
+        members.len() as u64 * if has_copies { copy } else { REFERENCE_BYTES }
+    });
+    let bytes = copy + of_members.sum::<u64>();
+    let what = EnvelopeKind::Charge { group: group.clone(), bytes, joins };
+    Some(Envelope { to: author.clone(), what })
 }
 
 #[cfg(test)]
@@ -169,5 +209,28 @@ mod tests {
                 assert_eq!(cid.is_none(), is_reference);
             }
         }
+    }
+
+    #[test]
+    fn the_author_pays_for_the_fan_out_but_not_for_leaving() {
+        let [ann, bob, cat] = ["ann", "bob", "cat"].map(|name| UserId::parse(name).unwrap());
+        let shards = [(ShardId(0), [ann.clone()].into()), (ShardId(1), [bob.clone(), cat].into())];
+        let roster: Roster = shards.into_iter().collect();
+        let cost = |news, copies_at| {
+            let (group, seq) = (GroupId::parse("club").unwrap(), crate::ids::Seq(1));
+            let (at, by, news) = (Timestamp(1), ann.clone(), Arc::new(news));
+            let what = EntryKind::Group { group, seq, at, by, news };
+            match charge(&what, &roster, copies_at)? {
+                Envelope { to, what: EnvelopeKind::Charge { bytes, joins, .. } } if to == ann => {
+                    Some((bytes, joins))
+                }
+                other => panic!("{other:?}"),
+            }
+        };
+        let added = |user: &UserId| News::Added { title: "".into(), users: vec![user.clone()] };
+        assert_eq!(cost(added(&bob), None), Some((4 * 280, false)));
+        assert_eq!(cost(added(&bob), Some(ShardId(0))), Some((2 * 280 + 2 * 32, false)));
+        assert_eq!(cost(added(&ann), None), Some((8 * 280, true)));
+        assert_eq!(cost(News::Left, None), None);
     }
 }

@@ -232,6 +232,7 @@ pub(super) fn weight(envelope: &Envelope) -> usize {
         | EnvelopeKind::Expired { .. }
         | EnvelopeKind::Ticks { .. }
         | EnvelopeKind::Left { .. }
+        | EnvelopeKind::Charge { .. }
         | EnvelopeKind::Erased(_) => FIXED,
     }
 }

@@ -181,8 +181,8 @@ pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<Sh
             };
             vec![ShardEvent::Answer { request, answer: Ok(Answer::Devices(vec![info])) }]
         }
-        ShardRequest::Question { request, question: Question::Cids { uses, .. } } => {
-            let (taken, all) = (vec![false; uses.len()], Some(Vec::new()));
+        ShardRequest::Question { request, question: Question::Reserve { claims, .. } } => {
+            let (taken, all) = (vec![false; claims.len()], Some(Vec::new()));
             vec![ShardEvent::Answer { request, answer: Ok(Answer::Cids { taken, all }) }]
         }
         ShardRequest::Question { request, question: Question::RemoveDevice { device, .. } }

@@ -137,6 +137,7 @@ impl From<Answer> for Body {
             | Answer::Sessions(_)
             | Answer::Access(_)
             | Answer::Cids { .. }
+            | Answer::Reserved(_)
             | Answer::Conversations { .. }
             | Answer::History { .. }
             | Answer::Matches(_)

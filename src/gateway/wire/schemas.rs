@@ -269,7 +269,7 @@ pub(crate) const OPS: &[Op] = &[
         "Sets the role of a group member. Only for admins.\n\n\
          A user who is not a member fails with `not_found`. \
          A group needs an admin: removing the role from the last admin fails with `conflict`.",
-        &[NotFound, Forbidden, Conflict, Unavailable],
+        &[NotFound, Forbidden, Conflict, TooLarge, Unavailable],
         || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7", "user": "bob", "role": "admin"}),
     ),
     op::<GroupMembersRequest, EmptyResponse>(

@@ -123,6 +123,7 @@ pub(in crate::rest) async fn join(
     let secret = input::text("secret", draft.secret)?;
     let unknown = || Problem::new(Code::NotFound, group_links::UNKNOWN_SECRET).of("secret");
     let (group, hash) = group_links::read(&secret).ok_or_else(unknown)?;
+    super::reserve(&rest, &group, &by, &Call::Join(hash)).await?;
     let call = Question::Group { by, call: Box::new(Call::Join(hash)) };
     match rest.backend.ask(&UserId::of_group(&group), call, rest.timeout).await {
         Ok(_) => Ok(Json(CreateGroupResponse { group: group.to_string() }).into_response()),

@@ -11,10 +11,15 @@ use testkit::deadline::PATIENCE;
 
 use crate::program_under_test::ROOKERY;
 
-/// Starts a cluster of one node with these settings and two users. The first user is connected.
+/// Starts a cluster of one node with these settings and two users. The first user is connected,
+/// and a contact of the second.
 async fn pair(settings: &str) -> (Cluster, User, User, Socket) {
     let cluster = Cluster::with(ROOKERY, 1, settings).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
+    let mut b = Socket::login(&cluster.first_url(), &bob.token, "laptop").await;
+    b.send(&alice.conv(), "hello", "").await;
+    b.event("sent").await;
+    b.leave().await;
     let a = Socket::login(&cluster.first_url(), &alice.token, "phone").await;
     (cluster, alice, bob, a)
 }

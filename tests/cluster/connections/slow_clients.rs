@@ -92,7 +92,8 @@ async fn a_client_that_never_reads_is_disconnected_without_affecting_others() {
     /// Maximum growth of a node's memory, in bytes. Above the size of all copies of the messages,
     /// and far below unlimited growth.
     const GROWTH_MAX: u64 = 256 << 20;
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    // The messages exceed the default share of a stranger.
+    let cluster = Cluster::with(ROOKERY, 3, "[mailbox]\nbytes_max_mib = 128").await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let (carol, dave) = (cluster.user("carol").await, cluster.user("dave").await);
     let traffic = Traffic::start(&carol, &[cluster.url("a")], &dave, &[cluster.url("b")]);

@@ -59,6 +59,8 @@ mailbox.expiry_days = 1
 mailbox.erase_hours = 1
 mailbox.entries_max = 16
 mailbox.bytes_max_mib = 1
+mailbox.stored_max_mib = 64
+mailbox.groups_max = 8
 limits = { frame_bytes_max = 4096, body_bytes_max = 256 }
 limits.heartbeat_ms = 300000
 limits.window = 1

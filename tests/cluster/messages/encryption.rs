@@ -202,7 +202,7 @@ async fn a_new_device_reads_messages_after_its_approval() {
 
 #[tokio::test]
 async fn a_full_mailbox_delays_no_other_conversation() {
-    let cluster = Cluster::with(ROOKERY, 1, "[mailbox]\nentries_max = 16").await;
+    let cluster = Cluster::with(ROOKERY, 1, "[mailbox]\nentries_max = 64").await;
     let [ann, bob, eve] = [cluster.user("ann"), cluster.user("bob"), cluster.user("eve")];
     let (ann, bob, eve) = tokio::join!(ann, bob, eve);
     let mut devices = [&ann, &bob, &eve].map(|user| Device::start(&cluster, user, "phone"));
@@ -211,9 +211,8 @@ async fn a_full_mailbox_delays_no_other_conversation() {
     }
     let [a, b, mut e] = devices;
     b.client.close();
-    // Copies of these messages fill the mailbox of their sender, too.
-    let cat = cluster.user("cat").await;
-    let mut socket = Socket::login(&cluster.first_url(), &cat.token, "phone").await;
+    // A stranger could fill only a share of the mailbox.
+    let mut socket = Socket::login(&cluster.first_url(), &bob.token, "script").await;
     for number in 0.. {
         let cid = format!("m{number}");
         let d = json!({"to": bob.conv(), "cid": cid, "kind": "text", "body": ""});

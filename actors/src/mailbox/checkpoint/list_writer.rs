@@ -110,7 +110,10 @@ impl<'a> ListWriter<'a> {
         let mut runs = self.stored.take(list);
         let first = runs.end().saturating_sub(queue.written as u64);
         // The last item of these lists changes often, so it stays in the head.
-        let changing = usize::from(matches!(list, List::Arrived | List::Settled | List::Backlog));
+        let changing = usize::from(matches!(
+            list,
+            List::Arrived | List::Settled | List::Backlog | List::Waiting | List::Usage
+        ));
         let stable = queue.len().saturating_sub(changing).max(queue.written);
         let mut newest = self.append(list, &mut runs, first, |start| {
             queue.range(..stable).skip((start - first) as usize).map(|item| (1, row(item)))

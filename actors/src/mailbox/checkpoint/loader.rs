@@ -28,6 +28,7 @@ use crate::mailbox::log::Log;
 use crate::mailbox::peer_counters::Peers;
 use crate::mailbox::push_subscriptions::Subscriptions;
 use crate::mailbox::rules::Mailbox;
+use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
 use crate::mailbox::sign_in::SignIn;
 use crate::mailbox::time_index::TimeIndex;
 use crate::mailbox::user_settings::UserSettings;
@@ -178,6 +179,14 @@ fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadB
     if is_sound(whole) { Ok(()) } else { Err(BadBytes::Malformed) }
 }
 
+fn read_shares(reader: &ListReader<'_>) -> Result<Shares, BadBytes> {
+    Ok(Shares {
+        waiting: WaitingMessages::restore(reader.queue(List::Waiting)?),
+        usage: UsageHistory(reader.queue(List::Usage)?),
+        additions: reader.queue(List::Additions)?,
+    })
+}
+
 /// Returns whether the entries have no gaps and end at `head`. An empty list is valid.
 fn ends_at(entries: &VecDeque<Entry>, head: Number) -> bool {
     let follows = |entry: &Entry, next: &Entry| entry.last().0.checked_add(1) == Some(next.n.0);
@@ -297,6 +306,7 @@ impl FullHead {
             peers: h.peers,
             delivered: h.delivered,
             backlog: tail.backlog,
+            shares: read_shares(reader)?.into(),
             settled: h.settled,
             arrived: h.arrived,
             log,

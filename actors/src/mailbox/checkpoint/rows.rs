@@ -42,6 +42,12 @@ pub(super) enum List {
     LedgerSummaries = b'D',
     /// Summaries of the sealed runs of `Cids`.
     CidSummaries = b'C',
+    /// Steps of the undelivered direct messages.
+    Waiting = b'w',
+    /// Periods of the owner's use of storage.
+    Usage = b'u',
+    /// Groups to which others have added the owner.
+    Additions = b'g',
 }
 
 /// A run that will be merged with later rows.

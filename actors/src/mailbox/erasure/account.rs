@@ -32,6 +32,7 @@ impl Mailbox {
         self.subscriptions = Subscriptions::default();
         (self.keys, self.sign_in) = (LazyBox::default(), LazyBox::default());
         (self.settled, self.arrived) = (TimeIndex::default(), TimeIndex::default());
+        self.shares = LazyBox::default();
         self.ledger.forget_all();
         self.cids.forget_all();
         if let Some(conversations) = self.conversations.used() {

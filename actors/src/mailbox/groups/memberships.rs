@@ -252,7 +252,7 @@ impl Membership {
 }
 
 /// Returns whether a change adds this user to the group.
-pub(super) fn adds_user(news: &News, user: &UserId) -> bool {
+pub(in crate::mailbox) fn adds_user(news: &News, user: &UserId) -> bool {
     match news {
         News::Created { users, .. } | News::Added { users, .. } => users.contains(user),
         _ => false,

@@ -85,6 +85,7 @@ impl Mailbox {
             EnvelopeKind::Spread { .. }
             | EnvelopeKind::Ticks { .. }
             | EnvelopeKind::Expired { .. }
+            | EnvelopeKind::Charge { .. }
             | EnvelopeKind::Erased(_) => Vec::new(),
         }
     }
@@ -97,6 +98,10 @@ impl Mailbox {
             ShardRequest::Settled { copies, .. } => self.runs_for_cids(copies, false),
             ShardRequest::Question { question, .. } => match question {
                 Question::Cids { uses, all } => self.runs_for_cids(uses, *all),
+                Question::Reserve { claims, all } => {
+                    let uses: Vec<CidUse> = claims.iter().map(|claim| claim.cid).collect();
+                    self.runs_for_cids(&uses, *all)
+                }
                 Question::Copied(cid) => self.runs_for_cids(&[*cid], false),
                 Question::EraseMessage { mid, .. } => self.runs_with_message(*mid),
                 _ => Vec::new(),

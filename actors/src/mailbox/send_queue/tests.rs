@@ -50,7 +50,7 @@ fn send_of(
         position,
         send: message(cid),
         mid: MessageId(u128::from(cid)),
-        admission,
+        admission: admission.map(|()| None),
     }
 }
 

@@ -3,6 +3,8 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::mailbox::shares::Size;
+use crate::packet::Cost;
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -290,10 +292,14 @@ impl World {
             let clash = |to: u8| cids.clash(used(SENDERS[usize::from(to)], &cid.to_string()), now);
             assert_eq!((clash(*to), clash(1 - *to)), (false, lasts), "{cid} is to {to}");
         }
-        let bytes = mailbox.undelivered_bytes();
-        assert_eq!(bytes, self.never.undelivered_bytes(), "replicas agree");
+        let max = Size { messages: u64::MAX, bytes: u64::MAX };
+        let bytes = max.bytes - mailbox.room_for(&user("bob"), max).mailbox.bytes;
         let waits = self.entries.iter().filter(|entry| entry.n > mailbox.delivered);
-        let exact = waits.map(|entry| entry.weight() as u64).sum::<u64>();
+        let size = |entry: &Entry| match &entry.what {
+            EntryKind::Message { content, .. } => Cost::of_copy(content.weight()),
+            _ => 0,
+        };
+        let exact = waits.map(size).sum::<u64>();
         assert!((exact..=exact + 16 * 1024).contains(&bytes), "{bytes} bytes, not {exact}");
         for info in mailbox.devices() {
             let before = self.cursors.insert(info.device, info.acked).unwrap_or_default();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Session, Stage};
 use crate::ids::{Conversation, GroupId, Number, Seq, ShardId, UserId, shard_of};
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, LeaderRequest, Question, ShardRequest};
+use crate::packet::{Answer, GroupClaim, LeaderRequest, Question, ShardRequest};
 use crate::session::{Output, RequestRef};
 
 /// Unanswered requests that may have to be repeated.
@@ -26,8 +26,11 @@ pub(super) struct PendingRequests {
 /// Question to a group's mailbox, with the start of its wait.
 #[derive(Debug)]
 struct GroupQuestion {
+    /// Owner of the mailbox that is asked.
     owner: UserId,
     question: Question,
+    /// Group's mailbox and command, while `question` reserves storage at the user's own mailbox.
+    next: Option<(UserId, Question)>,
     since: Duration,
     /// Time of the next repetition.
     again: Duration,
@@ -129,8 +132,15 @@ impl Session {
             return;
         }
         let owner = UserId::of_group(group);
+        // Commands without a cost take the same way, so that they overtake no other command.
+        let (owner, question, next) = match &question {
+            Question::Group { by, call } => {
+                (by.clone(), GroupClaim::question(group, call), Some((owner, question)))
+            }
+            _ => (owner, question, None),
+        };
         out.push(self.group_request(request, &owner, &question));
-        let asked = GroupQuestion { owner, question, since: now, again };
+        let asked = GroupQuestion { owner, question, next, since: now, again };
         self.pending().group_questions.insert(request, asked);
     }
 
@@ -237,6 +247,16 @@ impl Session {
         let Some(pending) = &mut self.pending else {
             return;
         };
+        if let Some(asked) = pending.group_questions.get_mut(&request)
+            && matches!(answer, Ok(Answer::Reserved(_)))
+        {
+            // A repeated reservation has two answers.
+            if let Some((owner, question)) = asked.next.take() {
+                (asked.owner, asked.question) = (owner.clone(), question.clone());
+                out.push(self.group_request(request, &owner, &question));
+            }
+            return;
+        }
         let own = pending.questions.remove(&request).is_some();
         if own || pending.group_questions.remove(&request).is_some() {
             out.push(Output::Answered { request, answer });
@@ -308,10 +328,9 @@ impl Session {
         now: Duration,
         out: &mut Vec<Output>,
     ) {
-        if let Ok(Answer::Cids { taken, all }) = answer {
+        if let Some(reserved) = answer.ok().and_then(Answer::into_reserved) {
             self.with_streams(now, |streams, context| {
-                let answers = streams.cids().answered(request, taken, all);
-                streams.told(context, answers, out);
+                streams.told(context, request, reserved, out);
             });
         }
     }

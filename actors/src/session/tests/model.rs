@@ -195,9 +195,9 @@ impl World {
                     self.push(packet.shard);
                 }
             }
-            ShardRequest::Question { request, question: Question::Cids { uses, all } } => {
+            ShardRequest::Question { request, question: Question::Reserve { claims, all } } => {
                 let clash = |cid: &CidUse| self.used.iter().any(|used| used.clashes(*cid));
-                let taken = uses.iter().map(clash).collect();
+                let taken = claims.iter().map(|claim| clash(&claim.cid)).collect();
                 let few = all && self.dice.below(4) > 0;
                 let all = few.then(|| self.used.iter().map(|used| used.short()).collect());
                 let answer = Ok(Answer::Cids { taken, all });

@@ -1,25 +1,29 @@
-//! Questions about client ids: tells a session whether a `cid` is free, and reserves it if so.
+//! Questions before a send: tells a session whether a `cid` is free, and reserves id and storage.
 
-use super::Output;
 use super::load_queue::needed_read;
-use super::pending_cids::PendingCids;
+use super::questions::MailboxQuestion;
+use super::{Output, ShardLeader};
 use crate::ids::UserId;
 use crate::mailbox::cids::{Cids, LISTED_MAX};
 use crate::mailbox::rules::Mailbox;
 use crate::message::CidUse;
-use crate::packet::{Answer, Requester};
+use crate::packet::{Answer, Cost, MessageClaim, Question, Requester, Reserved, Verdict};
 use crate::shard::state::State;
 
 /// Maximum number of undecided questions. A session without an answer asks again.
 const UNDECIDED_MAX: usize = 1_000;
+/// Maximum number of undecided questions of one user.
+const UNDECIDED_OF_USER_MAX: usize = 64;
 
 /// Question whether client ids (`cid`) are in use.
-pub(super) struct CidQuestion {
-    pub(super) user: UserId,
-    pub(super) requester: Requester,
-    pub(super) uses: Vec<CidUse>,
+struct CidQuestion {
+    user: UserId,
+    requester: Requester,
+    uses: Vec<CidUse>,
+    /// Cost of each message. `None` from a node below level 3, which reserves no storage.
+    costs: Option<Vec<Cost>>,
     /// Whether the answer also lists all ids in use.
-    pub(super) all: bool,
+    all: bool,
 }
 
 /// Questions about client ids that wait for the result of another message.
@@ -29,55 +33,94 @@ pub(super) struct CidQuestions {
 }
 
 impl CidQuestions {
-    /// Answers a question, or keeps it while the use of one of its ids is undecided.
-    pub(super) fn answer(
+    /// Keeps a question. It replaces an earlier one of its session.
+    fn keep(&mut self, question: CidQuestion) {
+        self.undecided.retain(|other| other.requester.session != question.requester.session);
+        let of_user = self.undecided.iter().filter(|other| other.user == question.user).count();
+        if self.undecided.len() < UNDECIDED_MAX && of_user < UNDECIDED_OF_USER_MAX {
+            self.undecided.push(question);
+        }
+    }
+}
+
+impl ShardLeader {
+    /// Answers a question, or keeps it while it is undecided.
+    pub(super) fn answer_cids(
         &mut self,
         state: &State,
-        pending_cids: &mut PendingCids,
-        question: CidQuestion,
+        asked: MailboxQuestion,
         out: &mut Vec<Output>,
     ) {
-        let CidQuestion { ref user, requester, ref uses, all } = question;
-        let (session, now) = (requester.session, state.now());
-        let none = Cids::default();
-        let cids = state.mailbox(user).map_or(&none, Mailbox::cids);
-        let pending: Vec<CidUse> = pending_cids.of(user).collect();
-        let clash = |cid: CidUse| cids.clash(cid, now) || pending.iter().any(|it| it.clashes(cid));
-        let taken: Vec<bool> = uses.iter().map(|cid| clash(*cid)).collect();
-        let free = uses.iter().zip(&taken).filter(|(_, taken)| !**taken).map(|(cid, _)| *cid);
-        if free.clone().any(|cid| pending_cids.is_open(user, session, cid)) {
-            if self.undecided.len() < UNDECIDED_MAX {
-                self.undecided.push(question);
+        let MailboxQuestion { user, requester, question } = asked;
+        let (uses, costs, all) = match question {
+            Question::Cids { uses, all } => (uses, None, all),
+            Question::Reserve { claims, all } => {
+                let (uses, costs) = claims.iter().map(|claim| (claim.cid, claim.cost)).unzip();
+                (uses, Some(costs), all)
             }
-            return;
+            _ => return,
+        };
+        let asked = CidQuestion { user, requester, uses, costs, all };
+        if !self.decide_cids(state, &asked, out) {
+            self.cid_questions.keep(asked);
         }
-        let mut all = if all { cids.short(LISTED_MAX) } else { None };
-        if let Some(all) = &mut all {
-            all.extend(pending.iter().map(|pending| pending.short()));
-        }
-        for cid in free {
-            out.push(Output::Used(user.clone(), session, cid.short()));
-            pending_cids.reserve(user.clone(), session, cid);
-        }
-        out.push(Output::answer(requester, Ok(Answer::Cids { taken, all })));
     }
 
     /// Tries the undecided questions again.
-    pub(super) fn retry(
-        &mut self,
-        state: &State,
-        pending_cids: &mut PendingCids,
-        out: &mut Vec<Output>,
-    ) {
-        for question in std::mem::take(&mut self.undecided) {
+    pub(super) fn retry_cids(&mut self, state: &State, out: &mut Vec<Output>) {
+        for question in std::mem::take(&mut self.cid_questions.undecided) {
             // The mailbox may have been evicted since the question arrived.
             let runs = |mailbox: &Mailbox| mailbox.runs_for_cids(&question.uses, question.all);
             if let Some(read) = needed_read(state, &question.user, runs) {
                 out.push(read);
-                self.undecided.push(question);
-            } else {
-                self.answer(state, pending_cids, question, out);
+            } else if self.decide_cids(state, &question, out) {
+                continue;
             }
+            self.cid_questions.undecided.push(question);
         }
+    }
+
+    /// Answers a question, unless the use of an id is undecided or the first message must wait.
+    /// Returns whether it did.
+    fn decide_cids(&mut self, state: &State, asked: &CidQuestion, out: &mut Vec<Output>) -> bool {
+        let CidQuestion { ref user, requester, ref uses, ref costs, all } = *asked;
+        let (session, now) = (requester.session, state.now());
+        let none = Cids::default();
+        let cids = state.mailbox(user).map_or(&none, Mailbox::cids);
+        let pending: Vec<CidUse> = self.pending_cids.of(user).collect();
+        let clash = |cid: CidUse| cids.clash(cid, now) || pending.iter().any(|it| it.clashes(cid));
+        let taken: Vec<bool> = uses.iter().map(|cid| clash(*cid)).collect();
+        let mut free = uses.iter().zip(&taken).filter(|(_, taken)| !**taken);
+        if free.any(|(cid, _)| self.pending_cids.is_open(user, session, *cid)) {
+            return false;
+        }
+        let mut allowance = self.allowance(state, user);
+        let decide = |(at, &cid): (usize, &CidUse)| match costs {
+            _ if taken[at] => Some(Verdict::CidTaken),
+            // A retry of a stored message needs no storage.
+            Some(costs) if !cids.is_stored(cid, now) && !pending.contains(&cid) => {
+                allowance.message(MessageClaim { cid, cost: costs[at] })
+            }
+            _ => Some(Verdict::Granted),
+        };
+        let verdicts: Vec<Verdict> = uses.iter().enumerate().map_while(decide).collect();
+        if verdicts.is_empty() && !uses.is_empty() {
+            return false;
+        }
+        let credit = if verdicts.len() < uses.len() { Cost::default() } else { allowance.credit() };
+        let mut all = if all { cids.short(LISTED_MAX) } else { None };
+        if let Some(all) = &mut all {
+            all.extend(pending.iter().map(|pending| pending.short()));
+        }
+        for (cid, _) in uses.iter().zip(&verdicts).filter(|(_, it)| **it == Verdict::Granted) {
+            out.push(Output::Used(user.clone(), session, cid.short()));
+            self.pending_cids.reserve(user.clone(), session, *cid);
+        }
+        let answer = match costs {
+            Some(_) => Answer::Reserved(Box::new(Reserved { verdicts, all, credit })),
+            None => Answer::Cids { taken, all },
+        };
+        out.push(Output::answer(requester, Ok(answer)));
+        true
     }
 }

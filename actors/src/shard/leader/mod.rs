@@ -57,6 +57,7 @@ pub use push::Notice;
 use push::PushScheduler;
 use questions::{MailboxQuestion, is_refused_to_unknown};
 pub use quota::Quota;
+use quota::Reservations;
 use search::SearchQueue;
 
 use super::outbox_sender::OutboxSender;
@@ -85,6 +86,8 @@ const OUTBOX_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Volatile state of a shard's leader, beside its `Replica`.
 pub struct ShardLeader {
     quota: Quota,
+    /// Storage for requests in flight.
+    reservations: Reservations,
     /// Number of shards in the cluster.
     shards: u16,
     /// Requests waiting for the outcome of their command.
@@ -124,6 +127,7 @@ impl ShardLeader {
     pub fn new(shards: u16, quota: Quota, policy: Policy) -> Self {
         Self {
             quota,
+            reservations: Reservations::default(),
             shards,
             replies: PendingReplies::default(),
             load_queue: LoadQueue::default(),
@@ -275,9 +279,10 @@ impl ShardLeader {
         let (outbox, writer) = (state.outbox(), shard_of(&send.from, self.shards));
         // Blocked senders are admitted here: the replicated state refuses them. Retries of stored
         // messages are admitted even if the mailbox is full.
-        let admission = if mailbox.remembers(&send) || mailbox.blocks(&send.from) {
+        let is_new = !mailbox.remembers(&send) && !mailbox.blocks(&send.from);
+        let admission = if !is_new {
             Ok(())
-        } else if self.quota.is_reached(mailbox) {
+        } else if self.quota.is_reached(mailbox, state.level()) {
             Err(Refusal::MailboxFull)
         } else if outbox.bytes_for(writer) >= self.quota.outbox_bytes_max
             || outbox.weight() >= OUTBOX_BYTES_MAX
@@ -286,6 +291,8 @@ impl ShardLeader {
         } else {
             Ok(())
         };
+        let room = is_new.then(|| self.quota.room(mailbox, &send, state.level())).flatten();
+        let admission = admission.map(|()| room);
         out.push(Output::Mailbox(
             to,
             send_queue::Input::Send { session, position, send, mid, admission },
@@ -367,6 +374,7 @@ impl ShardLeader {
                     if self.push.logged(&user, &entry, now) && entry.what.is_urgent() {
                         out.push(Output::Urgent(user.clone(), entry.n));
                     }
+                    self.reservations.logged(&user, &entry.what);
                     self.group_messages.erase(&entry.what);
                     logged.entry(user).or_default().push(entry);
                 }

@@ -69,7 +69,7 @@ impl ShardLeader {
         state.mailbox(user).is_some_and(|mailbox| {
             mailbox.device(device).is_some_and(|known| known.acked < n)
                 && !mailbox.delivers(n)
-                && !self.quota.is_reached(mailbox)
+                && !self.quota.is_reached(mailbox, state.level())
         })
     }
 }

@@ -1,6 +1,5 @@
 //! Questions: answers single requests about a mailbox, and proposes the changes among them.
 
-use super::cid_questions::CidQuestion;
 use super::pending_replies::PendingReply;
 use super::{Output, ShardLeader, account};
 use crate::directory;
@@ -80,10 +79,10 @@ impl ShardLeader {
             Question::Devices if mailbox.is_some() => {
                 return self.list_devices(replica, asked, out);
             }
-            Question::Cids { uses, all } => {
-                let question = CidQuestion { user: asked.user, requester, uses, all };
-                return self.cid_questions.answer(state, &mut self.pending_cids, question, out);
+            Question::Cids { .. } | Question::Reserve { .. } => {
+                return self.answer_cids(state, asked, out);
             }
+            Question::ReserveForGroup(claim) => self.reserve(state, user, requester, &claim),
             Question::Conversations { .. } | Question::History(_) => {
                 return self.deferred_reads.push(asked, out);
             }

@@ -23,7 +23,8 @@ impl ShardLeader {
         self.pending_cids.tick(now);
         self.read_reports.tick(replica.state(), now);
         self.settle_overdue(replica, now, out);
-        self.cid_questions.retry(replica.state(), &mut self.pending_cids, out);
+        self.reservations.tick(now);
+        self.retry_cids(replica.state(), out);
         self.retry_fetches(replica, now, out);
         self.release_group_messages(replica, now, out);
         self.push.tick(replica.state(), &self.cursors, &self.group_messages, now, out);

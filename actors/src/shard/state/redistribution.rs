@@ -125,7 +125,9 @@ fn sender(envelope: &Envelope) -> UserId {
         | EnvelopeKind::Expired { by, .. }
         | EnvelopeKind::Left { by } => by.clone(),
         EnvelopeKind::Spread { .. } => envelope.to.clone(),
-        EnvelopeKind::Ticks { group, .. } => UserId::of_group(group),
+        EnvelopeKind::Ticks { group, .. } | EnvelopeKind::Charge { group, .. } => {
+            UserId::of_group(group)
+        }
     }
 }
 

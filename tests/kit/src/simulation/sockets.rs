@@ -6,7 +6,7 @@ use std::sync::Arc;
 use actors::ids::{SessionId, UserId};
 use actors::inbox::{Inbox, inbox};
 use actors::message::Refusal;
-use actors::packet::{Answer, Question, ShardEvent};
+use actors::packet::{Answer, Question, ShardEvent, Verdict};
 use actors::router::Inbound;
 use actors::session::{Output as Told, RequestRef, Session};
 
@@ -175,7 +175,10 @@ impl Socket {
 
 /// Planted bug: reports every `cid` as unused.
 fn say_free(tell: &mut ShardEvent) {
-    if let ShardEvent::Answer { answer: Ok(Answer::Cids { taken, .. }), .. } = tell {
-        taken.fill(false);
+    let ShardEvent::Answer { answer: Ok(answer), .. } = tell else { return };
+    match answer {
+        Answer::Cids { taken, .. } => taken.fill(false),
+        Answer::Reserved(reserved) => reserved.verdicts.fill(Verdict::Granted),
+        _ => {}
     }
 }

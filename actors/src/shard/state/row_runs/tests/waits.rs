@@ -6,7 +6,6 @@ use super::*;
 use crate::ids::{BootId, NodeId, ReplicaId, SessionId};
 use crate::mailbox::rules::Policy;
 use crate::mailbox::send_queue::Input;
-use crate::message::Refusal;
 use crate::packet::{LeaderRequest, ShardRequest, StreamPosition};
 use crate::shard::leader::{Output, Quota, ShardLeader};
 use crate::shard::raft_log::{LogPosition, RaftLog};
@@ -78,8 +77,7 @@ fn a_repetition_waits_for_its_run_and_no_message_overtakes_it() {
     let Stored { state, mut disk } = filled(3, 1_000);
     let (bob, mut replica) = (user("bob"), elected(state));
     disk.load(replica.state_mut(), &bob);
-    let full = Quota { entries_max: 0, ..Quota::default() };
-    let mut leader = ShardLeader::new(1, full, Policy::default());
+    let mut leader = ShardLeader::new(1, Quota::default(), Policy::default());
     let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
     let mut out = Vec::new();
     for (count, number) in [(1, 7), (2, 1_000)] {
@@ -98,5 +96,6 @@ fn a_repetition_waits_for_its_run_and_no_message_overtakes_it() {
         Output::Mailbox(_, Input::Send { admission, .. }) => Some(admission),
         _ => None,
     });
-    assert_eq!(admissions.collect::<Vec<_>>(), [Ok(()), Err(Refusal::MailboxFull)]);
+    let needs_room: Vec<_> = admissions.map(|room| room.unwrap().is_some()).collect();
+    assert_eq!(needs_room, [false, true]);
 }
