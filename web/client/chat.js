@@ -159,6 +159,7 @@ export class Client {
       for (const { table, row } of changes) if (table === "outbox" && row) this.leader?.submit(row);
     }
     if (frame) this.people.handleEvent(frame);
+    if (notice.delayed) this.emit("delayed", notice.delayed.conv, new Refusal(notice.delayed.fault));
     if (link) {
       this.#linkNotice = notice;
       this.link.set({ ...link, refusal: link.refusal && new Refusal(link.refusal) });

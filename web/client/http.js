@@ -9,7 +9,7 @@ const TIMEOUT = 15_000;
  * Refusal as the protocol describes it. Only the library sets `reasonCode` and `isDowngrade`.
  *
  * @typedef {{ code: string, message?: string, detail?: string, retry?: boolean, retry_after_ms?: number,
- *   reasonCode?: string, isDowngrade?: boolean }} Fault
+ *   limit?: string, reasonCode?: string, isDowngrade?: boolean }} Fault
  */
 
 export class Refusal extends Error {
@@ -20,6 +20,7 @@ export class Refusal extends Error {
     this.fault = fault;
     this.code = /** @type {Codes} */ (fault.code);
     this.reasonCode = /** @type {ReasonCode | undefined} */ (fault.reasonCode);
+    this.limit = fault.limit;
     this.retry = !!fault.retry;
     this.retryAfterMs = fault.retry_after_ms;
     this.isDowngrade = !!fault.isDowngrade;

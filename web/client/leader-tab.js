@@ -179,6 +179,7 @@ export class Leader {
     } else if (effect.do === "disconnected") this.#disconnected(effect);
     else if (effect.do === "fresh") this.#restart(effect.reason);
     else if (effect.do === "tell") this.#receive(effect.frame);
+    else if (effect.do === "delayed") this.#chat.share({ delayed: effect });
   }
 
   /** @param {Frame} frame */

@@ -159,6 +159,8 @@ export interface Chat {
    * other devices.
    */
   on(event: "signal", listener: (signal: Events["signal"]) => void): () => void;
+  /** `delayed`: a limit has refused a message, which waits and is repeated. All tabs get this event. */
+  on(event: "delayed", listener: (conv: Conv, refusal: Refusal) => void): () => void;
   /** `other`: an event unknown to this version, or the refusal of a request that expects no answer. */
   on(event: "other", listener: (frame: unknown) => void): () => void;
 
@@ -506,6 +508,8 @@ export class Refusal extends Error {
   readonly code: Codes;
   /** Stable name of the English `message`, for translations. Missing in refusals of a node, and for rare causes. */
   readonly reasonCode?: ReasonCode;
+  /** Name of the limit that was reached, such as `stored_bytes`. */
+  readonly limit?: string;
   /** Whether a retry can help, and after how long. */
   readonly retry: boolean;
   readonly retryAfterMs?: number;

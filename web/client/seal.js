@@ -69,10 +69,9 @@ async function encrypt(chat, cid) {
   } catch (error) {
     // The end of the chat has interrupted the encryption. The next start repeats it.
     if (!chat.leader || chat.data !== data) return;
-    const { message: reason = error, reasonCode = "not_encrypted", isDowngrade } = Object(error);
-    result = {
-      refusal: { code: "unavailable", reasonCode, message: `the message was not encrypted: ${reason}`, isDowngrade },
-    };
+    const { message: reason = error, reasonCode = "not_encrypted", isDowngrade, limit } = Object(error);
+    const message = `the message was not encrypted: ${reason}`;
+    result = { refusal: { code: "unavailable", reasonCode, message, isDowngrade, limit } };
   }
   const row = outbox.get(cid);
   if (!row) return;

@@ -20,6 +20,7 @@ import {
   withGroup,
 } from "./streams.js";
 
+/** @import { Fault } from "../client/http.js" */
 /** @import { Conv, Refusal } from "../client/rookery.js" */
 /** @import { Content } from "./content-copies.js" */
 /** @import { Directory } from "./device-directory.js" */
@@ -41,18 +42,21 @@ export class Outbound {
   #invitations;
   #conversations;
   #packages;
+  #delayed;
 
   /**
    * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
    * @param {Invitations} invitations @param {EncryptedConversations} conversations
+   * @param {(conv: Conv, fault: Fault) => void} delayed Called when a limit makes the messages of a conversation wait.
    */
-  constructor(device, vault, directory, readers, invitations, conversations) {
+  constructor(device, vault, directory, readers, invitations, conversations, delayed) {
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
     this.#readers = readers;
     this.#invitations = invitations;
     this.#conversations = conversations;
+    this.#delayed = delayed;
     this.#packages = new Packages(device, vault, directory);
   }
 
@@ -177,7 +181,12 @@ export class Outbound {
       });
     // The message can return before the answer of the node.
     await store({ cid, body });
-    await withRetry(() => this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }));
+    await withRetry(() =>
+      this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }).catch((error) => {
+        if (error.retry && error.limit) this.#delayed(conv, error.fault);
+        throw error;
+      }),
+    );
     await store();
   }
 }

@@ -89,6 +89,7 @@ class Session {
       this.readers,
       this.invitations,
       this.conversations,
+      (conv, fault) => chat.share({ delayed: { conv, fault } }),
     );
     this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.outbound);
     this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, () =>

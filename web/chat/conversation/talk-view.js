@@ -5,6 +5,7 @@ import { onDrop } from "../media/file-input.js";
 import { avatar } from "../ui/avatar.js";
 import { CallButtons } from "../calls/buttons.js";
 import { ComposeBox } from "./compose-box.js";
+import { showDelays } from "./delay-notice.js";
 import { presence } from "../ui/dates.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
@@ -32,6 +33,7 @@ export class TalkView extends LiveElement {
   /** Names that the rows show. The rows render again only if one of them changes. */
   #names = "";
   #endDrop = () => {};
+  #endDelays = () => {};
 
   connectedCallback() {
     const { chat, conv } = this;
@@ -124,6 +126,7 @@ export class TalkView extends LiveElement {
       if (last) this.#compose.reply(last);
     });
     this.addEventListener("message-sent", () => this.#list.newest());
+    this.#endDelays = showDelays(chat, conv);
     this.#endDrop = onDrop(this, {
       canDrop: () => this.#compose.isOpen,
       run: (files) => void this.#compose.attach(files),
@@ -134,6 +137,7 @@ export class TalkView extends LiveElement {
   disconnectedCallback() {
     super.disconnectedCallback();
     this.#endDrop();
+    this.#endDelays();
   }
 
   /** Puts the cursor into the input. With an answer or a correction, it first ends this one. */

@@ -20,6 +20,20 @@ const TEXTS = {
   internal: t("The server has failed. Try again later."),
 };
 
+const MAILBOX_FULL = t("Too many messages wait for this person. Yours are sent when they are back.");
+
+/** Texts by the name of the limit that was reached. @type {Record<string, string>} */
+const LIMITS = {
+  stored_bytes: t("Your storage on the server is full. Ask the operator for more."),
+  mailbox: MAILBOX_FULL,
+  stranger_share: MAILBOX_FULL,
+  groups: t("You have created or joined too many groups lately."),
+  memberships: t("One of these people was added to too many groups. Send them the link of the group."),
+};
+
+/** Returns the text for a limit, if it has one. @param {string} [limit] */
+export const limitText = (limit = "") => (Object.hasOwn(LIMITS, limit) ? LIMITS[limit] : undefined);
+
 /** Returns the text for a code. Undefined in English, where the refusal's own reason is more exact. @param {string} [code] */
 export const refusalText = (code = "") =>
   language !== ENGLISH && Object.hasOwn(TEXTS, code) ? TEXTS[/** @type {keyof typeof TEXTS} */ (code)] : undefined;

@@ -1,6 +1,6 @@
 // Short notices about a finished action, such as `Copied`, with at most one button.
 
-import { refusalText } from "../i18n/refusal-text.js";
+import { limitText, refusalText } from "../i18n/refusal-text.js";
 import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 
@@ -77,6 +77,8 @@ export const isMissingModule = (error) =>
  * @param {unknown} error
  */
 export function reasonOf(error) {
+  const ofLimit = limitText(/** @type {{ limit?: string }} */ (error).limit);
+  if (ofLimit) return ofLimit;
   const { code, message = String(error) } = /** @type {{ code?: string, message?: string }} */ (error);
   // The encryption gives a reason of its own.
   const text = message.replace(/^the message was not encrypted: /, "");

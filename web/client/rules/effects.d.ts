@@ -29,6 +29,8 @@ export type Effect =
    * frame that answers no request of the application.
    */
   | { do: "tell"; frame: Frame }
+  /** The messages of a conversation wait, because a limit is reached. */
+  | { do: "delayed"; conv: string; fault: Fault }
   /** Result of a message. */
   | { do: "answer"; cid: string; ok?: any; err?: Fault }
   /** Result of a request, by the ticket that `ask` returned. */
@@ -64,6 +66,7 @@ export interface Fault {
   message: string;
   retry: boolean;
   retry_after_ms?: number;
+  limit?: string;
 }
 
 /** Message to send: the parameters of `send`. Every retry uses the same `cid`. */

@@ -400,6 +400,7 @@ export class Rules {
         if (!re || !current) return;
         if (err) {
           this.#outbox.refused(current, re, err);
+          if (err.retry && err.limit) this.effects.push({ do: "delayed", conv: to, fault: err });
           if (this.#outbox.get(cid)) return;
           this.effects.push({ do: "answer", cid, err });
         } else {

@@ -489,3 +489,12 @@ test("messages are encrypted in their order, whatever the order of the calls", a
   // A call also submits its own message if an earlier call has encrypted it. The `cid` makes the repetition harmless.
   assert.deepEqual([...new Set(submitted)], ["a!", "b", "c!"]);
 });
+
+test("a message names the limit that has stopped its encryption", async () => {
+  const { close } = await import("../seal.js");
+  const outbox = new Map([["a", { cid: "a", conv: "u:bob" }]]);
+  const seal = { close: () => Promise.reject(Object.assign(new Error("full"), { limit: "stored_bytes" })) };
+  const chat = /** @type {any} */ ({ leader: {}, options: { seal }, data: { tables: { outbox }, commit() {} } });
+  const { refusal } = await new Promise((submit) => close(chat, "a", { submit }));
+  assert.equal(refusal.limit, "stored_bytes");
+});
