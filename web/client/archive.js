@@ -1,5 +1,6 @@
 // Archive: everything in a conversation, and messages that are never sent twice. For exports and imports.
 
+import { Deletions } from "./deletion/rules.js";
 import { isBefore, isSilent, letterOf, placeOf } from "./kinds.js";
 
 /** @import * as rookery from "./rookery.js" */
@@ -17,7 +18,7 @@ export async function* allMessages(talk) {
   let oldest;
   const seen = new Set();
   for (const row of [...history.chat.tables.outbox.values()].reverse()) {
-    if (row.conv !== history.conv || isSilent(row)) continue;
+    if (row.conv !== history.conv || isSilent(row) || new Deletions(history.chat.data).hasId(row.mid ?? "")) continue;
     if (row.mid) seen.add(row.mid);
     yield history.project(row);
   }
@@ -41,7 +42,8 @@ export async function sendOnce(talk, draft, cid) {
   const start = Date.now();
   const message = await chat.send(letterOf(conv, draft, cid));
   // No further event tells of a message that the cluster had before.
-  if (message.at < start && message.mid && (await history.storedRow(message.mid))) {
+  const isDeleted = new Deletions(chat.data, { withHints: true }).has(message);
+  if (message.at < start && message.mid && (isDeleted || (await history.storedRow(message.mid)))) {
     await chat.data.commit([{ table: "outbox", key: cid, conv }]);
   }
   return message;

@@ -314,6 +314,7 @@ export class Client {
   /** Shows changed rows. @param {Change[]} changes */
   changed(changes) {
     this.talks.show(changes);
+    if (changes.some(({ table, row }) => table === "purges" && row)) void this.leader?.purger.run();
   }
 
   // Files

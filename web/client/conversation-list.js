@@ -45,10 +45,10 @@ export class List {
 
   /** Computes entries again. @param {Iterable<Conv>} [convs] Default: all. */
   refresh(convs) {
-    const { talks, outbox } = this.#chat.tables;
+    const { talks, outbox, deleted } = this.#chat.tables;
     /** @type {Map<Conv, Row>} */
     const unsent = new Map();
-    for (const row of outbox.values()) if (!isSilent(row)) unsent.set(row.conv, row);
+    for (const row of outbox.values()) if (!isSilent(row) && !deleted.has(row.mid ?? "")) unsent.set(row.conv, row);
     if (!convs) {
       this.#items.clear();
       convs = /** @type {Conv[]} */ ([...talks.keys(), ...unsent.keys()]);

@@ -1,10 +1,12 @@
 // Data: rows that all tabs hold in memory, and the store behind them in IndexedDB.
 
+import { purgesAfter } from "./deletion/rules.js";
 import { SideStore, isWritten } from "./storage/side-store.js";
 import { WriteQueue } from "./storage/write-queue.js";
 
 /** @import { Conv, Key, Position, Profile, Store } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
+/** @import { Cut, Purge } from "./deletion/rules.js" */
 /** @import { Timer } from "./disappearing/timer.js" */
 /** @import { Past, Row } from "./kinds.js" */
 
@@ -16,6 +18,7 @@ import { WriteQueue } from "./storage/write-queue.js";
  * @property {number} at Time of the newest message. 0 for a conversation that is not in the list.
  * @property {string} [title]
  * @property {Row} [last]
+ * @property {string} [deletedLast] Largest `mid` that `last` had when the user deleted it.
  * @property {number} unread Unread messages that the cluster has counted.
  * @property {number[]} recent `seq` of all other unread messages.
  * @property {number} received Newest `seq` from the others.
@@ -56,10 +59,12 @@ export class Data {
    * - `people`: profiles, with the time of their request. Groups are stored by their conversation.
    * - `drafts`: unsent text of each conversation.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
-   * - `self`: `session`, `position`, `log`, `expiring` and `clockAhead`.
+   * - `self`: `session`, `position`, `log`, `expiring`, `clockAhead` and `deletionHints`.
+   * - `deleted`, `cuts`, `purges`: messages that the user has deleted, by `mid` and by conversation. See `deletion/rules.js`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
-   *   drafts: Map<string, string>, floors: Map<string, number>, self: Map<string, any> }}
+   *   drafts: Map<string, string>, floors: Map<string, number>, self: Map<string, any>,
+   *   deleted: Map<string, Conv>, cuts: Map<string, Cut[]>, purges: Map<string, Purge> }}
    */
   tables = {
     talks: new Map(),
@@ -68,6 +73,9 @@ export class Data {
     drafts: new Map(),
     floors: new Map(),
     self: new Map(),
+    deleted: new Map(),
+    cuts: new Map(),
+    purges: new Map(),
   };
   #chat;
   /** Whether rows have changed since `load` began. */
@@ -96,6 +104,11 @@ export class Data {
   /** Whether the file of a message is not uploaded yet. */
   get isUploading() {
     return [...this.tables.outbox.values()].some(({ progress, refusal }) => progress !== undefined && !refusal);
+  }
+
+  /** Resolves when all writes so far have ended. */
+  get idle() {
+    return this.#queue?.idle;
   }
 
   /** @returns {SessionRow | undefined} */
@@ -157,10 +170,11 @@ export class Data {
   /**
    * Shows all rows, and writes all or none. Waits while the store is full.
    *
-   * @param {Change[]} changes
+   * @param {Change[]} given
    * @param {AbortSignal} [signal] Gives up the wait.
    */
-  async commit(changes, signal) {
+  async commit(given, signal) {
+    const changes = [...given, ...purgesAfter(this, given)];
     this.apply(changes);
     const rows = changes.map(({ table, key, row }) => ({
       table,

@@ -1,5 +1,6 @@
 // History: messages of one conversation, from the store of this device and from the cluster.
 
+import { Deletions } from "./deletion/rules.js";
 import { timerIn } from "./disappearing/timer.js";
 import { isSilent, placeOf, project, timeOf } from "./kinds.js";
 
@@ -100,9 +101,22 @@ export class History {
 
   /** Returns the messages of this device before another one, or its newest ones. Newest first. @param {Row | undefined} row @param {number} count */
   async storedBefore(row, count) {
-    const rows = await this.stored({ to: row && placeOf(row), newestFirst: true, limit: count + 1 });
-    // The range contains its end.
-    return rows.filter((other) => other.mid !== row?.mid);
+    const deletions = new Deletions(this.chat.data);
+    for (let end = row; ;) {
+      const page = await this.stored({ to: end && placeOf(end), newestFirst: true, limit: count + 1 });
+      // The range contains its end. Deleted messages are stored until their purge.
+      const rows = page.filter((other) => other.mid !== row?.mid && !deletions.has(other));
+      if (rows.length || page.length <= Math.max(count, 1)) return rows;
+      end = page.at(-1);
+    }
+  }
+
+  /** Whether the user has deleted all that the cluster has before a number. @param {number} n */
+  isClearedBefore(n) {
+    const { conv, chat } = this;
+    const cut = new Deletions(chat.data, { withHints: true }).presentCut(conv);
+    // The conversation with oneself also has the settings of all others.
+    return !!cut && n <= cut.n + 1 && conv !== `u:${chat.user}`;
   }
 
   /** Returns a message of this device. @param {string} mid */
@@ -141,9 +155,28 @@ export class History {
   async fetch(range) {
     const { conv, chat } = this;
     const { data } = chat;
-    const { messages, more, next } = await chat.call("GET /v1/conversations/{conv}/messages", { conv, ...range });
+    const page = await chat.call("GET /v1/conversations/{conv}/messages", { conv, ...range });
+    return this.storePage(range, page, data);
+  }
+
+  /**
+   * Stores a page of the cluster.
+   *
+   * @param {Parameters<History["fetch"]>[0]} range @param {Calls["GET /v1/conversations/{conv}/messages"]["ok"]} page
+   * @param {Client["data"]} data Data of the user who has asked for the page.
+   * @returns {Promise<{ rows: Row[], more: boolean, next?: number }>}
+   */
+  async storePage(range, page, data) {
+    const { conv, chat } = this;
+    const isCleared = !range.after && this.isClearedBefore(page.next ?? 0);
+    const { more, next } = isCleared ? { more: false, next: undefined } : page;
     const inbox = chat.inbox();
-    const rows = /** @type {Row[]} */ (messages);
+    // Newer pages can have had edits of the cleared messages.
+    if (isCleared) inbox.purge(conv);
+    const deletions = new Deletions(data, { withHints: true });
+    const isKept = (/** @type {Row} */ row) => !deletions.has({ ...row, era: data.era });
+    // Settings and invitations stay in force. The encryption would ask for the texts of other deleted messages.
+    const rows = /** @type {Row[]} */ (page.messages).filter((row) => isKept(row) || (isSilent(row) && !row.reply_to));
     await chat.unseal(rows);
     for (const row of rows) {
       inbox.message(row, true);
@@ -152,7 +185,8 @@ export class History {
     // The page may continue the part that is complete.
     if (!range.after && (range.before ?? Infinity) >= this.floor) inbox.put("floors", conv, more ? next : 0);
     await data.commit(inbox.changes);
-    return { rows: rows.filter((row) => !isSilent(row) || timerIn(row)?.isRepeated === false), more, next };
+    const shown = rows.filter((row) => isKept(row) && (!isSilent(row) || timerIn(row)?.isRepeated === false));
+    return { rows: shown, more, next };
   }
 
   reset() {

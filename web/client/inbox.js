@@ -1,10 +1,12 @@
 // Inbox: changes of the stored rows that follow from received events.
 
+import { DELETE, Deletions, deletionsIn, purgeRow, withCut } from "./deletion/rules.js";
 import { TIMER, readTimer, replaces, timerIn } from "./disappearing/timer.js";
-import { isBefore, isSilent, isValidEdit, placeOf, timeOf } from "./kinds.js";
+import { isBefore, isSameEra, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "./kinds.js";
 
 /** @import { Conv, Key } from "./rookery.js" */
 /** @import { Change, Data, TalkRow } from "./data.js" */
+/** @import { Deletion } from "./deletion/rules.js" */
 /** @import { Row } from "./kinds.js" */
 
 /** Time between two repetitions of a timer for senders who do not follow it, in milliseconds. */
@@ -27,6 +29,10 @@ const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({
 
 /** Returns the number of unread messages. @param {TalkRow} talk */
 export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
+
+/** Returns the id of the last message of a conversation, also if the user has deleted it. @param {TalkRow} talk */
+const newestMid = ({ last, deletedLast = "0000000000" }) =>
+  last?.mid && last.mid > deletedLast ? last.mid : deletedLast;
 
 /** Collects the changes of one transaction. */
 export class Inbox {
@@ -115,6 +121,7 @@ export class Inbox {
     const isEntry = !isSilent(row);
     if (isEntry) this.put("messages", [conv, placeOf(row)], row, isOld);
     else if (kind === ".state" && isOwn && conv === `u:${from}`) this.#state(row);
+    else if (kind === DELETE) this.#deletions(row);
     else if (timerIn(row)) this.#timer(row, isOld);
     else if (target) this.put("notes", [conv, target, mid], row);
     else return false;
@@ -126,6 +133,7 @@ export class Inbox {
     if (isRepeated) this.#carryMarks(row, this.#data.era - 1, seq);
     const isNew = seq > talk.received && !isOwn && !isRepeated;
     if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
+    if (new Deletions(this.#data).has(row)) return true;
     if (isEntry) {
       if (!isOwn) this.#compareWithTimer(talk, row);
       talk.at = Math.max(talk.at, at);
@@ -186,6 +194,59 @@ export class Inbox {
     }
   }
 
+  /** Deletions, which the user's devices send to each other. @param {Row} row */
+  #deletions(row) {
+    if (row.from !== this.#me || row.conv !== `u:${this.#me}` || isUnencrypted(row)) return;
+    for (const deletion of deletionsIn(row, this.#data.position?.epoch)) this.delete(deletion);
+  }
+
+  /** Records a deletion, and asks for the removal of its messages. @param {Deletion} deletion */
+  delete(deletion) {
+    const { conv } = deletion;
+    const { cuts, deleted } = this.#data.tables;
+    if ("mid" in deletion) {
+      if (deleted.has(deletion.mid)) return;
+      this.put("deleted", deletion.mid, conv);
+      return this.purge(conv, deletion.mid);
+    }
+    const next = withCut(this.#changes.get(`cuts ${conv}`)?.row ?? cuts.get(conv) ?? [], deletion);
+    if (!next) return;
+    this.put("cuts", conv, next);
+    this.purge(conv);
+  }
+
+  /** Asks for the removal of one deleted message, or of all. @param {Conv} conv @param {string} [mid] */
+  purge(conv, mid) {
+    const { table, key, row } = purgeRow(conv, mid);
+    this.put(table, key, row);
+  }
+
+  /**
+   * Takes deleted messages out of an entry of the conversation list. Their senders get no read receipt.
+   *
+   * @param {Conv} conv @param {Deletions} deletions @param {boolean} mayRemove Whether a deleted conversation leaves the list.
+   */
+  trim(conv, deletions, mayRemove) {
+    const talk = this.talk(conv);
+    const cut = deletions.presentCut(conv);
+    if (cut) {
+      this.read(conv, Math.min(cut.seq, talk.received));
+      delete talk.pastUnread;
+    }
+    // The cluster's count can only be of messages up to the last one.
+    if (cut && talk.last && isSameEra(talk.last, this.#data) && (talk.last.n ?? Infinity) <= cut.n) talk.unread = 0;
+    if (talk.last && deletions.has(talk.last)) Object.assign(talk, { deletedLast: newestMid(talk), last: undefined });
+    if (mayRemove && !talk.last && deletions.isRemoved(conv)) talk.at = 0;
+  }
+
+  /** Stops counting a deleted message as unread. @param {Row} row */
+  uncount(row) {
+    const talk = this.talk(row.conv);
+    if (row.from === this.#me || !isSameEra(row, this.#data) || row.seq <= talk.readUpTo) return;
+    if (talk.recent.includes(row.seq)) talk.recent = talk.recent.filter((seq) => seq !== row.seq);
+    else talk.unread = Math.max(0, talk.unread - 1);
+  }
+
   /** Settings of a conversation, which the user's devices send to each other. @param {Row} row */
   #state({ seq, at, body = "" }) {
     const { conv, ...state } = JSON.parse(body);
@@ -243,7 +304,7 @@ export class Inbox {
     if (this.#isRepeated({ conv, n, at })) return;
     const { era } = this.#data;
     // The change is stored after the last message.
-    const mid = `${timeOf(talk.last?.mid ?? "0000000000")}.${seq}${era ? `.${era}` : ""}`;
+    const mid = `${timeOf(newestMid(talk))}.${seq}${era ? `.${era}` : ""}`;
     const row = { conv, mid, n, seq, era, at, from: by, kind: "group", change };
     this.put("messages", [conv, placeOf(row)], row);
     // New members cannot read the message that has set the timer.
@@ -252,7 +313,10 @@ export class Inbox {
     }
     const isLeft = change.change === "left" && by === this.#me;
     if (isLeft || users?.includes(this.#me)) {
-      talk.at = Math.max(talk.at, at);
+      const deletions = new Deletions(this.#data);
+      // The end of a membership does not bring a deleted conversation back.
+      const isHidden = !talk.last && deletions.isRemoved(conv) && (change.change !== "added" || deletions.has(row));
+      if (!isHidden) talk.at = Math.max(talk.at, at);
       this.read(conv, seq);
     }
   }

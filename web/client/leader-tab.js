@@ -1,6 +1,8 @@
 // Leader tab: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
 import { Wire } from "./connection.js";
+import { repeatDeletions } from "./deletion/actions.js";
+import { Purger } from "./deletion/purger.js";
 import { TimerKeeper } from "./disappearing/timer-keeper.js";
 import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
@@ -58,6 +60,8 @@ export class Leader {
     this.#chat = chat;
     this.#data = chat.data;
     this.#timers = new TimerKeeper(chat);
+    this.purger = new Purger(chat, this.#end.signal);
+    void this.purger.run();
     this.#start();
   }
 
@@ -107,6 +111,11 @@ export class Leader {
     const wire = this.#wire;
     if (wire) wire.run((rules) => rules.reconnect());
     else if (this.#startTimer) this.#start();
+  }
+
+  /** The cause for which a deletion could not be sent may be gone. */
+  repeatDeletions() {
+    repeatDeletions(this.#chat);
   }
 
   /** Handles a request of any tab. @param {string} op @param {any} d @param {boolean} [isRepeatable] */
@@ -292,6 +301,8 @@ export class Leader {
       if (!this.#isListed) this.#loadList();
       this.#release();
       this.#timers.checkAll();
+      this.repeatDeletions();
+      void this.purger.run();
     } else if (state === "live")
       this.#timers.check(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
   }

@@ -1,5 +1,6 @@
 // Message actions: jumps to a message, reactions, edits, polls, stars, and second attempts after a refusal.
 
+import { Deletions } from "./deletion/rules.js";
 import { newCid } from "./kinds.js";
 
 /** @import { Conversation, Message } from "./rookery.js" */
@@ -18,7 +19,10 @@ const PAGE = 50;
  */
 async function rowOf(talk, mid) {
   const stored = await talk.storedRow(mid);
-  if (stored) return stored;
+  const { data } = talk.chat;
+  if (stored) return new Deletions(data).has(stored) ? undefined : stored;
+  const deletions = new Deletions(data, { withHints: true });
+  if (deletions.hasId(mid)) return;
   const rows = await talk.chat.call("GET /v1/messages/{mid}", { mid }).then(
     (row) => [/** @type {Row} */ (row)],
     (error) => {
@@ -26,7 +30,7 @@ async function rowOf(talk, mid) {
       return [];
     },
   );
-  return (await talk.chat.unseal(rows))[0];
+  return (await talk.chat.unseal(rows.filter((row) => !deletions.has({ ...row, era: data.era }))))[0];
 }
 
 /** @param {Talk} talk @param {string} mid */
@@ -99,7 +103,7 @@ export async function changeSettings(talk, { mutedUntil, ...state }) {
 }
 
 /** @param {Talk} talk @param {object} changes */
-async function setState(talk, changes) {
+export async function setState(talk, changes) {
   const { chat, conv } = talk;
   await chat.ready;
   const { seq, ...state } = talk.state;
@@ -137,6 +141,8 @@ export async function discard(talk, message) {
     if (isDone === false) return false;
   }
   await chat.data.commit([{ table: "outbox", key: row.cid, conv }]);
+  // The encryption keeps a copy of the text.
+  if (row.sealed) chat.emit("discarded", row.sealed.body);
   if (row.progress !== undefined) (await import("./media/send.js")).dropContent(chat, row.key ?? row.cid);
   return true;
 }

@@ -271,6 +271,15 @@ export interface Talk {
   edit(message: Message, text: string): Promise<void>;
   /** Erases a message for everyone: an own message within 48 hours, in a group also any message by an admin. */
   erase(message: Message): Promise<void>;
+  /**
+   * Deletes a sent or received message on all devices of the user. Other users keep it, and get no read receipt.
+   * Resolves when this device has stored the deletion, also without a connection.
+   */
+  deleteForMe(message: Message): Promise<void>;
+  /** Deletes all messages that this device has received so far, like `deleteForMe`. Waiting messages are still sent. */
+  clear(): Promise<void>;
+  /** Like `clear`, and takes the conversation out of the list until its next message. Does not leave a group. */
+  delete(): Promise<void>;
   poll(question: string, options: readonly string[], many?: boolean): Promise<Message>;
   /** Votes for options of a poll, by their indexes. Replaces the user's earlier vote; an empty list takes it back. */
   vote(message: Message, options: readonly number[]): Promise<void>;

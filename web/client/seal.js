@@ -1,5 +1,7 @@
 // Seal: the places where the application's encryption gets the content of messages, and gives it back.
 
+import { DELETE } from "./deletion/rules.js";
+
 /** @import { Events } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { OutboxRow } from "./data.js" */
@@ -86,7 +88,8 @@ async function encrypt(chat, cid) {
  *
  * The encryption can keep copies of contents. The event `confirmed` has an own message as the nodes have it, and `erased`
  * the id of a message whose copies must be deleted. `regrouped` has a change of a group, and `placed` an own message to a
- * group, both in the order of the log.
+ * group, both in the order of the log. `deleted` has the ids of messages that the user has deleted, and `discarded` the
+ * encrypted body of a message that is not sent.
  *
  * @param {Client} chat
  * @param {(Row | Frame)[]} received Messages, or events of the log.
@@ -126,6 +129,8 @@ export async function open(chat, received, areRows) {
       Object.assign(row, (await seal.open(message)) ?? HIDDEN);
     } catch (error) {
       console.warn("rookery: cannot decrypt a message:", error);
+      // Only a deletion that the encryption has accepted counts.
+      if (row.kind === DELETE) Object.assign(row, HIDDEN);
     }
     if (ev === "sent" && row.conv[0] === "g") await notify(chat, "placed", row);
   }
@@ -137,14 +142,19 @@ export async function open(chat, received, areRows) {
  *
  * @param {Client} chat @param {string} event @param {unknown} value
  */
-async function notify(chat, event, value) {
+function notify(chat, event, value) {
+  return deliver(chat, event, value).catch((error) =>
+    console.warn(`rookery: the encryption cannot store the event ${event}:`, error),
+  );
+}
+
+/** Like `notify`, but rejects if the encryption fails. @param {Client} chat @param {string} event @param {unknown} value */
+export async function deliver(chat, event, value) {
   await chat.options.seal?.ready;
   /** @type {Promise<unknown>[]} */
   const tasks = [];
   chat.emit(event, value, (/** @type {Promise<unknown>} */ task) => tasks.push(task));
-  await Promise.all(tasks).catch((error) =>
-    console.warn(`rookery: the encryption cannot store the event ${event}:`, error),
-  );
+  await Promise.all(tasks);
 }
 
 /**

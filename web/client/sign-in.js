@@ -1,9 +1,16 @@
 // Sign-in: token of a password, user of a token, and conversation list of a device that has none.
 
+import { Deletions, HINTS, readDeletion } from "./deletion/rules.js";
+import { isSilent } from "./kinds.js";
+
 /** @import { Calls, Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Session } from "./connection.js" */
+/** @import { TalkRow } from "./data.js" */
+/** @import { Deletion } from "./deletion/rules.js" */
 /** @import { Nodes } from "./http.js" */
+/** @import { Inbox } from "./inbox.js" */
+/** @import { Row } from "./kinds.js" */
 
 /** Names of browser and system, for the list of devices. */
 function deviceLabel() {
@@ -60,9 +67,15 @@ export async function loadConversations(chat) {
   const isFirst = !data.position;
   do {
     const page = await chat.call("GET /v1/conversations", { limit: 200, cursor });
+    if (!start) await loadNotes(chat, page.epoch ?? undefined);
     start ??= page;
     cursor = page.cursor;
-    await chat.unseal(page.conversations.flatMap(({ last }) => /** @type {any} */ (last ?? [])));
+    const deletions = new Deletions(data, { withHints: true, epoch: page.epoch ?? undefined });
+    const lasts = page.conversations.flatMap(({ last }) =>
+      last ? Object.assign(/** @type {any} */ (last), { era: data.era }) : [],
+    );
+    await chat.unseal(lasts.filter((last) => !deletions.has(last)));
+    for (const entry of page.conversations) entry.unread = await countUnread(chat, entry, deletions);
     const inbox = chat.inbox();
     let at = Date.now();
     for (const {
@@ -89,15 +102,63 @@ export async function loadConversations(chat) {
         read,
       });
       if (isFirst || !talk.at) Object.assign(talk, { at, last: last ?? undefined });
-      if (isFirst) inbox.put("floors", conv, start.n + 1);
+      if (isFirst && conv !== `u:${chat.user}`) inbox.put("floors", conv, start.n + 1);
+      hideDeleted(inbox, talk, deletions);
       if (name || avatar) inbox.put("people", conv.slice(2), { name, avatar, at: 0 });
     }
     await data.commit(inbox.changes);
   } while (cursor);
-  // The settings of all conversations are silent notes to oneself.
-  const notes = chat.talk(`u:${chat.user}`);
-  for (let pages = 0, before; pages < 10 && before !== 0 && notes.floor; pages++)
-    before = (await notes.fetch({ limit: 200, before })).next ?? 0;
   if (start.epoch && !data.position)
     await data.commit([{ table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);
+}
+
+/**
+ * Returns the number of unread messages without deleted ones, which the cluster still counts.
+ *
+ * @param {Client} chat @param {Calls["GET /v1/conversations"]["ok"]["conversations"][number]} entry @param {Deletions} deletions
+ */
+async function countUnread(chat, { conv, last, unread, read_up_to: readUpTo }, deletions) {
+  const { n = 0, seq = 0 } = deletions.presentCut(conv) ?? {};
+  if (!unread || !last || (seq <= readUpTo && !deletions.hasId(last.mid))) return unread;
+  if ((last.n ?? Infinity) <= n) return 0;
+  const page = await chat.call("GET /v1/conversations/{conv}/messages", {
+    conv,
+    before: (last.n ?? 0) + 1,
+    limit: 200,
+  });
+  const theirs = /** @type {Row[]} */ (page.messages).filter(
+    (row) => row.from !== chat.user && row.seq > readUpTo && !isSilent(row),
+  );
+  const kept = theirs.filter((row) => !deletions.has({ ...row, era: chat.data.era }));
+  const older = page.more && (page.next ?? 0) > n ? Math.max(0, unread - theirs.length) : 0;
+  return Math.min(unread, kept.length + older);
+}
+
+/** Takes deleted messages out of an entry of the cluster's list. @param {Inbox} inbox @param {TalkRow} talk @param {Deletions} deletions */
+function hideDeleted(inbox, talk, deletions) {
+  const { conv, last, received } = talk;
+  // The purge looks for the message before it.
+  if (last?.mid && deletions.hasId(last.mid)) inbox.purge(conv, last.mid);
+  // The last message of a large group can be missing for a moment.
+  inbox.trim(conv, deletions, !!last || received <= (deletions.presentCut(conv)?.seq ?? 0));
+}
+
+/** Loads the settings and deletions of all conversations. They are silent notes to oneself. @param {Client} chat @param {string} [epoch] */
+async function loadNotes(chat, epoch) {
+  const { data } = chat;
+  const notes = chat.talk(`u:${chat.user}`);
+  const isFirst = !data.position;
+  /** @type {Deletion[]} */
+  const hints = [];
+  for (let pages = 0, before; pages < 10 && before !== 0 && (isFirst || notes.floor); pages++) {
+    /** @type {{ limit: number, before?: number }} */
+    const range = { limit: 200, before };
+    const page = await chat.call("GET /v1/conversations/{conv}/messages", { conv: notes.conv, ...range });
+    const silent = /** @type {Row[]} */ (page.messages).filter(isSilent);
+    hints.push(...silent.flatMap((row) => readDeletion(row.client?.deletion, row, epoch) ?? []));
+    // A hint can be about a note of the same page.
+    if (isFirst && hints.length) await data.commit([{ table: "self", key: HINTS, row: [...hints] }]);
+    await notes.storePage(range, page, data);
+    before = page.more ? (page.next ?? 0) : 0;
+  }
 }

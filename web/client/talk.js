@@ -1,5 +1,7 @@
 // Talk: the messages of one conversation that are loaded, and the user's actions in it.
 
+import { clear, deleteMessage } from "./deletion/actions.js";
+import { Deletions } from "./deletion/rules.js";
 import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 import { History } from "./history.js";
 import { Refusal } from "./http.js";
@@ -125,7 +127,9 @@ export class Talk extends History {
   /** Adds messages in their places, or replaces them. @param {Row[]} rows */
   insert(rows) {
     const entries = [];
+    const deletions = new Deletions(this.chat.data);
     for (const row of rows) {
+      if (deletions.has(row)) continue;
       const entry = this.known.get(row.mid);
       if (entry) Object.assign(entry, { row, item: undefined });
       else {
@@ -147,7 +151,9 @@ export class Talk extends History {
       this.firstUnread.set(first && this.#item(first));
     }
     const unsent = [];
+    const deletions = new Deletions(this.chat.data);
     for (const row of tables.outbox.values()) {
+      if (row.mid && deletions.hasId(row.mid)) continue;
       // A page of the cluster can have the message before its confirmation.
       if (row.conv === this.conv && !isSilent(row) && !this.known.has(row.mid)) unsent.push({ row });
     }
@@ -197,9 +203,36 @@ export class Talk extends History {
     if (entry) entry.item = undefined;
   }
 
+  /** Takes deleted messages out of the loaded ones. */
+  #dropDeleted() {
+    const deletions = new Deletions(this.chat.data);
+    /** @type {Entry[]} */
+    const kept = [];
+    for (const entry of this.entries) {
+      const { mid, reply_to: target } = entry.row;
+      // An application shows the quote of a changed message anew.
+      if (target && deletions.mayHave(target, this.conv)) entry.item = undefined;
+      if (!deletions.has(entry.row)) {
+        kept.push(entry);
+        continue;
+      }
+      this.known.delete(mid);
+      if (this.firstUnread.peek()?.mid === mid) this.firstUnread.set(undefined);
+      const before = kept.at(-1);
+      if (!this.gaps.delete(mid) || !before) continue;
+      this.gaps.add(before.row.mid);
+      before.item = undefined;
+    }
+    this.entries = kept;
+  }
+
   /** Shows changed rows of this conversation. @param {Change[]} changes */
   changed(changes) {
     if (this.timer.isWatched) this.#showTimer();
+    const hasDeletions = changes.some(({ table, row }) => table === "purges" && row);
+    if (hasDeletions) this.#dropDeleted();
+    // Without a connection, a conversation shows its stored part before it is open.
+    if (hasDeletions && !this.#isOpen) this.#show();
     if (!this.#isOpen) return;
     /** @type {Row[]} */
     const rows = [];
@@ -289,6 +322,19 @@ export class Talk extends History {
   /** @param {Message} message */
   erase(message) {
     return actions.erase(this, message);
+  }
+
+  /** @param {Message} message */
+  deleteForMe(message) {
+    return deleteMessage(this, message);
+  }
+
+  clear() {
+    return clear(this, false);
+  }
+
+  delete() {
+    return clear(this, true);
   }
 
   /** @param {Message} message @param {{ unencrypted?: boolean }} [options] */

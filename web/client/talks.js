@@ -1,5 +1,6 @@
 // Talks: the conversations that the application has used. Passes changed rows on to them and to the conversation list.
 
+import { Deletions } from "./deletion/rules.js";
 import { GroupTalk } from "./groups.js";
 import { UNSENT } from "./kinds.js";
 import { Answers } from "./live.js";
@@ -64,6 +65,7 @@ export class Talks {
   announce(row) {
     const chat = this.#chat;
     setTimeout(() => {
+      if (new Deletions(chat.data).has(row)) return;
       const item = chat.conversations.value.find(({ conv }) => conv === row.conv);
       const talk = this.get(row.conv);
       const message = talk.project(row);

@@ -1,5 +1,6 @@
 // Chat rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
+import { Deletions } from "../client/deletion/rules.js";
 import { replaces, timerIn } from "../client/disappearing/timer.js";
 import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../client/kinds.js";
 import { isInternal } from "./earlier-messages/rules.js";
@@ -94,7 +95,9 @@ export function rowOf({ restores = 0, ...row }, present = 0) {
  * @param {Client} chat @param {number} now @returns {AsyncGenerator<Earlier[]>}
  */
 export async function* readable({ data }, now) {
-  const earlier = (/** @type {Row[]} */ rows) => rows.flatMap((row) => earlierOf(row, now, data.era) ?? []);
+  const deletions = new Deletions(data);
+  const earlier = (/** @type {Row[]} */ rows) =>
+    rows.filter((row) => !deletions.has(row)).flatMap((row) => earlierOf(row, now, data.era) ?? []);
   // The newest message of a conversation can be in the list alone.
   yield earlier([...data.tables.talks.values()].flatMap(({ last }) => last ?? []));
   for (const [table, keyOf] of /** @type {const} */ ([
@@ -148,7 +151,9 @@ export async function show({ data }, found) {
   const talks = new Map();
   /** @type {Change[]} */
   const changes = [];
+  const deletions = new Deletions(data);
   for (const { row, isNew } of found) {
+    if (deletions.has(row)) continue;
     const isNote = isSilent(row) && !timerIn(row);
     if (isNote && !row.reply_to) continue;
     // The user sees a new one when scrolling there.

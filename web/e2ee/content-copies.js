@@ -43,18 +43,24 @@ export function endRow(key, until) {
 /** Row that finds a content by the id of its message. @param {string} key @param {string} [mid] @returns {Change[]} */
 const midRows = (key, mid) => (mid ? [{ table: "mids", key: mid, row: { key } }] : []);
 
-/** Deletes the content of an erased message. @param {Vault} vault @param {string} mid */
-export function forgetContent(vault, mid) {
-  return vault.locked(async () => {
+/** Deletes the contents of erased or deleted messages. @param {Vault} vault @param {string[]} mids */
+export function forgetContent(vault, ...mids) {
+  const rowsOf = async (/** @type {string} */ mid) => {
     const found = await vault.get("mids", mid);
     const answers = /** @type {{ by: string }[]} */ (await vault.all("contents", mid));
     const keys = [...(found ? [found.key] : []), ...answers.map(({ by }) => [mid, by])];
-    await vault.write([
+    return [
       ...keys.map((key) => ({ table: "contents", key })),
       { table: "mids", key: mid },
       { table: "wanted", key: mid },
-    ]);
-  });
+    ];
+  };
+  return vault.locked(async () => vault.write((await Promise.all(mids.map(rowsOf))).flat()));
+}
+
+/** Deletes the content of a message that is not sent. @param {Vault} vault @param {string} body Encrypted body. */
+export async function forgetUnsent(vault, body) {
+  await vault.write([{ table: "contents", key: await hashOf(body) }]);
 }
 
 /**

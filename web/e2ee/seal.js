@@ -12,10 +12,11 @@
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
 import { indexedDbStore } from "../client/data.js";
+import { DELETE } from "../client/deletion/rules.js";
 import { live } from "../client/live.js";
 import { memoryStore } from "../client/memory-store.js";
 import { Marks } from "./clear-text-marks.js";
-import { forgetContent, newestMid } from "./content-copies.js";
+import { forgetContent, forgetUnsent, newestMid } from "./content-copies.js";
 import { safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
@@ -165,11 +166,18 @@ class Encryption {
       // Only one tab gets these events.
       on("confirmed", (_, message) => this.open(message)),
       on("erased", ({ vault }, mid) => forgetContent(vault, mid)),
+      on("deleted", ({ vault }, mids) => forgetContent(vault, ...mids)),
       on("regrouped", ({ earlier, readers }, change) => {
         readers.disconnected();
         return earlier.memberships.changed(change);
       }),
       on("placed", ({ earlier }, message) => earlier.memberships.sent(message)),
+      on("discarded", ({ vault }, body) =>
+        forgetUnsent(vault, body).catch((error) => console.warn("rookery: cannot delete the copy of a text:", error)),
+      ),
+      this.device.subscribe(({ state }) => {
+        if (state === "active") chat.leader?.repeatDeletions?.();
+      }),
     ];
   }
 
@@ -230,6 +238,8 @@ class Encryption {
     const { kind = "" } = message;
     const { conversations, device, earlier, marks, inbound, proofs } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
+    // A node, or somebody with the password, can write clear text in the name of the user.
+    if (kind === DELETE && device.keys) return;
     if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);

@@ -2,6 +2,7 @@
 // content of those that the user has opened.
 
 import { indexedDbStore } from "../data.js";
+import { Deletions } from "../deletion/rules.js";
 
 /** @import { Chat, Conv, MediaFile, Message, Store } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
@@ -223,6 +224,8 @@ class Files {
   /** Notes the time and the message of an opened file. @param {string} id @param {Blob} content @param {Message} [message] */
   async #use(id, content, message, isNew = false) {
     const [old] = await this.#read("used", id);
+    // The user can delete a message while its file loads.
+    if (message && new Deletions(this.#chat.data).has(message)) return;
     const source = message?.mid && { conv: message.conv, mid: message.mid, until: message.expiresAt };
     const used = { table: "used", key: id, row: { ...old, ...source, id, at: Date.now(), size: content.size } };
     await this.#store?.write(isNew ? [used, { table: "opened", key: id, row: { content } }] : [used]).catch(() => {

@@ -1,5 +1,6 @@
 // Answer reader: stores messages that other devices have sent again, and shows them.
 
+import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
 import { endRow } from "../content-copies.js";
@@ -39,8 +40,13 @@ export class AnswerReader {
     this.#me = me;
   }
 
-  /** Returns the ids of the messages in an answer, part by part. They are then stored. @param {Task} answer @returns {AsyncGenerator<string[]>} */
-  async *accept({ from, body }) {
+  /**
+   * Returns the ids of the messages in an answer, part by part. They are then stored.
+   *
+   * @param {Task} answer @param {boolean} [wantsAll] Whether this device has asked the sender for all messages.
+   * @returns {AsyncGenerator<string[]>}
+   */
+  async *accept({ from, body }, wantsAll) {
     const { file, messages } = readAnswer(body);
     // Another user answers one question at a time.
     const [ids, longest] = from === this.#me ? [Infinity, Infinity] : [IDS, FOREIGN_MAX];
@@ -48,20 +54,21 @@ export class AnswerReader {
     /** @type {Map<string, Wanted>} */
     const wanted = new Map((await this.#vault.all("wanted")).map((row) => [row.mid, row]));
     for await (const part of file ? earlierIn(linesOf(this.#chat, file, longest)) : [messages]) {
-      await this.#take(part.slice(0, left), from, wanted);
+      await this.#take(part.slice(0, left), from, wanted, wantsAll);
       yield part.map(({ mid }) => mid);
       left -= part.length;
       if (left <= 0) return;
     }
   }
 
-  /** @param {readonly Earlier[]} messages @param {string} from @param {ReadonlyMap<string, Wanted>} asked */
-  async #take(messages, from, asked) {
+  /** @param {readonly Earlier[]} messages @param {string} from @param {ReadonlyMap<string, Wanted>} asked @param {boolean} [wantsAll] */
+  async #take(messages, from, asked, wantsAll) {
     const isOwn = from === this.#me;
     /** @type {{ row: Row, isNew: boolean }[]} */
     const found = [];
     /** @type {Change[]} */
     const changes = [];
+    const deletions = new Deletions(this.#chat.data);
     await Promise.all(
       messages.map(async (message) => {
         const { mid, kind, body } = message;
@@ -80,6 +87,8 @@ export class AnswerReader {
           found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
           this.#grown.add(message.conv);
         } else {
+          // Such an answer names no conversation. If the chat loads its message after all, this device asks again.
+          if (deletions.hasId(mid) || (!wanted && !wantsAll && deletions.mayHave(mid))) return;
           // The chat asks for the content when it loads the message.
           const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
           changes.push(

@@ -1,5 +1,6 @@
 // Answer writer: sends messages to devices that cannot read them.
 
+import { DELETE, Deletions } from "../../client/deletion/rules.js";
 import { readable } from "../chat-rows.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
 import { storeText } from "./answer-files.js";
@@ -16,6 +17,8 @@ import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } fr
 
 /** Time between two answers with all messages to one device, in milliseconds. */
 const ALL_EVERY = 600_000;
+/** Number of deletions that fit into one message. */
+const DELETIONS = 80;
 
 export class AnswerWriter {
   #chat;
@@ -129,6 +132,10 @@ export class AnswerWriter {
     const { user: me } = this.#device;
     const { at = -Infinity } = (await this.#vault.get("given", [me, `all ${device}`])) ?? {};
     if (at + ALL_EVERY > Date.now()) return at + ALL_EVERY;
+    // Without the deletions, the new device would ask the senders for these messages.
+    const deletions = new Deletions(this.#chat.data).all;
+    while (deletions.length)
+      await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
     const pages = [];
     let isAnswered = false;
     for await (const page of readable(this.#chat, this.#directory.clock.now())) {

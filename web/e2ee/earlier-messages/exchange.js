@@ -3,6 +3,7 @@
 // `rules.js` decides who asks and who may get an answer, with the help of `memberships.js` in groups. `answer-writer.js`
 // sends messages again, `answer-reader.js` stores them, and `answer-files.js` carries long answers as files.
 
+import { DELETE } from "../../client/deletion/rules.js";
 import { live } from "../../client/live.js";
 import { readableContent } from "../chat-rows.js";
 import { readEntry } from "../device-chain.js";
@@ -102,7 +103,8 @@ export class EarlierMessages {
     const content =
       (await this.#answerReader.content(message)) ??
       (await readableContent(this.#chat, { conv, mid, reply_to: target }));
-    if (content) return content;
+    // Only its own encryption proves who has sent a deletion.
+    if (content && content.kind !== DELETE) return content;
     if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
       /** @type {Wanted} */
       const row = { mid, conv, from, target, since: Date.now(), tries: 0, at: 0 };
@@ -191,7 +193,7 @@ export class EarlierMessages {
     const question = from === me ? await this.#question() : undefined;
     const isAwaited = question && question.state !== "done";
     if (isAwaited) await this.#setQuestion({ ...question, state: "loading" });
-    for await (const mids of this.#answerReader.accept(answer))
+    for await (const mids of this.#answerReader.accept(answer, isAwaited))
       if (from === me) await this.#answerWriter.answered(me, mids);
     if (!isAwaited) return;
     await this.#answerReader

@@ -1,0 +1,84 @@
+// Deletion actions: delete a message, clear a conversation or delete it, for the user alone.
+
+import { Refusal, offline } from "../http.js";
+import { UNSENT, isSameEra, isSilent, newCid } from "../kinds.js";
+import { discard, setState } from "../message-actions.js";
+import { DELETE } from "./rules.js";
+
+/** @import { Message } from "../rookery.js" */
+/** @import { Client } from "../chat.js" */
+/** @import { Talk } from "../talk.js" */
+/** @import { Deletion } from "./rules.js" */
+
+/** Number of the newest messages among which the latest time is looked for. */
+const NEWEST = 50;
+
+/** @param {Talk} talk @param {Message} message */
+export async function deleteMessage(talk, { mid, conv, change }) {
+  if (!mid) throw new Refusal({ code: "bad_request", message: "the message is not sent yet: use `discard`" });
+  if (conv !== talk.conv) throw new Refusal({ code: "bad_request", message: `the message belongs to ${conv}` });
+  // Each device has its own id for the change of a group.
+  if (change) throw new Refusal({ code: "bad_request", message: "a line about a change is no message: use `clear`" });
+  await talk.chat.ready;
+  const { starred = [] } = talk.state;
+  if (starred.includes(mid)) changeState(talk, { starred: starred.filter((other) => other !== mid) });
+  await publish(talk.chat, { conv, mid });
+}
+
+/** Deletes all messages that this device has received. @param {Talk} talk @param {boolean} remove Whether the conversation leaves the list. */
+export async function clear(talk, remove) {
+  const { chat, conv } = talk;
+  await chat.ready;
+  const { data } = chat;
+  // A new device shows its list shortly before it has a position.
+  for await (const { state } of chat.link) {
+    if (data !== chat.data || state === "closed") throw offline();
+    if (data.position || state === "live") break;
+  }
+  const { epoch = "", n: position = 0 } = data.position ?? {};
+  const { last, received: seq } = data.talk(conv);
+  const shown = talk.entries.slice(-NEWEST).map(({ row }) => row);
+  // A page of the history can be ahead of the log.
+  const n = Math.max(position, ...shown.map((row) => (isSameEra(row, data) && row.n) || 0));
+  const written = [...data.tables.outbox.values()].filter((row) => row.conv === conv && !isSilent(row));
+  const stored = await talk.stored({ newestFirst: true, limit: NEWEST });
+  const at = Math.max(last?.at ?? 0, ...[...shown, ...stored].map((row) => row.at));
+
+  const { starred, pinned, archived } = talk.state;
+  if (remove && (pinned || archived)) changeState(talk, { starred: [], pinned: false, archived: false });
+  else if (starred?.length) changeState(talk, { starred: [] });
+  if (remove) talk.write("");
+  await Promise.all([
+    publish(chat, { conv, epoch, n, at, seq, remove }),
+    // A confirmed message may have no place in the log yet. A waiting one stays, so that its recipient gets it.
+    ...written.map((row) =>
+      row.mid ? publish(chat, { conv, mid: row.mid }) : row.refusal && discard(talk, talk.project(row)),
+    ),
+  ]);
+}
+
+/** Changes settings without waiting for a connection. @param {Talk} talk @param {object} changes */
+function changeState(talk, changes) {
+  setState(talk, changes).catch((error) => console.warn("rookery: cannot remove the stars of messages:", error));
+}
+
+/** Stores a deletion together with its message to the other devices. @param {Client} chat @param {Deletion} deletion */
+async function publish(chat, deletion) {
+  const { user } = chat;
+  const inbox = chat.inbox();
+  inbox.delete(deletion);
+  const content = { kind: DELETE, body: JSON.stringify([deletion]), client: { deletion } };
+  await chat.enqueue(
+    { ...content, conv: `u:${user}`, cid: newCid(), from: user, at: Date.now(), seq: UNSENT },
+    inbox.changes,
+  );
+  await chat.leader?.purger.run();
+}
+
+/** Sends refused deletions again, for example after the approval of this device. @param {Client} chat */
+export function repeatDeletions(chat) {
+  for (const { refusal, cid, sealed, ...row } of [...chat.tables.outbox.values()]) {
+    if (refusal && row.kind === DELETE)
+      void chat.enqueue({ ...row, cid: newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);
+  }
+}

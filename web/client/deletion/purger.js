@@ -1,0 +1,159 @@
+// Purger: removes deleted messages from the storage of this device, with their files and the copies of the encryption.
+// Runs in the tab with the socket. A purge stays in the table `purges` until it is complete, so it survives the page.
+
+import { isBefore, isSilent, placeOf, timeOf } from "../kinds.js";
+import { fileOf } from "../media/file.js";
+import { Deletions } from "./rules.js";
+
+/** @import { Conv } from "../rookery.js" */
+/** @import { Client } from "../chat.js" */
+/** @import { History } from "../history.js" */
+/** @import { Row } from "../kinds.js" */
+/** @import { Purge } from "./rules.js" */
+
+/** Number of rows that are read at once. */
+const PAGE = 200;
+/** End of the range of all texts. */
+const LAST = "\uffff";
+
+/** Key of a row in each table. */
+const KEYS = {
+  messages: (/** @type {Row} */ row) => [row.conv, placeOf(row)],
+  notes: (/** @type {Row} */ { conv, reply_to: target = "", mid = "" }) => [conv, target, mid],
+};
+
+export class Purger {
+  #chat;
+  #data;
+  #signal;
+  #running = Promise.resolve();
+
+  /** @param {Client} chat @param {AbortSignal} signal Aborted when this tab loses the socket. */
+  constructor(chat, signal) {
+    this.#chat = chat;
+    this.#data = chat.data;
+    this.#signal = signal;
+  }
+
+  /** Carries out the pending purges. The next call repeats a failed one. */
+  run() {
+    return (this.#running = this.#running.then(async () => {
+      for (const [key, purge] of [...this.#data.tables.purges]) {
+        await this.#purge(key, purge).catch((error) => {
+          if (!this.#signal.aborted) console.warn("rookery: cannot remove deleted messages:", error);
+        });
+      }
+    }));
+  }
+
+  /** @param {string} key @param {Purge} purge */
+  async #purge(key, purge) {
+    const data = this.#data;
+    // The first pass makes room in a full store. The second one finds the rows that have waited for it.
+    await this.#sweep(purge);
+    await data.idle;
+    await this.#sweep(purge);
+    this.#signal.throwIfAborted();
+    if (data.tables.purges.get(key) === purge) await data.commit([{ table: "purges", key }], this.#signal);
+    if (data.talk(purge.conv).last || !this.#chat.talk(purge.conv).floor) return;
+    this.#restoreLast(purge.conv, "rowsBefore").catch(() => {
+      // Without a connection, the list shows no last message.
+    });
+  }
+
+  /** @param {Purge} purge */
+  async #sweep({ conv, mid }) {
+    const { last } = this.#data.talk(conv);
+    const deletions = new Deletions(this.#data);
+    // The last message can be in the list alone.
+    await Promise.all([this.#updateList(conv, mid), last && deletions.has(last) && this.#forgetCopies([last])]);
+    for await (const rows of this.#pages("messages", [conv, timeOf(mid)])) {
+      const gone = rows.filter((row) => deletions.has(row));
+      await this.#remove("messages", gone);
+    }
+    for await (const notes of this.#pages("notes", [conv, mid ?? ""])) {
+      const isGone = await Promise.all(notes.map((note) => this.#lacksTarget(note)));
+      const gone = notes.filter((_, i) => isGone[i]);
+      await this.#remove("notes", gone);
+    }
+  }
+
+  /** Whether a silent message is about a deleted one. @param {Row} note */
+  async #lacksTarget(note) {
+    const { conv, reply_to: target = "" } = note;
+    if (new Deletions(this.#data).has(note)) return true;
+    const talk = this.#chat.talk(conv);
+    const isOld = new Deletions(this.#data, { withHints: true }).mayHave(target, conv);
+    // Only a complete conversation shows that a message is missing.
+    return isOld && !talk.floor && !(await talk.storedRow(target));
+  }
+
+  /** Corrects the entry of the conversation list. @param {Conv} conv @param {string} [mid] */
+  async #updateList(conv, mid) {
+    const chat = this.#chat;
+    this.#signal.throwIfAborted();
+    /** @type {History} */
+    const talk = chat.talk(conv);
+    const row = mid && (await talk.storedRow(mid));
+    const kept = mid ? [] : await talk.storedBefore(undefined, PAGE);
+    const hasJoined = kept.some(({ change }) => change?.change === "added" && change.users?.includes(chat.user));
+    this.#signal.throwIfAborted();
+    const deletions = new Deletions(this.#data);
+    const inbox = chat.inbox();
+    if (row && deletions.has(row)) inbox.uncount(row);
+    inbox.trim(conv, deletions, !mid && !hasJoined);
+    if (talk.isClearedBefore(talk.floor)) inbox.put("floors", conv, 0);
+    void this.#data.commit(inbox.changes, this.#signal);
+    if (!this.#data.talk(conv).last) await this.#restoreLast(conv, "storedBefore");
+  }
+
+  /** Shows the newest remaining message in the list. @param {Conv} conv @param {"storedBefore" | "rowsBefore"} source */
+  async #restoreLast(conv, source) {
+    /** @type {History} */
+    const talk = this.#chat.talk(conv);
+    const [newest] = (await talk[source](undefined, PAGE))
+      .filter((row) => !row.change && !isSilent(row))
+      .sort((a, b) => (isBefore(a, b) ? 1 : -1));
+    const entry = this.#data.talk(conv);
+    if (!newest || entry.last || this.#signal.aborted || new Deletions(this.#data).has(newest)) return;
+    const { body, edited } = talk.project(newest);
+    const row = { ...entry, last: edited ? { ...newest, body, edited } : newest, at: Math.max(entry.at, newest.at) };
+    void this.#data.commit([{ table: "talks", key: conv, row }], this.#signal);
+  }
+
+  /** Returns the rows whose keys begin with a prefix. @param {keyof typeof KEYS} table @param {[Conv, string]} prefix */
+  async *#pages(table, [conv, start]) {
+    let from = [conv, start];
+    for (;;) {
+      // After a logout, any access would create the database again.
+      this.#signal.throwIfAborted();
+      const range = { from, to: [conv, start + LAST], limit: PAGE };
+      const rows = /** @type {Row[]} */ ((await this.#data.store?.read(table, range)) ?? []);
+      yield rows;
+      if (rows.length < PAGE) return;
+      from = KEYS[table](rows[PAGE - 1]);
+    }
+  }
+
+  /** Deletes rows after their copies, which only the rows can name. @param {keyof typeof KEYS} table @param {Row[]} rows */
+  async #remove(table, rows) {
+    if (!rows.length) return;
+    await this.#forgetCopies(rows);
+    this.#signal.throwIfAborted();
+    // The write queue would wait for the room that this write makes.
+    await this.#data.store?.write(rows.map((row) => ({ table, key: KEYS[table](row) })));
+  }
+
+  /** @param {Row[]} rows */
+  async #forgetCopies(rows) {
+    const chat = this.#chat;
+    for (const { kind = "", body = "" } of rows) {
+      // An edit can name another file.
+      const id = fileOf({ kind: kind === ".edit" ? "media" : kind, body })?.id;
+      this.#signal.throwIfAborted();
+      if (id) await (await import("../media/files.js")).filesOf(chat).forget(id);
+    }
+    const mids = rows.map(({ mid }) => mid);
+    if (chat.options.seal) await (await import("../seal.js")).deliver(chat, "deleted", mids);
+  }
+}
