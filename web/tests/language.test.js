@@ -96,6 +96,9 @@ async function visitMessages(ann, bob) {
   await ann.getByRole("list", { name: phrase("Forward to") }).waitFor();
   await close(ann);
   await own.click({ button: "right" });
+  await click(ann, "Delete for me", "menuitem");
+  await click(ann, "Cancel");
+  await own.click({ button: "right" });
   await click(ann, "Delete for everyone", "menuitem");
   await click(ann, "Delete");
 
@@ -161,6 +164,10 @@ async function visitInfo(ann, title, pages) {
 }
 
 async function visitActions(ann) {
+  for (const action of ["Clear chat", "Delete chat"]) {
+    await choose(ann, "Actions", action);
+    await click(ann, "Cancel");
+  }
   await choose(ann, "Actions", "Disappearing messages");
   await ann.getByRole("button", { name: phrase("Set") }).waitFor();
   await close(ann);

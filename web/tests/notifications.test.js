@@ -119,6 +119,12 @@ browserTest(
     await act(ann, group, "erase", swimming);
     await eventually(async () => !(await shown(bob, group)));
 
+    const rude = await act(ann, group, "send", "Rude");
+    await tab.getByRole("link", { name: /Lake.*Rude/ }).waitFor();
+    assert.equal(await push(group), "Lake | Ann: Rude");
+    await act(tab, group, "deleteForMe", { ...rude, conv: group });
+    await eventually(async () => !(await shown(bob, group)));
+
     await tab.getByRole("button", { name: "Settings" }).click();
     await tab.getByRole("button", { name: /^Notifications/ }).click();
     await tab.getByRole("checkbox", { name: /^Show message text/ }).uncheck();

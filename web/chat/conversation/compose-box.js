@@ -145,7 +145,12 @@ export class ComposeBox extends LiveElement {
       this.#input.value = draft;
       this.#resize();
     });
-    this.watch(talk.messages, () => this.#label());
+    this.watch(talk.messages, (messages) => {
+      const quoted = this.#about?.message.mid;
+      // The user has deleted the message that the banner shows.
+      if (quoted && !messages.some(({ mid }) => mid === quoted)) this.#end();
+      this.#label();
+    });
     this.watch(talk.timer, () => this.#label());
     this.#resize();
   }

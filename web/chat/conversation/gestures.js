@@ -23,11 +23,11 @@ export function gestures(list, actions) {
   hoverTools(list, actions);
   onSwipe(list, actions.reply);
   onLongPress(list, (target, at) => {
-    const row = rowOf({ target });
+    const row = menuRowOf({ target });
     if (row) actions.menu(row, row.querySelector(".bubble") ?? at);
   });
   list.addEventListener("contextmenu", (event) => {
-    const row = rowOf(event);
+    const row = menuRowOf(event);
     // The browser's own menu copies links and selected text.
     const target = /** @type {Element} */ (event.target);
     if (!row || target.closest("a") || getSelection()?.toString()) return;
@@ -42,21 +42,25 @@ export function gestures(list, actions) {
   });
 }
 
+/** The message below the pointer, if it can be answered. @param {{ target: EventTarget | null }} event */
+function rowOf(event) {
+  const row = menuRowOf(event);
+  return row && !row.message.erased && !isUnreadable(row.message) ? row : undefined;
+}
+
 /**
- * The message below the pointer. Changes of a group and deleted messages have no actions.
+ * The message below the pointer. Changes of a group have no menu.
  *
  * @param {{ target: EventTarget | null }} event
  */
-function rowOf({ target }) {
+function menuRowOf({ target }) {
   let row = /** @type {Element} */ (target).closest("message-row");
   const picture = /** @type {Element} */ (target).closest("media-picture");
   // Each picture of an album has a row of its own, which is empty.
   while (row instanceof MessageRow && picture instanceof HTMLElement && row.message.key !== picture.dataset.message) {
     row = /** @type {Element} */ (row.nextElementSibling);
   }
-  if (!(row instanceof MessageRow)) return undefined;
-  const { message } = row;
-  return message.change || message.erased || isUnreadable(message) ? undefined : row;
+  return row instanceof MessageRow && !row.message.change ? row : undefined;
 }
 
 /**

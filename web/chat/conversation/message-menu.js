@@ -1,10 +1,11 @@
-// Actions on one message: reactions, reply, copy, forward, edit, star, delete for everyone.
+// Actions on one message: reactions, reply, copy, forward, edit, star, delete.
 
 import { t } from "../i18n/translation.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit } from "../ui/element.js";
 import { emojiPicker } from "../ui/emoji-picker.js";
 import { openMenu } from "../ui/menu.js";
+import { confirmDeleteMessage } from "../messages/deletion.js";
 import { TICKS } from "../messages/message-row.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { ask } from "../ui/sheet.js";
@@ -26,7 +27,14 @@ const ERASE_MS = 48 * 3_600_000;
 export function openMessageMenu(row, context, at) {
   const { message } = row;
   const { talk, me } = context;
-  if (message.change || message.erased || isUnreadable(message)) return;
+  if (message.change) return;
+  const deleteForMe = {
+    label: t("Delete for me"),
+    icon: "trash",
+    danger: true,
+    run: () => void confirmDeleteMessage(talk, message, row.album),
+  };
+  if (message.erased || isUnreadable(message)) return void openMenu(at, [deleteForMe]);
   const text = writtenText(message);
   if (!message.mid) {
     openMenu(at, [
@@ -68,7 +76,8 @@ export function openMessageMenu(row, context, at) {
       icon: "star",
       run: () => void talk.star(message, !message.starred).catch(toastError),
     },
-    erasable && "-",
+    "-",
+    deleteForMe,
     erasable && { label: t("Delete for everyone"), icon: "trash", danger: true, run: () => void erase(row, context) },
     el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),
   ]);

@@ -107,7 +107,7 @@ async function load() {
  */
 async function open(starting, message) {
   const { kind = "", body = "" } = message;
-  const isPlain = !/^(\.?mls|\.device)$/.test(kind);
+  const isPlain = !/^(\.?mls|\.device|\.delete)$/.test(kind);
   // Clear text waits, too: only the encryption knows whether it needs a mark.
   const running = await starting;
   try {

@@ -1,5 +1,6 @@
 // Search in messages that only the cluster has: a device stores those that its user has seen there.
 
+import { Deletions } from "../../client/deletion/rules.js";
 import { fileOf } from "../../client/media/file.js";
 import { importOf } from "../messages/imported-messages.js";
 import { authorOf } from "../messages/message-text.js";
@@ -52,7 +53,10 @@ export class OlderMessages {
       const page = await (this.#conv
         ? this.#chat.call("GET /v1/conversations/{conv}/messages", { conv: this.#conv, ...range })
         : this.#chat.call("GET /v1/messages", range));
-      for (const { mid, conv: name, from, at, body = "", kind, client } of page.messages.reverse()) {
+      const { data } = /** @type {import("../../client/chat.js").Client} */ (this.#chat);
+      const deletions = new Deletions(data, { withHints: true });
+      for (const { mid, n, conv: name, from, at, body = "", kind, client } of page.messages.reverse()) {
+        if (deletions.has({ mid, n, conv: name, at, era: data.era })) continue;
         const place = { conv: /** @type {Conv} */ (name), from, at, client: client ?? undefined };
         const file = fileOf({ kind: kind ?? "", body });
         const text = kind === "text" ? body : (file?.text ?? file?.name);

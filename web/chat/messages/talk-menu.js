@@ -1,6 +1,7 @@
 // Settings of one conversation: mute, pin, archive, and the time after which its messages disappear.
 
 import { t } from "../i18n/translation.js";
+import { confirmClearChat, confirmDeleteChat } from "./deletion.js";
 import { disappearing } from "./disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { openMenu } from "../ui/menu.js";
@@ -62,6 +63,14 @@ export function openTalkMenu(chat, conv, at, before = []) {
         ),
     },
     { label: t("Export chat"), icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
+    conversation && "-",
+    conversation && { label: t("Clear chat"), icon: "close", danger: true, run: () => void confirmClearChat(talk) },
+    conversation && {
+      label: t("Delete chat"),
+      icon: "trash",
+      danger: true,
+      run: () => void confirmDeleteChat(chat, conv),
+    },
   ]);
 }
 

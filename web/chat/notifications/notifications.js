@@ -59,6 +59,7 @@ export function startNotifications(chat) {
     before = all;
   });
   /** @type {Client} */ (chat).on("erased", (mid) => void closeNotifications(({ data }) => data?.mid === mid));
+  /** @type {Client} */ (chat).on("deleted", (mids) => void closeNotifications(({ data }) => mids.includes(data?.mid)));
   navigator.serviceWorker?.addEventListener("message", ({ data }) => {
     if (data?.open) emit(document.body, "open-talk", { conv: data.open });
   });

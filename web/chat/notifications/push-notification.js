@@ -12,6 +12,7 @@ import { countText, LANGUAGE_SETTING, notificationText, TEXT_HIDDEN } from "./no
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
 /** @import { SessionRow } from "../../client/data.js" */
+/** @import { Cut } from "../../client/deletion/rules.js" */
 /** @import { Row } from "../../client/kinds.js" */
 
 /** Time for the conversation from the node, and then for the text, in milliseconds. */
@@ -98,6 +99,15 @@ async function readRows(user, keys) {
   );
 }
 
+/** Whether the user has deleted a message, which the node still counts as unread. @param {string} user @param {Row} row */
+async function isDeleted(user, { conv, mid = "", n = 0, at }) {
+  const [single, cuts = []] = await readRows(user, [
+    ["deleted", mid],
+    ["cuts", conv],
+  ]);
+  return !!single || cuts.some((/** @type {Cut} */ cut) => n <= cut.n && at <= cut.at);
+}
+
 /** Gets a conversation. It is one of the newest. @param {SessionRow} session @param {Conv} conv */
 async function conversationOf({ token }, conv) {
   const { conversations } = await new Nodes(location.origin).call("GET /v1/conversations", { limit: 20 }, token);
@@ -143,6 +153,7 @@ async function newestUnread(session, conv, { n, readUpTo }) {
     rows.unshift(.../** @type {Row[]} */ (page.messages));
     const newest = rows.findLast(isUnread);
     if (newest) {
+      if (await isDeleted(user, newest)) return undefined;
       const notes = rows.filter((row) => isSilent(row) && row.reply_to === newest.mid && row.from === newest.from);
       const [row, ...opened] = await preview.open(conv, [newest, ...notes.slice(-NOTES)], rows);
       if (!isUnreadable({ kind: row.kind ?? "", erased: false })) return project(row, opened, context);

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Data } from "../../client/data.js";
 
 // The modules also create elements, whose base class only browsers have.
 Object.assign(globalThis, { HTMLElement: class {} });
@@ -27,7 +28,7 @@ function log() {
     const next = messages[0]?.n ?? 0;
     return { messages, more: next > 1, next };
   };
-  return { chat: /** @type {any} */ ({ call }), asked };
+  return { chat: /** @type {any} */ ({ call, data: new Data() }), asked };
 }
 
 /** @param {InstanceType<typeof OlderMessages>} older @param {string} text */
@@ -58,4 +59,13 @@ test("pages are read only as far as results are wanted", async () => {
     break;
   }
   assert.equal(asked.length, 1);
+});
+
+test("messages that the user has deleted are not found", async () => {
+  const { chat } = log();
+  chat.data.apply([
+    { table: "deleted", key: "m7", row: "u:ann" },
+    { table: "cuts", key: "u:ann", row: [{ conv: "u:ann", epoch: "first", n: 2, at: 1, seq: 2, remove: false }] },
+  ]);
+  assert.deepEqual(await find(new OlderMessages(chat), "cafe"), ["m4"]);
 });

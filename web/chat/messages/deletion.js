@@ -1,0 +1,70 @@
+// Deletion for the user alone: the questions before a message is deleted, and before a chat is cleared or deleted.
+
+import { t } from "../i18n/translation.js";
+import { emit } from "../ui/element.js";
+import { ask } from "../ui/sheet.js";
+import { toast, toastError } from "../ui/toast.js";
+
+/** @import { Chat, Conv, GroupTalk, Message, Talk } from "../../client/rookery.js" */
+
+/** @param {Talk} talk @param {Message} message @param {readonly Message[]} album Pictures that were sent with the message. */
+export async function confirmDeleteMessage(talk, message, album) {
+  const sent = album.filter(({ mid }) => mid);
+  const isAlbum = sent.length > 1;
+  const all = { value: "all", label: t("Delete all {count, number}", { count: sent.length }), danger: true };
+  const one = { value: "one", label: isAlbum ? t("Delete this one") : t("Delete"), danger: true };
+  const answer = await ask({
+    title: isAlbum ? t("Delete for you?") : t("Delete this message for you?"),
+    text: t("It is deleted on all your devices. Other people keep it. You cannot undo this."),
+    choices: isAlbum ? [all, one] : [one],
+  });
+  const chosen = answer === "all" ? sent : [message];
+  if (answer) await carryOut(() => Promise.all(chosen.map((each) => talk.deleteForMe(each))));
+}
+
+/** @param {Talk} talk */
+export async function confirmClearChat(talk) {
+  const answer = await ask({
+    title: t("Clear this chat?"),
+    text: t(
+      "All messages, also starred ones, are deleted on all your devices. Other people keep theirs. You cannot undo this.",
+    ),
+    choices: [{ value: "clear", label: t("Clear chat"), danger: true }],
+  });
+  if (answer) await carryOut(() => talk.clear(), t("Chat cleared"));
+}
+
+/** Returns whether the chat was deleted. @param {Chat} chat @param {Conv} conv */
+export async function confirmDeleteChat(chat, conv) {
+  const talk = /** @type {Talk & Partial<GroupTalk>} */ (chat.talk(conv));
+  const answer = await ask({
+    title: t("Delete this chat?"),
+    text:
+      talk.group && talk.group.value.myRole !== "gone"
+        ? t(
+            "The chat and its messages are deleted on all your devices. You cannot undo this. Deleting does not leave the group: the chat returns with the next message.",
+          )
+        : t(
+            "The chat and its messages are deleted on all your devices. Other people keep theirs. You cannot undo this.",
+          ),
+    choices: [{ value: "delete", label: t("Delete chat"), danger: true }],
+  });
+  if (!answer) return false;
+  if (Object(document.querySelector("talk-view")).conv === conv) emit(document.body, "close-talk");
+  return carryOut(() => talk.delete(), t("Chat deleted"));
+}
+
+/** Shows the result of a deletion. Returns whether it has succeeded. @param {() => Promise<unknown>} run @param {string} [done] */
+async function carryOut(run, done) {
+  try {
+    await run();
+  } catch (error) {
+    toastError(error);
+    return false;
+  }
+  const { encryption } = await import("../encryption/encryption.js");
+  if (encryption.value?.device.value.state === "waiting")
+    toast(t("Deleted here. Your other devices follow when you have approved this one."));
+  else if (done) toast(done);
+  return true;
+}
