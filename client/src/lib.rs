@@ -26,11 +26,13 @@
 //! | [`protocol`], [`frames`] | requests, replies and events, and their encoding |
 //! | `events` | events for the application |
 //! | `timers` | time after which the messages of each conversation disappear |
+//! | `deletion` | messages that the user has deleted on another device |
 //! | [`media`] | encrypted photos, videos and other files |
 //! | `encryption` | end-to-end encryption, with the feature of the same name |
 
 mod clock;
 mod connection;
+mod deletion;
 mod dial;
 #[cfg(feature = "encryption")]
 pub mod encryption;
@@ -56,6 +58,7 @@ mod timers;
 mod watermarks;
 
 pub use connection::{Connection, Happened};
+pub use deletion::Deletion;
 pub use dial::Credential;
 pub use events::{Event, Why};
 pub use frames::Format;

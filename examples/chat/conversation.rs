@@ -6,6 +6,7 @@ use rookery_client::encryption::Next;
 use rookery_client::said::conversation_id;
 use rookery_client::{Accepted, Change, Fault, Marks, News, Posters, Role};
 
+use super::deleted_messages::Place;
 use super::files::MessageFile;
 use super::one_line;
 
@@ -53,6 +54,10 @@ pub(super) struct Conversation {
     pub(super) missed: Vec<String>,
     /// Index in `items` of each message, by its id.
     pub(super) mids: BTreeMap<String, usize>,
+    /// Place in the log of each message, by its id.
+    pub(super) places: BTreeMap<String, Place>,
+    /// Ids of the messages that the user has deleted for themselves.
+    pub(super) deleted: BTreeSet<String>,
     /// Time and `seq` of each change of the group that was shown.
     pub(super) changes: BTreeSet<(u64, u64)>,
     /// Whether the cluster has a new log, which repeats messages of `items`.
@@ -85,6 +90,8 @@ impl Conversation {
             delayed: None,
             missed: Vec::new(),
             mids: BTreeMap::new(),
+            places: BTreeMap::new(),
+            deleted: BTreeSet::new(),
             changes: BTreeSet::new(),
             is_restored: false,
             files: Vec::new(),

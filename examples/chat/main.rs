@@ -271,7 +271,7 @@ impl Chat {
 
     /// Handles an event. Returns the line to print in pipe mode.
     fn heard(&mut self, event: Event) -> Option<String> {
-        if self.is_repeated(&event) {
+        if self.follow_deletions(&event) || self.is_repeated(&event) {
             return None;
         }
         match event {

@@ -229,6 +229,7 @@ impl Chat {
     fn lines_of(&self, item: &Item, width: usize) -> Vec<(Line<'static>, u64)> {
         let dim = Style::new().fg(Color::DarkGray);
         match item {
+            Item::Note(text) if text.is_empty() => Vec::new(),
             Item::Note(text) => {
                 vec![(Line::from(text.clone()).style(dim).alignment(Alignment::Center), 0)]
             }

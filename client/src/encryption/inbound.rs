@@ -6,6 +6,7 @@ use std::time::Duration;
 use rookery_e2ee::{Incoming, Opened, Rules};
 
 use super::{Encryption, EncryptionState, Notice, Protection, REQUEST};
+use crate::deletion::Deletion;
 use crate::events::Event;
 use crate::protocol::{Change, News};
 
@@ -105,6 +106,28 @@ impl EncryptionState {
         }
     }
 
+    /// Deletes the copies of messages that the user has deleted on another device.
+    fn forget_deleted(&self, conv: &str, from: &str, body: &str) {
+        let deletions = Deletion::read(self.lock().rules().user(), conv, from, body);
+        if deletions.is_empty() {
+            return;
+        }
+        let now = self.now();
+        let forgotten = self.erase(|rules| {
+            for deletion in &deletions {
+                match deletion {
+                    Deletion::Message { mid, .. } => rules.forget(mid, now),
+                    Deletion::UpTo { conv, at, .. } => {
+                        rules.forget_up_to(conv, Duration::from_millis(*at));
+                    }
+                }
+            }
+        });
+        if let Err(fault) = forgotten {
+            self.notify(Notice::Failed(fault.message));
+        }
+    }
+
     fn regrouped(&self, Change { conv, at, by, news, .. }: &Change) {
         let at = Duration::from_millis(*at);
         match news {
@@ -124,6 +147,10 @@ impl EncryptionState {
     ) -> Option<Protection> {
         if kind == REQUEST {
             self.requested(conv, from, body);
+            return None;
+        }
+        // A node, or somebody with the password, can write clear text in the name of the user.
+        if kind == Deletion::KIND {
             return None;
         }
         if kind != "mls" && kind != ".mls" {
@@ -152,7 +179,16 @@ impl EncryptionState {
                     self.work.notify_one();
                     return None;
                 }
+                // Content that another device has handed out does not prove its sender.
+                Ok(Opened::Content { kind, device, .. })
+                    if kind == Deletion::KIND && device.is_empty() =>
+                {
+                    return None;
+                }
                 Ok(Opened::Content { kind: content_kind, body: content, .. }) => {
+                    if content_kind == Deletion::KIND {
+                        self.forget_deleted(conv, from, &content);
+                    }
                     (*kind, *body) = (content_kind, content);
                     return Some(Protection::Encrypted);
                 }

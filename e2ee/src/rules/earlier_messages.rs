@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::earlier_answers::Request;
 use super::{Approval, Incoming, KEPT, Kept, Opened, Rules, Unreadable};
 use crate::chain::{Change, Entry};
+use crate::streams::stream;
 
 /// Kind of a request for messages.
 pub(super) const MISSING: &str = ".missing";
@@ -118,6 +119,9 @@ pub(super) struct Content {
     pub(super) body: String,
     /// Whether the message itself has arrived here, so that the time of its end is known.
     pub(super) arrived: bool,
+    /// Conversation of the message, if it has arrived.
+    #[serde(default)]
+    conv: Option<String>,
     pub(super) until: Duration,
 }
 
@@ -206,6 +210,20 @@ impl Rules {
     /// Returns messages that other devices have made readable since the last call.
     pub fn take_readable(&mut self) -> Vec<Readable> {
         std::mem::take(&mut self.earlier.readable)
+    }
+
+    /// Deletes the contents of a conversation's messages up to a time, and stops asking for them.
+    pub fn forget_up_to(&mut self, conv: &str, at: Duration) {
+        let end = first_id(at + Duration::from_millis(1));
+        let peer = conv.strip_prefix("u:").unwrap_or_default();
+        let streams = [self.user.as_str(), peer].map(|from| stream(conv, from, &self.user));
+        self.messages.retain(|_, kept| {
+            let is_later = kept.mid.as_ref().is_none_or(|mid| *mid >= end);
+            is_later || is_about_keys(&kept.kind) || !streams.contains(&kept.stream)
+        });
+        let Earlier { missing, contents, .. } = &mut self.earlier;
+        missing.retain(|mid, message| *mid >= end || message.conv != conv);
+        contents.retain(|mid, content| *mid >= end || content.conv.as_deref() != Some(conv));
     }
 
     /// Takes the content of a file from [`Task::Load`]. `None` if it cannot be loaded.
@@ -303,7 +321,8 @@ impl Rules {
             let missing = earlier.missing.remove(&mid);
             let until = missing.as_ref().map_or(now + KEPT, |missing| missing.until);
             let arrived = missing.is_some();
-            let content = Content { from: from.to_owned(), kind, body, arrived, until };
+            let conv = missing.as_ref().map(|missing| missing.conv.clone());
+            let content = Content { from: from.to_owned(), kind, body, arrived, conv, until };
             if let Some(MissingMessage { conv, from, .. }) = missing {
                 let Content { kind, body, .. } = content.clone();
                 earlier.readable.push(Readable { mid: mid.clone(), conv, from, kind, body });

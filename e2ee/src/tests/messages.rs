@@ -157,6 +157,26 @@ fn the_content_of_an_erased_message_is_deleted() {
 }
 
 #[test]
+fn a_cleared_conversation_loses_only_its_earlier_contents() {
+    let mut world = World::new();
+    let [mut ann, mut bob, mut eve] = world.devices(["ann/a", "bob/b", "eve/e"]);
+    // Ids begin with their time in milliseconds.
+    let letters = [
+        ("0000000005A", world.send(&mut ann, "u:bob", &[], "cleared text")),
+        ("0000000006A", world.send(&mut ann, "u:bob", &[], "later text")),
+        ("0000000004A", world.send(&mut eve, "u:bob", &[], "other text")),
+    ];
+    for (mid, mut letter) in letters {
+        mid.clone_into(&mut letter.mid);
+        assert!(world.read(&mut bob, &letter).is_some());
+    }
+    bob.forget_up_to("u:ann", std::time::Duration::from_millis(5));
+    let stored = serde_json::to_string(&bob).unwrap();
+    let kept = ["cleared text", "later text", "other text"].map(|text| stored.contains(text));
+    assert_eq!(kept, [false, true, true]);
+}
+
+#[test]
 fn silent_and_long_messages() {
     let mut world = World::new();
     let [mut ann, _bob] = world.devices(["ann/a", "bob/b"]);

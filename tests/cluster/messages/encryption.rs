@@ -23,7 +23,7 @@ struct Device {
     encryption: Encryption,
     events: Receiver<Event>,
     notices: Receiver<Notice>,
-    _keys: TempDir,
+    keys: TempDir,
 }
 
 impl Device {
@@ -36,7 +36,7 @@ impl Device {
         let keys = ROOKERY.scratch();
         let path = keys.path().join("keys");
         let (encryption, notices) = Encryption::start(&client, &path, &user.name, device).unwrap();
-        Self { client, encryption, events, notices, _keys: keys }
+        Self { client, encryption, events, notices, keys }
     }
 
     /// Returns the next state of the device in the user's device chain.
@@ -153,6 +153,28 @@ async fn nodes_store_no_text_of_an_encrypted_message() {
     };
     assert!(is_stored(&open), "the search finds no text at all");
     assert!(!is_stored(&secret));
+}
+
+#[tokio::test]
+async fn only_an_own_encrypted_deletion_removes_a_text_from_the_file_of_keys() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let mut a = Device::start(&cluster, &ann, "laptop");
+    let mut b = Device::start(&cluster, &bob, "phone");
+    assert_eq!((a.approval().await, b.approval().await), (Approval::Active, Approval::Active));
+    let secret = unique("letter");
+    let sent = b.encryption.send(b.client.letter(&ann.conv(), "text", &secret)).await.unwrap();
+    assert_eq!(a.message().await.0, secret);
+
+    let body = json!([{"conv": bob.conv(), "n": 99, "at": sent.at}]).to_string();
+    let deletion = |from: &Device| from.client.letter(&ann.conv(), ".delete", &body);
+    a.client.send_letter(deletion(&a)).await.unwrap();
+    b.encryption.send(deletion(&b)).await.unwrap();
+    assert_eq!(a.message().await.1, Protection::Encrypted, "the clear deletion is dropped");
+    assert!(contains(a.keys.path(), &secret));
+    a.encryption.send(deletion(&a)).await.unwrap();
+    assert_eq!(a.message().await.0, body);
+    assert!(!contains(a.keys.path(), &secret));
 }
 
 #[tokio::test]
