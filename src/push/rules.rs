@@ -7,8 +7,10 @@ use std::time::Duration;
 use actors::ids::{Conversation, DeviceId, Number, Timestamp, UserId};
 use actors::shard::leader::Notice;
 
-/// Maximum number of waiting notices. The oldest one is dropped for a new one.
+/// Maximum number of waiting notices. A surplus one, or else the oldest, is dropped for a new one.
 const WAITING_MAX: usize = 10_000;
+/// Number of waiting notices of one sender above which further ones are surplus.
+const SENDER_SHARE: usize = 256;
 /// Maximum number of parallel requests.
 const IN_FLIGHT_MAX: usize = 16;
 /// Time before the first retry. It doubles with each further retry, up to `LONGEST_WAIT`.
@@ -64,7 +66,7 @@ impl Decision {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum NextStep {
     /// Send this notice, then call `answered` with this ticket.
-    Send(u64, Notice),
+    Send(u64, Box<Notice>),
     /// Wait for this time, or until a notice or a response arrives.
     Wait(Option<Duration>),
 }
@@ -86,6 +88,10 @@ pub(super) struct Queue {
     /// Waiting notices by ticket, the oldest first.
     waiting: BTreeMap<u64, QueuedNotice>,
     due: BTreeSet<(Duration, u64)>,
+    /// The same for notices above the share of their sender. They are sent when no other is due.
+    surplus: BTreeSet<(Duration, u64)>,
+    /// Number of waiting notices of each sender.
+    senders: BTreeMap<UserId, usize>,
     /// Ticket of the waiting notice of each device and conversation; there is at most one.
     of: BTreeMap<Key, u64>,
     in_flight: BTreeMap<u64, QueuedNotice>,
@@ -123,17 +129,19 @@ impl Queue {
             return Some("gone");
         }
         self.gone.remove(&(notice.user.clone(), notice.device.clone()));
-        if let Some(known) = self.of.get(&key(&notice)).and_then(|at| self.waiting.get_mut(at)) {
+        if let Some(&ticket) = self.of.get(&key(&notice))
+            && let Some(known) = self.drop(ticket)
+        {
             // The newer notice keeps ticket and retry time: the service is probably still
             // unavailable.
-            (known.notice, known.since) = (notice, now);
+            self.put(ticket, QueuedNotice { notice, since: now, ..known });
             return Some("replaced");
         }
         self.tickets += 1;
         self.put(self.tickets, QueuedNotice { notice, since: now, tries: 0, due: now });
         let oldest =
             *self.waiting.first_key_value().filter(|_| self.waiting.len() > WAITING_MAX)?.0;
-        self.drop(oldest);
+        self.drop(self.surplus.first().map_or(oldest, |(_, ticket)| *ticket));
         Some("dropped")
     }
 
@@ -142,15 +150,18 @@ impl Queue {
         if self.in_flight.len() >= IN_FLIGHT_MAX {
             return NextStep::Wait(None);
         }
-        let Some((due, ticket)) = self.due.first().copied() else { return NextStep::Wait(None) };
-        if due > now {
-            return NextStep::Wait(Some(due - now));
-        }
+        let firsts = [self.due.first(), self.surplus.first()]
+            .map(|first| first.copied())
+            .into_iter()
+            .flatten();
+        let Some((_, ticket)) = firsts.clone().find(|(due, _)| *due <= now) else {
+            return NextStep::Wait(firsts.map(|(due, _)| due - now).min());
+        };
         let Some(mut waiting) = self.drop(ticket) else { return NextStep::Wait(None) };
         waiting.tries += 1;
         let notice = waiting.notice.clone();
         self.in_flight.insert(ticket, waiting);
-        NextStep::Send(ticket, notice)
+        NextStep::Send(ticket, Box::new(notice))
     }
 
     /// Handles the result of a request. `chance` is a random number that spreads the retries.
@@ -184,7 +195,10 @@ impl Queue {
     }
 
     fn put(&mut self, ticket: u64, waiting: QueuedNotice) {
-        self.due.insert((waiting.due, ticket));
+        let count = self.senders.entry(waiting.notice.sender.clone()).or_default();
+        *count += 1;
+        let order = if *count > SENDER_SHARE { &mut self.surplus } else { &mut self.due };
+        order.insert((waiting.due, ticket));
         self.of.insert(key(&waiting.notice), ticket);
         self.waiting.insert(ticket, waiting);
     }
@@ -192,6 +206,11 @@ impl Queue {
     fn drop(&mut self, ticket: u64) -> Option<QueuedNotice> {
         let waiting = self.waiting.remove(&ticket)?;
         self.due.remove(&(waiting.due, ticket));
+        self.surplus.remove(&(waiting.due, ticket));
+        match self.senders.get_mut(&waiting.notice.sender) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(self.senders.remove(&waiting.notice.sender)),
+        }
         self.of.remove(&key(&waiting.notice));
         Some(waiting)
     }
@@ -226,14 +245,16 @@ impl Queue {
             self.waiting.len() <= WAITING_MAX && self.in_flight.len() <= IN_FLIGHT_MAX,
             "limits"
         );
-        assert_eq!(self.waiting.len(), self.due.len(), "each waiting notice has a due time");
+        let due = &self.due | &self.surplus;
+        assert_eq!(self.waiting.len(), self.senders.values().sum::<usize>(), "each has a sender");
+        assert_eq!(self.waiting.len(), due.len(), "each waiting notice has a due time");
         assert_eq!(
             self.waiting.len(),
             self.of.len(),
             "one waiting notice for each device and conversation"
         );
         for (ticket, waiting) in &self.waiting {
-            assert!(self.due.contains(&(waiting.due, *ticket)), "the due time matches");
+            assert!(due.contains(&(waiting.due, *ticket)), "the due time matches");
             assert_eq!(self.of.get(&key(&waiting.notice)), Some(ticket), "the ticket matches");
         }
     }

@@ -21,6 +21,7 @@ pub(super) fn notice(user: &str, from: &str, n: u64) -> Notice {
         user: UserId::parse(user).unwrap(),
         device: DeviceId::parse("phone").unwrap(),
         conv: Conversation::User(UserId::parse(from).unwrap()),
+        sender: UserId::parse(from).unwrap(),
         n: Number(n),
         kind: Some(Kind::parse("text").unwrap()),
         urgent: false,
@@ -43,7 +44,7 @@ fn secs(secs: u64) -> Duration {
 #[track_caller]
 fn sent(queue: &mut Queue, now: Duration) -> (u64, Notice) {
     match queue.next(now) {
-        NextStep::Send(ticket, notice) => (ticket, notice),
+        NextStep::Send(ticket, notice) => (ticket, *notice),
         NextStep::Wait(wait) => panic!("no notice to send; next step after {wait:?}"),
     }
 }
@@ -243,15 +244,32 @@ fn a_newer_notice_replaces_the_waiting_one() {
 fn waiting_and_parallel_notices_are_limited() {
     let mut queue = Queue::default();
     for n in 1..=10_000 {
-        assert_eq!(queue.take(notice(&format!("u{n}"), "ann", n), secs(0)), None);
+        assert_eq!(queue.take(notice("ann", &format!("u{n}"), n), secs(0)), None);
     }
     assert_eq!(queue.take(notice("bob", "ann", 1), secs(0)), Some("dropped"));
     queue.check();
     let flying: Vec<(u64, Notice)> = (0..16).map(|_| sent(&mut queue, secs(0))).collect();
-    assert_eq!(flying[0].1, notice("u2", "ann", 2), "the oldest was dropped");
+    assert_eq!(flying[0].1, notice("ann", "u2", 2), "the oldest was dropped");
     assert_eq!(queue.next(secs(0)), NextStep::Wait(None));
     then(&mut queue, flying[3].0, Answer::Status(200, None), secs(0));
     sent(&mut queue, secs(0));
+}
+
+#[test]
+fn the_notices_of_one_sender_do_not_displace_those_of_others() {
+    let mut queue = Queue::default();
+    queue.take(notice("bob", "ann", 1), secs(0));
+    for n in 0..20_000 {
+        queue.take(notice(&format!("u{n}"), "greedy", 1), secs(0));
+    }
+    queue.take(notice("eve", "ann", 1), secs(0));
+    queue.check();
+    let turns_of_ann = (0..10_000).filter(|_| {
+        let (ticket, notice) = sent(&mut queue, secs(0));
+        queue.answered(ticket, Answer::Status(200, None), secs(0), 0);
+        notice.sender.as_str() == "ann"
+    });
+    assert_eq!(turns_of_ann.collect::<Vec<_>>(), [0, 257]);
 }
 
 /// One step of a random test.
@@ -310,7 +328,7 @@ proptest! {
             while let NextStep::Send(ticket, notice) = queue.next(now) {
                 prop_assert!(!over.contains(&notice.n), "{:?} was over", notice);
                 prop_assert!(not_before.get(&notice.n).is_none_or(|at| *at <= now));
-                flying.insert(ticket, notice);
+                flying.insert(ticket, *notice);
             }
             prop_assert!(flying.len() <= 16);
         }
@@ -323,7 +341,7 @@ proptest! {
             }
             now += secs(300);
             while let NextStep::Send(ticket, notice) = queue.next(now) {
-                flying.insert(ticket, notice);
+                flying.insert(ticket, *notice);
             }
         }
     }

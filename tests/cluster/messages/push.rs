@@ -368,4 +368,18 @@ async fn an_urgent_message_wakes_sleeping_devices_at_once() {
     assert_eq!(told("message_kind"), ["text", "call", "text"]);
     assert_eq!(told("urgent"), [true; 3]);
     assert_eq!(requests[2].body["conv"], group);
+
+    let metrics = ["a", "b", "c"].map(|node| format!("{}/metrics", cluster.admin_url(node)));
+    for _ in 0..11 {
+        a.request("signal", json!({"to": bob.conv(), "body": "!", "urgent": true})).await.unwrap();
+    }
+    eventually("a ring above the limit should be counted", || async {
+        for url in &metrics {
+            if web::get(url).await.ok()?.text.contains("limit=\"urgent_notifications\"") {
+                return Some(());
+            }
+        }
+        None
+    })
+    .await;
 }

@@ -53,6 +53,8 @@ pub struct Notice {
     pub device: DeviceId,
     /// Conversation that contains the messages.
     pub conv: Conversation,
+    /// Sender of the signal or of the message in entry `n`. The group, if that is not in memory.
+    pub sender: UserId,
     /// Entry number of one unreported message, usually the first.
     pub n: Number,
     /// Kind of the message in entry `n`. `None` if the message is not in memory.
@@ -378,6 +380,7 @@ fn notice(
         user: user.clone(),
         device: device.device.clone(),
         conv: conv.clone(),
+        sender: conv.owner(),
         n,
         kind: None,
         urgent: false,
@@ -400,9 +403,20 @@ fn send(mailbox: &Mailbox, cache: &GroupMessageCache, notices: Vec<Notice>, out:
             cache.fill(&mut entries);
             let what = entries.first().map(|entry| &entry.what).filter(|what| !what.is_erased());
             notice.kind = what.and_then(|what| what.kind()).cloned();
+            notice.sender = sender_of(&entries).unwrap_or(notice.sender);
             notice.urgent = entries.first().is_some_and(|entry| entry.what.is_urgent());
         }
         out.push(Output::Wake(Box::new(notice)));
+    }
+}
+
+/// Returns the sender of the message in the first entry.
+fn sender_of(entries: &[Entry]) -> Option<UserId> {
+    match &entries.first()?.what {
+        EntryKind::Message { from, .. } | EntryKind::GroupMessage { from, .. } => {
+            Some(from.clone())
+        }
+        _ => None,
     }
 }
 

@@ -6,8 +6,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::{LastNotice, Notice, PushScheduler, notice, send};
+use super::{LastNotice, Notice, PushScheduler, notice, send, sender_of};
 use crate::ids::{DeviceId, Number, Timestamp, UserId};
+use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::DeviceInfo;
 use crate::packet::Signal;
@@ -16,28 +17,31 @@ use crate::shard::replica::Replica;
 
 /// Maximum number of urgent messages and signals to one user in `PERIOD`. Further messages count as
 /// usual ones, and further signals cause no notification.
-const URGENT_MAX: usize = 10;
+const URGENT_MAX: usize = 30;
+/// Part of `URGENT_MAX` for one sender, so that the calls of others still ring.
+const URGENT_PER_SENDER: usize = 10;
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// Rate limiter: times of the latest urgent messages to each user.
+/// Rate limiter: times and senders of the latest urgent messages to each user.
 #[derive(Default)]
-pub(super) struct UrgentLimiter(BTreeMap<UserId, VecDeque<Duration>>);
+pub(super) struct UrgentLimiter(BTreeMap<UserId, VecDeque<(Duration, UserId)>>);
 
 impl UrgentLimiter {
     /// Records an urgent message. Returns `false` if the user has had too many.
-    fn admit(&mut self, user: &UserId, now: Duration) -> bool {
+    fn admit(&mut self, user: &UserId, sender: &UserId, now: Duration) -> bool {
         let times = self.0.entry(user.clone()).or_default();
-        while times.pop_front_if(|at| now >= *at + PERIOD).is_some() {}
-        let is_admitted = times.len() < URGENT_MAX;
+        while times.pop_front_if(|(at, _)| now >= *at + PERIOD).is_some() {}
+        let own = times.iter().filter(|(_, other)| other == sender).count();
+        let is_admitted = times.len() < URGENT_MAX && own < URGENT_PER_SENDER;
         if is_admitted {
-            times.push_back(now);
+            times.push_back((now, sender.clone()));
         }
         is_admitted
     }
 
     /// Forgets users without recent urgent messages.
     pub(super) fn forget(&mut self, now: Duration) {
-        self.0.retain(|_, times| times.back().is_some_and(|at| now < *at + PERIOD));
+        self.0.retain(|_, times| times.back().is_some_and(|(at, _)| now < *at + PERIOD));
     }
 }
 
@@ -56,7 +60,11 @@ impl PushScheduler {
         let Some(conv) = found.into_keys().next().filter(|_| !devices.is_empty()) else {
             return notices;
         };
-        if !self.urgent.admit(user, now) {
+        let sender = match mailbox.log().read(Number(n.0.saturating_sub(1)), 1, 0) {
+            ReadResult::Entries(entries) => sender_of(&entries),
+            _ => None,
+        };
+        if !self.urgent.admit(user, &sender.unwrap_or_else(|| conv.owner()), now) {
             return notices;
         }
         for device in devices {
@@ -79,13 +87,15 @@ impl PushScheduler {
         now: Duration,
         wall: Timestamp,
     ) -> Vec<Notice> {
-        if self.after.is_none() || devices.is_empty() || !self.urgent.admit(user, now) {
+        if self.after.is_none() || devices.is_empty() || !self.urgent.admit(user, &signal.from, now)
+        {
             return Vec::new();
         }
         let notice = |device: &DeviceInfo| {
             let head = mailbox.log().head();
             let notice = notice(user, mailbox, device, &signal.conv, head);
-            Notice { urgent: true, signal: Some(signal.id), since: wall, ..notice }
+            let sender = signal.from.clone();
+            Notice { sender, urgent: true, signal: Some(signal.id), since: wall, ..notice }
         };
         devices.iter().map(notice).collect()
     }
@@ -143,15 +153,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_user_gets_ten_urgent_messages_in_a_minute() {
+    fn a_user_gets_ten_urgent_messages_of_each_sender_in_a_minute() {
         let (bob, ann) = (UserId::parse("bob").unwrap(), UserId::parse("ann").unwrap());
         let mut limiter = UrgentLimiter::default();
         let at = Duration::from_secs;
         for second in 0..10 {
-            assert!(limiter.admit(&bob, at(second)));
+            assert!(limiter.admit(&bob, &ann, at(second)));
         }
-        assert!(!limiter.admit(&bob, at(59)) && limiter.admit(&ann, at(59)));
-        assert!(limiter.admit(&bob, at(60)) && !limiter.admit(&bob, at(60)));
+        assert!(!limiter.admit(&bob, &ann, at(59)) && limiter.admit(&ann, &ann, at(59)));
+        assert!(limiter.admit(&bob, &ann, at(60)) && !limiter.admit(&bob, &ann, at(60)));
+        assert!(limiter.admit(&bob, &UserId::parse("eve").unwrap(), at(60)));
         limiter.forget(at(119));
         assert!(limiter.0.contains_key(&bob) && !limiter.0.contains_key(&ann));
     }
