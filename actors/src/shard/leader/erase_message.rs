@@ -16,7 +16,7 @@ use crate::shard::replica::Replica;
 /// Request to erase a message that the ledger does not know any more.
 #[derive(Debug)]
 pub(super) struct ErasureRequest {
-    by: UserId,
+    pub(super) by: UserId,
     pub(super) mid: MessageId,
     /// Authors can erase messages accepted at this time or later.
     since: Timestamp,

@@ -217,7 +217,7 @@ impl ShardLeader {
             // The question is a repetition of one that still waits, and is answered once.
             return;
         }
-        if !self.readers.has_room(id, entries.len()) {
+        if !self.readers.has_room(&reader, entries.len()) {
             return out.push(reader.overloaded());
         }
         let ranges = missing_ranges(&entries);

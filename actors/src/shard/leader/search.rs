@@ -20,7 +20,9 @@ use crate::shard::state::State;
 
 /// Maximum number of questions waiting for the disk, and of questions waiting for messages of large
 /// groups.
-pub(super) const WAITING_MAX: usize = 256;
+const WAITING_MAX: usize = 256;
+/// Part of `WAITING_MAX` that the questions of one account may take.
+pub(super) const WAITING_PER_USER: usize = WAITING_MAX / 2;
 /// Maximum number of rounds of one search. Each round reads further candidates if too few matched.
 const ROUNDS_MAX: u32 = 32;
 /// Maximum number of rounds of a search for a message that an admin erases. The log of a group has
@@ -52,6 +54,8 @@ enum Query {
 pub(super) struct Search {
     requester: Requester,
     user: UserId,
+    /// Account that asks: the owner of the mailbox, or a member of the group.
+    by: UserId,
     head: Number,
     query: Query,
     /// Numbers of the entries being fetched, in search order.
@@ -68,10 +72,19 @@ pub(super) struct SearchQueue {
     last_ticket: u64,
 }
 
+/// Returns whether a search may wait beside these others.
+pub(super) fn has_room<'a>(
+    waiting: impl Iterator<Item = &'a Search> + Clone,
+    new: &Search,
+) -> bool {
+    let own = waiting.clone().filter(|other| other.by == new.by);
+    waiting.count() < WAITING_MAX && own.count() < WAITING_PER_USER
+}
+
 impl SearchQueue {
-    /// Adds a search and requests its runs. Refuses it if the queue is full.
+    /// Adds a search and requests its runs. Refuses it if the queue or the account's share is full.
     pub(super) fn push(&mut self, mut search: Search, runs: Vec<SealedRun>, out: &mut Vec<Output>) {
-        if self.by_ticket.len() >= WAITING_MAX {
+        if !has_room(self.by_ticket.values(), &search) {
             return out.push(Output::refusal(search.requester, Refusal::Overloaded));
         }
         self.last_ticket += 1;
@@ -117,6 +130,10 @@ impl Search {
         asked: MailboxQuestion,
         mailbox: &Mailbox,
     ) -> Result<Option<Self>, Refusal> {
+        let by = match &asked.question {
+            Question::GroupLog { by, .. } => by.clone(),
+            _ => asked.user.clone(),
+        };
         let query = match asked.question {
             Question::Conversations { before, limit } => {
                 let limit = usize::from(limit.clamp(1, LIMIT_MAX));
@@ -138,7 +155,7 @@ impl Search {
             }
             _ => return Ok(None),
         };
-        Ok(Some(Self::new(asked.user, asked.requester, mailbox, query)))
+        Ok(Some(Self::new(asked.user, by, asked.requester, mailbox, query)))
     }
 
     /// Creates the search for a message that a user erases.
@@ -149,13 +166,20 @@ impl Search {
         erasure: ErasureRequest,
     ) -> Self {
         let wanted = HistoryFilter { mid: Some(erasure.mid), limit: 1, ..HistoryFilter::default() };
-        Self::new(owner, requester, mailbox, messages(wanted, mailbox, Some(erasure)))
+        let by = erasure.by.clone();
+        Self::new(owner, by, requester, mailbox, messages(wanted, mailbox, Some(erasure)))
     }
 
-    fn new(user: UserId, requester: Requester, mailbox: &Mailbox, query: Query) -> Self {
+    fn new(
+        user: UserId,
+        by: UserId,
+        requester: Requester,
+        mailbox: &Mailbox,
+        query: Query,
+    ) -> Self {
         let head = mailbox.log().head();
         let (candidates, fetched) = (Vec::new(), BTreeMap::new());
-        Self { requester, user, head, query, candidates, fetched, runs_left: 0 }
+        Self { requester, user, by, head, query, candidates, fetched, runs_left: 0 }
     }
 
     pub(super) const fn user(&self) -> &UserId {
@@ -341,6 +365,7 @@ mod tests {
         Search {
             requester: Requester { session, request: 1 },
             user: UserId::parse("bob").unwrap(),
+            by: UserId::parse("bob").unwrap(),
             head: Number(9_000),
             query,
             candidates: next.iter().copied().map(Number).collect(),

@@ -13,7 +13,7 @@ use crate::message::Entry;
 use crate::packet::{Fetch, Requester};
 use crate::router::group_message_cache::MessageRange;
 use crate::shard::leader::Output;
-use crate::shard::leader::search::WAITING_MAX;
+use crate::shard::leader::search::has_room;
 
 /// Time without a reply after which a request is repeated.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
@@ -83,10 +83,12 @@ impl PendingReaders {
     }
 
     /// Returns whether the limits permit another reader that holds this number of entries.
-    pub(super) fn has_room(&self, id: ReaderId, entries: usize) -> bool {
-        let is_question = |id: &ReaderId| matches!(id, ReaderId::Question(_));
-        let questions = self.all.keys().filter(|id| is_question(id));
-        let has_too_many = is_question(&id) && questions.count() >= WAITING_MAX;
+    pub(super) fn has_room(&self, reader: &Reader, entries: usize) -> bool {
+        let searches = self.all.values().filter_map(|pending| match &pending.reader {
+            Reader::Search(search) => Some(&**search),
+            Reader::Page(..) => None,
+        });
+        let has_too_many = matches!(reader, Reader::Search(new) if !has_room(searches, new));
         !has_too_many && self.entries + entries <= ENTRIES_MAX
     }
 

@@ -19,7 +19,7 @@ use crate::packet::{
     Answer, DetachReason, Envelope, EnvelopeKind, LeaderRequest, Question, ShardEvent, ShardRequest,
 };
 use crate::router::group_message_cache::GroupMessageCache;
-use crate::shard::leader::search::WAITING_MAX;
+use crate::shard::leader::search::WAITING_PER_USER;
 use crate::shard::leader::{Quota, RunPurpose};
 use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::replica::{Origin, Outputs, Pace};
@@ -384,10 +384,10 @@ fn pending_questions_are_limited_and_unique() {
         assert!(bench.ask(1, sought()).is_empty(), "a repeated question causes no further request");
     }
     let waits = (2..500).take_while(|at| answers(&bench.ask(*at, sought())).is_empty()).count();
-    assert_eq!(1 + waits, WAITING_MAX);
+    assert_eq!(1 + waits, WAITING_PER_USER);
     bench.pass(HALF);
     let refused = answers(&bench.pass(SEARCH_WITHIN));
-    assert_eq!(refused.len(), WAITING_MAX);
+    assert_eq!(refused.len(), WAITING_PER_USER);
     assert!(refused.iter().all(|(_, answer)| *answer == Err(Refusal::Unavailable)));
     assert_eq!(answers(&bench.ask(1, sought())), [], "further readers are accepted again");
     let found = answers(&bench.answer(ticket(&out), "club", posts("club", 2..=3), 0));
