@@ -71,6 +71,12 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space"
 
+      - alert: DiskRefusesMessages
+        expr: rookery_disk_full > 0
+        labels: {severity: page}
+        annotations:
+          summary: "the cluster refuses new messages, because the disk of {{ $labels.instance }} is nearly full"
+
       - alert: DiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(rookery_journal_write_seconds_bucket[10m]))) > 0.1
         for: 10m

@@ -22,6 +22,7 @@ mod push;
 mod ranges;
 mod reader;
 mod secret;
+mod storage;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -50,6 +51,7 @@ pub use problem::{ConfigError, Problem, Warning};
 pub use published_secrets::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
 pub use secret::Secret;
+pub use storage::Storage;
 pub use tls::Tls;
 pub use turn::Turn;
 
@@ -207,6 +209,8 @@ pub struct Limits {
     pub frames_per_second: u32,
     /// Frames of one socket at once.
     pub frames_burst: u32,
+    /// Rate at which one node reads from all sockets of one user, in KiB per second.
+    pub user_kib_per_second: u32,
     /// Maximum number of passwords hashed at the same time; zero means one for each core.
     pub logins_parallel: u32,
     /// Wrong passwords per minute for one user from one IP address.
@@ -244,6 +248,7 @@ impl Default for Limits {
             sends_in_flight_max: 16_384,
             frames_per_second: 2_000,
             frames_burst: 4_000,
+            user_kib_per_second: 1_024,
             logins_parallel: 0,
             login_failures_per_minute: 10,
             login_failures_per_user_per_minute: 60,
@@ -265,37 +270,6 @@ pub enum Durability {
     Disk,
     /// In the memory of a majority of its replicas; for experiments only.
     Memory,
-}
-
-/// Durability, checkpoints and memory.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Storage {
-    /// Where a message must be stored before it is confirmed.
-    pub durability: Durability,
-    /// Time between two checkpoints, which write changed mailboxes to sled.
-    #[serde(rename = "checkpoint_seconds", deserialize_with = "units::seconds")]
-    pub checkpoint: Duration,
-    /// Size of the journal above which its oldest files are deleted, in bytes.
-    #[serde(rename = "journal_mib", deserialize_with = "units::mebibytes")]
-    pub journal: u64,
-    /// Memory for the mailboxes of one node, in bytes.
-    #[serde(rename = "memory_budget_mib", deserialize_with = "units::mebibytes")]
-    pub memory_budget: u64,
-    /// Whether a node starts without the system-call filter that makes sled's writes durable.
-    pub unsafe_disk: bool,
-}
-
-impl Default for Storage {
-    fn default() -> Self {
-        Self {
-            durability: Durability::Disk,
-            checkpoint: Duration::from_secs(5),
-            journal: 256 << 20,
-            memory_budget: 512 << 20,
-            unsafe_disk: false,
-        }
-    }
 }
 
 /// Timing of Raft elections.

@@ -33,6 +33,7 @@
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
 //! | `private_file` | replaces files that can contain secrets |
+//! | `shares` | places that each account or address holds of a common resource |
 //! | `traffic_metrics` | metrics of messages |
 //! | `fuzzing` | entry points for the fuzz targets in `fuzz/` |
 //! | [`client`] | Rust client library, a crate of its own |
@@ -67,6 +68,7 @@ mod protocol;
 pub mod push;
 pub mod relay;
 pub mod rest;
+mod shares;
 mod traffic_metrics;
 
 pub use protocol::codes;

@@ -2,6 +2,7 @@
 
 mod certificates;
 mod decommission;
+mod disk_watch;
 mod drain;
 mod error;
 mod facts;
@@ -107,6 +108,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         tokio::spawn(certificates.keep(node.router().clone())),
         tokio::spawn(Senders::remove_ended(senders.take_ended(), node.router().clone())),
         tokio::spawn(test_faults::crash_on_signal(node.workers().clone())),
+        tokio::spawn(disk_watch::start(&config.storage, &own.data, node.router())),
         tokio::spawn(recorder.upkeep()),
     ];
     let rest = Arc::new(rest(&config, &own, node.router(), &tokens).with_relay(&config, &own));
@@ -222,6 +224,7 @@ fn gateway_env(
             sends_max: limits.sends_in_flight_max as usize,
             frames_per_second: limits.frames_per_second,
             frames_burst: limits.frames_burst,
+            user_bytes_per_second: limits.user_kib_per_second << 10,
             sockets_max: limits.connections_max as usize,
             sockets_per_user_max: limits.sockets_per_user_max as usize,
             sockets_per_second: limits.sockets_per_second,

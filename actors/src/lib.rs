@@ -75,6 +75,7 @@
 //! | [`level`] | versions of replicated rules and stored formats |
 //! | [`codec`], [`clock`] | binary encoding, and the system's clocks |
 //! | [`ids`], [`inbox`] | identifiers, and channels from any thread to a session |
+//! | [`disk_space`] | refusal of new messages while a disk is nearly full |
 //! | `file_system` | creation and flush of directories, free space |
 //! | [`register`] | small values that all nodes share |
 //! | [`rate_limit`] | the algorithm of all rate limits |
@@ -94,6 +95,7 @@ pub mod clock;
 pub mod cluster;
 pub mod codec;
 pub mod directory;
+pub mod disk_space;
 pub mod facts;
 mod file_system;
 pub mod files;

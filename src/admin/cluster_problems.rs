@@ -42,6 +42,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
         // The same action brings missing leaders back.
         add(Part::Replicas, &down, text, if lost > 0 { String::new() } else { action });
     }
+    all.extend(view.nodes.iter().filter_map(full_disk));
     all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
     all.extend(view.problems.iter().map(different_setting));
     all.extend(view.nodes.iter().filter_map(wrong_certificate));
@@ -114,6 +115,15 @@ pub(super) fn start(down: &[&str]) -> String {
 /// Returns the action that makes a draining node count again.
 pub(super) fn end_drain(node: &str) -> String {
     format!("restart node {node}, or end its drain with `rookery drain {node} --undo`")
+}
+
+fn full_disk(node: &NodeView) -> Option<MissingView> {
+    node.metric("rookery_disk_full").filter(|is_full| *is_full > 0.0)?;
+    let text =
+        format!("the disk of node {} is nearly full: its shards refuse new messages", node.name);
+    let action = "free more disk space than `storage.free_min_mib`; see \"A nearly full disk\" in \
+                  docs/operations/recovery.md";
+    Some(MissingView::new(Part::Settings, &[&node.name], text, action.to_owned()))
 }
 
 fn wrong_certificate(node: &NodeView) -> Option<MissingView> {

@@ -15,6 +15,7 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_clock_offset_seconds", "Difference of this clock from the clock of the cluster."),
     ("rookery_connections_refused_total", "HTTP connections above the limit."),
     ("rookery_disk_free_bytes", "Free space on the disk of the data directory."),
+    ("rookery_disk_full", "1 while this disk is too full for new messages."),
     ("rookery_disk_size_bytes", "Size of the disk of the data directory."),
     ("rookery_draining", "1 while the node moves its clients to other nodes."),
     (
@@ -70,6 +71,7 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_shards_at_risk", "Shards that stop if one more node fails."),
     ("rookery_shards_led", "Shards that this node leads."),
     ("rookery_shards_without_leader", "Shards whose users cannot send or receive messages."),
+    ("rookery_socket_pauses_total", "Pauses in reading a socket whose account sends too much."),
     ("rookery_sockets_closed_total", "Closed client sockets by close code."),
     ("rookery_sockets_crashed_total", "The same as rookery_sessions_crashed_total."),
     ("rookery_sockets_opened_total", "Opened client sockets."),

@@ -39,6 +39,7 @@ const SELECTED: &[&str] = &[
     "rookery_certificate_failing_names",
     "rookery_certificate_wrong_names",
     "rookery_disk_free_bytes",
+    "rookery_disk_full",
     "rookery_disk_size_bytes",
     "rookery_journal_write_p99_seconds",
     "rookery_mailboxes",

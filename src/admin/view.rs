@@ -132,7 +132,7 @@ pub enum Part {
     Replicas,
     /// Replicas that are still copying data, and copies of files.
     Copies,
-    /// Equal settings on all nodes, and certificates that fit them.
+    /// Equal settings on all nodes, and certificates and disk space that fit them.
     Settings,
 }
 

@@ -37,8 +37,10 @@ pub struct Media {
     pub edge_max: u64,
     /// Address of a content delivery network that serves hot files.
     pub cdn_url: Option<String>,
-    /// Address of a service that checks unencrypted files before their first download.
+    /// Address of a service that checks files before their first download.
     pub scan_url: Option<String>,
+    /// Whether files declared as encrypted are also checked before a download with a token.
+    pub scan_sealed: bool,
     /// Bucket that stores all files instead of the nodes' disks.
     pub bucket: Option<Bucket>,
 }
@@ -109,6 +111,7 @@ impl Default for Media {
             edge_max: 1_024 << 20,
             cdn_url: None,
             scan_url: None,
+            scan_sealed: true,
             bucket: None,
         }
     }

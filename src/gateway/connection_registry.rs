@@ -14,6 +14,9 @@ use tokio::sync::Notify;
 use super::Limits;
 use super::in_flight::Bucket;
 use super::load_limit::LoadLimit;
+use super::read_throttle::Traffic;
+use super::shared_rates::{Cost, SharedRates};
+use super::wire::{Error, Request};
 
 /// Interval between two checks of all connections.
 const SWEEP: Duration = Duration::from_millis(200);
@@ -79,11 +82,20 @@ pub struct ConnectionRegistry {
     sockets: Mutex<BTreeMap<SessionId, Arc<Pulse>>>,
     /// Time before which no timer of a connection expires, in milliseconds since `started`.
     first_due_ms: Arc<AtomicU64>,
-    users: Mutex<BTreeMap<UserId, usize>>,
+    users: Mutex<BTreeMap<UserId, Account>>,
+    rates: Mutex<SharedRates>,
     /// Rate limiter for new connections.
     coming: Mutex<Bucket>,
     /// Number of unauthenticated connections for each address.
     unauthenticated: Mutex<BTreeMap<IpAddr, usize>>,
+}
+
+/// Connections of one user.
+#[derive(Debug, Default)]
+struct Account {
+    sockets: usize,
+    /// Messages in flight.
+    sends: Arc<AtomicUsize>,
 }
 
 /// Timer of one connection.
@@ -182,15 +194,44 @@ impl ConnectionRefused {
 
 /// Reserved connection of a user. Released when dropped.
 #[derive(Debug)]
-pub(super) struct UserSlot(Arc<ConnectionRegistry>, UserId);
+pub(super) struct UserSlot {
+    registry: Arc<ConnectionRegistry>,
+    user: UserId,
+    /// Messages in flight of all connections of the user.
+    pub(super) sends: Arc<AtomicUsize>,
+}
+
+impl UserSlot {
+    /// Charges received frames to the account. Returns the pause before the next one is read.
+    pub(super) fn charge(&self, traffic: Traffic, limits: &Limits, now: Duration) -> Duration {
+        let pause = lock(&self.registry.rates).traffic(&self.user, traffic, limits, now);
+        if !pause.is_zero() {
+            metrics::counter!("rookery_socket_pauses_total").increment(1);
+        }
+        pause
+    }
+
+    /// Returns a request if the rates of the whole account permit it.
+    pub(super) fn admit(
+        &self,
+        request: Request,
+        limits: &Limits,
+        now: Duration,
+    ) -> Result<Request, Error> {
+        if let Some(cost) = Cost::of(&request, limits) {
+            lock(&self.registry.rates).request(&self.user, cost, now)?;
+        }
+        Ok(request)
+    }
+}
 
 impl Drop for UserSlot {
     fn drop(&mut self) {
-        let mut users = lock(&self.0.users);
-        if let Some(sockets) = users.get_mut(&self.1) {
+        let mut users = lock(&self.registry.users);
+        if let Some(Account { sockets, .. }) = users.get_mut(&self.user) {
             *sockets -= 1;
             if *sockets == 0 {
-                users.remove(&self.1);
+                users.remove(&self.user);
             }
         }
     }
@@ -211,6 +252,7 @@ impl ConnectionRegistry {
             sockets: Mutex::default(),
             first_due_ms: Arc::default(),
             users: Mutex::default(),
+            rates: Mutex::default(),
             coming: Mutex::default(),
             unauthenticated: Mutex::default(),
         };
@@ -258,7 +300,7 @@ impl ConnectionRegistry {
     /// Returns the number of connections of a user to this node.
     #[must_use]
     pub fn sockets_of(&self, user: &UserId) -> usize {
-        lock(&self.users).get(user).copied().unwrap_or_default()
+        lock(&self.users).get(user).map_or(0, |account| account.sockets)
     }
 
     /// Returns the number of connections that are still being upgraded to a WebSocket.
@@ -289,6 +331,9 @@ impl ConnectionRegistry {
             return Err(ConnectionRefused::Full);
         }
         let slot = ConnectionSlot { registry: Arc::clone(self), unauthenticated };
+        if let Some(UnauthenticatedSocket(_, from)) = &slot.unauthenticated {
+            lock(&self.rates).connection(*from, limits, now).map_err(ConnectionRefused::TooFast)?;
+        }
         let (rate, burst) = (limits.sockets_per_second, limits.sockets_burst);
         lock(&self.coming).take(10, rate, burst, now).map_err(ConnectionRefused::TooFast)?;
         Ok(slot)
@@ -317,12 +362,12 @@ impl ConnectionRegistry {
     /// Reserves a connection of this user; `None` at the limit.
     pub(super) fn take_user_slot(self: &Arc<Self>, user: &UserId, max: usize) -> Option<UserSlot> {
         let mut users = lock(&self.users);
-        let sockets = users.entry(user.clone()).or_default();
+        let Account { sockets, sends } = users.entry(user.clone()).or_default();
         if *sockets >= max {
             return None;
         }
         *sockets += 1;
-        Some(UserSlot(Arc::clone(self), user.clone()))
+        Some(UserSlot { registry: Arc::clone(self), user: user.clone(), sends: Arc::clone(sends) })
     }
 
     /// Adds a connection.
@@ -346,6 +391,7 @@ impl ConnectionRegistry {
     /// Triggers a check of each connection whose time has come, and updates the metrics.
     pub fn sweep(&self) {
         let now_ms = millis(clock::monotonic().saturating_duration_since(self.started));
+        lock(&self.rates).forget_unused(Duration::from_millis(now_ms));
         let sockets = lock(&self.sockets);
         if self.first_due_ms.load(Ordering::SeqCst) <= now_ms {
             self.first_due_ms.store(u64::MAX, Ordering::SeqCst);

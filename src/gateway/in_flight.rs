@@ -167,6 +167,18 @@ pub(super) struct Bucket {
 }
 
 impl Bucket {
+    /// Returns whether the whole burst is available.
+    pub(super) fn is_empty(&self, now: Duration) -> bool {
+        self.empty_at <= now
+    }
+
+    /// Counts work that is done already. Returns the time until it is within the limit.
+    pub(super) fn overdraw(&mut self, cost: Duration, burst: Duration, now: Duration) -> Duration {
+        let (empty_at, wait) = charge(self.empty_at, now, cost, burst);
+        self.empty_at = empty_at;
+        wait
+    }
+
     /// Admits a request of this weight (10 for a whole frame), or returns the time to wait.
     pub(super) fn take(
         &mut self,

@@ -157,7 +157,8 @@ impl Connection {
             NotAdmitted::Token(_) => (Code::Unauthenticated, CloseReason::AuthenticationFailed),
             NotAdmitted::TooMany => (Code::Forbidden, CloseReason::TooManyConnections),
         };
-        actions.push(refuse(id, Error::new(code, why.to_string())));
+        let limit = matches!(why, NotAdmitted::TooMany).then_some("sockets");
+        actions.push(refuse(id, Error { limit, ..Error::new(code, why.to_string()) }));
         self.close(close_reason, actions);
     }
 

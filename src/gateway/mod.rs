@@ -19,6 +19,7 @@ mod asyncapi;
 mod audit_events;
 #[doc(hidden)]
 pub mod benchmarks;
+mod close_handshake;
 mod close_reason;
 mod connection_registry;
 mod device_limit;
@@ -33,7 +34,9 @@ mod message_order;
 mod people;
 mod presence;
 mod push_subscription;
+mod read_throttle;
 mod rules;
+mod shared_rates;
 mod shrinking_stream;
 mod signals;
 mod socket;
@@ -143,6 +146,8 @@ pub struct Limits {
     pub frames_per_second: u32,
     /// Frames that a connection may send at once.
     pub frames_burst: u32,
+    /// Bytes per second that are read from all connections of a user.
+    pub user_bytes_per_second: u32,
     /// Maximum number of connections to this node.
     pub sockets_max: usize,
     /// Maximum number of connections of one user to this node.
@@ -179,6 +184,7 @@ impl Default for Limits {
             sends_max: 16_384,
             frames_per_second: 2_000,
             frames_burst: 4_000,
+            user_bytes_per_second: 1 << 20,
             sockets_max: 20_000,
             sockets_per_user_max: 64,
             sockets_per_second: 2_000,

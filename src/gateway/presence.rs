@@ -23,7 +23,8 @@ impl Connection {
         match asked {
             PresenceRequest::Watch(users) => {
                 if let Err(too_many) = self.session.may_watch(&users, now.running, out) {
-                    let error = Error::new(Code::TooLarge, too_many.to_string());
+                    let error =
+                        Error::new(Code::TooLarge, too_many.to_string()).limit("watched_users");
                     return actions.push(refuse(id, error));
                 }
                 let request = self.in_flight.start(id, None, RequestSubject::Nothing);
@@ -37,7 +38,7 @@ impl Connection {
                 let (rate, burst) = (limits.typings_per_second, limits.typings_burst);
                 if let Err(wait) = self.typings.take(10, rate, burst, now.running) {
                     let error = Error::too_fast("too many typing requests; try again later", wait);
-                    return actions.push(refuse(id, error));
+                    return actions.push(refuse(id, error.limit("typing")));
                 }
                 self.session.typing(&to, on, out);
                 done(id, actions);

@@ -14,6 +14,11 @@ const TO_USER: u32 = 10;
 /// Cost of a signal to a group, which goes to the shard leader of each member.
 const TO_GROUP: u32 = 500;
 
+/// Returns the cost of a signal, in tenths of a signal.
+pub(super) const fn cost(to: &Conversation) -> u32 {
+    if matches!(to, Conversation::Group(_)) { TO_GROUP } else { TO_USER }
+}
+
 impl Connection {
     pub(super) fn signal(
         &mut self,
@@ -27,11 +32,10 @@ impl Connection {
             return;
         };
         let SignalRequest { to: conv, body, urgent } = asked;
-        let cost = if matches!(conv, Conversation::Group(_)) { TO_GROUP } else { TO_USER };
         let (rate, burst) = (limits.signals_per_second, limits.signals_burst);
-        if let Err(wait) = self.signals.take(cost, rate, burst, now.running) {
+        if let Err(wait) = self.signals.take(cost(&conv), rate, burst, now.running) {
             let error = Error::too_fast("too many signals; try again later", wait);
-            return actions.push(refuse(id, error));
+            return actions.push(refuse(id, error.limit("signals")));
         }
         let request = self.in_flight.start(id, None, RequestSubject::To(conv.clone()));
         let (from, device) = (from.clone(), device.clone());

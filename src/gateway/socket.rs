@@ -10,17 +10,20 @@ use actors::packet::{LeaderRequest, Signal};
 use actors::router::Inbound;
 use actors::session::{RequestRef, Session};
 use futures_util::{FutureExt, SinkExt, StreamExt};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::{Error as WsError, ProtocolError};
-use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Bytes, Message, Utf8Bytes};
 
 use super::action::Action;
+use super::close_handshake::send_close_reason;
 use super::close_reason::{BadFrame, CloseReason, NotAdmitted};
 use super::connection_registry::{ConnectionSlot, Pulse, UserSlot};
+use super::in_flight::weight_of;
 use super::load_limit::Share;
+use super::read_throttle::{ReadThrottle, Traffic};
 use super::rules::Connection;
 use super::shrinking_stream::ShrinkingStream;
 use super::thread_affinity::ShardReport;
@@ -41,8 +44,6 @@ const INBOUND_AT_ONCE: usize = 256;
 const INBOUND_MAX: usize = 8_192;
 /// Number of bytes in one turn from which on the buffers count as grown.
 const BURST: usize = 2 * 1024;
-/// Time in which a client must answer the close frame.
-const LINGER: Duration = Duration::from_secs(1);
 
 /// Reason why the task of a connection ends.
 enum End {
@@ -80,35 +81,6 @@ where
     }
 }
 
-async fn send_close_reason<Io>(mut ws: WebSocketStream<Io>, why: CloseReason, understood: bool)
-where
-    Io: AsyncRead + AsyncWrite + Unpin,
-{
-    let code = why.code();
-    metrics::counter!("rookery_sockets_closed_total", "code" => code.to_string()).increment(1);
-    let reason = Utf8Bytes::from_static(why.reason());
-    let close = Message::Close(Some(CloseFrame { code: code.into(), reason }));
-    if matches!(timeout(LINGER, ws.send(close)).await, Ok(Ok(()))) {
-        let _late_clients_see_a_reset = timeout(LINGER, hang_up(&mut ws, understood)).await;
-    }
-}
-
-/// Reads until the client disconnects. Unread bytes would reset the connection, and the client
-/// would not get the close code.
-async fn hang_up<Io: AsyncRead + AsyncWrite + Unpin>(
-    ws: &mut WebSocketStream<Io>,
-    understood: bool,
-) {
-    if understood {
-        while let Some(Ok(_)) = ws.next().await {}
-        return;
-    }
-    let io = ws.get_mut();
-    let mut unread = vec![0; 1024];
-    let _already_closed = io.shutdown().await;
-    while let Ok(1..) = io.read(&mut unread).await {}
-}
-
 /// Resources of a connection. Released when dropped, also after a panic.
 struct ConnectionGuard {
     env: Arc<GatewayEnv>,
@@ -117,6 +89,7 @@ struct ConnectionGuard {
     inbox: Inbox<Box<Inbound>>,
     pulse: Arc<Pulse>,
     user_slot: Option<UserSlot>,
+    throttle: ReadThrottle,
     slot: ConnectionSlot,
     report: ShardReport,
 }
@@ -129,7 +102,8 @@ impl ConnectionGuard {
         let share = Share::of(&env.registry.load_limit);
         let connection = Connection::new(session, share, &env.limits, env.now());
         let pulse = env.registry.enter(id);
-        Self { env, id, connection, inbox, pulse, user_slot: None, slot, report }
+        let throttle = ReadThrottle::new();
+        Self { env, id, connection, inbox, pulse, user_slot: None, throttle, slot, report }
     }
 }
 
@@ -205,8 +179,9 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         loop {
             let now = self.guard.env.now();
             self.guard.pulse.set_due(self.guard.connection.due(now));
+            let reads = self.guard.connection.reads();
             let event = tokio::select! {
-                frame = self.ws.next(), if self.guard.connection.reads() => Event::Frame(frame),
+                frame = self.guard.throttle.after_pause(self.ws.next()), if reads => Event::Frame(frame),
                 inbound = self.guard.inbox.recv() => Event::Inbound(inbound),
                 () = self.guard.pulse.check_due() => Event::Nudge,
             };
@@ -264,7 +239,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         let mut read = Read::Some;
         let mut end = self.take(event, &mut actions).await.err();
         for _ in 0..FRAMES_AT_ONCE {
-            if end.is_some() || !self.guard.connection.reads() {
+            if end.is_some() || !self.guard.connection.reads() || self.guard.throttle.is_paused() {
                 break;
             }
             let Some(frame) = self.ws.next().now_or_never() else {
@@ -310,8 +285,14 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                 (Message::Text(_) | Message::Binary(_), format) => {
                     guard.connection.bad_frame(BadFrame::OtherKind(format), actions);
                 }
-                (Message::Pong(payload), _) => guard.connection.ponged(&payload, now, actions),
-                _ => guard.connection.heard(now, actions),
+                (Message::Pong(payload), _) => {
+                    guard.count(1, 0);
+                    guard.connection.ponged(&payload, now, actions);
+                }
+                _ => {
+                    guard.count(1, 0);
+                    guard.connection.heard(now, actions);
+                }
             },
         }
         Ok(())
@@ -439,7 +420,7 @@ impl ConnectionGuard {
     }
 
     async fn frame(&mut self, format: Format, bytes: &[u8], actions: &mut Vec<Action>) {
-        let frame = match decode(format, bytes) {
+        let mut frame = match decode(format, bytes) {
             Ok(frame) => frame,
             Err(why) => return self.connection.bad_frame(BadFrame::Unparsable(why), actions),
         };
@@ -449,6 +430,11 @@ impl ConnectionGuard {
             let _late = timeout(self.env.limits.auth_deadline, prepared).await;
         }
         let (env, user_slot, own) = (&self.env, &mut self.user_slot, &mut self.slot);
+        let now = env.now();
+        if let Some(slot) = user_slot {
+            self.connection.in_flight.share.join(&slot.sends);
+            frame.request = frame.request.and_then(|it| slot.admit(it, &env.limits, now.running));
+        }
         let admit = |token: &str| {
             let verified: VerifiedToken = env.tokens.verify(token)?;
             // With a newer token, an authenticated connection keeps its slot.
@@ -463,7 +449,16 @@ impl ConnectionGuard {
             }
             Ok(verified)
         };
-        self.connection.frame(frame, &env.limits, env.now(), admit, actions);
+        let weight = frame.request.as_ref().map_or(10, |it| weight_of(it, env.limits.frames_burst));
+        self.connection.frame(frame, &env.limits, now, admit, actions);
+        self.count(weight, bytes.len());
+    }
+
+    /// Counts a frame for the rates of the account.
+    fn count(&mut self, weight: u32, bytes: usize) {
+        let (Some(slot), env) = (&self.user_slot, &self.env) else { return };
+        let frame = Traffic { weight, bytes: u32::try_from(bytes).unwrap_or_default() };
+        self.throttle.count(frame, |all| slot.charge(all, &env.limits, env.now().running));
     }
 }
 

@@ -33,8 +33,8 @@ use super::server::{HEAD_BYTES_MAX, Handler, ListenerStage, STALLED};
 /// have read the node's settings.
 const STREAMS_MAX: u32 = 100;
 /// Maximum number of simultaneous downloads of a client's connection; further ones wait. Otherwise
-/// three browsers could take all of `media.transfers_max`. Uploads have a limit for each user.
-const DOWNLOADS_MAX: usize = 8;
+/// a page with many photos would exceed its user's share of `media.transfers_max`.
+pub(crate) const CONNECTION_DOWNLOADS_MAX: usize = 8;
 /// Maximum unread part of one request body, in bytes: 10 MB/s at a round trip of 50 ms.
 const STREAM_WINDOW: u32 = 512 << 10;
 /// The same for a connection. Several throttled uploads leave space for other requests.
@@ -63,7 +63,7 @@ where
     let streams = Streams { open: watch::Sender::new(0), dispatcher: handler.dispatcher.clone() };
     let (mut stage, mut used) = (handler.stage.clone(), streams.open.subscribe());
     let handlers = Arc::new(Semaphore::new(STREAMS_MAX as usize));
-    let downloads = Arc::new(Semaphore::new(DOWNLOADS_MAX));
+    let downloads = Arc::new(Semaphore::new(CONNECTION_DOWNLOADS_MAX));
     let service = service_fn(move |request: Request<Incoming>| {
         let downloads = handler.is_direct_download(&request).then(|| Arc::clone(&downloads));
         complete(handler.answer(with_host_header(request)), Arc::clone(&handlers), downloads)
@@ -189,7 +189,7 @@ struct WatchedBody {
     body: Body,
     /// Rest of the last frame of `body`.
     rest: Bytes,
-    /// Slot among `DOWNLOADS_MAX`.
+    /// Slot among `CONNECTION_DOWNLOADS_MAX`.
     _download: Option<OwnedSemaphorePermit>,
 }
 
@@ -218,7 +218,12 @@ impl HttpBody for WatchedBody {
         }
         BLOCKED_SINCE.with(|since| since.set(Some(Instant::now())));
         let length = self.rest.len().min(PART);
-        Poll::Ready(Some(Ok(Frame::data(self.rest.split_to(length)))))
+        let mut part = self.rest.split_to(length);
+        // The last parts can wait beyond the end of the stream, and must not keep the whole frame.
+        if self.rest.len() < 2 * SEND_BUFFER {
+            part = Bytes::copy_from_slice(&part);
+        }
+        Poll::Ready(Some(Ok(Frame::data(part))))
     }
 
     fn is_end_stream(&self) -> bool {

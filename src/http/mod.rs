@@ -7,6 +7,7 @@
 //! Fails by  closing the connection.
 
 pub mod client;
+mod connection_limit;
 mod file_threads;
 mod handshake;
 mod http2;
@@ -16,12 +17,13 @@ mod proxy_protocol;
 mod server;
 pub mod tls;
 
+pub use connection_limit::{ConnectionLimit, ConnectionPermit};
 pub use file_threads::{FileService, FileServiceSlot};
 pub(crate) use handshake::server_config;
 pub use handshake::{CertificateSource, Hello};
+pub(crate) use http2::CONNECTION_DOWNLOADS_MAX;
 pub use proxies::TrustedProxies;
-pub(crate) use proxies::limited_address;
+pub(crate) use proxies::{limited_address, remote_address};
 pub use server::{
-    ConnectionLimit, ConnectionPermit, ListenerStage, Peer, ServerSettings, bind, bind_for_clients,
-    bind_for_files, serve,
+    ListenerStage, Peer, ServerSettings, bind, bind_for_clients, bind_for_files, serve,
 };

@@ -122,6 +122,12 @@ pub(crate) fn limited_address(peer: SocketAddr) -> IpAddr {
     }
 }
 
+/// Returns the address that limits apply to, except for loopback: all clients of a proxy on this
+/// machine can have that address.
+pub(crate) fn remote_address(peer: SocketAddr) -> Option<IpAddr> {
+    (!peer.ip().to_canonical().is_loopback()).then(|| limited_address(peer))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -22,9 +22,10 @@ use socket2::SockRef;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
+use super::connection_limit::{ConnectionLimit, ConnectionPermit, refuse_surplus};
 use super::file_threads::{Dispatcher, FileServiceSlot};
 use super::handshake::{self, CertificateSource};
 use super::http2;
@@ -79,25 +80,6 @@ const UNENCRYPTED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\
 /// Request extension: address of the client. Its port is 0 if a proxy has named only the address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer(pub SocketAddr);
-
-/// Request extension: the connection's slot among `connections_max`. A WebSocket keeps the slot
-/// until it closes.
-#[derive(Debug, Clone)]
-pub struct ConnectionPermit(
-    #[expect(dead_code, reason = "held, not read")] Arc<OwnedSemaphorePermit>,
-);
-
-/// Connection slots, shared by all listeners of one kind.
-#[derive(Debug, Clone)]
-pub struct ConnectionLimit(Arc<Semaphore>);
-
-impl ConnectionLimit {
-    /// Creates slots for `connections_max` simultaneous connections.
-    #[must_use]
-    pub fn new(connections_max: u32) -> Self {
-        Self(Arc::new(Semaphore::new(connections_max as usize)))
-    }
-}
 
 /// Settings of a listener.
 #[derive(Debug, Clone)]
@@ -238,7 +220,7 @@ fn admit(
     alive: &mpsc::Sender<Infallible>,
     stage: &watch::Receiver<ListenerStage>,
 ) {
-    let Ok(permit) = settings.connections.0.clone().try_acquire_owned() else {
+    let Some(permit) = settings.connections.take() else {
         metrics::counter!("rookery_connections_refused_total").increment(1);
         // The send buffer of a new connection has space for the answer. If not, the connection
         // closes without one.
@@ -248,7 +230,6 @@ fn admit(
     // With Nagle's algorithm, a small frame would wait until the previous packet is acknowledged.
     let _ = stream.set_nodelay(true);
     give_up_after(&stream, STALLED);
-    let permit = ConnectionPermit(Arc::new(permit));
     let dispatcher = Dispatcher::new(Arc::clone(&settings.files));
     let client = Client { stream, peer, permit, dispatcher: dispatcher.clone() };
     let connection = connection(client, router.clone(), settings.clone(), stage.clone());
@@ -285,6 +266,8 @@ async fn connection(
     settings: ServerSettings,
     stage: watch::Receiver<ListenerStage>,
 ) {
+    let share = |peer| settings.connections.take_share(peer, &settings.proxies);
+    let Ok(_of_peer) = share(peer) else { return refuse_surplus(&stream) };
     let mut closing = stage.clone();
     let mut leave = pin!(async {
         closed(&mut closing).await;
@@ -307,6 +290,9 @@ async fn connection(
         Err(_idle) => return,
     };
     let peer = client.filter(|_| is_proxy).unwrap_or(peer);
+    let Ok(_of_client) = is_proxy.then(|| share(peer)).transpose() else {
+        return refuse_surplus(&stream);
+    };
     let stream = ClientStream::new(stream, ahead);
     let ServerSettings { proxies, buffer_max, tls, unencrypted, .. } = settings;
     let (timer, upgrades) = (stream.timer(HEAD_TIMEOUT), stream.upgrade_flag());

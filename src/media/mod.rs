@@ -17,7 +17,7 @@
 //! 1. **Encryption.** The sender's device encrypts the file in chunks that can be decrypted alone,
 //!    and hashes the result. `api::discovery` tells the device the address of this service.
 //! 2. **Upload.** `api::tus` receives a resumable upload, and `api::put` a whole file.
-//!    `policy::limits` counts the user's bytes, and `policy::throttle` slows uploads down while
+//!    `policy::quota` reserves the user's bytes, and `policy::throttle` slows uploads down while
 //!    messages are slow. For a file that is stored already, `api::possession` asks only for the
 //!    last bytes, as a proof that the client has the file.
 //! 3. **Placement.** The id is a keyed hash of the file's SHA-256. Its prefix ranks the nodes in
@@ -87,6 +87,7 @@ use bucket::Bucket;
 use policy::cache::EdgeCache;
 use policy::limits::Limits;
 use policy::popularity::Popularity;
+use policy::quota::Quota;
 use policy::scanner::Scanner;
 use policy::throttle::Throttle;
 use replication::backend::Store;
@@ -123,7 +124,8 @@ pub struct Media {
     key: MediaKey,
     clock: ClusterClock,
     peers: Arc<Peers>,
-    limits: Arc<Limits>,
+    limits: Limits,
+    quota: Quota,
     throttle: Throttle,
     finished: RecentUploads,
     popularity: Popularity,
@@ -196,7 +198,8 @@ impl Media {
         faults: TestFaults,
     ) -> Result<(Arc<Self>, Repair<RemoteNodes>), NotOpened> {
         let MediaEnv { me, nodes, clock, information, rest } = env;
-        let settings = config.media.clone();
+        let mut settings = config.media.clone();
+        settings.free_min = settings.free_min.max(config.storage.reserve(&own.data));
         let options = DiskOptions { free_min: settings.free_min, fault: faults.fault };
         let disk = Disk::open(&own.data, options)?;
         let key = MediaKey::of(config.cluster.cookie.reveal());
@@ -224,6 +227,7 @@ impl Media {
             bucket,
             peers,
             limits: Limits::new(&settings),
+            quota: Quota::new(&settings),
             throttle: Throttle::new(),
             finished: RecentUploads::default(),
             popularity: Popularity::new(settings.hot_after),
@@ -259,11 +263,12 @@ impl Media {
             .route("/v1/media/{id}", get(downloads::get).put(put::put))
             .route("/v1/media/{id}/keep", post(downloads::keep))
             .route("/v1/media/{id}/link", post(downloads::link));
-        let files = files.with_state(Arc::clone(self));
+        let shares = from_fn_with_state(Arc::clone(&self.rest), rest::within_shares);
+        let files = files.with_state(Arc::clone(self)).merge(uploads).route_layer(shares);
         let files = files.merge(information_routes(&self.rest, Some(self.information.clone())));
         // Refusals get the headers of CORS, too. The outermost layer also changes answers to OPTIONS
         // requests, which the layer of CORS gives.
-        let clients = rest::finish(uploads.merge(files));
+        let clients = rest::finish(files);
         rest::with_cors(clients, &self.rest, &headers::ALLOWED, &headers::EXPOSED)
             .layer(from_fn_with_state(Arc::clone(self), tus::add_version))
     }

@@ -6,8 +6,8 @@
 //! Never     encodes an error. `gateway` writes error frames, `rest` problem documents (RFC 9457).
 //! Fails by  nothing.
 
-use actors::message::Refusal;
 use actors::message::sign_in::Refused;
+use actors::message::{Limit, Refusal};
 use utoipa::ToSchema;
 
 /// Machine-readable reason of a refused request.
@@ -125,6 +125,9 @@ impl From<Refusal> for Code {
             Refusal::Conflict | Refusal::Taken | Refusal::LastAdmin | Refusal::ChainMoved => {
                 Self::Conflict
             }
+            Refusal::Unavailable
+            | Refusal::Upgrading
+            | Refusal::Limit(Limit::DiskSpaceForChanges) => Self::Unavailable,
             Refusal::MailboxFull => Self::MailboxFull,
             Refusal::Limit(limit) if limit.retry() => Self::MailboxFull,
             Refusal::Limit(_) => Self::TooLarge,
@@ -140,7 +143,6 @@ impl From<Refusal> for Code {
             Refusal::GroupFull | Refusal::TooManyBlocked | Refusal::ChainFull => Self::TooLarge,
             Refusal::Blocked => Self::Blocked,
             Refusal::Oneself => Self::BadRequest,
-            Refusal::Unavailable | Refusal::Upgrading => Self::Unavailable,
             Refusal::Overloaded => Self::RateLimited,
             Refusal::SignIn(refused) => refused.into(),
         }

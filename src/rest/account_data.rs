@@ -219,7 +219,9 @@ impl Copies {
         let mut users = self.users();
         if users.contains(user) {
             let detail = "another export of this user is in progress; wait until it has ended";
-            return Err(Problem::new(Code::RateLimited, detail).after(COPIES_AGAIN));
+            return Err(Problem::new(Code::RateLimited, detail)
+                .after(COPIES_AGAIN)
+                .limit("exports"));
         }
         if users.len() >= COPIES_MAX {
             let detail = "the node streams its maximum number of exports; try again in 10 seconds";

@@ -66,6 +66,7 @@ impl Rest {
         let verified = self.tokens.admit(input::bearer(headers)?, &TimedBackend(self)).await?;
         audit::about(&verified.user);
         self.rate_limits.request(&verified.user)?;
+        self.shares.count_for(&verified.user)?;
         if let Err(refusal) = self.access.check(&verified, &TimedBackend(self)).await {
             if matches!(refusal, Refusal::Revoked | Refusal::Locked | Refusal::OtherDevice) {
                 self.tokens.log_refusal(refusal);

@@ -34,6 +34,7 @@ mod people;
 mod presence;
 mod problem;
 mod rate_limits;
+mod request_shares;
 mod sign_in;
 #[cfg(test)]
 mod tests;
@@ -71,6 +72,7 @@ use crate::config::{Config, Inviters, origin_of};
 use crate::protocol::group_links::GroupLinks;
 use documents::Documents;
 use rate_limits::RateLimits;
+use request_shares::RequestShares;
 
 pub use crate::http::{
     ConnectionLimit, ConnectionPermit, ListenerStage as Listening, Peer, ServerSettings,
@@ -90,6 +92,7 @@ pub(crate) use documents::openapi_with;
 pub(crate) use health::routes as health_routes;
 pub(crate) use input::bearer;
 pub(crate) use operators::routes as operator_routes;
+pub(crate) use request_shares::within_shares;
 
 /// Returns the present client URLs of all nodes.
 pub type NodeUrls = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
@@ -191,6 +194,7 @@ pub struct Rest {
     body_max: usize,
     message_body_max: usize,
     permits: Arc<Semaphore>,
+    shares: RequestShares,
     copies: account_data::Copies,
     links: GroupLinks,
     turn: Option<turn::Turn>,
@@ -227,6 +231,7 @@ impl Rest {
             body_max: limits.frame_bytes_max as usize,
             message_body_max: limits.body_bytes_max as usize,
             permits: Arc::new(Semaphore::new(limits.http_requests_in_flight_max as usize)),
+            shares: RequestShares::new(limits.http_requests_in_flight_max as usize),
             copies: account_data::Copies::default(),
             links: GroupLinks::new(config.http.group_link_url.as_deref()),
             turn: turn::Turn::new(config, None),
@@ -381,7 +386,7 @@ async fn socket(State(upgrade): State<Upgrade>, request: Request<Body>) -> Respo
     upgrade(request)
 }
 
-/// Adds the layers that all client calls share: the rate limiter per address, and `ETag`.
+/// Adds the layers that all client calls share: the limits of addresses and accounts, and `ETag`.
 pub(crate) fn in_common<S: Clone + Send + Sync + 'static>(
     routes: Router<S>,
     rest: &Arc<Rest>,
@@ -390,6 +395,7 @@ pub(crate) fn in_common<S: Clone + Send + Sync + 'static>(
         .route_layer(from_fn_with_state(Arc::clone(rest), rate_limits::slow_guesses))
         .route_layer(from_fn(audit_events::audited))
         .route_layer(from_fn(etag::etag))
+        .route_layer(from_fn_with_state(Arc::clone(rest), within_shares))
         .route_layer(from_fn_with_state(Arc::clone(rest), rate_limits::slow))
 }
 

@@ -283,7 +283,9 @@ impl RateLimits {
 
     /// Counts a request of a user.
     pub(super) fn request(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many requests of this user; try again later", wait);
+        let slowed = |wait| {
+            limited("too many requests of this user; try again later", wait).limit("request_rate")
+        };
         self.requests.take(user, clock::wall()).map_err(slowed)
     }
 

@@ -19,6 +19,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::codec;
+use crate::disk_space::DiskSpace;
 use crate::ids::{NodeId, Timestamp};
 use crate::map::{ClusterMap, Contact, Moves};
 
@@ -87,6 +88,8 @@ pub const CONTACT: Field<Contact> = Field::new(27);
 pub const LAST_BACKUP: Field<Option<Timestamp>> = Field::new(28);
 /// Zone in the node's own configuration. Missing if it has none.
 pub const ZONE: Field<String> = Field::new(29);
+/// Free space of the disk. Missing until it was short for the first time.
+pub const DISK_SPACE: Field<DiskSpace> = Field::new(30);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);

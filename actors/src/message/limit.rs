@@ -26,6 +26,9 @@ pub enum Limit {
     /// Groups to which others have added a user.
     #[error("this user was added to too many groups; send the link of the group instead")]
     Memberships,
+    /// Free space on the disk of a node.
+    #[error("a disk of the server is nearly full; try again later, and tell the operator")]
+    DiskSpace,
 }
 
 impl Limit {
@@ -37,12 +40,13 @@ impl Limit {
             Self::StrangerShare => "stranger_share",
             Self::Groups => "groups",
             Self::Memberships => "memberships",
+            Self::DiskSpace => "disk_space",
         }
     }
 
     /// Returns whether clients should repeat the request.
     #[must_use]
     pub const fn retry(self) -> bool {
-        matches!(self, Self::StoredMessages | Self::StrangerShare)
+        matches!(self, Self::StoredMessages | Self::StrangerShare | Self::DiskSpace)
     }
 }

@@ -10,6 +10,7 @@
 
 mod backup;
 pub mod cluster_clock;
+mod disk_reports;
 mod erase_message;
 pub mod group_message_cache;
 mod heartbeats;
@@ -44,6 +45,7 @@ use self::node_admission::Admission;
 use self::peers::PeerAccess;
 use crate::clock::Clock;
 use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};
+use crate::disk_space::DiskSpace;
 use crate::ids::{BootId, NodeId, SessionId, ShardId, UserId, shard_of};
 use crate::inbox;
 use crate::incarnation;
@@ -99,6 +101,8 @@ struct RouterState {
     next_session: AtomicU64,
     connected: AtomicU32,
     draining: AtomicBool,
+    /// Nodes with too little disk space.
+    short_disks: RwLock<BTreeMap<NodeId, DiskSpace>>,
     health: RwLock<Vec<ShardHealth>>,
     watchers: Vec<RwLock<BTreeSet<u64>>>,
     /// Time of the last leader change of each shard, in milliseconds since the router's creation. 0
@@ -157,6 +161,7 @@ impl Router {
             next_session: AtomicU64::new(1),
             connected: AtomicU32::new(0),
             draining: AtomicBool::new(false),
+            short_disks: RwLock::default(),
             health: RwLock::default(),
             watchers: (0..shards).map(|_| RwLock::default()).collect(),
             moved: (0..shards).map(|_| AtomicU64::new(0)).collect(),

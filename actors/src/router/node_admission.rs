@@ -210,7 +210,9 @@ impl Router {
         let mut admission = self.admission();
         let known = admission.peers.entry(from).or_default().facts.get_or_insert_default();
         known.update(newer);
+        let space = known.get(facts::DISK_SPACE).unwrap_or_default();
         drop(admission);
+        self.record_disk_space(from, space);
         if has_settings || !self.is_admitted(from) {
             self.review(from);
         }

@@ -93,6 +93,12 @@ impl Error {
         Self { retry_after_ms: Some(millis(wait).max(1)), ..Self::new(Code::RateLimited, message) }
     }
 
+    /// Adds the name of the limit that was reached.
+    #[must_use]
+    pub fn limit(self, limit: &'static str) -> Self {
+        Self { limit: Some(limit), ..self }
+    }
+
     fn write(&self, frame: &mut writer::Writer) {
         let optional =
             usize::from(self.retry_after_ms.is_some()) + usize::from(self.limit.is_some());

@@ -20,13 +20,15 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::headers::{self, Part};
+use crate::http::remote_address;
 use crate::media::Media;
+use crate::media::policy::limits::{Holder, Transfer};
 use crate::media::replication::backend::Store;
 use crate::media::replication::download::Download;
 use crate::media::replication::error::StoreError;
 use crate::media::replication::lookup::FileLocation;
 use crate::media::replication::signature;
-use crate::rest::{Code, Problem};
+use crate::rest::{Code, Problem, peer_of};
 
 /// Headers of all answers with the content of a file. No browser treats the content as a page.
 const SAFE: [(HeaderName, HeaderValue); 5] = [
@@ -84,21 +86,24 @@ pub(crate) async fn get(
     request: Request<Body>,
 ) -> Result<Response, Problem> {
     let (id, wanted) = (id_of(&id)?, request.headers());
-    let is_public = match (link.until, &link.sig) {
+    let holder = match (link.until, &link.sig) {
         (Some(until), Some(signature)) => {
             if !signature::is_link(&media.key, &id, Timestamp(until), signature, (media.clock)()) {
                 let detail = "this link is invalid or has ended; request a new one";
                 return Err(Problem::new(Code::Forbidden, detail));
             }
-            true
+            peer_of(&request).and_then(remote_address).map_or(Holder::Link(id), Holder::Address)
         }
-        _ => {
-            media.rest.user(wanted).await?;
-            false
-        }
+        _ => Holder::User(media.rest.user(wanted).await?),
     };
+    let is_public = !matches!(holder, Holder::User(_));
+    // The scan reads the file, too.
+    let permit = media.limits.download(holder)?;
     let found = media.find(&id).await?.ok_or_else(not_found)?;
-    media.scan(&found).await?;
+    // Nodes cannot verify the uploader's claim that a file is encrypted.
+    if is_public || media.settings.scan_sealed || !found.stored.sealed {
+        media.scan(&found).await?;
+    }
     if request.method() == Method::GET && media.popularity.request(&id, clock::monotonic()) {
         metrics::counter!("rookery_media_hot_total").increment(1);
         // The network itself requests signed links.
@@ -124,7 +129,7 @@ pub(crate) async fn get(
         StatusCode::NOT_MODIFIED.into_response()
     } else {
         let part = Part::of(wanted, found.stored.size, &tag);
-        content(&media, &found, part, request.method() == Method::HEAD).await?
+        content(permit, &found, part, request.method() == Method::HEAD).await?
     };
     let all = response.headers_mut();
     headers::add_tag(all, &tag);
@@ -141,7 +146,7 @@ pub(crate) async fn get(
 
 /// Returns the answer with a part of a file.
 async fn content(
-    media: &Media,
+    permit: Transfer,
     found: &FileLocation,
     part: Part,
     only_head: bool,
@@ -163,7 +168,6 @@ async fn content(
     let body = if only_head {
         Body::empty()
     } else {
-        let permit = media.limits.transfer()?;
         let mut download = Download::new(found, bytes);
         // An error after the head could only end the connection.
         let first = download.next().await?;

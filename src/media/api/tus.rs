@@ -19,6 +19,8 @@ use rand::Rng;
 use super::headers::{self, Metadata};
 use super::possession::proof_begins;
 use crate::media::Media;
+use crate::media::policy::limits::Transfer;
+use crate::media::policy::quota::End;
 use crate::media::replication::upload::{CompletedUpload, OngoingUpload};
 use crate::rest::{Code, Problem};
 
@@ -114,7 +116,13 @@ pub(crate) async fn create(
     let length = headers::bytes(&head.headers, &headers::UPLOAD_LENGTH, "Upload-Length")?;
     let length = length.ok_or_else(|| Problem::field("Upload-Length", "is missing"))?;
     let Metadata { sha256, sealed } = Metadata::of(&head.headers)?;
-    let upload = media.start(&user, Plan { length, sha256, sealed }).await?;
+    let upload = match media.start(&user, Plan { length, sha256, sealed }).await {
+        Ok(upload) => upload,
+        Err(problem) => {
+            discard(body);
+            return Err(problem);
+        }
+    };
     let name = upload.name.clone();
     let progress = if headers::has_upload_type(&head.headers) {
         media.take(&user, upload, Some(0), body).await?
@@ -250,6 +258,7 @@ pub(crate) async fn delete(
     let name = media.own(&user, &name)?;
     media.finished.forget(&name);
     media.discard(&name).await;
+    media.quota.end(&user, &name, End::Cancelled);
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -308,7 +317,7 @@ impl Media {
             None => self.key.upload_without_hash(user, rand::rng().random()),
         };
         self.finished.forget(&name);
-        self.begin(name, plan).await
+        self.begin_within_quota(user, name, plan).await
     }
 
     /// Returns the progress of an upload. Completes the upload if all bytes are there.
@@ -322,6 +331,19 @@ impl Media {
             None => upload.offset,
         };
         Ok(Progress { offset, length, done: None })
+    }
+
+    /// Takes a place for a request with bytes of an upload, and reserves the missing bytes.
+    async fn admit(
+        &self,
+        user: &UserId,
+        name: &UploadName,
+        missing: u64,
+    ) -> Result<Transfer, Problem> {
+        let transfer = self.limits.upload(user)?;
+        self.reserve(user, name, missing).await?;
+        self.quota.receive(user, name, 0);
+        Ok(transfer)
     }
 
     /// Receives bytes of an upload. Without an offset, the body is the whole file.
@@ -342,23 +364,29 @@ impl Media {
         let permit = if offset.is_some_and(|offset| offset != expected) {
             Err(conflict())
         } else {
-            self.limits.upload(user, length.saturating_sub(from))
+            self.admit(user, &upload.name, length.saturating_sub(from)).await
         };
-        let permit = match permit {
+        let _permit = match permit {
             Ok(permit) => permit,
             Err(problem) => {
                 discard(body);
                 return Err(problem);
             }
         };
+        let name = upload.name.clone();
+        let completed = |done| {
+            self.quota.end(user, &name, End::Completed);
+            Progress::done(done)
+        };
         if let Some(found) = found {
-            return self.prove(upload, &found, body).await.map(Progress::done);
+            return self.prove(upload, &found, body).await.map(completed);
         }
-        let offset = self.receive(&upload, from, body, &permit).await?;
+        let count = |bytes| self.quota.receive(user, &upload.name, bytes);
+        let offset = self.receive(&upload, from, body, count).await?;
         if offset < length {
             return Ok(Progress { offset, length, done: None });
         }
-        self.complete(OngoingUpload { offset, ..upload }).await.map(Progress::done)
+        self.complete(OngoingUpload { offset, ..upload }).await.map(completed)
     }
 }
 

@@ -1,62 +1,74 @@
-//! Limits: simultaneous transfers of the node, and uploads of each user.
+//! Limits: divides the simultaneous transfers of a node among users, links and directions.
+//!
+//! | holder | places of 256 |
+//! |---|---|
+//! | all downloads | 224: an eighth is kept for uploads |
+//! | downloads of one user | 64 |
+//! | downloads by links | 120: places remain beside a user who also uses links |
+//! | downloads by links from one address | 60 |
+//! | uploads of one user | `media.uploads_per_user`, at most 128 |
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
-use actors::clock;
+use actors::files::FileId;
 use actors::ids::UserId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::config;
+use crate::http::CONNECTION_DOWNLOADS_MAX;
 use crate::rest::{Code, Problem};
+use crate::shares::{Place, Shares};
 
-/// Time after which the uploads of a user are forgotten.
-const DAY: Duration = Duration::from_secs(86_400);
-/// Number of known users at which those without recent uploads are removed.
-const KNOWN_MAX: usize = 10_000;
+/// Time after which a client may repeat a refused transfer.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Limits of one node.
 pub(crate) struct Limits {
-    transfers: Arc<Semaphore>,
     transfers_max: usize,
-    users: Mutex<HashMap<UserId, Usage>>,
-    uploads_max: u32,
-    bytes_per_day: u64,
+    transfers: Arc<Semaphore>,
+    downloads: Arc<Semaphore>,
+    link_downloads: Arc<Semaphore>,
+    upload_shares: Arc<Shares<Holder>>,
+    download_shares: Arc<Shares<Holder>>,
+    link_shares: Arc<Shares<Holder>>,
 }
 
-/// Uploads of one user.
-struct Usage {
-    /// Number of uploads in progress.
-    uploads: u32,
-    /// Uploaded bytes. Decreases continuously, by the daily limit in a day.
-    bytes: u64,
-    /// Time of the last decrease.
-    at: Instant,
+/// Holder of a share of the transfers.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Holder {
+    User(UserId),
+    /// Client with a signed link.
+    Address(IpAddr),
+    /// All clients with the link to this file, behind a proxy that names no addresses.
+    Link(FileId),
 }
 
 /// Permission for one transfer, until it is dropped.
 pub(crate) struct Transfer {
-    _slot: OwnedSemaphorePermit,
-}
-
-/// Permission for one upload, until it is dropped.
-pub(crate) struct Upload {
-    limits: Arc<Limits>,
-    user: UserId,
-    _transfer: Transfer,
+    _share: Place<Holder>,
+    _slots: Vec<OwnedSemaphorePermit>,
 }
 
 impl Limits {
     /// Takes the limits from the configuration.
-    pub(crate) fn new(settings: &config::Media) -> Arc<Self> {
-        Arc::new(Self {
-            transfers: Arc::new(Semaphore::new(settings.transfers_max as usize)),
-            transfers_max: settings.transfers_max as usize,
-            users: Mutex::default(),
-            uploads_max: settings.uploads_per_user,
-            bytes_per_day: settings.user_bytes_per_day,
-        })
+    pub(crate) fn new(settings: &config::Media) -> Self {
+        let all = settings.transfers_max as usize;
+        let half = all.div_ceil(2);
+        let downloads = (all * 7 / 8).max(1);
+        // A small node still serves all simultaneous downloads of one browser.
+        let of_user = (all / 4).max(half.min(CONNECTION_DOWNLOADS_MAX));
+        let by_links = ((downloads - of_user) * 3 / 4).max(1);
+        Self {
+            transfers_max: all,
+            transfers: Arc::new(Semaphore::new(all)),
+            downloads: Arc::new(Semaphore::new(downloads)),
+            link_downloads: Arc::new(Semaphore::new(by_links)),
+            upload_shares: Shares::new(half.min(settings.uploads_per_user as usize)),
+            download_shares: Shares::new(of_user),
+            link_shares: Shares::new(by_links.div_ceil(2)),
+        }
     }
 
     /// Returns whether any transfer is in progress.
@@ -64,54 +76,36 @@ impl Limits {
         self.transfers.available_permits() < self.transfers_max
     }
 
-    /// Begins a transfer.
-    pub(crate) fn transfer(&self) -> Result<Transfer, Problem> {
-        let slot = self.transfers.clone().try_acquire_owned().map_err(|_| {
+    /// Begins a download.
+    pub(crate) fn download(&self, holder: Holder) -> Result<Transfer, Problem> {
+        if matches!(holder, Holder::User(_)) {
+            let share = self.download_shares.take(holder);
+            let share = share.ok_or_else(|| too_many("downloads of this user", "downloads"))?;
+            return Transfer::begin(share, &[&self.downloads, &self.transfers]);
+        }
+        let share = self.link_shares.take(holder);
+        let share = share.ok_or_else(|| too_many("downloads by links", "link_downloads"))?;
+        Transfer::begin(share, &[&self.link_downloads, &self.downloads, &self.transfers])
+    }
+
+    /// Begins a request with bytes of an upload.
+    pub(crate) fn upload(&self, user: &UserId) -> Result<Transfer, Problem> {
+        let share = self.upload_shares.take(Holder::User(user.clone()));
+        let share = share.ok_or_else(|| too_many("uploads of this user", "uploads"))?;
+        Transfer::begin(share, &[&self.transfers])
+    }
+}
+
+impl Transfer {
+    /// Takes a slot of each pool.
+    fn begin(share: Place<Holder>, pools: &[&Arc<Semaphore>]) -> Result<Self, Problem> {
+        let slots = pools.iter().map(|pool| Arc::clone(pool).try_acquire_owned());
+        let slots = slots.collect::<Result<_, _>>().map_err(|_| {
             let detail = "the node has its maximum number of transfers; try again in a second";
-            Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1))
+            Problem::new(Code::Unavailable, detail).after(RETRY_AFTER).limit("transfers")
         })?;
         metrics::gauge!("rookery_media_transfers").increment(1.0);
-        Ok(Transfer { _slot: slot })
-    }
-
-    /// Begins an upload of up to `bytes` bytes.
-    pub(crate) fn upload(self: &Arc<Self>, user: &UserId, bytes: u64) -> Result<Upload, Problem> {
-        let transfer = self.transfer()?;
-        let now = clock::monotonic();
-        let mut users = self.users();
-        if users.len() >= KNOWN_MAX {
-            users.retain(|_, usage| {
-                usage.uploads > 0 || now.saturating_duration_since(usage.at) < DAY
-            });
-        }
-        let usage =
-            users.entry(user.clone()).or_insert_with(|| Usage { uploads: 0, bytes: 0, at: now });
-        usage.decrease(now, self.bytes_per_day);
-        if usage.uploads >= self.uploads_max {
-            let detail = "too many simultaneous uploads of this user; wait until one has ended";
-            return Err(Problem::new(Code::RateLimited, detail).after(Duration::from_secs(1)));
-        }
-        let excess = usage.bytes.saturating_add(bytes).saturating_sub(self.bytes_per_day);
-        if excess > 0 {
-            let detail = "this user has uploaded the maximum size per day; try again later";
-            let wait = self.time_for(excess);
-            return Err(Problem::new(Code::RateLimited, detail).after(wait));
-        }
-        usage.uploads += 1;
-        Ok(Upload { limits: Arc::clone(self), user: user.clone(), _transfer: transfer })
-    }
-
-    /// Returns the time in which this many uploaded bytes are forgotten.
-    fn time_for(&self, bytes: u64) -> Duration {
-        let seconds =
-            u128::from(bytes) * u128::from(DAY.as_secs()) / u128::from(self.bytes_per_day);
-        Duration::from_secs(
-            u64::try_from(seconds).unwrap_or(u64::MAX).saturating_add(1).min(DAY.as_secs()),
-        )
-    }
-
-    fn users(&self) -> MutexGuard<'_, HashMap<UserId, Usage>> {
-        self.users.lock().unwrap_or_else(PoisonError::into_inner)
+        Ok(Self { _share: share, _slots: slots })
     }
 }
 
@@ -121,73 +115,42 @@ impl Drop for Transfer {
     }
 }
 
-impl Usage {
-    fn decrease(&mut self, now: Instant, bytes_per_day: u64) {
-        let passed = now.saturating_duration_since(self.at).as_millis();
-        let forgotten = passed * u128::from(bytes_per_day) / DAY.as_millis();
-        // Shorter times would be rounded down to nothing.
-        if forgotten > 0 {
-            self.bytes = self.bytes.saturating_sub(u64::try_from(forgotten).unwrap_or(u64::MAX));
-            self.at = now;
-        }
-    }
-}
-
-impl Upload {
-    /// Counts received bytes.
-    pub(crate) fn count(&self, bytes: u64) {
-        if let Some(usage) = self.limits.users().get_mut(&self.user) {
-            usage.bytes = usage.bytes.saturating_add(bytes);
-        }
-    }
-}
-
-impl Drop for Upload {
-    fn drop(&mut self) {
-        if let Some(usage) = self.limits.users().get_mut(&self.user) {
-            usage.uploads = usage.uploads.saturating_sub(1);
-        }
-    }
+fn too_many(transfers: &str, limit: &'static str) -> Problem {
+    let detail = format!("too many simultaneous {transfers}; wait until one has ended");
+    Problem::new(Code::RateLimited, detail).after(RETRY_AFTER).limit(limit)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::iter::from_fn;
+
     use super::*;
 
-    fn limits() -> Arc<Limits> {
-        Limits::new(&config::Media {
-            uploads_per_user: 2,
-            transfers_max: 3,
-            user_bytes_per_day: 1_000,
-            ..config::Media::default()
-        })
-    }
-
-    fn user(name: &str) -> UserId {
-        UserId::parse(name).unwrap()
+    fn user(number: u8) -> UserId {
+        UserId::parse(&format!("user{number}")).unwrap()
     }
 
     #[test]
-    fn uploads_of_one_user_and_of_all_are_limited() {
-        let (limits, alice, bob) = (limits(), user("alice"), user("bob"));
-        let first = limits.upload(&alice, 1).unwrap();
-        let _second = limits.upload(&alice, 1).unwrap();
-        assert!(limits.upload(&alice, 1).is_err(), "a third upload of alice");
-        let _other = limits.upload(&bob, 1).unwrap();
-        assert!(limits.upload(&bob, 1).is_err(), "a fourth transfer");
-        drop(first);
-        limits.upload(&alice, 1).unwrap();
+    fn one_user_with_many_addresses_leaves_places_and_downloads_leave_places_for_uploads() {
+        let limits = Limits::new(&config::Media::default());
+        let addresses = [1, 2, 3].map(|last| Holder::Address([192, 0, 2, last].into()));
+        let holders = addresses.into_iter().chain([1, 2, 3].map(user).map(Holder::User));
+        let all_of = |holder: Holder| from_fn(|| limits.download(holder.clone()).ok()).collect();
+        let mut held: Vec<Vec<Transfer>> = holders.map(all_of).collect();
+        held.extend((1..=5).map(|at| from_fn(|| limits.upload(&user(at)).ok()).collect()));
+        let counts: Vec<usize> = held.iter().map(Vec::len).collect();
+        assert_eq!(counts, [60, 60, 0, 64, 40, 0, 8, 8, 8, 8, 0]);
+        drop(held);
+        assert!(!limits.has_transfers());
     }
 
     #[test]
-    fn the_bytes_of_a_day_are_limited_and_return() {
-        let (limits, alice) = (limits(), user("alice"));
-        limits.upload(&alice, 1_000).unwrap().count(900);
-        assert!(limits.upload(&alice, 101).is_err());
-        limits.upload(&alice, 100).unwrap();
-        let mut usage = Usage { uploads: 0, bytes: 900, at: clock::monotonic() };
-        usage.decrease(usage.at + DAY / 2, 1_000);
-        assert_eq!(usage.bytes, 400);
-        assert!(limits.upload(&user("bob"), 1_001).is_err(), "larger than the limit of a day");
+    fn a_small_node_serves_each_kind_of_transfer() {
+        for transfers_max in 1..40 {
+            let limits = Limits::new(&config::Media { transfers_max, ..config::Media::default() });
+            assert!(limits.download(Holder::Address([192, 0, 2, 1].into())).is_ok());
+            assert!(limits.download(Holder::User(user(1))).is_ok());
+            assert!(limits.upload(&user(1)).is_ok());
+        }
     }
 }

@@ -4,5 +4,6 @@
 pub(super) mod cache;
 pub(super) mod limits;
 pub(super) mod popularity;
+pub(super) mod quota;
 pub(super) mod scanner;
 pub(super) mod throttle;

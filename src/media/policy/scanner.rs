@@ -1,4 +1,4 @@
-//! Scanner: asks a service of the operator before the first download of an unencrypted file.
+//! Scanner: asks a service of the operator before the first download of a file.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -68,9 +68,9 @@ impl Scanner {
 }
 
 impl Media {
-    /// Refuses an unencrypted file that the service of the operator does not permit, and blocks it.
+    /// Refuses a file that the service of the operator does not permit, and blocks it.
     pub(in crate::media) async fn scan(&self, found: &FileLocation) -> Result<(), Problem> {
-        let Some(scanner) = self.scanner.as_ref().filter(|_| !found.stored.sealed) else {
+        let Some(scanner) = &self.scanner else {
             return Ok(());
         };
         let pending = scanner.pending(&found.id);

@@ -1,17 +1,19 @@
 //! Download: reads a stored file piece by piece, from any store that has it.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use actors::files::FileId;
 use axum::body::Body;
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::mpsc;
 
 use super::backend::{OpenFile, PIECE, Store};
 use super::error::StoreError;
 use super::lookup::FileLocation;
 use crate::media::policy::limits::Transfer;
+use crate::shares::hold_until_sent;
 
 /// Reads a part of a file, and changes to another node if one fails.
 ///
@@ -66,11 +68,12 @@ impl Download {
             tokio::spawn(self.read_ahead(ahead));
         }
         let rest = stream::poll_fn(move |context| pieces.poll_recv(context));
-        Body::from_stream(stream::iter(first.map(Ok)).chain(rest).inspect(move |piece| {
-            if let (Ok(piece), Some(_)) = (piece, &permit) {
-                let out = metrics::counter!("rookery_media_bytes_total", "way" => "out");
-                out.increment(piece.len() as u64);
-            }
+        let permit = permit.map(Arc::new);
+        Body::from_stream(stream::iter(first.map(Ok)).chain(rest).map_ok(move |piece| {
+            let Some(permit) = &permit else { return piece };
+            let out = metrics::counter!("rookery_media_bytes_total", "way" => "out");
+            out.increment(piece.len() as u64);
+            hold_until_sent(piece, Arc::clone(permit))
         }))
     }
 

@@ -60,7 +60,8 @@ impl From<StoreError> for Problem {
             }
             StoreError::Wrong(detail) => Self::new(Code::BadRequest, detail),
             StoreError::Blocked => blocked(),
-            StoreError::Full => unavailable("the disks of the nodes are full; tell the operator"),
+            StoreError::Full => unavailable("the disks of the nodes are full; tell the operator")
+                .limit("disk_space"),
             StoreError::Node(error) => {
                 tracing::warn!(error, "storage node failed");
                 unavailable("a storage node failed; try again, and another one takes its place")

@@ -57,8 +57,10 @@ impl Media {
         let chosen = self.peers.layout().storage_nodes(prefix, &members, copies);
         if chosen.len() < copies {
             let detail = "too few nodes are up and have disk space for a new file; try again later";
-            let problem = Problem::new(Code::Unavailable, detail);
-            return Err(problem.after(Duration::from_secs(5)));
+            let problem = Problem::new(Code::Unavailable, detail).after(Duration::from_secs(5));
+            let states = others.values().filter_map(|peer| peer.status());
+            let is_full = states.chain([self.status()]).any(|status| !status.has_space);
+            return Err(if is_full { problem.limit("disk_space") } else { problem });
         }
         Ok(chosen.into_iter().filter_map(|node| self.store(node)).collect())
     }

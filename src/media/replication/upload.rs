@@ -16,7 +16,6 @@ use tokio::time::timeout;
 use super::backend::{Store, Writer};
 use super::error::StoreError;
 use crate::media::Media;
-use crate::media::policy::limits;
 use crate::rest::{Code, Problem};
 
 /// Time in which a client must send the next bytes.
@@ -148,13 +147,13 @@ impl Media {
     }
 
     /// Receives bytes of an upload until the body ends. Returns how many bytes are on disk on all
-    /// storage nodes.
+    /// storage nodes. `count` gets the size of each received part.
     pub(in crate::media) async fn receive(
         &self,
         upload: &OngoingUpload,
         offset: u64,
         mut body: Body,
-        permit: &limits::Upload,
+        count: impl Fn(u64),
     ) -> Result<u64, Problem> {
         let writer = Writer::new(&upload.stores, &upload.name, offset);
         let (mut end, mut refused) = (offset, None);
@@ -181,7 +180,7 @@ impl Media {
                 refused = Some(Problem::new(Code::TooLarge, detail));
                 break;
             }
-            permit.count(bytes.len() as u64);
+            count(bytes.len() as u64);
             metrics::counter!("rookery_media_bytes_total", "way" => "in")
                 .increment(bytes.len() as u64);
             self.throttle.wait(bytes.len()).await;

@@ -72,7 +72,7 @@ limits.strangers_per_address_max = 1
 limits.requests_in_flight_max = 1
 limits.sends_in_flight_max = 1
 limits.frames_per_second = 1
-limits.frames_burst = 1
+limits = { frames_burst = 1, user_kib_per_second = 16 }
 limits.logins_parallel = 1
 limits.login_failures_per_minute = 1
 limits.login_failures_per_user_per_minute = 1
@@ -83,7 +83,7 @@ limits.http_requests_per_address_per_second = 1
 limits.http_messages_per_second = 1
 limits.http_timeout_s = 1
 storage.checkpoint_seconds = 3600
-storage.journal_mib = 8192
+storage = { journal_mib = 8192, free_min_mib = 0 }
 storage.memory_budget_mib = 16
 storage.unsafe_disk = true
 raft.tick_ms = 1000
@@ -115,7 +115,7 @@ media.repair_mib_per_second = 1
 media.hot_after = 1
 media.edge_mib = 0
 media.cdn_url = "http://127.0.0.1:SPARE"
-media.scan_url = "http://127.0.0.1:SPARE"
+media = { scan_url = "http://127.0.0.1:SPARE", scan_sealed = false }
 node.c = { turn_listen = "127.0.0.1:SPARE", turn_address = "127.0.0.1" }
 turn = { allowed_peers = [], allocations_max = 1, allocations_per_user = 1, user_mib_per_second = 1 }
 turn = { urls = ["turn:127.0.0.1:SPARE"], secret = "a-secret-for-tests", ttl_s = 600 }

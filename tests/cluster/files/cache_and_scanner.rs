@@ -13,6 +13,7 @@ use hyper::{Method, Request, Response};
 use serde_json::json;
 use testkit::client::mock_server;
 use testkit::client::web;
+use testkit::cluster::config_edit::edited_copy;
 use testkit::cluster::ports::Block;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
@@ -140,15 +141,15 @@ async fn nginx_caches_files_with_the_configuration_of_the_manual() {
 }
 
 #[tokio::test]
-async fn unencrypted_files_are_checked_once_before_their_first_download() {
+async fn files_are_checked_once_before_their_first_download() {
     let (asked, bad) = (Arc::new(AtomicUsize::new(0)), File::new(5_000));
-    let (count, refused) = (Arc::clone(&asked), bad.bytes.clone());
+    let (count, refused) = (Arc::clone(&asked), bad.bytes.len());
     let scanner = mock_server::start(move |request: Request<Incoming>| {
-        let (count, refused) = (Arc::clone(&count), refused.clone());
+        let count = Arc::clone(&count);
         async move {
             let bytes = request.into_body().collect().await.unwrap().to_bytes();
             count.fetch_add(1, Ordering::Relaxed);
-            let status = if bytes == refused { 403 } else { 200 };
+            let status = if bytes.len() == refused { 403 } else { 200 };
             Response::builder().status(status).body(Full::default()).unwrap()
         }
     });
@@ -170,7 +171,15 @@ async fn unencrypted_files_are_checked_once_before_their_first_download() {
         let refused = get(&id).await;
         assert_eq!((refused.status, &refused.body["code"]), (410, &json!("gone")), "{refused:?}");
     }
-    let sealed = upload(&node, &ann, &File::new(9_000)).await;
-    assert_eq!(get(&sealed).await.status, 200);
-    assert_eq!(asked.load(Ordering::Relaxed), 2, "encrypted files are not sent");
+    let sealed = upload(&node, &ann, &File::new(5_000)).await;
+    assert_eq!(get(&sealed).await.status, 410, "the uploader's header avoids no check");
+
+    cluster.kill9("a");
+    cluster.start_node_with("a", &edited_copy(&cluster, "media.scan_sealed = false"));
+    cluster.ready().await;
+    let sealed = upload(&node, &ann, &File::new(5_000)).await;
+    assert_eq!((get(&sealed).await.status, asked.load(Ordering::Relaxed)), (200, 3));
+    let url = format!("{node}/v1/media/{sealed}/link");
+    let link = ask(Method::POST, &url, &ann, &[], Bytes::new()).await.body;
+    assert_eq!(web::get(link["url"].as_str().unwrap()).await.unwrap().status, 410);
 }

@@ -1,6 +1,10 @@
 //! Shares: a greedy account reaches each limit, while ordinary users get no refusal.
 
 mod kit;
+mod stalled_request;
 
+mod connections;
+mod disk;
 mod lists;
 mod mailboxes;
+mod transfers;

@@ -63,6 +63,7 @@ use search::SearchQueue;
 use super::outbox_sender::OutboxSender;
 use super::replica::{Origin, Replica};
 use super::state::{Command, ShardEffect};
+use crate::disk_space::{DiskSpace, ShortDisks};
 use crate::ids::{
     Conversation, DeviceId, Epoch, MessageId, Number, ShardId, Timestamp, UserId, shard_of,
 };
@@ -88,6 +89,8 @@ pub struct ShardLeader {
     quota: Quota,
     /// Storage for requests in flight.
     reservations: Reservations,
+    /// Nodes with too little disk space, at the last request.
+    pub(super) short_disks: Option<ShortDisks>,
     /// Number of shards in the cluster.
     shards: u16,
     /// Requests waiting for the outcome of their command.
@@ -128,6 +131,7 @@ impl ShardLeader {
         Self {
             quota,
             reservations: Reservations::default(),
+            short_disks: None,
             shards,
             replies: PendingReplies::default(),
             load_queue: LoadQueue::default(),
@@ -282,6 +286,8 @@ impl ShardLeader {
         let is_new = !mailbox.remembers(&send) && !mailbox.blocks(&send.from);
         let admission = if !is_new {
             Ok(())
+        } else if self.short_disks.as_ref().is_some_and(|disks| disks.refuse(&send)) {
+            Err(DiskSpace::refusal(state.level()))
         } else if self.quota.is_reached(mailbox, state.level()) {
             Err(Refusal::MailboxFull)
         } else if outbox.bytes_for(writer) >= self.quota.outbox_bytes_max

@@ -58,7 +58,7 @@ pub async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32, Strin
     // The small file system is declared before the cluster, so that it is unmounted after its node
     // has ended. Its size is slightly above the amount of data that a run of this length writes.
     let data = plan.dir.join(format!("data-{}", plan.nodes - 1));
-    let small_disk = SmallDisk::mount(&data, 384 + 3 * plan.lasts.as_secs());
+    let small_disk = SmallDisk::mount(&data, 512 + 4 * plan.lasts.as_secs());
     if small_disk.is_none() {
         tell("skipping the fault full_disk: mounting a small file system needs root rights".into());
     }

@@ -46,6 +46,14 @@ impl SmallDisk {
         filled.expect("the task does not panic")
     }
 
+    /// Takes all but this number of bytes. Unlike with `fill`, the disk is never completely full.
+    pub fn leave(&self, free: u64) -> std::io::Result<()> {
+        let disk = rustix::fs::statvfs(&self.dir)?;
+        let surplus = (disk.f_bavail * disk.f_frsize).saturating_sub(free);
+        let ballast = fs::File::create(self.ballast())?;
+        Ok(rustix::fs::fallocate(ballast, rustix::fs::FallocateFlags::empty(), 0, surplus)?)
+    }
+
     /// Makes all space available again.
     pub fn free(&self) -> std::io::Result<()> {
         fs::remove_file(self.ballast())

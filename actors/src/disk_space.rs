@@ -1,0 +1,119 @@
+//! Disk space: stops new messages before a full disk stops a node.
+//!
+//! 1. Each node compares its free space with a reserve (`src/node/disk_watch.rs`).
+//! 2. It reports changes to the linked nodes as a fact (`router/disk_reports.rs`).
+//! 3. Shard leaders refuse messages that such a node would store (`ShardLeader::send`).
+//!
+//! The reserve serves acknowledgements, logins, erasures, expiry and messages already accepted.
+//! Replicas apply each command whatever their disks hold, so they still agree.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{Conversation, NodeId, shard_of};
+use crate::map::ClusterMap;
+use crate::message::{Limit, Refusal, Send};
+
+/// Free space of a disk, from the most to the least.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DiskSpace {
+    /// At least the reserve.
+    #[default]
+    Enough,
+    /// Less than the reserve.
+    Low,
+    /// Less than half of the reserve.
+    Critical,
+}
+
+/// Reachable nodes with too little space, and the map that has their shards.
+pub(crate) struct ShortDisks {
+    pub(crate) nodes: Vec<(NodeId, DiskSpace)>,
+    pub(crate) map: Arc<ClusterMap>,
+}
+
+impl DiskSpace {
+    /// Returns the state after a measurement, in bytes. A shortage ends a sixteenth above the
+    /// reserve, so that the state does not change with each checkpoint.
+    #[must_use]
+    pub fn after(self, free: u64, reserve: u64) -> Self {
+        let margin = if self == Self::Enough { 0 } else { reserve / 16 };
+        if free < reserve / 2 {
+            Self::Critical
+        } else if free < reserve + margin {
+            Self::Low
+        } else {
+            Self::Enough
+        }
+    }
+
+    /// Returns the refusal of a message, in a form that all nodes of this level know.
+    pub(crate) const fn refusal(level: u8) -> Refusal {
+        if level < 3 { Refusal::MailboxFull } else { Refusal::Limit(Limit::DiskSpace) }
+    }
+}
+
+impl ShortDisks {
+    /// Returns whether a new message must wait.
+    ///
+    /// Two kinds may use half of the reserve: the members' copies of group messages, and silent
+    /// messages to oneself, by which a user's devices tell each other about deletions.
+    pub(crate) fn refuse(&self, send: &Send) -> bool {
+        let to = send.to.owner();
+        let shards = [&to, &send.from].map(|owner| shard_of(owner, self.map.shards()));
+        self.nodes.iter().any(|(node, space)| {
+            let stores = shards.iter().any(|shard| self.map.keeps(*node, *shard));
+            match space {
+                DiskSpace::Enough => false,
+                DiskSpace::Low => stores && !(to == send.from && send.content.kind.is_silent()),
+                DiskSpace::Critical => stores || matches!(send.to, Conversation::Group(_)),
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::DiskSpace::{Critical, Enough, Low};
+    use super::*;
+    use crate::ids::{Cid, DeviceId, GroupId, Kind, UserId};
+    use crate::map::Contact;
+    use crate::message::{Content, Extra};
+
+    #[test]
+    fn a_short_disk_stops_the_messages_that_it_would_store() {
+        let map = Arc::new(ClusterMap::first(vec![Contact::default(); 2], 64, 1));
+        let is_short = |owner: &UserId| map.keeps(NodeId(1), shard_of(owner, 64));
+        let users = (0..99).map(|n| UserId::parse(&format!("u{n}")).unwrap());
+        let (short, other): (Vec<_>, Vec<_>) = users.partition(is_short);
+        let mut groups = (0..99).map(|n| GroupId::parse(&format!("g{n}")).unwrap());
+        let group = groups.find(|group| !is_short(&UserId::of_group(group))).unwrap();
+        let to = |user: &UserId| Conversation::User(user.clone());
+        for (from, to, kind, refused) in [
+            (&other[0], to(&other[1]), "text", [false, false]),
+            (&other[0], to(&short[0]), ".edit", [true, true]),
+            (&short[0], to(&other[0]), "text", [true, true]),
+            (&short[0], to(&short[0]), ".delete", [false, true]),
+            (&other[0], Conversation::Group(group), "text", [false, true]),
+        ] {
+            let kind = Kind::parse(kind).unwrap();
+            let content = Content { kind, body: "".into(), reply_to: None, extra: Extra::None };
+            let (device, cid) = (DeviceId::parse("phone").unwrap(), Cid::parse("c").unwrap());
+            let send = Send { from: from.clone(), device, to, cid, content: Arc::new(content) };
+            let disks = |space| ShortDisks { nodes: vec![(NodeId(1), space)], map: map.clone() };
+            assert_eq!([Low, Critical].map(|it| disks(it).refuse(&send)), refused, "{send:?}");
+        }
+    }
+
+    #[test]
+    fn a_shortage_begins_at_the_reserve_and_ends_above_it() {
+        let mut space = Enough;
+        let states = [160, 159, 79, 80, 169, 170].map(|free| {
+            space = space.after(free, 160);
+            space
+        });
+        assert_eq!(states, [Enough, Low, Critical, Low, Low, Enough]);
+        assert_eq!(Enough.after(0, 0), Enough, "no reserve");
+    }
+}

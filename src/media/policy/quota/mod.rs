@@ -1,0 +1,131 @@
+//! Upload quota: reserves the length of an upload before anything is stored.
+//!
+//! Each node counts the uploads that pass through it, in memory. An upload can end through another
+//! node, so a node asks the stores about open uploads before it refuses a new one.
+
+mod rules;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use actors::clock;
+use actors::files::{Plan, UploadName};
+use actors::ids::UserId;
+use futures_util::future::join_all;
+
+use crate::config;
+use crate::media::Media;
+use crate::media::replication::upload::OngoingUpload;
+use crate::rest::{Code, Problem};
+pub(crate) use rules::End;
+use rules::{Refusal, Rules};
+
+/// Maximum number of unfinished uploads of a user, unless `media.uploads_per_user` is higher.
+const OPEN_MAX: u32 = 100;
+/// Number of open uploads that one request looks up before it is refused.
+const CHECKS_MAX: usize = 4;
+
+/// Upload quotas of one node.
+pub(crate) struct Quota {
+    rules: Mutex<Rules>,
+    started: Instant,
+}
+
+impl Quota {
+    pub(crate) fn new(settings: &config::Media) -> Self {
+        let open_max = OPEN_MAX.max(settings.uploads_per_user) as usize;
+        let rules = Mutex::new(Rules::new(open_max, settings.user_bytes_per_day));
+        Self { rules, started: clock::monotonic() }
+    }
+
+    /// Counts received bytes of an upload that the stores have.
+    pub(crate) fn receive(&self, user: &UserId, name: &UploadName, bytes: u64) {
+        self.rules().receive(user, name, bytes, self.started.elapsed());
+    }
+
+    /// Ends the reservation of an upload.
+    pub(crate) fn end(&self, user: &UserId, name: &UploadName, end: End) {
+        self.rules().end(user, name, end);
+    }
+
+    fn reserve(&self, user: &UserId, name: &UploadName, missing: u64) -> Result<(), Refusal> {
+        self.rules().reserve(user, name, missing, self.started.elapsed())
+    }
+
+    fn rules(&self) -> MutexGuard<'_, Rules> {
+        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Media {
+    /// Reserves an upload, and then starts it on its stores.
+    pub(in crate::media) async fn begin_within_quota(
+        &self,
+        user: &UserId,
+        name: UploadName,
+        plan: Plan,
+    ) -> Result<OngoingUpload, Problem> {
+        if self.quota.reserve(user, &name, plan.length).is_err() {
+            // A stored file and an interrupted upload need less than their length.
+            let stored = match self.repeated(&plan).await? {
+                Some(_) => plan.length,
+                None => self.flushed(&name).await.unwrap_or_default(),
+            };
+            self.reserve(user, &name, plan.length.saturating_sub(stored)).await?;
+        }
+        let begun = self.begin(name.clone(), plan).await;
+        match begun {
+            Ok(_) => self.quota.receive(user, &name, 0),
+            Err(_) => self.quota.end(user, &name, End::NotBegun),
+        }
+        begun
+    }
+
+    /// Reserves the missing bytes of an upload.
+    pub(in crate::media) async fn reserve(
+        &self,
+        user: &UserId,
+        name: &UploadName,
+        missing: u64,
+    ) -> Result<(), Problem> {
+        let quota = &self.quota;
+        if quota.reserve(user, name, missing).is_ok() {
+            return Ok(());
+        }
+        let checks = quota.rules().next_checks(user, CHECKS_MAX, quota.started.elapsed());
+        for open in checks {
+            if self.flushed(&open).await.is_none() {
+                quota.end(user, &open, End::Completed);
+            }
+        }
+        quota.reserve(user, name, missing).map_err(problem_of)
+    }
+
+    /// Returns the stored length of an unfinished upload. `None` if no reachable store has it.
+    async fn flushed(&self, name: &UploadName) -> Option<u64> {
+        let silent = self.silent();
+        let mut stores = self.others(name.prefix());
+        stores.retain(|store| store.node().is_none_or(|node| !silent.contains(&node)));
+        stores.push(self.here());
+        stores.extend(self.bucket());
+        let states = join_all(stores.iter().map(|store| store.progress(name))).await;
+        states.into_iter().flatten().flatten().map(|state| state.flushed).max()
+    }
+}
+
+fn problem_of(refusal: Refusal) -> Problem {
+    let (limit, wait, detail) = match refusal {
+        Refusal::TooManyOpen => (
+            "open_uploads",
+            Duration::from_secs(5),
+            "too many unfinished uploads of this user; complete or cancel one, or wait a day",
+        ),
+        Refusal::DailyBytes(wait) => (
+            "upload_bytes",
+            wait,
+            "the uploads of this user exceed the maximum size per day; try again later, or cancel \
+             an unfinished upload",
+        ),
+    };
+    Problem::new(Code::RateLimited, detail).after(wait).limit(limit)
+}
