@@ -25,6 +25,8 @@ const MAILBOX_FULL = t("Too many messages wait for this person. Yours are sent w
 /** Texts by the name of the limit that was reached. @type {Record<string, string>} */
 const LIMITS = {
   stored_bytes: t("Your storage on the server is full. Ask the operator for more."),
+  disk_space: t("The disk of the server is full. Tell its operator."),
+  upload_bytes: t("You have sent too many files today. Try again later."),
   mailbox: MAILBOX_FULL,
   stranger_share: MAILBOX_FULL,
   groups: t("You have created or joined too many groups lately."),

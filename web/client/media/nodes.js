@@ -126,6 +126,8 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
         });
       const { retryAfterMs = 0 } = error;
       if (!(error.retry || missing) || left < 0 || retryAfterMs > LONGEST_WAIT) throw error;
+      // Only the operator can help, so the user learns of it.
+      if (error.limit === "disk_space") throw error;
       nodes.turn++;
       await pause(chat, Math.max(wait * (0.5 + Math.random() / 2), retryAfterMs), signal);
     }
