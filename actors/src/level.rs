@@ -63,6 +63,7 @@
 //! Mailboxes count the storage of accounts and the room of strangers (`mailbox/shares/mod.rs`).
 //! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).
 //! Name records store the readable names of an external issuer's users.
+//! Operators change groups, and groups store the times of removals (`group/removals.rs`).
 //! The cluster map can have zones (`map/encoding.rs`).
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).

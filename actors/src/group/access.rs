@@ -12,7 +12,7 @@ use crate::message::Refusal;
 use crate::message::group::{Access, LinkHash, MEMBERS_MAX, News, Posters};
 
 /// Maximum number of removed users that a group remembers.
-const REMOVED_MAX: usize = MEMBERS_MAX;
+pub(super) const REMOVED_MAX: usize = MEMBERS_MAX;
 
 /// Rules of access to a group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +73,11 @@ impl Group {
         Ok(())
     }
 
+    /// Ends the link, for an operator.
+    pub fn end_link(&mut self) {
+        (self.access.link, self.access.removed) = (None, VecDeque::new());
+    }
+
     /// Returns the title, if users can join by this link. A link ends with the last member.
     #[must_use]
     pub fn title_by_link(&self, link: LinkHash) -> Option<&str> {
@@ -86,6 +91,9 @@ impl Group {
         link: LinkHash,
     ) -> Result<Vec<(UserId, News)>, Refusal> {
         self.title_by_link(link).ok_or(Refusal::NotFound)?;
+        if !self.has(by) && self.access.removed.contains(by) {
+            return Err(Refusal::Removed);
+        }
         self.entering(by)
     }
 
@@ -93,9 +101,6 @@ impl Group {
     pub(super) fn entering(&self, by: &UserId) -> Result<Vec<(UserId, News)>, Refusal> {
         if self.has(by) {
             return Ok(Vec::new());
-        }
-        if self.access.removed.contains(by) {
-            return Err(Refusal::Removed);
         }
         if self.members.len() >= MEMBERS_MAX {
             return Err(Refusal::GroupFull);

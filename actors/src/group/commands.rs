@@ -37,6 +37,7 @@ impl Group {
             former: BTreeMap::new(),
             referred: Seq(0),
             access: AccessRules::default(),
+            removals: VecDeque::new(),
             index: Index::default(),
         };
         Ok((group, News::Created { title: title.into(), users }))
@@ -57,10 +58,32 @@ impl Group {
     /// nothing.
     pub fn plan(&self, by: &UserId, call: &Call) -> Result<Vec<(UserId, News)>, Refusal> {
         match call {
-            Call::Join(link) => return self.joining(by, *link),
-            Call::Enter { .. } => return self.entering(by),
-            _ => {}
+            Call::Join(link) => self.joining(by, *link),
+            Call::Enter { invited_at, .. } => {
+                self.check_invited(by, *invited_at)?;
+                self.entering(by)
+            }
+            Call::Admit { user, invited_at } => {
+                self.check_invited(user, *invited_at)?;
+                self.plan_of_member(by, &Call::Add(vec![user.clone()]))
+            }
+            Call::Appoint => {
+                let member = self.members.get(by).ok_or(Refusal::NoSuchMember)?;
+                let news = News::Role { user: by.clone(), admin: true };
+                Ok(if member.admin { Vec::new() } else { vec![(by.clone(), news)] })
+            }
+            Call::Expel => Ok(if self.has(by) { self.leaving(by) } else { Vec::new() }),
+            Call::Close => {
+                // Each change needs a user as its author.
+                let author = self.members().find(|user| self.is_admin(user));
+                let news = News::Removed(self.members().cloned().collect());
+                Ok(author.map(|author| (author.clone(), news)).into_iter().collect())
+            }
+            call => self.plan_of_member(by, call),
         }
+    }
+
+    fn plan_of_member(&self, by: &UserId, call: &Call) -> Result<Vec<(UserId, News)>, Refusal> {
         let me = self.members.get(by).ok_or(Refusal::NotAMember)?;
         let mine = |news| vec![(by.clone(), news)];
         let admin = || if me.admin { Ok(()) } else { Err(Refusal::NotAnAdmin) };
@@ -119,8 +142,14 @@ impl Group {
                 }
                 mine(News::Role { user: user.clone(), admin: *to })
             }
-            // Invariant: `Mailbox::call` carries out `Link`, which causes no entry.
-            Call::Link(_) | Call::Join(_) | Call::Enter { .. } => Vec::new(),
+            // Invariant: `Link` causes no entry, and `plan` has handled the others.
+            Call::Link(_)
+            | Call::Join(_)
+            | Call::Enter { .. }
+            | Call::Admit { .. }
+            | Call::Appoint
+            | Call::Expel
+            | Call::Close => Vec::new(),
         })
     }
 

@@ -23,6 +23,7 @@ mod access;
 mod commands;
 mod former_members;
 mod receipts;
+mod removals;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -33,6 +34,7 @@ pub use self::access::AccessRules;
 pub use self::former_members::FormerMembers;
 use self::receipts::Index;
 pub use self::receipts::SenderLookup;
+pub use self::removals::Removals;
 use crate::ids::{Seq, ShardId, Timestamp, UserId, shard_of};
 use crate::message::Refusal;
 use crate::message::group::{Info, Progress};
@@ -99,6 +101,9 @@ pub struct Group {
     /// Members who can post, and the group's link. Also stored separately.
     #[serde(skip)]
     access: AccessRules,
+    /// Removed members. Also stored separately.
+    #[serde(skip)]
+    removals: Removals,
     #[serde(skip)]
     index: Index,
 }

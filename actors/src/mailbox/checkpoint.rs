@@ -267,6 +267,7 @@ fn save_head(
         codec::append(&mut bytes, &group_access(mailbox));
         codec::append(&mut bytes, &ErasurePart::of(mailbox, erasures));
         if level >= LISTS_LEVEL {
+            mailbox.group.iter().for_each(|group| codec::append(&mut bytes, group.removals()));
             codec::append(&mut bytes, &lists);
         }
         append_optional(&mut bytes, mailbox);
@@ -421,6 +422,8 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     mailbox.erasures.from(0).for_each(|row| codec::append(&mut bytes, row));
     let former = mailbox.group.iter().flat_map(|group| group.former());
     former.for_each(|former| codec::append(&mut bytes, &former));
+    let removals = mailbox.group.iter().flat_map(|group| group.removals());
+    removals.for_each(|removal| codec::append(&mut bytes, removal));
     xxhash_rust::xxh3::xxh3_64(&bytes)
 }
 

@@ -148,8 +148,11 @@ impl Mailbox {
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        if let (Some(group), Call::Link(link)) = (&mut self.group, call) {
-            return group.set_link(by, *link);
+        match (&mut self.group, call) {
+            (Some(group), Call::Link(link)) => return group.set_link(by, *link),
+            (Some(group), Call::Expel) => group.record_expulsion(by, now.wall),
+            (Some(group), Call::Close) => group.end_link(),
+            _ => {}
         }
         let plan = match (&self.group, call) {
             (None, Call::Create { title, members }) => {
@@ -158,7 +161,7 @@ impl Mailbox {
                 self.group = Some(Box::new(group));
                 vec![(by.clone(), news)]
             }
-            (None, Call::Enter { title }) => {
+            (None, Call::Enter { title, .. }) => {
                 let create = Call::Create { title: title.clone(), members: Vec::new() };
                 return self.apply_group_call(by, &create, shards, now, effects);
             }
@@ -186,6 +189,9 @@ impl Mailbox {
         if let Some(held) = &mut self.group {
             if now.level >= 2 {
                 held.remember_leaving(&by, &news, seq, low);
+            }
+            if now.level >= 3 {
+                held.update_removals(&news, at);
             }
             held.after(&by, &news);
         }

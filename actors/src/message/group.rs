@@ -78,7 +78,22 @@ pub enum Call {
     Enter {
         /// Title for a new group.
         title: Box<str>,
+        /// Time at which the invitation was created.
+        invited_at: Timestamp,
     },
+    /// Add a user who has accepted the caller's invitation. Since level 3.
+    Admit {
+        /// The invited user.
+        user: UserId,
+        /// Time at which the invitation was created.
+        invited_at: Timestamp,
+    },
+    /// For operators, in the name of a member: make this member an admin. Since level 3.
+    Appoint,
+    /// For operators, in the name of a member: remove this member. Since level 3.
+    Expel,
+    /// For operators, in any name: remove all members, and end the link. Since level 3.
+    Close,
 }
 
 impl Call {
@@ -92,8 +107,15 @@ impl Call {
             Self::Update { title, icon, status } | Self::Configure { title, icon, status, .. } => {
                 [title, icon, status].into_iter().flatten().map(|text| text.len()).sum()
             }
-            Self::Enter { title } => title.len(),
-            Self::Leave | Self::Role { .. } | Self::Link(_) | Self::Join(_) => 0,
+            Self::Enter { title, .. } => title.len(),
+            Self::Admit { user, .. } => user.as_str().len(),
+            Self::Leave
+            | Self::Role { .. }
+            | Self::Link(_)
+            | Self::Join(_)
+            | Self::Appoint
+            | Self::Expel
+            | Self::Close => 0,
         }
     }
 
@@ -102,7 +124,9 @@ impl Call {
     pub const fn level(&self) -> u8 {
         match self {
             Self::Configure { .. } | Self::Link(_) | Self::Join(_) => 2,
-            Self::Enter { .. } => 3,
+            Self::Enter { .. } | Self::Admit { .. } | Self::Appoint | Self::Expel | Self::Close => {
+                3
+            }
             _ => 1,
         }
     }
@@ -111,7 +135,7 @@ impl Call {
     /// shard with members gets the whole list.
     #[must_use]
     pub const fn names_users(&self) -> bool {
-        matches!(self, Self::Create { .. } | Self::Add(_) | Self::Remove(_))
+        matches!(self, Self::Create { .. } | Self::Add(_) | Self::Remove(_) | Self::Close)
     }
 }
 

@@ -83,10 +83,11 @@ impl<'a> FoundInvitation<'a> {
 
     /// Adds a user with an account and a use to the groups, and completes the use.
     pub(in crate::rest) async fn complete(&self, user: &UserId) -> Result<(), Refusal> {
+        let invited_at = self.invitation.created_at;
         for (group, title) in &self.invitation.groups {
             let (by, call) = match self.owner.is_user() {
-                true => (self.owner.clone(), group::Call::Add(vec![user.clone()])),
-                false => (user.clone(), group::Call::Enter { title: title.clone() }),
+                true => (self.owner.clone(), group::Call::Admit { user: user.clone(), invited_at }),
+                false => (user.clone(), group::Call::Enter { title: title.clone(), invited_at }),
             };
             let question = Question::Group { by, call: Box::new(call) };
             let group = UserId::of_group(group);

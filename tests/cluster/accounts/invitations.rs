@@ -52,9 +52,11 @@ async fn thirty_people_behind_one_address_join_an_empty_server_by_one_link() {
     assert!(list.contains("30 of 30") && list.contains("Christmas"), "{list}");
     assert_eq!(server.run(&["user", "list", "--json"]).lines().count(), 30);
 
+    let open = server.invite(&["--group", "Family"]);
     ok(ann.call(&format!("DELETE {group}/members/cousin2")).await);
     let removed = guest.with(guest.register("cousin2", &secret).await);
     assert_eq!(ok(accept(&removed, &secret).await)["groups"], json!([]), "a use joins once");
+    assert_eq!(ok(accept(&removed, &open).await)["groups"], json!([]), "the removal is newer");
 
     let later = server.invite(&["--group", " family"]);
     assert_eq!(group_of(&guest, &later).await, group);

@@ -94,6 +94,18 @@ fn take_optional<T: DeserializeOwned + Default>(bytes: &mut &[u8]) -> Result<T, 
     Ok(part)
 }
 
+/// Decodes the part that only the head of a group has, from level 3 on. Returns the other bytes.
+fn read_removals<'a>(
+    level: u8,
+    groups: &mut Groups,
+    mut bytes: &'a [u8],
+) -> Result<&'a [u8], BadBytes> {
+    if let Some(group) = groups.group.as_mut().filter(|_| level >= LISTS_LEVEL) {
+        group.restore_removals(take_optional(&mut bytes)?);
+    }
+    Ok(bytes)
+}
+
 /// Decodes a head with its trailing parts. A head without a level can be in one of several formats.
 ///
 /// The older of these formats lack one or more of the last parts. In order of age, the newest
@@ -104,7 +116,8 @@ pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
     let Payload { level, bytes } = level::read(bytes)?;
     if level >= 2 {
         let (parts, rest) = codec::decode_start(bytes)?;
-        let (head, tail, groups, index, referred, settings, newer) = parts;
+        let (head, tail, mut groups, index, referred, settings, newer) = parts;
+        let rest = read_removals(level, &mut groups, rest)?;
         let optional = OptionalParts::read(level, rest)?;
         let index = Some(index);
         return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });

@@ -132,3 +132,47 @@ fn nobody_joins_a_full_or_an_empty_group() {
     club.call("ann", &Call::Leave).unwrap();
     assert_eq!(club.call("bob", &Call::Join(LINK)), Err(Refusal::NotFound));
 }
+
+#[test]
+fn removed_users_need_a_new_invitation_also_after_a_new_link() {
+    let admit = |name, at| Call::Admit { user: user(name), invited_at: Timestamp(at) };
+    let enter = |at| Call::Enter { title: "Club".into(), invited_at: Timestamp(at) };
+    let (before, after) = (AT.wall.0 - 1, AT.wall.0 + 1);
+    let mut club = Bench::new();
+    club.create("ann", &["bob", "cat", "dan"]).unwrap();
+    club.call("ann", &Call::Remove(users(&["bob", "cat"]))).unwrap();
+    club.call("ann", &Call::Link(Some(LINK))).unwrap();
+    club.reopen();
+    assert_eq!(club.call("ann", &admit("bob", before)), Err(Refusal::Removed));
+    assert_eq!(club.call("cat", &enter(before)), Err(Refusal::Removed));
+    assert_eq!(club.call("dan", &admit("bob", after)), Err(Refusal::NotAnAdmin));
+    club.call("ann", &admit("bob", after)).unwrap();
+    club.call("cat", &enter(after)).unwrap();
+    club.call("bob", &Call::Leave).unwrap();
+    club.call("ann", &admit("bob", before)).unwrap();
+    assert_eq!(club.members().len(), 4);
+}
+
+#[test]
+fn an_operator_appoints_expels_and_closes_and_can_repeat_each() {
+    let mut club = Bench::new();
+    club.create("ann", &["bob", "cat"]).unwrap();
+    club.call("ann", &Call::Link(Some(LINK))).unwrap();
+    assert_eq!(club.call("dan", &Call::Appoint), Err(Refusal::NoSuchMember));
+    for _ in 0..2 {
+        club.call("ann", &Call::Expel).unwrap();
+        club.call("cat", &Call::Appoint).unwrap();
+    }
+    let members = club.group.group().unwrap().info(&user("bob")).unwrap().members;
+    assert_eq!(members, [(user("bob"), true), (user("cat"), true)]);
+    assert_eq!(club.places("bob"), [1, 2, 3, 4]);
+    let enter = Call::Enter { title: "Club".into(), invited_at: Timestamp(0) };
+    for call in [Call::Join(LINK), enter] {
+        assert_eq!(club.call("ann", &call), Err(Refusal::Removed));
+    }
+    for _ in 0..2 {
+        club.call("dan", &Call::Close).unwrap();
+    }
+    assert!(club.people.values().all(|mailbox| mailbox.groups().is_empty()));
+    assert!(!club.access().has_link);
+}
