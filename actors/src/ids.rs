@@ -134,6 +134,13 @@ impl UserId {
         Self(format_compact!("n:{hash}"))
     }
 
+    /// Returns the owner of the mailbox with the uploaders of the files that have this placement
+    /// prefix, `f:<prefix>`. Since level 3.
+    #[must_use]
+    pub fn of_files(prefix: u16) -> Self {
+        Self(format_compact!("f:{prefix}"))
+    }
+
     /// Returns whether this is the owner of a name record.
     #[must_use]
     pub fn is_name_record(&self) -> bool {
@@ -167,6 +174,9 @@ impl UserId {
     /// Parses the owner of a mailbox: a user name, or a name with a prefix such as `g:<group>`.
     pub fn parse_owner(name: &str) -> Result<Self, BadName> {
         match name.split_once(':') {
+            Some(("f", prefix)) => {
+                prefix.parse().map(Self::of_files).or_else(|_| Self::parse(name))
+            }
             Some(("n", hash)) => Self::parse(hash).map(|_| Self::of_name_record(hash)),
             Some(("o", "invitations")) => Ok(Self::of_operators()),
             Some(("g", group)) => GroupId::parse(group).map(|group| Self::of_group(&group)),

@@ -64,6 +64,7 @@
 //! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).
 //! Name records store the readable names of an external issuer's users.
 //! Operators change groups, and groups store the times of removals (`group/removals.rs`).
+//! Files have uploaders (`mailbox/uploaders/mod.rs`), and deleted files leave tombstones.
 //! The cluster map can have zones (`map/encoding.rs`).
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).

@@ -13,6 +13,7 @@ mod limit;
 pub mod people;
 mod refusal;
 pub mod sign_in;
+pub mod uploaders;
 
 use std::sync::Arc;
 

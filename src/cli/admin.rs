@@ -21,7 +21,7 @@ const DEV_CONFIG: &str = "data/dev/cluster.toml";
 const ALIVE_WITHIN: Duration = Duration::from_secs(3);
 /// Time for a call. Nodes answer within `limits.http_timeout_s`, which is at most 60 s, for each of
 /// their questions to a shard.
-const ANSWER_WITHIN: Duration = Duration::from_secs(90);
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(90);
 
 /// Options of all commands that need the admin token.
 #[derive(Args, Debug, Clone, Default)]
@@ -190,6 +190,28 @@ impl AdminClient {
         let call = Call { method, path, token: Some(&self.token), body };
         let answer = http::send_by(&self.pool, &self.url, call, within).await;
         answer.map_err(|why| Failure::new(format!("{}: {why}", self.url)))
+    }
+
+    /// Passes an answer of any length to `write`, piece by piece.
+    pub(crate) async fn download(
+        &self,
+        path: &str,
+        mut write: impl FnMut(&[u8]) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let failed = |why| Failure::new(format!("{}: {why}; repeat the command", self.url));
+        let call = Call { method: Method::GET, path, token: Some(&self.token), body: None };
+        let response = http::in_time(ANSWER_WITHIN, http::open(&self.pool, &self.url, call)).await;
+        let (head, mut body) = response.map_err(failed)?.into_parts();
+        if !head.status.is_success() {
+            let problem = http::in_time(ANSWER_WITHIN, http::whole(body)).await.map_err(failed)?;
+            return Err(self.refusal(head.status, &problem));
+        }
+        while let Some(piece) =
+            http::in_time(ANSWER_WITHIN, http::piece(&mut body)).await.map_err(failed)?
+        {
+            write(&piece)?;
+        }
+        Ok(())
     }
 
     /// Returns the failure for an answer with an error status.

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
-use hyper::{Method, Request, StatusCode, Uri};
+use hyper::{Method, Request, Response, StatusCode, Uri};
 use rookery::http::client::{self, HttpsClient, KeepAlive};
 
 /// Maximum size of a response body, in bytes.
@@ -71,6 +72,19 @@ pub(crate) async fn send_by(
     call: Call<'_>,
     within: Duration,
 ) -> Result<(StatusCode, Bytes), RequestError> {
+    let exchange = async {
+        let response = open(client, base, call).await?;
+        Ok((response.status(), whole(response.into_body()).await?))
+    };
+    in_time(within, exchange).await
+}
+
+/// Sends a request and returns the head of the response. Has no time limit.
+pub(crate) async fn open(
+    client: &Pool,
+    base: &str,
+    call: Call<'_>,
+) -> Result<Response<Incoming>, RequestError> {
     let scheme = if base.contains("://") { "" } else { "http://" };
     let uri: Uri = format!("{scheme}{}{}", base.trim_end_matches('/'), call.path)
         .parse()
@@ -87,19 +101,27 @@ pub(crate) async fn send_by(
     }
     let body = call.body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
     let request = request.body(Full::new(body)).map_err(|_| RequestError::BadToken)?;
-    let exchange = async {
-        let response = client.request(request).await.map_err(|error| unreachable(&error))?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX)
-            .collect()
-            .await
-            .map_err(|error| unreachable(error.as_ref()))?;
-        Ok((status, body.to_bytes()))
-    };
-    match tokio::time::timeout(within, exchange).await {
-        Ok(answer) => answer,
-        Err(_) => Err(RequestError::TimedOut(within)),
-    }
+    client.request(request).await.map_err(|error| unreachable(&error))
+}
+
+/// Reads a whole body.
+pub(crate) async fn whole(body: Incoming) -> Result<Bytes, RequestError> {
+    let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
+    Ok(body.map_err(|error| unreachable(error.as_ref()))?.to_bytes())
+}
+
+/// Reads the next bytes of a body. Returns `None` at its proper end.
+pub(crate) async fn piece(body: &mut Incoming) -> Result<Option<Bytes>, RequestError> {
+    let frame = body.frame().await.transpose().map_err(|error| unreachable(&error))?;
+    Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
+}
+
+/// Limits the time of a step of a request.
+pub(crate) async fn in_time<T>(
+    within: Duration,
+    step: impl Future<Output = Result<T, RequestError>>,
+) -> Result<T, RequestError> {
+    tokio::time::timeout(within, step).await.map_err(|_| RequestError::TimedOut(within))?
 }
 
 fn unreachable(error: &dyn std::error::Error) -> RequestError {

@@ -15,10 +15,10 @@ mod dev;
 mod drain;
 mod explain;
 mod file_copy;
+mod files;
 mod http;
 mod invite;
 mod logging;
-mod lost_files;
 mod manual;
 mod node;
 mod nodes;
@@ -205,9 +205,9 @@ enum Command {
         rookery nodes --config cluster.toml\n  \
         rookery nodes add d e --config cluster.toml --dry-run")]
     Nodes(nodes::Options),
-    /// Show the photos and files that a running cluster has lost.
+    /// Block a file, or show the files that a running cluster has lost.
     #[command(after_help = "Example: rookery files lost --config cluster.toml")]
-    Files(lost_files::Options),
+    Files(files::Options),
     /// Show the way of one message: when it was accepted, and which devices have it.
     ///
     /// Shows no content. The id of a message is in the answer to its sender, in each event with the
@@ -375,7 +375,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Status(status) => block_on(status::run(status)),
         Command::Drain(options) => block_on(drain::run(options)),
         Command::Nodes(options) => block_on(nodes::run(options)),
-        Command::Files(options) => block_on(lost_files::run(options)),
+        Command::Files(options) => block_on(files::run(options)),
         Command::Explain(options) => block_on(explain::run(options)),
         Command::Token(token) => token::run(&token.config, &token.user, token.days, token.json),
         Command::Invite(invite) => block_on(invite::run(invite)),

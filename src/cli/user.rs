@@ -1,5 +1,7 @@
 //! `rookery user`: manages accounts through the admin API of a running node.
 
+mod departure;
+mod export;
 mod password;
 
 use std::io::{BufRead, IsTerminal, Write};
@@ -86,17 +88,23 @@ enum UserCommand {
         /// Name of the user.
         user: String,
     },
-    /// Delete an account with its messages. This cannot be undone.
+    /// Save the data of an account as JSON Lines, also of a locked one.
     ///
-    /// Messages that the user has sent stay with their recipients. The name stays reserved.
-    #[command(after_help = "Example: rookery user delete alice")]
-    Delete {
-        /// Name of the user.
-        user: String,
-        /// Delete without a question.
-        #[arg(long)]
-        yes: bool,
-    },
+    /// Encrypted messages stay encrypted. Only the user's devices can export their text.
+    #[command(after_help = "Example: rookery user export alice --to alice.jsonl")]
+    Export(export::Export),
+    /// Lock an account, remove its devices, and hand its groups to other members.
+    ///
+    /// The user leaves all groups, and the links of the groups with this admin end. The mailbox
+    /// stays. After an interruption, repeat the command.
+    #[command(after_help = "Example: rookery user offboard alice --groups-to bob")]
+    Offboard(departure::Offboard),
+    /// Delete an account with its messages and its profile picture. This cannot be undone.
+    ///
+    /// Messages that the user has sent stay with their recipients. The name stays reserved. After an
+    /// interruption, repeat the command.
+    #[command(after_help = "Example: rookery user delete alice --files")]
+    Delete(departure::Delete),
     /// List the devices of a user, or remove one.
     #[command(after_help = "Example: rookery user devices alice --remove old-phone")]
     Devices {
@@ -140,15 +148,9 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
         UserCommand::Logout { user } => {
             change(client, &user, "logout", "logged out on all devices", json).await?;
         }
-        UserCommand::Delete { user, yes } => {
-            let path = path_of(&user)?;
-            client.call(Method::GET, &path, None).await?;
-            if !yes {
-                confirm(&user)?;
-            }
-            client.call(Method::DELETE, &path, None).await?;
-            done(&user, "deleted");
-        }
+        UserCommand::Export(export) => export.run(client, json).await?,
+        UserCommand::Offboard(offboard) => offboard.run(client, json).await?,
+        UserCommand::Delete(delete) => delete.run(client, json).await?,
         UserCommand::Devices { user, remove: None } => {
             let account: Account = parse(client.call(Method::GET, &path_of(&user)?, None).await?)?;
             match json {
@@ -281,17 +283,17 @@ pub(crate) fn ago(at_ms: u64) -> String {
     }
 }
 
-/// Asks for the name of the user to delete.
-fn confirm(user: &str) -> Outcome {
+/// Lets the operator confirm an action, such as `delete the account`, by typing a word.
+pub(super) fn confirm(action: &str, word: &str) -> Outcome {
     if !std::io::stdin().is_terminal() {
-        return Err(Failure::configuration("add --yes to delete an account without a question"));
+        return Err(Failure::configuration(format!("add --yes to {action}")));
     }
-    eprint!("This deletes the account and its messages for ever. Type {user} to confirm: ");
+    eprint!("Type {word} to {action}: ");
     let _shown = std::io::stderr().flush();
     let mut answer = String::new();
     let read = std::io::stdin().lock().read_line(&mut answer);
     match read {
-        Ok(_) if answer.trim() == user => Ok(()),
-        _ => Err(Failure::new("nothing deleted")),
+        Ok(_) if answer.trim() == word => Ok(()),
+        _ => Err(Failure::new("nothing changed")),
     }
 }

@@ -46,12 +46,15 @@ impl Import {
 
     async fn store(&self, id: &FileId, stored: Stored, content: &Path) -> Result<(), StoreError> {
         let (store, name) = (&self.0, UploadName::of_copy(id));
+        if stored.is_tombstone() {
+            return store.delete(id, stored.until).await;
+        }
         if stored.blocked {
             return store.block(id).await;
         }
         // A damaged copy is an error here, and is replaced below.
         match store.stored(id).await.ok().flatten() {
-            Some(present) if present.blocked => return Ok(()),
+            Some(present) if present.merged(stored).blocked => return Ok(()),
             Some(_) if store.keep(id, stored.until).await.is_ok() => return Ok(()),
             _ => {}
         }

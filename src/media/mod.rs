@@ -4,14 +4,15 @@
 //! Promises  an offset counts only bytes that all storage nodes have flushed. A file gets its id when
 //!           all of them have stored it. Any node can continue an upload and serve a file.
 //! Never     works on a thread of the chat. Gives an id to a client that knows only the hash. Stores
-//!           the sender, the name or the type of a file.
+//!           the recipients, the name or the type of a file.
 //! Fails by  answering `unavailable`. Clients continue at the last offset, at any node.
 //!
 //! # The life of a file
 //!
-//! Files never pass through Raft. A file is immutable and named after its content, so its copies
-//! need no agreement, and a large upload delays no message. A message carries only the file's
-//! description, with its id and its key. Nodes read no message bodies, so they do not know which
+//! The content of files never passes through Raft. A file is immutable and named after its content,
+//! so its copies need no agreement, and a large upload delays no message. A message carries only
+//! the file's description, with its id and its key.
+//! Nodes read no message bodies, so they do not know which
 //! messages refer to a file. For that reason a file has an expiry date, and no reference count.
 //!
 //! 1. **Encryption.** The sender's device encrypts the file in chunks that can be decrypted alone,
@@ -37,7 +38,8 @@
 //! 7. **Deletion.** A file expires one day after the longest life of a message (`retention`). A
 //!    client that forwards the file moves this date, and the latest date of all copies counts.
 //!    Files and messages expire by the same clock (`Media::set_expiry_clock`). With
-//!    `api::takedown`, an operator deletes a file at once, and blocks its id.
+//!    `api::takedown`, an operator deletes a file at once, and blocks its id. `ownership` deletes
+//!    the files of a deleted account.
 //!
 //! A bucket replaces the storage nodes of new files, and has no repair and no census. A backup
 //! reads the files through `api::export`, and a restore writes them through `import`.
@@ -64,6 +66,7 @@
 mod api;
 mod bucket;
 mod import;
+mod ownership;
 mod policy;
 mod replication;
 mod server;
@@ -243,7 +246,9 @@ impl Media {
             rest,
             settings,
         };
-        Ok((Arc::new(media), repair))
+        let media = Arc::new(media);
+        media.rest.set_file_storage(Arc::<Self>::downgrade(&media));
+        Ok((media, repair))
     }
 
     /// Returns the routes for clients.

@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Caller, TimedBackend};
+use super::offboarding::files::delete_picture;
 use super::passkeys::PasskeySummary;
 use super::problem::{Code, Problem};
 use super::{InvitationSummary, Rest, directory, history, invitations, sign_in};
@@ -44,9 +45,9 @@ struct DeleteAccountResponse {
     erased: bool,
     /// Number of groups that the user was removed from.
     groups_left: usize,
-    /// Data that is not deleted, and where the data remains: four English sentences for the user.
+    /// Data that is not deleted, and where the data remains: English sentences for the user.
     #[schema(value_type = Vec<String>)]
-    remains: [&'static str; 4],
+    remains: [&'static str; 5],
 }
 
 /// Line of an account export. The field `type` names the variant.
@@ -169,6 +170,7 @@ pub(super) async fn erase(
             "your user name stays reserved, so that no other user can take it",
             "old copies on the servers' disks are removed with the next checkpoints and compactions",
             "your access tokens no longer give access to your account, and expire at their usual time",
+            "files you uploaded stay until they expire, except a profile picture that the server knows as yours alone",
         ],
     };
     Ok(Json(deleted).into_response())
@@ -194,6 +196,8 @@ pub(super) async fn erase_account(rest: &Rest, user: &UserId) -> Result<usize, P
         Ok(_) | Err(Refusal::NotFound) => {}
         Err(refusal) => return Err(refusal.into()),
     }
+    // The profile names the picture only until the erasure.
+    delete_picture(rest, user).await?;
     rest.backend.ask(user, Question::Erase, rest.timeout).await?;
     Ok(groups.len())
 }
@@ -270,11 +274,19 @@ pub(super) async fn export(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let caller = rest.caller(&headers).await?;
-    let user = &caller.user;
-    let permit = rest.copies.begin(user)?;
+    export_of(rest, caller.user.clone(), Some(caller)).await
+}
+
+/// Streams the export of a user, while the token `caller` is valid. An operator has none.
+pub(super) async fn export_of(
+    rest: Arc<Rest>,
+    user: UserId,
+    caller: Option<VerifiedToken>,
+) -> Result<Response, Problem> {
+    let permit = rest.copies.begin(&user)?;
     // Read before the answer begins, so that a failure becomes a problem document and not a broken
     // download.
-    let about = about(&rest, user).await?;
+    let about = about(&rest, &user).await?;
     let name = format!("attachment; filename=\"{user}.jsonl\"");
     let copy = lines(rest, caller, about, permit);
     let mut response = Body::from_stream(copy).into_response();
@@ -286,15 +298,15 @@ pub(super) async fn export(
 }
 
 /// Streams an export part by part. `permit` is dropped at the end of the stream.
-fn lines<P: Send + 'static>(
+fn lines(
     rest: Arc<Rest>,
-    caller: VerifiedToken,
+    caller: Option<VerifiedToken>,
     about: Vec<u8>,
-    permit: P,
+    permit: ExportGuard,
 ) -> impl Stream<Item = Result<Bytes, std::io::Error>> + Send {
     let start = (rest, caller, about, Stage::About, permit);
     stream::try_unfold(start, |(rest, caller, about, stage, permit)| async move {
-        let user = &caller.user;
+        let user = &permit.user;
         let (part, next) = match stage {
             Stage::About => (about.clone(), Stage::Groups),
             Stage::Groups => {
@@ -302,7 +314,7 @@ fn lines<P: Send + 'static>(
                 (part, Stage::Messages(Number(0)))
             }
             Stage::Messages(after) => {
-                check(&rest, &caller).await.map_err(broken)?;
+                check(&rest, caller.as_ref()).await.map_err(broken)?;
                 messages(&rest, user, after).await.map_err(broken)?
             }
             Stage::End => return Ok(None),
@@ -312,7 +324,8 @@ fn lines<P: Send + 'static>(
 }
 
 /// Ends an export whose token was revoked in the meantime. A shard without a leader does not end it.
-async fn check(rest: &Rest, caller: &VerifiedToken) -> Result<(), Refusal> {
+async fn check(rest: &Rest, caller: Option<&VerifiedToken>) -> Result<(), Refusal> {
+    let Some(caller) = caller else { return Ok(()) };
     match rest.access.check(caller, &TimedBackend(rest)).await {
         Err(Refusal::Unavailable) => Ok(()),
         checked => checked,

@@ -27,6 +27,7 @@ mod keys;
 mod links;
 mod messages;
 mod middleware;
+mod offboarding;
 mod one_message;
 mod operators;
 mod passkeys;
@@ -44,7 +45,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use actors::clock;
@@ -83,6 +84,8 @@ pub use explain::{Explanation, Reached, SenderKnows};
 pub use health::{Ready, while_starting};
 pub use invitations::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
 pub use links::NewLink;
+pub use offboarding::files::{FileState, UserFile, UserFiles};
+pub use offboarding::{LeftGroup, Offboarded};
 pub use operators::{Account, AccountDevice, AccountList, AccountState, LoginBy};
 pub use problem::{Code, Problem};
 
@@ -91,6 +94,7 @@ pub(crate) use audit_events::audited;
 pub(crate) use documents::openapi_with;
 pub(crate) use health::routes as health_routes;
 pub(crate) use input::bearer;
+pub(crate) use offboarding::files::FileStorage;
 pub(crate) use operators::routes as operator_routes;
 pub(crate) use request_shares::within_shares;
 
@@ -196,6 +200,8 @@ pub struct Rest {
     permits: Arc<Semaphore>,
     shares: RequestShares,
     copies: account_data::Copies,
+    /// Media service of this node, if it runs.
+    file_storage: OnceLock<Weak<dyn FileStorage>>,
     links: GroupLinks,
     turn: Option<turn::Turn>,
 }
@@ -233,6 +239,7 @@ impl Rest {
             permits: Arc::new(Semaphore::new(limits.http_requests_in_flight_max as usize)),
             shares: RequestShares::new(limits.http_requests_in_flight_max as usize),
             copies: account_data::Copies::default(),
+            file_storage: OnceLock::new(),
             links: GroupLinks::new(config.http.group_link_url.as_deref()),
             turn: turn::Turn::new(config, None),
         }

@@ -21,7 +21,7 @@ use serde_json::value::RawValue;
 
 use super::people::of_user;
 use super::problem::{Code, Problem};
-use super::{Rest, account_data, accounts, directory, explain, input, invitations};
+use super::{Rest, account_data, accounts, directory, explain, input, invitations, offboarding};
 use crate::audit;
 use crate::auth::is_mark;
 
@@ -145,6 +145,7 @@ pub(crate) fn routes(rest: Arc<Rest>) -> Router {
         .route("/admin/users/{user}/lock", revoking(Revocation::Lock))
         .route("/admin/users/{user}/unlock", revoking(Revocation::Unlock))
         .route("/admin/users/{user}/logout", revoking(Revocation::All { except: None }))
+        .merge(offboarding::routes())
         .route("/admin/users/{user}/mail", put(mail))
         .route("/admin/users/{user}/devices/{device}", delete(remove_device))
         .route("/admin/users/{user}/messages/{mid}", get(explain::explain))

@@ -855,7 +855,7 @@ export type DeleteAccountResponse = {
   erased: boolean;
   /** Number of groups that the user was removed from. */
   groups_left: number;
-  /** Data that is not deleted, and where the data remains: four English sentences for the user. */
+  /** Data that is not deleted, and where the data remains: English sentences for the user. */
   remains: string[];
 };
 

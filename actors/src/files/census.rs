@@ -170,7 +170,7 @@ impl<P: Peers> Census<P> {
             if let Entry::Vacant(list) = lists.entry(copies) {
                 list.insert(self.copies_on(node, prefix).await?);
             }
-            for (id, _) in &lists[&copies] {
+            for (id, _) in lists[&copies].iter().filter(|(_, it)| !it.stored.is_tombstone()) {
                 holders.entry(*id).or_default().push(node);
             }
             if node != self.me && !lists.contains_key(&catalogue) {

@@ -58,7 +58,7 @@ impl Directory {
             self.digest = self.digest.wrapping_add(hash(id, after));
             self.files += u64::from(!after.blocked);
             self.bytes += after.size;
-            let until = (!after.blocked).then_some(after.until);
+            let until = (!after.is_block()).then_some(after.until);
             self.earliest = self.earliest.into_iter().chain(until).min();
         }
     }

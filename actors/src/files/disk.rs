@@ -223,7 +223,13 @@ impl Disk {
     /// copy.
     pub async fn block(&self, id: &FileId) -> Result<(), FilesError> {
         let (copies, id) = (Arc::clone(&self.copies), *id);
-        self.threads.read(move || copies.block(&id)).await
+        self.threads.read(move || copies.remove(&id, Stored::BLOCKED)).await
+    }
+
+    /// Deletes the content of a file unless it expires after `upto`, and leaves a tombstone. This
+    /// node need not have a copy.
+    pub async fn delete(&self, id: &FileId, upto: Timestamp) -> Result<(), FilesError> {
+        self.merge(id, Stored::tombstone(upto)).await
     }
 
     /// Deletes the copy of this node.

@@ -15,6 +15,7 @@ use compact_str::{CompactString, format_compact};
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BadName, UserId};
+use crate::message::uploaders::FileKey;
 
 /// Number of directories of stored files: one for each placement prefix.
 pub const DIRECTORIES: u16 = 1024;
@@ -58,6 +59,18 @@ impl FileId {
     #[must_use]
     pub const fn prefix(&self) -> u16 {
         u16::from_be_bytes([self.0[0], self.0[1]]) >> 6
+    }
+}
+
+impl From<FileKey> for FileId {
+    fn from(key: FileKey) -> Self {
+        Self(key.0)
+    }
+}
+
+impl From<FileId> for FileKey {
+    fn from(id: FileId) -> Self {
+        Self(id.0)
     }
 }
 

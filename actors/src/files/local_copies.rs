@@ -80,7 +80,11 @@ impl Copies {
         from: &Path,
     ) -> Result<Stored, FilesError> {
         let (path, mut directory) = (self.path(id), self.directory(id.prefix())?);
-        if let Some(present) = self.present(id, &mut directory)? {
+        let present = self.present(id, &mut directory)?;
+        let before = present.as_ref().map(|present| present.stored);
+        let is_outdated =
+            before.is_some_and(|old| old.is_tombstone() && old.until < record.stored.until);
+        if let Some(present) = present.filter(|_| !is_outdated) {
             return self.grow(id, &mut directory, present, record.stored.until);
         }
         self.create_directory(id.prefix())?;
@@ -92,24 +96,26 @@ impl Copies {
         fs::hard_link(from, &path)
             .or_else(|_| fs::rename(from, &path))
             .map_err(io("store", &path))?;
-        self.write(id, &mut directory, None, &record)?;
+        self.write(id, &mut directory, before.as_ref(), &record)?;
         Ok(record.stored)
     }
 
     /// Moves the expiry date of a file forward.
     pub(super) fn keep(&self, id: &FileId, until: Timestamp) -> Result<Stored, FilesError> {
         let mut directory = self.directory(id.prefix())?;
-        let present = self.present(id, &mut directory)?.ok_or(FilesError::NoFile { id: *id })?;
+        let present = self.present(id, &mut directory)?.filter(|it| !it.stored.is_tombstone());
+        let present = present.ok_or(FilesError::NoFile { id: *id })?;
         self.grow(id, &mut directory, present, until)
     }
 
     /// Adopts a later expiry date or a block from another node.
     pub(super) fn merge(&self, id: &FileId, other: Stored) -> Result<(), FilesError> {
         if other.blocked {
-            return self.block(id);
+            return self.remove(id, other);
         }
         let mut directory = self.directory(id.prefix())?;
-        let Some(present) = self.present(id, &mut directory)? else { return Ok(()) };
+        let present = self.present(id, &mut directory)?.filter(|it| !it.stored.blocked);
+        let Some(present) = present else { return Ok(()) };
         let stored = present.stored.merged(other);
         self.replace(id, &mut directory, present, stored).map(|_| ())
     }
@@ -143,13 +149,18 @@ impl Copies {
         Ok(stored)
     }
 
-    /// Deletes the content of a file, and refuses the file from then on.
-    pub(super) fn block(&self, id: &FileId) -> Result<(), FilesError> {
+    /// Deletes the content of a file, and leaves a block or a tombstone. A copy that expires after
+    /// the tombstone stays.
+    pub(super) fn remove(&self, id: &FileId, mark: Stored) -> Result<(), FilesError> {
         let mut directory = self.directory(id.prefix())?;
         let before = self.present(id, &mut directory)?.map(|record| record.stored);
-        if before.is_none_or(|stored| !stored.blocked) {
+        let stored = before.map_or(mark, |before| before.merged(mark));
+        if !stored.blocked {
+            return Ok(());
+        }
+        if before != Some(stored) {
             self.create_directory(id.prefix())?;
-            let record = Record { stored: Stored::BLOCKED, blocks: Vec::new() };
+            let record = Record { stored, blocks: Vec::new() };
             self.write(id, &mut directory, before.as_ref(), &record)?;
         }
         for aside in self.names_aside(id).collect::<Vec<_>>() {

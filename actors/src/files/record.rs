@@ -43,7 +43,7 @@ pub struct Stored {
     /// Expiry date. It never moves backwards.
     pub until: Timestamp,
     /// Whether an operator has blocked the file. Then no bytes are stored, and the other fields are
-    /// zero.
+    /// zero. With an expiry date, the description is a [tombstone](Self::tombstone) instead.
     pub blocked: bool,
 }
 
@@ -67,9 +67,28 @@ impl Stored {
     pub const BLOCKED: Self =
         Self { size: 0, sha256: [0; 32], sealed: false, until: Timestamp(0), blocked: true };
 
+    /// Returns the description of a deleted file. It replaces the copies that expire at `upto` or
+    /// earlier, and expires with them. Only clusters of level 3 have tombstones.
+    #[must_use]
+    pub const fn tombstone(upto: Timestamp) -> Self {
+        Self { until: if upto.0 == 0 { Timestamp(1) } else { upto }, ..Self::BLOCKED }
+    }
+
+    /// Returns whether the file is deleted, and can be uploaded again.
+    #[must_use]
+    pub const fn is_tombstone(&self) -> bool {
+        self.blocked && self.until.0 > 0
+    }
+
+    /// Returns whether the file is refused for ever.
+    #[must_use]
+    pub const fn is_block(&self) -> bool {
+        self.blocked && !self.is_tombstone()
+    }
+
     /// Returns whether the nodes delete the file. A block never expires.
     pub(super) fn has_expired(&self, now: Timestamp) -> bool {
-        !self.blocked && self.until < now
+        !self.is_block() && self.until < now
     }
 }
 

@@ -42,9 +42,9 @@ pub struct View<'a> {
 pub enum Action {
     /// Copy the file from a node that has it.
     Copy(Stored),
-    /// Adopt a later expiry date, or a block by an operator.
+    /// Adopt a later expiry date, a tombstone, or a block by an operator.
     Update(Stored),
-    /// Delete the copy: the file has expired.
+    /// Delete the copy: the file has expired, or a new upload has outdated the tombstone.
     Expire,
     /// Delete the copy: the storage nodes have theirs.
     Surplus,
@@ -55,8 +55,11 @@ impl Stored {
     /// a block counts always.
     #[must_use]
     pub fn merged(self, other: Self) -> Self {
-        if self.blocked || other.blocked {
+        if self.is_block() || other.is_block() {
             return Self::BLOCKED;
+        }
+        if self.is_tombstone() || other.is_tombstone() {
+            return std::cmp::max_by_key(self, other, |one| (one.until, one.blocked));
         }
         let (until, sealed) = (self.until.max(other.until), self.sealed && other.sealed);
         Self { until, sealed, ..self }
@@ -83,6 +86,7 @@ impl View<'_> {
         }
         let nodes = self.storage_nodes(prefix, |node| holders.contains_key(&node));
         match mine {
+            Some(mine) if mine.is_tombstone() && !merged.blocked => Some(Action::Expire),
             Some(mine) if *mine != merged => Some(Action::Update(merged)),
             Some(_) if nodes.contains(&self.me) => None,
             Some(_) => {

@@ -8,7 +8,7 @@ use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestam
 use crate::message::access::{Grant, LoginId, Revocation};
 use crate::message::group::Call;
 use crate::message::{Accepted, ErasureTarget, Refusal, Send};
-use crate::message::{keys, people, sign_in};
+use crate::message::{keys, people, sign_in, uploaders};
 
 /// A change of one mailbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -156,6 +156,15 @@ pub enum Change {
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
+    /// Changes the uploaders of a file. Since level 3.
+    Uploaders {
+        /// The file.
+        file: uploaders::FileKey,
+        /// The change.
+        call: Box<uploaders::Call>,
+        /// The epoch to assign if the mailbox is new.
+        epoch: Epoch,
+    },
     /// Lets a device count as seen until it detaches or the leader's term ends. Since level 3.
     Attach(DeviceId),
     /// Ends the attachment of a device. Since level 3.
@@ -205,6 +214,7 @@ impl Change {
             Self::Attach(_) | Self::Detach { .. } => level >= last_seen::LEVEL,
             Self::SignIn { .. } => level >= sign_in::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
+            Self::Uploaders { .. } => level >= uploaders::LEVEL,
             Self::Directory(_) => level >= directory::LEVEL,
             Self::Group { call, .. } => level >= call.level(),
             _ => true,

@@ -284,11 +284,12 @@ fn save_head(
 }
 
 /// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,
-/// and from level 3 on its long-lived packages, the sign-in data and the attachments.
+/// and from level 3 on its long-lived packages, the sign-in data, the attachments and the uploaders.
 fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let keys = mailbox.keys();
     let attachments = mailbox.devices.attachments();
-    let needs_sign_in = !attachments.is_empty() || !mailbox.sign_in.is_unused();
+    let needs_attachments = !attachments.is_empty() || !mailbox.uploaders.is_unused();
+    let needs_sign_in = needs_attachments || !mailbox.sign_in.is_unused();
     let needs_long = needs_sign_in || !keys.long.is_empty();
     let needs_keys = needs_long || !keys.is_unused();
     if needs_keys || !mailbox.subscriptions.is_empty() {
@@ -303,8 +304,11 @@ fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     if needs_sign_in {
         codec::append(bytes, &*mailbox.sign_in);
     }
-    if !attachments.is_empty() {
+    if needs_attachments {
         codec::append(bytes, &attachments);
+    }
+    if !mailbox.uploaders.is_unused() {
+        codec::append(bytes, &*mailbox.uploaders);
     }
 }
 
@@ -406,6 +410,9 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     }
     if !mailbox.subscriptions.is_empty() {
         codec::append(&mut bytes, &mailbox.subscriptions);
+    }
+    if !mailbox.uploaders.is_unused() {
+        codec::append(&mut bytes, &*mailbox.uploaders);
     }
     if !mailbox.keys().is_unused() {
         codec::append(&mut bytes, mailbox.keys());

@@ -67,6 +67,7 @@ impl Mailbox {
             Change::LogOutDevice { device, by } => {
                 self.log_out_device(device, by, now, effects)?;
             }
+            Change::Uploaders { file, call, .. } => self.uploaders.apply(file, *call, now.wall)?,
             Change::Revoke(revocation) => self.revoke(revocation, now, effects),
             Change::Subscribe { device, subscription } => self.subscribe(device, subscription)?,
             Change::EndSubscription(subscription) => self.subscriptions.end(&subscription),

@@ -42,6 +42,9 @@ impl Mailbox {
             self.subscriptions.retain_devices(|id| *id != device);
             effects.push(Effect::DeviceGone(device));
         }
+        if let Some(uploaders) = self.uploaders.used() {
+            uploaders.expire(now.cautious);
+        }
         self.settle(now);
         let gone = self.overdue(now);
         if gone > self.log.low() {
@@ -153,6 +156,7 @@ impl Mailbox {
         [
             self.devices.least_active().map(|device| device.seen.after(expiry)),
             self.ledger_due(expiry),
+            self.uploaders.due(),
             // The due time of `cid`s is rounded up, so that one run of `expire` removes many.
             // Removing them later has no visible effect.
             self.cids.oldest_at().map(|at| at.after(to_the_end_of(expiry))),

@@ -28,6 +28,7 @@
 //! | delivery and reading | `devices`, `peer_counters`, `receipts` |
 //! | groups | `groups` |
 //! | account | `password`, `logins`, `user_settings`, `push_subscriptions`, `key_directory` |
+//! | files | `uploaders` |
 //! | deletion | `expiry`, [`erasure`] |
 //!
 //! `queries` and `history` only read it.
@@ -71,6 +72,7 @@ mod sign_in;
 #[cfg(test)]
 mod tests;
 mod time_index;
+mod uploaders;
 mod user_settings;
 
 use send_queue::{Input, Output, SendQueue};

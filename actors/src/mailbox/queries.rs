@@ -8,6 +8,7 @@ use super::peer_counters::Peer;
 use super::rules::Mailbox;
 use super::shares::Shares;
 use super::sign_in::SignIn;
+use super::uploaders::UploaderTable;
 use super::user_settings::UserSettings;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, UserId};
 use crate::message::access::Access;
@@ -146,6 +147,7 @@ impl Mailbox {
             + self.user_settings.used_weight(UserSettings::weight)
             + self.access.used_weight(Access::weight)
             + self.subscriptions.weight()
+            + self.uploaders.used_weight(UploaderTable::weight)
             + self.keys.used_weight(KeyDirectory::weight)
             + self.sign_in.used_weight(SignIn::weight)
     }

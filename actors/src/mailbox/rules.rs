@@ -25,6 +25,7 @@ use super::push_subscriptions::Subscriptions;
 use super::shares::{Shares, Usage};
 use super::sign_in::SignIn;
 use super::time_index::TimeIndex;
+use super::uploaders::UploaderTable;
 use super::user_settings::UserSettings;
 use crate::group::{Group, Roster, Watermarks};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
@@ -171,6 +172,8 @@ pub struct Mailbox {
     /// The owner's logins and revoked tokens.
     pub(super) access: LazyBox<Access>,
     pub(super) subscriptions: Subscriptions,
+    /// Uploaders of files, if the owner is such a table.
+    pub(super) uploaders: LazyBox<UploaderTable>,
     /// Device chain and key packages, if the owner is a key directory.
     pub(super) keys: LazyBox<KeyDirectory>,
     /// The owner's passkeys, reset link and invitations.
@@ -203,6 +206,7 @@ impl Mailbox {
             user_settings: LazyBox::default(),
             access: LazyBox::default(),
             subscriptions: Subscriptions::default(),
+            uploaders: LazyBox::default(),
             keys: LazyBox::default(),
             sign_in: LazyBox::default(),
         }

@@ -8,7 +8,9 @@ use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId,
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
-use crate::message::{CidUse, DeviceInfo, Entry, group, invitation, keys, people, sign_in};
+use crate::message::{
+    CidUse, DeviceInfo, Entry, group, invitation, keys, people, sign_in, uploaders,
+};
 use crate::register::{self, Register};
 
 /// Request to the leader of a mailbox's shard, with exactly one answer.
@@ -166,6 +168,8 @@ pub enum Question {
     ChangeSignIn(Box<sign_in::Call>),
     /// Search, read or change the directory of accounts. Since level 3.
     Directory(directory::Request),
+    /// To a table of uploaders: read or change it. Since level 3.
+    Uploaders(uploaders::Request),
     /// To `register::SHARD`: read the register with this key. Since level 3.
     GetRegister(Box<str>),
     /// To `register::SHARD`: write a register. Refused with `Conflict` if it has another version
@@ -288,6 +292,8 @@ pub enum Answer {
     Account(Box<sign_in::Account>),
     /// Invitations, the oldest first. Since level 3.
     Invitations(Vec<invitation::Invitation>),
+    /// Files with their uploaders. Since level 3.
+    Uploaders(Vec<(uploaders::FileKey, uploaders::Uploaders)>),
     /// Title of a group. Since level 3.
     Title(Box<str>),
     /// Content of a register. Since level 3.

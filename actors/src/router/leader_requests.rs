@@ -10,7 +10,7 @@ use crate::clock;
 use crate::directory;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
-use crate::message::{Accepted, CidUse, Limit, Refusal, Send, sign_in};
+use crate::message::{Accepted, CidUse, Limit, Refusal, Send, sign_in, uploaders};
 use crate::packet::{
     Answer, Cost, LeaderRequest, MessageClaim, Question, SessionPacket, ShardEvent, ShardRequest,
     StreamPosition, Verdict,
@@ -196,6 +196,7 @@ impl Router {
                     | Question::Subscribe { .. }
                     | Question::EndSubscription(_)
                     | Question::Signal(_) => 2,
+                    Question::Uploaders(_) => uploaders::LEVEL,
                     Question::ChangeMap(map) => map.level(),
                     Question::GetRegister(_) | Question::SetRegister(_) => register::LEVEL,
                     Question::Keys(call) => call.level(),

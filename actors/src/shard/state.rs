@@ -318,6 +318,7 @@ impl State {
             Change::Register { epoch, .. }
             | Change::Connect { epoch, .. }
             | Change::LogIn { epoch, .. }
+            | Change::Uploaders { epoch, .. }
             | Change::Open { epoch }
             | Change::Keys {
                 call:

@@ -146,6 +146,7 @@ impl From<Answer> for Body {
             | Answer::Users(..)
             | Answer::Account(_)
             | Answer::Invitations(_)
+            | Answer::Uploaders(_)
             | Answer::Title(_)
             | Answer::Register(_)
             | Answer::Backup(_) => Self::Done,

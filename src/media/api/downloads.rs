@@ -58,7 +58,10 @@ fn id_of(id: &str) -> Result<FileId, Problem> {
 }
 
 fn not_found() -> Problem {
-    Problem::new(Code::NotFound, "no file has this id; files are deleted when they expire")
+    Problem::new(
+        Code::NotFound,
+        "no file has this id; files are deleted when they expire, or with their uploader",
+    )
 }
 
 /// Returns a file, or a part of it.
@@ -228,6 +231,7 @@ pub(crate) async fn keep(
     let id = id_of(&id)?;
     let found = media.find(&id).await?.ok_or_else(not_found)?;
     let until = media.until();
+    media.keep_uploaders(&id, until).await?;
     let kept = join_all(found.stores.iter().map(|store| store.keep(&id, until))).await;
     // Nodes that did not answer learn the later date from the others.
     let latest = kept.into_iter().flatten().map(|stored| stored.until).max();

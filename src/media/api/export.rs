@@ -78,7 +78,7 @@ async fn files(
     let mut files = BTreeMap::new();
     lists.into_iter().for_each(|list| Stored::merge_into(&mut files, list));
     let now = Timestamp(media.expiry_clock.load(Ordering::Relaxed));
-    files.retain(|_, stored| stored.blocked || stored.until >= now);
+    files.retain(|_, stored| stored.is_block() || stored.until >= now);
     Ok(Json(Listing { items: files.into_iter().collect(), is_complete }))
 }
 

@@ -4,7 +4,7 @@
 //! compares them with the stored ones. The hash alone gives no id.
 
 use actors::files::{Plan, Stored};
-use actors::ids::Timestamp;
+use actors::ids::{Timestamp, UserId};
 use axum::body::Body;
 use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
@@ -43,6 +43,7 @@ impl Media {
     /// Compares the last bytes of a file, and completes the upload if they are right.
     pub(in crate::media) async fn prove(
         &self,
+        user: &UserId,
         upload: OngoingUpload,
         found: &FileLocation,
         body: Body,
@@ -69,17 +70,18 @@ impl Media {
             rest = after;
         }
         metrics::counter!("rookery_media_saved_bytes_total").increment(from);
-        self.grant(upload, found).await
+        self.grant(user, upload, found).await
     }
 
     /// Completes the upload of a stored file: extends its expiry date, and copies it to storage nodes
     /// that lack it.
     async fn grant(
         &self,
+        user: &UserId,
         upload: OngoingUpload,
         found: &FileLocation,
     ) -> Result<CompletedUpload, Problem> {
-        let until = self.until();
+        let until = self.record_uploader(user, &found.id, found.stored.size).await?;
         let kept = join_all(upload.stores.iter().map(|store| store.keep(&found.id, until))).await;
         let mut latest = until;
         for (kept, store) in kept.into_iter().zip(&upload.stores) {

@@ -5,49 +5,72 @@ use std::sync::Arc;
 
 use actors::files::{FileId, FilesError};
 use axum::Router;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::routing::put;
 use futures_util::future::join_all;
+use serde::Deserialize;
 
 use crate::media::Media;
 use crate::media::replication::error::StoreError;
 use crate::rest::{Code, Problem};
+
+/// Query parameters of a block.
+#[derive(Deserialize)]
+struct Reach {
+    /// Whether the request fails while a node may have a copy.
+    #[serde(default)]
+    everywhere: bool,
+}
 
 /// Returns the call that blocks a file.
 pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/{id}/blocked", put(block)).with_state(media)
 }
 
-/// `PUT /admin/media/{id}/blocked`
+/// `PUT /admin/media/{id}/blocked?everywhere=`
 async fn block(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
+    Query(Reach { everywhere }): Query<Reach>,
 ) -> Result<StatusCode, Problem> {
     let id = FileId::from_str(&id).map_err(|_| {
         let detail = "invalid file id: it has 32 of a-z 2-7, as in the address of the file";
         Problem::new(Code::BadRequest, detail)
     })?;
-    media.block(&id).await?;
+    if let Some(error) = media.block(&id).await?.filter(|_| everywhere) {
+        let detail = format!(
+            "the file is blocked, but a copy can remain ({error}); repeat when all nodes are up"
+        );
+        return Err(Problem::new(Code::Unavailable, detail));
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 
 impl Media {
-    /// Deletes a file on all nodes, and refuses it from then on.
-    pub(in crate::media) async fn block(&self, id: &FileId) -> Result<(), StoreError> {
+    /// Deletes a file on all nodes, and refuses it from then on. Returns the error of a node that
+    /// has not confirmed this.
+    pub(in crate::media) async fn block(
+        &self,
+        id: &FileId,
+    ) -> Result<Option<StoreError>, StoreError> {
         if let Some(bucket) = self.bucket() {
             bucket.block(id).await?;
         }
         self.block_here(id).await?;
         let others = self.others(id.prefix());
         let blocked = join_all(others.iter().map(|store| store.block(id))).await;
+        let mut unconfirmed = None;
         for (blocked, store) in blocked.into_iter().zip(&others) {
-            if let Err(error) = blocked {
+            if let Err(error) = blocked
+                && !store.node().is_some_and(|node| self.peers.is_lost(node))
+            {
                 // The comparison of the nodes blocks the file there later.
                 tracing::warn!(file = %id, at = %store, %error, "file not blocked on a node yet");
+                unconfirmed = Some(error);
             }
         }
-        Ok(())
+        Ok(unconfirmed)
     }
 
     /// Deletes a file on this node, and refuses it from then on.

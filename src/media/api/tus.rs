@@ -127,7 +127,7 @@ pub(crate) async fn create(
     let progress = if headers::has_upload_type(&head.headers) {
         media.take(&user, upload, Some(0), body).await?
     } else {
-        media.progress(upload).await?
+        media.progress(&user, upload).await?
     };
     let mut response = StatusCode::CREATED.into_response();
     let all = response.headers_mut();
@@ -169,7 +169,7 @@ pub(crate) async fn head(
         Some(done) => Progress::done(done),
         None => {
             let upload = media.resume(name).await?.ok_or_else(not_found)?;
-            media.progress(upload).await?
+            media.progress(&user, upload).await?
         }
     };
     let mut response = StatusCode::OK.into_response();
@@ -321,10 +321,14 @@ impl Media {
     }
 
     /// Returns the progress of an upload. Completes the upload if all bytes are there.
-    async fn progress(self: &Arc<Self>, upload: OngoingUpload) -> Result<Progress, Problem> {
+    async fn progress(
+        self: &Arc<Self>,
+        user: &UserId,
+        upload: OngoingUpload,
+    ) -> Result<Progress, Problem> {
         let length = upload.plan.length;
         if upload.offset == length {
-            return self.complete(upload).await.map(Progress::done);
+            return self.complete(user, upload).await.map(Progress::done);
         }
         let offset = match self.repeated(&upload.plan).await? {
             Some(_) => proof_begins(length),
@@ -379,14 +383,14 @@ impl Media {
             Progress::done(done)
         };
         if let Some(found) = found {
-            return self.prove(upload, &found, body).await.map(completed);
+            return self.prove(user, upload, &found, body).await.map(completed);
         }
         let count = |bytes| self.quota.receive(user, &upload.name, bytes);
         let offset = self.receive(&upload, from, body, count).await?;
         if offset < length {
             return Ok(Progress { offset, length, done: None });
         }
-        self.complete(OngoingUpload { offset, ..upload }).await.map(completed)
+        self.complete(user, OngoingUpload { offset, ..upload }).await.map(completed)
     }
 }
 

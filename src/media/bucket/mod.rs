@@ -222,6 +222,16 @@ impl Bucket {
         self.delete(&self.path(&format!("files/{id}"))).await
     }
 
+    /// Deletes a file unless it expires after `upto`. The bucket has one copy, so it needs no
+    /// tombstone. The caller prevents uploads of the file meanwhile.
+    pub(super) async fn delete_file(&self, id: &FileId, upto: Timestamp) -> Result<(), StoreError> {
+        if self.stored(id).await?.is_some_and(|stored| stored.blocked || stored.until > upto) {
+            return Ok(());
+        }
+        self.delete(&self.path(&format!("records/{id}"))).await?;
+        self.delete(&self.path(&format!("files/{id}"))).await
+    }
+
     /// Reads bytes of a file. Returns fewer than `length` at the end.
     pub(super) async fn read(
         &self,

@@ -61,8 +61,12 @@ impl EdgeCache {
 
     /// Removes a file from the cache.
     pub(crate) async fn remove(&self, id: &FileId) {
-        let Some(cache) = self.cache.get() else { return };
-        if let Err(error) = cache.remove(id).await {
+        let removed = match self.cache.get() {
+            Some(cache) => cache.remove(id).await,
+            // An earlier process can have cached the file.
+            None => async { self.disk.cache()?.drop_copy(id).await }.await,
+        };
+        if let Err(error) = removed {
             tracing::warn!(file = %id, %error, "cached file not deleted");
         }
     }

@@ -148,6 +148,15 @@ impl Store {
         }
     }
 
+    /// Deletes a file unless it expires after `upto`.
+    pub(crate) async fn delete(&self, id: &FileId, upto: Timestamp) -> Result<(), StoreError> {
+        match self {
+            Self::Here(_, disk) => Ok(disk.delete(id, upto).await?),
+            Self::There(peer) => peer.delete(id, upto).await,
+            Self::Bucket(bucket) => bucket.delete_file(id, upto).await,
+        }
+    }
+
     /// Opens a file for several reads.
     pub(crate) async fn open(&self, id: &FileId) -> Result<OpenFile, StoreError> {
         match self {

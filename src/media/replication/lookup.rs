@@ -66,7 +66,7 @@ impl Media {
     }
 
     /// Asks the other nodes for their status, if the last answers are old.
-    async fn refresh(&self) {
+    pub(in crate::media) async fn refresh(&self) {
         join_all(self.peers.all().values().map(|peer| peer.refresh())).await;
     }
 
@@ -130,7 +130,10 @@ impl Media {
 
     async fn search_nodes(&self, id: &FileId) -> Search {
         let others = self.others(id.prefix());
+        let mut deleted_upto = None;
         match self.disk.stored(id).await {
+            // Other nodes can have a new upload of the file.
+            Ok(Some(stored)) if stored.is_tombstone() => deleted_upto = Some(stored.until),
             Ok(Some(stored)) if stored.blocked => return Search::Blocked,
             Ok(Some(stored)) => {
                 let stores = std::iter::once(self.here()).chain(others).collect();
@@ -146,24 +149,30 @@ impl Media {
         }
         self.refresh().await;
         let answers = join_all(others.iter().map(|store| store.stored(id))).await;
-        let (mut found, mut stores, mut silent) = (None, Vec::new(), false);
+        let tombstones = answers.iter().flatten().flatten().filter(|stored| stored.is_tombstone());
+        let deleted_upto = tombstones.map(|stored| stored.until).chain(deleted_upto).max();
+        let (mut found, mut stores, mut silent) = (None, Vec::new(), 0);
         for (answer, store) in answers.into_iter().zip(others) {
             match answer {
-                Ok(Some(stored)) if stored.blocked => {
+                Ok(Some(stored)) if stored.is_block() => {
                     self.edge.remove(id).await;
                     return Search::Blocked;
+                }
+                Ok(Some(stored)) if Some(stored.until) <= deleted_upto => {
+                    self.edge.remove(id).await
                 }
                 Ok(Some(stored)) => {
                     found.get_or_insert(stored);
                     stores.push(store);
                 }
                 Ok(None) => {}
-                Err(_) => silent = true,
+                Err(_) => silent += 1,
             }
         }
         match found {
             Some(stored) => Search::Found(FileLocation { id: *id, stored, stores, is_here: false }),
-            None if silent => Search::Unknown,
+            None if deleted_upto.is_some() && silent < self.copies() => Search::Missing,
+            None if silent > 0 => Search::Unknown,
             None => Search::Missing,
         }
     }

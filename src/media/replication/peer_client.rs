@@ -298,6 +298,15 @@ impl Peer {
         self.ask(Method::POST, &target, Body::empty(), SOON).await
     }
 
+    /// Deletes a file. Fails at once while the node does not answer.
+    pub(crate) async fn delete(&self, id: &FileId, upto: Timestamp) -> Result<(), StoreError> {
+        if self.is_silent() {
+            return Err(self.failed(&"no answer to status requests"));
+        }
+        let target = format!("/nodes/files/{id}?until={}", upto.0);
+        self.ask(Method::DELETE, &target, Body::empty(), SOON).await
+    }
+
     pub(crate) async fn block(&self, id: &str) -> Result<(), StoreError> {
         let target = format!("/nodes/files/{id}/block");
         self.ask(Method::POST, &target, Body::empty(), SOON).await

@@ -65,7 +65,7 @@ pub(crate) fn routes(media: &Arc<Media>) -> Router {
         .route("/nodes/uploads/{name}/bytes", get(received))
         .route("/nodes/uploads/{name}/hash", get(hash))
         .route("/nodes/uploads/{name}/finish", post(finish))
-        .route("/nodes/files/{id}", get(stored))
+        .route("/nodes/files/{id}", get(stored).delete(delete))
         .route("/nodes/files/{id}/bytes", get(read))
         .route("/nodes/files/{id}/keep", post(keep))
         .route("/nodes/files/{id}/block", post(block))
@@ -196,6 +196,14 @@ async fn keep(
     Query(NewExpiry { until }): Query<NewExpiry>,
 ) -> Answer<Stored> {
     Ok(Json(media.disk.keep(&FileId::from_str(&id)?, Timestamp(until)).await?))
+}
+
+async fn delete(
+    State(media): State<Arc<Media>>,
+    Path(id): Path<String>,
+    Query(NewExpiry { until }): Query<NewExpiry>,
+) -> Answer<()> {
+    Ok(Json(media.delete_here(&FileId::from_str(&id)?, Timestamp(until)).await?))
 }
 
 async fn block(State(media): State<Arc<Media>>, Path(id): Path<String>) -> Answer<()> {

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use actors::clock;
-use actors::files::{FileId, Plan, Progress, Stored, UploadName};
-use actors::ids::Timestamp;
+use actors::files::{FileId, FilesError, Plan, Progress, Stored, UploadName};
+use actors::ids::{Timestamp, UserId};
 use axum::body::Body;
 use axum::http::StatusCode;
 use futures_util::future::join_all;
@@ -143,7 +143,7 @@ impl Media {
     /// Returns whether a storage node has completed an upload already.
     async fn has_file(&self, store: &Store, plan: &Plan) -> bool {
         let Some(sha256) = plan.sha256 else { return false };
-        matches!(store.stored(&self.key.id(&sha256)).await, Ok(Some(_)))
+        matches!(store.stored(&self.key.id(&sha256)).await, Ok(Some(it)) if !it.is_tombstone())
     }
 
     /// Receives bytes of an upload until the body ends. Returns how many bytes are on disk on all
@@ -196,23 +196,25 @@ impl Media {
     /// cancelled.
     pub(in crate::media) async fn complete(
         self: &Arc<Self>,
+        user: &UserId,
         upload: OngoingUpload,
     ) -> Result<CompletedUpload, Problem> {
-        let media = Arc::clone(self);
-        let completing = tokio::spawn(async move { media.finish(upload).await });
+        let (media, user) = (Arc::clone(self), user.clone());
+        let completing = tokio::spawn(async move { media.finish(&user, upload).await });
         completing.await.unwrap_or_else(|error| {
             tracing::error!(%error, "completing an upload failed");
             Err(Problem::internal())
         })
     }
 
-    async fn finish(self: &Arc<Self>, upload: OngoingUpload) -> Result<CompletedUpload, Problem> {
+    async fn finish(
+        self: &Arc<Self>,
+        user: &UserId,
+        upload: OngoingUpload,
+    ) -> Result<CompletedUpload, Problem> {
+        let id = self.key.id(&self.checked_hash(&upload).await?);
         let OngoingUpload { name, plan, stores, .. } = upload;
-        let sha256 = match (plan.sha256, stores.first()) {
-            (None, Some(store)) => store.hash(&name).await?,
-            (sha256, _) => sha256.unwrap_or_default(),
-        };
-        let (id, until) = (self.key.id(&sha256), self.until());
+        let until = self.record_uploader(user, &id, plan.length).await?;
         let finished = join_all(stores.iter().map(|store| store.finish(&name, &id, until))).await;
         let stored = finished.into_iter().collect::<Result<Vec<Stored>, StoreError>>();
         if let Err(StoreError::Wrong(_) | StoreError::Blocked) = &stored {
@@ -232,6 +234,23 @@ impl Media {
         let done = CompletedUpload { id, size: plan.length, until };
         self.finished.remember(name, done);
         Ok(done)
+    }
+
+    /// Returns the SHA-256 of a complete upload. Deletes an upload that differs from its plan, so
+    /// that the hash alone makes no uploader.
+    async fn checked_hash(&self, upload: &OngoingUpload) -> Result<[u8; 32], StoreError> {
+        for store in &upload.stores {
+            match store.hash(&upload.name).await {
+                // This store has completed the upload before.
+                Err(StoreError::Missing) => {}
+                Ok(hash) if upload.plan.sha256.is_some_and(|expected| expected != hash) => {
+                    self.discard(&upload.name).await;
+                    return Err(FilesError::WrongHash.into());
+                }
+                hash => return hash,
+            }
+        }
+        upload.plan.sha256.ok_or(StoreError::Missing)
     }
 
     /// Returns the expiry date of a file that is uploaded or kept at this moment.

@@ -8,6 +8,7 @@ mod directory;
 mod export_and_deletion;
 mod invitations;
 pub(crate) mod key_directory;
+mod offboarding;
 mod passkeys;
 mod people;
 mod sign_on;

@@ -7,11 +7,12 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
-use hyper::{Request, Response};
+use hyper::{Method, Request, Response};
 use testkit::client::mock_server;
 use testkit::cluster::Cluster;
 
-use crate::files::transfers::{File, MIB, create, offset, patch};
+use crate::files::transfers::{File, MIB, ask, create, offset, patch, upload};
+use crate::operations::backup::done;
 use crate::program_under_test::ROOKERY;
 
 /// Mock of the bucket `b`, with the protocol of Amazon.
@@ -132,4 +133,20 @@ async fn a_bucket_without_conditional_writes_stores_large_files() {
     let name = format!("files/{}", last.headers["media-id"].to_str().unwrap());
     assert!(bucket.objects[&name] == file.bytes && bucket.multiparts.is_empty());
     assert_eq!(bucket.refused.len(), 1, "the node remembers the first refusal");
+}
+
+#[tokio::test]
+async fn the_files_of_a_deleted_user_leave_the_bucket() {
+    let (bucket, settings) = start();
+    let cluster = Cluster::with(ROOKERY, 1, &settings).await;
+    let (ann, eve) = (cluster.user("ann").await, cluster.user("eve").await);
+    let (node, file) = (cluster.media_url("a"), File::new(100));
+    let name = format!("files/{}", upload(&node, &ann, &file).await);
+    let by_hash = format!("{node}/v1/media/{}", file.hex());
+    let forged = ask(Method::PUT, &by_hash, &eve, &[], File::new(100).bytes).await;
+    assert_eq!(forged.status, 400, "the hash alone makes no uploader");
+    for (user, stays) in [(eve, true), (ann, false)] {
+        done(&cluster, &["user", "delete", &user.name, "--files", "--yes"]).await;
+        assert_eq!(bucket.lock().unwrap().objects.contains_key(&name), stays);
+    }
 }

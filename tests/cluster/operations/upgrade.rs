@@ -19,12 +19,13 @@ use testkit::client::signer::{Signer, jwks};
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::client::web;
-use testkit::cluster::Cluster;
 use testkit::cluster::config_edit::edited;
 use testkit::cluster::disks::copy_directory;
+use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
 use crate::accounts::key_directory::{call, publish};
+use crate::files::transfers::{download, upload};
 use crate::offline_fixture::Chat;
 use crate::operations::backup;
 use crate::operations::stored_formats::{login, record, register};
@@ -285,6 +286,39 @@ async fn key_packages_of_the_previous_release_stay_and_long_lived_ones_wait_for_
         let expected = json!([{"device": "phone", "package": package, "long": "TE9ORw=="}]);
         assert_eq!(take().await, expected);
     }
+}
+
+/// Waits until node `a` reaches the files of all nodes. Only then it reports a file as missing.
+async fn file_services_answer(cluster: &Cluster, user: &User) {
+    eventually("all nodes should answer about files", || async {
+        (download(&cluster.media_url("a"), user, &"a".repeat(32)).await.status == 404).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn uploads_go_on_during_an_upgrade_and_their_files_have_no_owner() {
+    let Some(previous) = previous() else { return };
+    let cluster = Cluster::prepared(ROOKERY, 3, "[process]\ndrain_notice_s = 0");
+    start_all(&cluster, || Command::new(&previous)).await;
+    rises(&cluster, 2).await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let eve = cluster.user("eve").await;
+    backup::done(&cluster, &["user", "delete", &eve.name, "--yes"]).await;
+    let mut files = Vec::new();
+    for name in cluster.names() {
+        file_services_answer(&cluster, &bob).await;
+        files.extend(backup::uploads(&cluster, &bob, &[100]).await);
+        replace(&cluster, &name, newer(0)).await;
+    }
+    rises(&cluster, NEWEST).await;
+    file_services_answer(&cluster, &bob).await;
+    for (_, file) in &files {
+        upload(&cluster.media_url("a"), &ann, file).await;
+    }
+    let report = backup::done(&cluster, &["user", "delete", &ann.name, "--files", "--yes"]).await;
+    assert_eq!(report["files"]["shared"], 3, "{report}");
+    backup::serves_files(&cluster, &bob, &files).await;
 }
 
 #[tokio::test]

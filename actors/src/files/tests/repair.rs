@@ -444,3 +444,39 @@ async fn files_survive_seeded_failures() {
         assert_eq!(cluster.count().await, (0, 0));
     }
 }
+
+#[tokio::test]
+async fn a_tombstone_reaches_an_absent_node_and_expires() {
+    let (mut cluster, bytes) = (Cluster::new(), content(1_000));
+    let id = cluster.store(&bytes).await;
+    cluster.count().await;
+    let nodes = ranked(&id);
+    cluster.stop(nodes[0]);
+    cluster.disk(nodes[2]).delete(&id, UNTIL).await.unwrap();
+    cluster.rounds(2).await;
+    cluster.start(nodes[0]);
+    cluster.rounds(2).await;
+    for node in first_two(&id) {
+        assert_eq!(cluster.disk(node).stored(&id).await.unwrap(), Some(Stored::tombstone(UNTIL)));
+    }
+    assert_eq!(cluster.count().await, (0, 0), "a deleted file is not lost");
+    cluster.network.now.store(UNTIL.0 + 1, Ordering::Relaxed);
+    cluster.rounds(2).await;
+    assert_eq!(cluster.places(&id, &bytes).await, BTreeSet::new());
+}
+
+#[tokio::test]
+async fn a_later_upload_replaces_the_tombstones() {
+    let (mut cluster, bytes) = (Cluster::new(), content(1_000));
+    let (_, id) = upload_of("bob", &bytes);
+    let nodes = ranked(&id);
+    let earlier = Timestamp(UNTIL.0 - 1);
+    cluster.disk(nodes[2]).delete(&id, earlier).await.unwrap();
+    store(&cluster.disk(nodes[2]), "bob", &bytes).await.unwrap();
+    for node in nodes {
+        cluster.disk(node).delete(&id, earlier).await.unwrap();
+    }
+    assert_eq!(cluster.count().await, (1, 0), "a tombstone is no copy");
+    cluster.rounds(3).await;
+    assert_eq!(cluster.places(&id, &bytes).await, first_two(&id));
+}

@@ -31,6 +31,7 @@ use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
 use crate::mailbox::sign_in::SignIn;
 use crate::mailbox::time_index::TimeIndex;
+use crate::mailbox::uploaders::UploaderTable;
 use crate::mailbox::user_settings::UserSettings;
 use crate::message::Entry;
 use crate::message::access::Access;
@@ -66,6 +67,7 @@ struct OptionalParts {
     keys: KeyDirectory,
     sign_in: SignIn,
     attachments: Attachments,
+    uploaders: UploaderTable,
 }
 
 impl OptionalParts {
@@ -79,8 +81,10 @@ impl OptionalParts {
         let mut keys: KeyDirectory = take_optional(&mut bytes)?;
         keys.long = take_optional(&mut bytes)?;
         let sign_in = take_optional(&mut bytes)?;
-        let attachments = if bytes.is_empty() { Vec::new() } else { codec::decode(bytes)? };
-        Ok(Self { lists, subscriptions, keys, sign_in, attachments })
+        let attachments = take_optional(&mut bytes)?;
+        let uploaders =
+            if bytes.is_empty() { UploaderTable::default() } else { codec::decode(bytes)? };
+        Ok(Self { lists, subscriptions, keys, sign_in, attachments, uploaders })
     }
 }
 
@@ -333,6 +337,7 @@ impl FullHead {
             user_settings: settings.into(),
             access: access.into(),
             subscriptions: optional.subscriptions,
+            uploaders: optional.uploaders.into(),
             keys: optional.keys.into(),
             sign_in: optional.sign_in.into(),
         })

@@ -57,6 +57,7 @@ impl Mailbox {
             | Change::EndMessages(_)
             | Change::Subscribe { .. }
             | Change::EndSubscription(_)
+            | Change::Uploaders { .. }
             | Change::Keys { .. }
             | Change::Directory(_)
             | Change::Attach(_)

@@ -5,7 +5,7 @@ use super::questions::MailboxQuestion;
 use crate::ids::UserId;
 use crate::mailbox::change::Change;
 use crate::message::people::Call;
-use crate::message::{Refusal, keys};
+use crate::message::{Refusal, keys, uploaders};
 use crate::packet::{Answer, Question, Requester};
 use crate::shard::state::State;
 
@@ -18,6 +18,7 @@ pub(super) fn reply_to(user: &UserId, requester: Requester, change: &Change) -> 
         Change::Keys { call: keys::Call::Take { request, .. }, .. } => {
             Question::KeysTaken(*request)
         }
+        Change::Uploaders { file, .. } => Question::Uploaders(uploaders::Request::File(*file)),
         _ => return PendingReply::Confirmation(requester),
     };
     PendingReply::Account(Box::new(MailboxQuestion { user: user.clone(), requester, question }))
@@ -31,6 +32,7 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
         Question::SignIn(query) => mailbox.answer_sign_in(*query)?,
         Question::Blocked => Answer::Blocked(mailbox.blocked()),
         Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
+        Question::Uploaders(request) => Answer::Uploaders(mailbox.uploaders(request)),
         Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),
         Question::Directory(_) => {
             let entry = state.directory().get(user).ok_or(Refusal::NotFound)?;

@@ -7,7 +7,7 @@ use crate::ids::{Epoch, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::Mailbox;
 use crate::map::ClusterMap;
-use crate::message::Refusal;
+use crate::message::{Refusal, uploaders};
 use crate::packet::{
     Answer, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
 };
@@ -94,6 +94,7 @@ impl ShardLeader {
             Question::Progress { by } => progress(mailbox, &by),
             Question::Access
             | Question::Credentials
+            | Question::Uploaders(_)
             | Question::Directory(directory::Request::Entry)
             | Question::SignIn(_)
             | Question::Blocked
@@ -225,6 +226,9 @@ fn change(question: Question, is_known: bool, epoch: Epoch) -> Result<Change, Qu
         Question::Open if !is_known => Change::Open { epoch },
         Question::Password { old, new, revocation } => {
             Change::ChangePassword { old, new, revocation }
+        }
+        Question::Uploaders(uploaders::Request::Change(file, call)) => {
+            Change::Uploaders { file, call, epoch }
         }
         Question::Revoke(revocation) => Change::Revoke(revocation),
         Question::Subscribe { device, subscription } => Change::Subscribe { device, subscription },

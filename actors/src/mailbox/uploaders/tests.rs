@@ -1,0 +1,74 @@
+//! Uploader table tests: a deletion begins only for the one certain uploader of a file.
+
+use super::*;
+
+const FILE: FileKey = FileKey([1; 20]);
+const NOW: Timestamp = Timestamp(1_000);
+const UNTIL: Timestamp = Timestamp(DATE_STEP);
+
+fn add(name: &str, is_new: bool) -> Call {
+    Call::Add { user: UserId::parse(name).unwrap(), size: 1, until: UNTIL, is_new }
+}
+
+fn table(calls: impl IntoIterator<Item = Call>) -> UploaderTable {
+    let mut table = UploaderTable::default();
+    calls.into_iter().try_for_each(|call| table.apply(FILE, call, NOW)).unwrap();
+    table
+}
+
+/// Releases the file, and returns whether its deletion has begun.
+fn deletes(table: &mut UploaderTable, name: &str) -> bool {
+    let call = Call::Release { user: UserId::parse(name).unwrap(), until: UNTIL };
+    table.apply(FILE, call, NOW).unwrap();
+    table.0[&FILE].is_deleted()
+}
+
+#[test]
+fn a_file_is_deleted_with_its_last_uploader() {
+    let mut table = table([add("ann", true), add("bob", false), add("bob", false)]);
+    let deleted = ["eve", "ann", "ann", "bob"].map(|name| deletes(&mut table, name));
+    assert_eq!(deleted, [false, false, false, true]);
+}
+
+#[test]
+fn a_file_with_an_unknown_uploader_stays() {
+    assert!(!deletes(&mut table([add("ann", false), add("ann", true)]), "ann"));
+    let names: Vec<String> = (0..=USERS_MAX).map(|number| format!("u{number}")).collect();
+    let mut table = table(names.iter().map(|name| add(name, true)));
+    assert!(!names.iter().any(|name| deletes(&mut table, name)));
+}
+
+#[test]
+fn one_user_cannot_fill_the_table() {
+    let mut table = UploaderTable::default();
+    for number in 0..2 * FILES_OF_USER_MAX {
+        let mut file = FileKey([0; 20]);
+        file.0[..size_of::<usize>()].copy_from_slice(&number.to_le_bytes());
+        table.apply(file, add("eve", true), NOW).unwrap();
+    }
+    table.apply(FILE, add("ann", true), NOW).unwrap();
+    assert_eq!(table.0.len(), FILES_OF_USER_MAX + 1);
+    table.apply(FILE, add("eve", false), NOW).unwrap();
+    assert!(!deletes(&mut table, "ann"), "eve has uploaded the file, too");
+}
+
+#[test]
+fn an_upload_waits_for_a_deletion_and_outlives_its_repetition() {
+    let mut table = table([add("ann", true)]);
+    assert!(deletes(&mut table, "ann"));
+    assert_eq!(table.apply(FILE, add("bob", false), NOW), Err(Refusal::Conflict));
+    table.apply(FILE, add("bob", false), NOW.after(DELETION_LASTS)).unwrap();
+    table.apply(FILE, Call::Deleted(UNTIL), NOW).unwrap();
+    assert!(!deletes(&mut table, "ann"));
+    assert!(table.0[&FILE].until > table.0[&FILE].deleted_upto);
+    assert!(deletes(&mut table, "bob"));
+}
+
+#[test]
+fn a_record_lasts_as_long_as_its_file() {
+    let mut table = table([add("ann", true), Call::Keep(Timestamp(DATE_STEP + 1))]);
+    table.expire(Timestamp(DATE_STEP + 1));
+    let due = table.due().unwrap();
+    table.expire(due);
+    assert!(table.is_unused());
+}

@@ -1,0 +1,84 @@
+//! Uploaders: the users who have uploaded a file, and the requests about them.
+//!
+//! `src/media/ownership.rs` describes the whole feature.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{Timestamp, UserId};
+
+/// First level that stores uploaders.
+pub const LEVEL: u8 = 3;
+
+/// Bytes of a file's id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FileKey(pub [u8; 20]);
+
+/// Uploaders of one file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Uploaders {
+    /// Known uploaders. Empty after a deletion.
+    pub users: Vec<UserId>,
+    /// Whether the file may have further uploaders. Then it is never deleted with a user.
+    pub has_unknown: bool,
+    /// Size of the file, in bytes.
+    pub size: u64,
+    /// Upper limit of the file's expiry date. The record ends then.
+    pub until: Timestamp,
+    /// Latest expiry date that a deletion covers, or 0. A new upload needs a later one.
+    pub deleted_upto: Timestamp,
+    /// Start of the newest attempt to delete the file. `None` unless a deletion is unfinished.
+    pub deleting_since: Option<Timestamp>,
+}
+
+impl Uploaders {
+    /// Returns whether only this user has uploaded the file.
+    #[must_use]
+    pub fn is_only(&self, user: &UserId) -> bool {
+        !self.has_unknown && self.users == std::slice::from_ref(user)
+    }
+
+    /// Returns whether the file is deleted, or its deletion has begun.
+    #[must_use]
+    pub fn is_deleted(&self) -> bool {
+        self.deleting_since.is_some() || self.users.is_empty() && !self.has_unknown
+    }
+}
+
+/// Request to the table of one placement prefix (`UserId::of_files`).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Request {
+    /// Get the record of a file, as a list of at most one.
+    File(FileKey),
+    /// List the files of a user.
+    User(UserId),
+    /// Change the record of a file. Answered like `File`.
+    Change(FileKey, Box<Call>),
+}
+
+/// Change of a file's record. Each can be repeated.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Call {
+    /// Add an uploader, before the file is stored. Refused with `Conflict` during a deletion.
+    Add {
+        /// The uploader.
+        user: UserId,
+        /// Size of the file, in bytes.
+        size: u64,
+        /// Expiry date of the upload.
+        until: Timestamp,
+        /// Whether the cluster is known to have no such file.
+        is_new: bool,
+    },
+    /// Keep the record until a later expiry date, before the file gets it.
+    Keep(Timestamp),
+    /// Remove an uploader. For the only one, begin the deletion instead.
+    Release {
+        /// The uploader.
+        user: UserId,
+        /// Expiry date of an upload at this moment. After a restore, the record can have an earlier
+        /// date than the file.
+        until: Timestamp,
+    },
+    /// Finish the deletion with this `deleted_upto`: no node has a copy.
+    Deleted(Timestamp),
+}
