@@ -58,15 +58,18 @@ enum UserCommand {
         /// Name of the user.
         user: String,
     },
-    /// Set a new password, and log the user out on all devices.
+    /// Set a new password, remove the passkeys, and log the user out on all devices.
     ///
-    /// Passkeys and invitations stay valid. For a stolen account, use `rookery invite --reset`.
+    /// The user's invitations stay valid. A link of `rookery invite --reset` ends them, too.
     #[command(after_help = "Example: rookery user password alice --generate")]
     Password {
         /// Name of the user.
         user: String,
         #[command(flatten)]
         password: PasswordOptions,
+        /// Leave the passkeys valid. Not for a stolen account.
+        #[arg(long)]
+        keep_passkeys: bool,
     },
     /// Lock an account: log the user out everywhere and refuse new logins.
     ///
@@ -137,10 +140,13 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
             let shown = client.call(Method::GET, &path_of(&user)?, None).await?;
             if json { say(shown) } else { describe(&parse(shown)?) }
         }
-        UserCommand::Password { user, password } => {
+        UserCommand::Password { user, password, keep_passkeys } => {
             let path = format!("{}/password", path_of(&user)?);
             let NewPassword { password, is_generated } = password.read(&user)?;
-            client.call(Method::PUT, &path, Some(json!({"password": password}))).await?;
+            let body = json!({"password": password, "keep_passkeys": keep_passkeys});
+            client.call(Method::PUT, &path, Some(body)).await?;
+            let passkeys = if keep_passkeys { "stay valid" } else { "are removed" };
+            eprintln!("any passkeys of {user} {passkeys}");
             report(json, &user, "has a new password", is_generated.then_some(&password));
         }
         UserCommand::Lock { user } => change(client, &user, "lock", "locked", json).await?,

@@ -8,7 +8,7 @@ use actors::directory::{Change, MailAddress, Search, Searcher, Words};
 use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
 use actors::message::access::Revocation;
-use actors::message::sign_in::PASSKEY_MARK;
+use actors::message::sign_in::{Call, PASSKEY_MARK};
 use actors::packet::{Answer, Question};
 use axum::body::Body;
 use axum::extract::{Path, Query, State};
@@ -21,7 +21,9 @@ use serde_json::value::RawValue;
 
 use super::people::of_user;
 use super::problem::{Code, Problem};
-use super::{Rest, account_data, accounts, directory, explain, input, invitations, offboarding};
+use super::{
+    Rest, account_data, accounts, directory, explain, input, invitations, offboarding, sign_in,
+};
 use crate::audit;
 use crate::auth::is_mark;
 
@@ -119,6 +121,8 @@ struct NewAccount<'a> {
 /// New password of a user.
 #[derive(Deserialize)]
 struct NewPassword<'a> {
+    #[serde(borrow)]
+    keep_passkeys: Option<&'a RawValue>,
     #[serde(borrow)]
     password: Option<&'a RawValue>,
 }
@@ -259,7 +263,8 @@ async fn password(
     rest.takes_passwords()?;
     let user = named(&user)?;
     let (bytes, _permit) = rest.body(request).await?;
-    let NewPassword { password } = input::object(&bytes)?;
+    let NewPassword { password, keep_passkeys } = input::object(&bytes)?;
+    let keeps_passkeys = input::optional_flag("keep_passkeys", keep_passkeys)? == Some(true);
     let password = accounts::new_password(password)?;
     let old = accounts::stored_password(&rest, &user).await;
     let old = old.map_err(|refusal| of_user(refusal, &user))?.unwrap_or_default();
@@ -270,6 +275,13 @@ async fn password(
     let new = rest.passwords.hash(password).await?;
     let revocation = Some(Revocation::All { except: None });
     rest.backend.ask(&user, Question::Password { old, new, revocation }, rest.timeout).await?;
+    if !keeps_passkeys {
+        match sign_in::change(&rest, &user, Call::RemoveAllPasskeys).await {
+            // Older levels have no passkeys.
+            Ok(()) | Err(Refusal::Upgrading) => {}
+            Err(refusal) => return Err(refusal.into()),
+        }
+    }
     rest.access.forget(&user);
     Ok(StatusCode::NO_CONTENT)
 }

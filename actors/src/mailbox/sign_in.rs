@@ -114,6 +114,12 @@ impl Mailbox {
                 }
                 self.sign_in.passkeys.remove(&id);
             }
+            Call::RemoveAllPasskeys => {
+                if !self.sign_in.passkeys.all().is_empty() {
+                    self.sign_in.passkeys.replace_all(None);
+                    self.revoke(Revocation::All { except: None }, now, effects);
+                }
+            }
             Call::SetResetLink(link) => {
                 // A late repetition must not make a used link valid again.
                 if self.sign_in.reset.map(|old| old.hash) != link.map(|new| new.hash) {
@@ -148,7 +154,7 @@ impl Mailbox {
             Call::Invitation(_) if self.access.is_locked() => Err(Refused::UnknownLink.into()),
             Call::Invitation(_) => Ok(()),
             _ if is_of_issuer => Err(Refused::UserOfIssuer.into()),
-            Call::SetResetLink(_) => Ok(()),
+            Call::SetResetLink(_) | Call::RemoveAllPasskeys => Ok(()),
             _ if self.access.is_locked() => Err(Refusal::Locked),
             _ => Ok(()),
         }

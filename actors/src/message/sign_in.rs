@@ -126,6 +126,8 @@ pub enum Call {
         /// Whether the cluster accepts passwords.
         takes_passwords: bool,
     },
+    /// For operators: remove all passkeys, and revoke the tokens that they may have given.
+    RemoveAllPasskeys,
     /// Replace the reset link, or end it.
     SetResetLink(Option<ResetLink>),
     /// Use the reset link: replace the password and all passkeys.

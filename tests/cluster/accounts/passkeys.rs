@@ -130,7 +130,12 @@ async fn an_account_with_only_passkeys_can_do_everything_but_lock_itself_out() {
     let late = proof(&guest, &newest).await;
     server.restart(Duration::from_secs(601), "").await;
     refused(log_in(&guest, late).await, "403 passkey expired");
+    server.run(&["user", "password", "ann", "--generate", "--keep-passkeys"]);
     ok(log_in(&guest, proof(&guest, &newest).await).await);
+    server.run(&["user", "lock", "ann"]);
+    assert!(server.run(&["user", "password", "ann", "--generate"]).contains("are removed"));
+    server.run(&["user", "unlock", "ann"]);
+    refused(log_in(&guest, proof(&guest, &newest).await).await, "403 passkey unknown");
 }
 
 #[tokio::test]
