@@ -58,7 +58,7 @@
 //! - The cluster map can change.
 //! - Batches, shard heads and mailbox heads begin with their level.
 //!
-//! **Level 3** gives each device a long-lived key package.
+//! **Level 3** gives each device a long-lived key package, and each account a share of the others.
 //! Each shard stores a [directory](crate::directory) of its accounts.
 //! Mailboxes count the storage of accounts and the room of strangers (`mailbox/shares/mod.rs`).
 //! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).

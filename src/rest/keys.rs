@@ -2,11 +2,13 @@
 //!
 //! The node stores them and gives them out. Clients verify everything that they get.
 
+mod chain_check;
+
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
-use actors::message::keys::{Call, ChainEntry, PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
+use actors::message::keys::{Call, PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::body::Body;
@@ -21,7 +23,7 @@ use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Authenticated, Caller};
-use super::problem::Problem;
+use super::problem::{Code, Problem};
 use super::{Rest, input};
 use crate::protocol::schemas::{Device, User};
 
@@ -126,26 +128,22 @@ pub(super) async fn chain(
     Path(user): Path<String>,
     Caller(_, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let owner = UserId::of_keys(&input::name("user", UserId::parse(&user))?);
-    let entries = match rest.backend.ask(&owner, Question::DeviceChain, rest.timeout).await {
-        Ok(Answer::DeviceChain(entries)) => entries,
-        Ok(_) | Err(Refusal::NotFound | Refusal::Gone) => Vec::new(),
-        Err(refusal) => return Err(refusal.into()),
-    };
+    let entries = entries_of(&rest, &input::name("user", UserId::parse(&user))?).await?;
     Ok(Json(DeviceChainResponse { entries }).into_response())
 }
 
 /// Appends an entry to the caller's device chain.
 ///
 /// The entry adds or removes a device. Fails with 409 `conflict` if another device has changed the
-/// chain: load it, and create the entry again.
+/// chain: load it, and create the entry again. Fails with 400 `bad_request` if a signature is
+/// missing or wrong.
 #[utoipa::path(
     post,
     path = "/v1/devices",
     operation_id = "append_to_device_chain",
     tag = "keys",
     request_body(content = AppendToChainRequest, example = json!({
-        "entry": "rookery device 1\nuser alice\nn 1\nbefore 0000000000000000000000000000000000000000000000000000000000000000\nadd phone ed25519:fA0e…\nsign phone Kc9x…\n",
+        "entry": "rookery device 1\nuser alice\nn 1\nbefore 0000000000000000000000000000000000000000000000000000000000000000\nadd phone ed25519:b5D6FFC9zIkjpyajc+UZrmwfgukNz5d8/lYgefj7fAQ=\nsign phone F65/pm2MD0NLhpFtodwFHJ2SdnSLbZHsjy3QC07olcun43FcHvQznuZe10RULJyRL4Bo/kHqfTYB0KIUbVoTDA==\n",
     })),
     responses((status = 204, description = "The entry is stored.")),
     extensions(("x-codes" = json!(["conflict", "too_large"]))),
@@ -157,33 +155,43 @@ pub(super) async fn append(
 ) -> Result<Response, Problem> {
     let (bytes, _permit) = rest.body(request).await?;
     let entry = input::text("entry", input::object::<AppendToChainRequest<'_>>(&bytes)?.entry)?;
-    ChainEntry::parse(&user, &entry).map_err(|bad| Problem::field("entry", bad.0))?;
-    change(&rest, &user, Call::Append(entry.into())).await
+    rest.rate_limits.chain_entry(&user)?;
+    match chain_check::check(&user, &entries_of(&rest, &user).await?, &entry) {
+        Ok(()) => change(&rest, &user, Call::Append(entry.into())).await,
+        Err(chain_check::Refused::Moved) => Err(Refusal::ChainMoved.into()),
+        Err(chain_check::Refused::Invalid(must)) => Err(Problem::field("entry", must)),
+    }
 }
 
 /// Replaces the key packages of one of the caller's devices.
 ///
 /// Others need a package to send the device its first encrypted message. They get only packages of
-/// devices in the device chain.
+/// devices in the device chain. Fails with 403 `forbidden` if the access token names another device.
 #[utoipa::path(
     put,
     path = "/v1/devices/{device}/keys",
     operation_id = "replace_keys",
     tag = "keys",
-    params(("device" = Device, Path, description = "Name of the device.", example = "phone")),
+    params(("device" = Device, Path, description = "Name of the device.", example = "laptop")),
     request_body(content = ReplaceKeysRequest, example = json!({
         "single": ["AAEAAQ==", "AAEAAg=="],
         "last": "AAEAAw==",
     })),
     responses((status = 204, description = "The packages are stored.")),
+    extensions(("x-codes" = json!(["forbidden"]))),
 )]
 pub(super) async fn replace(
     State(rest): State<Arc<Rest>>,
     Path(device): Path<String>,
-    Authenticated(user): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
+    let caller = rest.caller(request.headers()).await?;
     let device = input::name("device", DeviceId::parse(&device))?;
+    if caller.grant.device.as_ref().is_some_and(|own| *own != device) {
+        let detail = "the token belongs to another device; each device uploads its own keys";
+        return Err(Problem::new(Code::Forbidden, detail).of("device"));
+    }
+    rest.rate_limits.key_upload(&caller.user)?;
     let (bytes, _permit) = rest.body(request).await?;
     let ReplaceKeysRequest { single, last, long } = input::object(&bytes)?;
     let single = packages_in(single)?;
@@ -192,7 +200,7 @@ pub(super) async fn replace(
         Some(long) => Call::ReplaceWithLong { device, single, last, long: package("long", &long)? },
         None => Call::Replace { device, single, last },
     };
-    change(&rest, &user, call).await
+    change(&rest, &caller.user, call).await
 }
 
 /// Returns how many key packages one of the caller's devices has left.
@@ -233,6 +241,9 @@ pub(super) async fn left(
 /// device has none left, its last package is given out repeatedly. If the user is the caller, the
 /// device of the access token is left out. A user without keys, or who does not exist, has no
 /// packages.
+///
+/// A caller who has had two packages of an upload leaves the last three to others, and gets the
+/// last package instead. A blocked caller always gets the last package.
 #[utoipa::path(
     post,
     path = "/v1/users/{user}/keys",
@@ -250,16 +261,13 @@ pub(super) async fn take(
     let caller = rest.caller(request.headers()).await?;
     let user = input::name("user", UserId::parse(&user))?;
     rest.rate_limits.keys(&caller.user)?;
-    // A block concerns messages between two users. Their common groups still need keys.
     let except = caller.grant.device.filter(|_| user == caller.user);
-    let (owner, call) =
-        (UserId::of_keys(&user), Call::Take { request: rand::rng().random(), except });
-    let packages = match rest.backend.ask(&owner, Question::Keys(call), rest.timeout).await {
+    let packages = match take_share(&rest, &user, caller.user, except).await {
         Ok(Answer::KeysWithLong(packages)) => packages,
         Ok(Answer::Keys(packages)) => {
             packages.into_iter().map(|(device, package)| (device, package, None)).collect()
         }
-        Ok(_) | Err(Refusal::NotFound) => Vec::new(),
+        Ok(_) | Err(Refusal::NotFound | Refusal::Gone) => Vec::new(),
         Err(refusal) => return Err(refusal.into()),
     };
     let key = |(device, package, long): (DeviceId, Package, Option<Package>)| DeviceKey {
@@ -269,6 +277,35 @@ pub(super) async fn take(
     };
     let (keys, server_time_ms) = (packages.into_iter().map(key).collect(), rest.backend.now().0);
     Ok(Json(TakeKeysResponse { keys, server_time_ms }).into_response())
+}
+
+/// Takes packages of `user` within the share of `caller`.
+async fn take_share(
+    rest: &Rest,
+    user: &UserId,
+    caller: UserId,
+    except: Option<DeviceId>,
+) -> Result<Answer, Refusal> {
+    // A blocked caller gets no refusal, because common groups still need keys.
+    let by = match rest.backend.ask(user, Question::Blocked, rest.timeout).await {
+        Ok(Answer::Blocked(users)) if users.contains(&caller) => None,
+        Ok(_) | Err(Refusal::NotFound) => Some(caller),
+        Err(refusal) => return Err(refusal),
+    };
+    let (owner, request) = (UserId::of_keys(user), rand::rng().random());
+    let ask = |call| rest.backend.ask(&owner, Question::Keys(call), rest.timeout);
+    match ask(Call::TakeShare { request, except: except.clone(), by }).await {
+        Err(Refusal::Upgrading) => ask(Call::Take { request, except }).await,
+        answer => answer,
+    }
+}
+
+async fn entries_of(rest: &Rest, user: &UserId) -> Result<Vec<Box<str>>, Refusal> {
+    match rest.backend.ask(&UserId::of_keys(user), Question::DeviceChain, rest.timeout).await {
+        Ok(Answer::DeviceChain(entries)) => Ok(entries),
+        Ok(_) | Err(Refusal::NotFound | Refusal::Gone) => Ok(Vec::new()),
+        Err(refusal) => Err(refusal),
+    }
 }
 
 async fn change(rest: &Rest, user: &UserId, call: Call) -> Result<Response, Problem> {

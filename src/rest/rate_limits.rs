@@ -38,6 +38,12 @@ const SEARCHES_EVERY: Duration = Duration::from_millis(200);
 const KEYS_AT_ONCE: u32 = 1_000;
 /// Time between two requests for key packages after the first `KEYS_AT_ONCE`.
 const KEYS_EVERY: Duration = Duration::from_millis(100);
+/// Uploads of key packages that a user can make at once. Each can have 136 KiB.
+const KEY_UPLOADS_AT_ONCE: u32 = 60;
+/// Chain entries that a user can append at once: a whole chain, after a restore.
+const CHAIN_ENTRIES_AT_ONCE: u32 = 300;
+/// Time between two further uploads of key packages, and between two further chain entries.
+const KEY_CHANGES_EVERY: Duration = Duration::from_secs(1);
 
 /// Refused links and passkeys of an address in a minute. A party of 30 can open an expired link twice.
 const REFUSALS_PER_MINUTE: u32 = 60;
@@ -88,6 +94,8 @@ pub(super) struct RateLimits {
     searches: RateLimiter,
     settings: RateLimiter,
     keys: RateLimiter,
+    key_uploads: RateLimiter,
+    chain_entries: RateLimiter,
     requests: RateLimiter,
     requests_of_address: RateLimiter,
 }
@@ -167,6 +175,8 @@ impl RateLimits {
             searches: RateLimiter::new(SEARCHES_EVERY, SEARCHES_AT_ONCE),
             settings: RateLimiter::new(SETTINGS_EVERY, SETTINGS_AT_ONCE),
             keys: RateLimiter::new(KEYS_EVERY, KEYS_AT_ONCE),
+            key_uploads: RateLimiter::new(KEY_CHANGES_EVERY, KEY_UPLOADS_AT_ONCE),
+            chain_entries: RateLimiter::new(KEY_CHANGES_EVERY, CHAIN_ENTRIES_AT_ONCE),
             requests: per_second(limits.http_requests_per_second),
             requests_of_address: per_second(limits.http_requests_per_address_per_second),
         }
@@ -311,6 +321,18 @@ impl RateLimits {
     pub(super) fn keys(&self, user: &UserId) -> Result<(), Problem> {
         let slowed = |wait| limited("too many requests for keys; try again later", wait);
         self.keys.take(user, clock::wall()).map_err(slowed)
+    }
+
+    /// Counts an upload of key packages.
+    pub(super) fn key_upload(&self, user: &UserId) -> Result<(), Problem> {
+        let slowed = |wait| limited("too many uploads of keys; try again later", wait);
+        self.key_uploads.take(user, clock::wall()).map_err(slowed)
+    }
+
+    /// Counts an entry for the device chain.
+    pub(super) fn chain_entry(&self, user: &UserId) -> Result<(), Problem> {
+        let slowed = |wait| limited("too many changes of devices; try again later", wait);
+        self.chain_entries.take(user, clock::wall()).map_err(slowed)
     }
 
     /// Counts a message that a user sends.

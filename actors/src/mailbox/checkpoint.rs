@@ -290,7 +290,7 @@ fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let attachments = mailbox.devices.attachments();
     let needs_attachments = !attachments.is_empty() || !mailbox.uploaders.is_unused();
     let needs_sign_in = needs_attachments || !mailbox.sign_in.is_unused();
-    let needs_long = needs_sign_in || !keys.long.is_empty();
+    let needs_long = needs_sign_in || !keys.extras.is_empty();
     let needs_keys = needs_long || !keys.is_unused();
     if needs_keys || !mailbox.subscriptions.is_empty() {
         codec::append(bytes, &mailbox.subscriptions);
@@ -299,7 +299,7 @@ fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
         codec::append(bytes, keys);
     }
     if needs_long {
-        codec::append(bytes, &keys.long);
+        codec::append(bytes, &keys.extras);
     }
     if needs_sign_in {
         codec::append(bytes, &*mailbox.sign_in);
@@ -417,8 +417,8 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     if !mailbox.keys().is_unused() {
         codec::append(&mut bytes, mailbox.keys());
     }
-    if !mailbox.keys().long.is_empty() {
-        codec::append(&mut bytes, &mailbox.keys().long);
+    if !mailbox.keys().extras.is_empty() {
+        codec::append(&mut bytes, &mailbox.keys().extras);
     }
     if !mailbox.sign_in.is_unused() {
         codec::append(&mut bytes, &*mailbox.sign_in);

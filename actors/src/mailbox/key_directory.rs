@@ -17,6 +17,11 @@ use crate::message::keys::{Call, ChainEntry, ENTRIES_MAX, Package, Packages};
 
 /// Number of requests whose packages are kept, in case they are repeated.
 const TAKEN_MAX: usize = 16;
+/// Single-use packages of an upload that each account can take, as long as some are left.
+const SHARE: usize = 2;
+/// Single-use packages that an account beyond its share leaves to others. Clients upload new ones
+/// at this number, so a device with a single contact does, too.
+const RESERVE: usize = 3;
 
 /// Device chain and key packages of a user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,10 +30,19 @@ pub struct KeyDirectory {
     packages: BTreeMap<DeviceId, PackageStock>,
     /// Packages of the last requests, by their random number.
     taken: VecDeque<(u128, Packages)>,
-    /// Long-lived package of each device that has one. Since level 3. A checkpoint has them in a
-    /// part of their own.
+    /// Further data of the devices in `packages`. Since level 3. A checkpoint has them in a part of
+    /// their own.
     #[serde(skip)]
-    pub(super) long: BTreeMap<DeviceId, Package>,
+    pub(super) extras: BTreeMap<DeviceId, StockExtras>,
+}
+
+/// Data of level 3 about the last upload of a device.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StockExtras {
+    /// Long-lived package.
+    long: Option<Package>,
+    /// Hash of the account's name for each single-use package that was taken.
+    takers: Vec<u64>,
 }
 
 /// Packages of a device that nobody has taken.
@@ -45,7 +59,7 @@ impl Empty for KeyDirectory {
         chain: Vec::new(),
         packages: BTreeMap::new(),
         taken: VecDeque::new(),
-        long: BTreeMap::new(),
+        extras: BTreeMap::new(),
     };
 
     fn is_unused(&self) -> bool {
@@ -69,13 +83,21 @@ impl KeyDirectory {
     /// Returns the long-lived package of a device.
     #[must_use]
     pub fn long(&self, device: &DeviceId) -> Option<&Package> {
-        self.long.get(device)
+        self.extras.get(device)?.long.as_ref()
     }
 
     /// Returns the packages that a request has taken, unless it was long ago.
     #[must_use]
     pub fn taken(&self, request: u128) -> Option<&Packages> {
         self.taken.iter().find(|(known, _)| *known == request).map(|(_, packages)| packages)
+    }
+
+    /// Returns the last-resort package of each device in the chain.
+    #[must_use]
+    pub fn reusable(&self, user: &UserId, except: Option<&DeviceId>) -> Packages {
+        let devices = self.devices(user).into_iter().filter(|device| Some(device) != except);
+        let last = |device| self.packages.get(&device).map(|stock| (device, stock.last.clone()));
+        devices.filter_map(last).collect()
     }
 
     /// Removes the single-use packages. After the loss of newer changes, some may have been used.
@@ -103,11 +125,11 @@ impl KeyDirectory {
             Call::Append(entry) => result = self.append(user, entry),
             Call::Replace { device, single, last } => {
                 // The device deletes the private keys of all packages that it has replaced.
-                self.long.remove(&device);
+                self.extras.entry(device.clone()).and_modify(|extras| extras.long = None);
                 self.replace(user, device, single, last);
             }
             Call::ReplaceWithLong { device, single, last, long } => {
-                self.long.insert(device.clone(), long);
+                self.extras.entry(device.clone()).or_default().long = Some(long);
                 self.replace(user, device, single, last);
             }
             Call::Take { request, except } => {
@@ -115,8 +137,13 @@ impl KeyDirectory {
                     self.take(user, request, except.as_ref());
                 }
             }
+            Call::TakeShare { request, except, by } => {
+                if let (Some(by), None) = (by, self.taken(request)) {
+                    self.take_share(user, request, except.as_ref(), &by);
+                }
+            }
         }
-        self.long.retain(|device, _| self.packages.contains_key(device));
+        self.extras.retain(|device, _| self.packages.contains_key(device));
         result
     }
 
@@ -132,6 +159,7 @@ impl KeyDirectory {
             let devices = self.devices(user);
             self.packages.retain(|device, _| devices.contains(device));
         }
+        self.extras.entry(device.clone()).and_modify(|extras| extras.takers.clear());
         self.packages.insert(device, PackageStock { upload, single: single.into(), last });
     }
 
@@ -174,6 +202,38 @@ impl KeyDirectory {
                 packages.push((device, package.unwrap_or_else(|| available.last.clone())));
             }
         }
+        self.keep_taken(request, packages);
+    }
+
+    fn take_share(&mut self, user: &UserId, request: u128, except: Option<&DeviceId>, by: &UserId) {
+        let mut packages = self.reusable(user, except);
+        let mut has_single = false;
+        for (device, package) in &mut packages {
+            if let Some(single) = self.take_single(device, by) {
+                (*package, has_single) = (single, true);
+            }
+        }
+        // A flood of requests must not displace the answers for other accounts.
+        if has_single {
+            self.keep_taken(request, packages);
+        }
+    }
+
+    /// Takes a single-use package, unless the rest is reserved for other accounts.
+    fn take_single(&mut self, device: &DeviceId, by: &UserId) -> Option<Package> {
+        let single = &mut self.packages.get_mut(device)?.single;
+        let takers = &mut self.extras.entry(device.clone()).or_default().takers;
+        let taker = xxhash_rust::xxh3::xxh3_64(by.as_str().as_bytes());
+        let had = takers.iter().filter(|earlier| **earlier == taker).count();
+        if had >= SHARE && single.len() <= RESERVE {
+            return None;
+        }
+        let package = single.pop_front()?;
+        takers.push(taker);
+        Some(package)
+    }
+
+    fn keep_taken(&mut self, request: u128, packages: Packages) {
         if self.taken.len() >= TAKEN_MAX {
             self.taken.pop_front();
         }
@@ -189,8 +249,10 @@ impl KeyDirectory {
             available.flat_map(|available| available.single.iter().chain([&available.last]));
         let taken =
             self.taken.iter().flat_map(|(_, packages)| packages).map(|(_, package)| package);
-        let packages = available.chain(taken).chain(self.long.values());
-        chain.chain(packages.map(|package| FIXED + package.len())).sum()
+        let long = self.extras.values().filter_map(|extras| extras.long.as_ref());
+        let takers = self.extras.values().map(|extras| size_of_val(extras.takers.as_slice()));
+        let packages = available.chain(taken).chain(long);
+        chain.chain(takers).chain(packages.map(|package| FIXED + package.len())).sum()
     }
 }
 
@@ -220,6 +282,8 @@ impl Mailbox {
 
 #[cfg(test)]
 mod tests {
+    use std::ops::Range;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -264,6 +328,31 @@ mod tests {
         let text = |package: &Package| String::from_utf8(package.to_vec()).unwrap();
         let taken = mailbox.keys().taken(request).unwrap().iter();
         taken.map(|(device, package)| (device.to_string(), text(package))).collect()
+    }
+
+    /// Returns the number of single-use packages that the phone has after these requests.
+    fn take_shares(mailbox: &mut Mailbox, requests: Range<u128>, by: Option<&str>) -> usize {
+        for request in requests {
+            let by = by.map(|name| UserId::parse(name).unwrap());
+            mailbox.change_keys(Call::TakeShare { request, except: None, by }).unwrap();
+        }
+        mailbox.keys().left(&device("phone")).unwrap()
+    }
+
+    #[test]
+    fn an_account_leaves_packages_of_each_upload_to_others() {
+        let (mut mailbox, _) = directory(&["phone"]);
+        let upload = replace("phone", &["a", "b", "c", "d", "e", "f", "g", "h"]);
+        mailbox.change_keys(upload.clone()).unwrap();
+        assert_eq!(take_shares(&mut mailbox, 100..200, None), 8, "a blocked account");
+        assert_eq!(take_shares(&mut mailbox, 0..1, Some("ann")), 7);
+        assert_eq!(take_shares(&mut mailbox, 200..300, Some("eve")), RESERVE);
+        assert_eq!(take_shares(&mut mailbox, 0..1, Some("ann")), RESERVE, "a repeated request");
+        mailbox.change_keys(upload).unwrap();
+        assert_eq!(take_shares(&mut mailbox, 300..400, Some("eve")), RESERVE, "a repeated upload");
+        assert_eq!(take_shares(&mut mailbox, 1..2, Some("ann")), RESERVE - 1);
+        mailbox.change_keys(replace("phone", &["x", "y", "z"])).unwrap();
+        assert_eq!(take_shares(&mut mailbox, 400..500, Some("eve")), 3 - SHARE);
     }
 
     #[test]
@@ -320,7 +409,7 @@ mod tests {
         mailbox.change_keys(replace("phone", &["b"])).unwrap();
         let removal = entry("bob", 3, Some(&newest), "remove laptop");
         mailbox.change_keys(Call::Append(removal)).unwrap();
-        assert_eq!(mailbox.keys().long, BTreeMap::new());
+        assert_eq!(["phone", "laptop"].map(|name| mailbox.keys().long(&device(name))), [None; 2]);
     }
 
     #[test]
@@ -329,6 +418,7 @@ mod tests {
         mailbox.change_keys(replace_with_long("laptop")).unwrap();
         mailbox.change_keys(replace("phone", &["a", "b"])).unwrap();
         take(&mut mailbox, 1, None);
+        take_shares(&mut mailbox, 2..3, Some("ann"));
         let changes = checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), NEWEST);
         let head: Vec<_> = changes.puts.into_iter().map(|(_, value)| value).collect();
         let (restored, _) = Loader::new(mailbox.owner.clone(), &head).unwrap().finish(&[]).unwrap();

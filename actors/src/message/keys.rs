@@ -1,7 +1,7 @@
 //! Keys: device chains and key packages, with which clients encrypt messages end to end.
 //!
-//! Nodes store both as they are, and cannot read any message with them. They check only that the
-//! entries of a chain follow each other. Clients check the signatures.
+//! Nodes store both as they are, and cannot read any message with them. Replicas check only that
+//! the entries of a chain follow each other. The HTTP API and the clients check the signatures.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
@@ -60,6 +60,15 @@ pub enum Call {
         /// Package that is given out beside each other one, in case that one has expired.
         long: Package,
     },
+    /// Like `Take`, but leaves single-use packages to other accounts. Since level 3.
+    TakeShare {
+        /// Random number. A repeated request uses up no further packages.
+        request: u128,
+        /// Device whose package is not needed, because it is the one that asks.
+        except: Option<DeviceId>,
+        /// Account whose share counts. `None` for a blocked one, which has no share.
+        by: Option<UserId>,
+    },
 }
 
 impl Call {
@@ -69,6 +78,7 @@ impl Call {
         match self {
             Self::Append(_) | Self::Replace { .. } | Self::Take { .. } => 2,
             Self::ReplaceWithLong { .. } => LONG_LEVEL,
+            Self::TakeShare { .. } => 3,
         }
     }
 
@@ -82,7 +92,7 @@ impl Call {
             Self::ReplaceWithLong { single, last, long, .. } => {
                 sum(single) + last.len() + long.len()
             }
-            Self::Take { .. } => 0,
+            Self::Take { .. } | Self::TakeShare { .. } => 0,
         }
     }
 }

@@ -148,6 +148,7 @@ fn key_changes(level: u8) -> Vec<Change> {
         keys::Call::Replace { device: device.clone(), single: single.clone(), last: last.clone() },
         keys::Call::Take { request: 7, except: None },
         keys::Call::ReplaceWithLong { device, single, last, long: package("long") },
+        keys::Call::TakeShare { request: 8, except: None, by: UserId::parse("bob").ok() },
     ];
     let known = calls.into_iter().filter(|call| call.level() <= level);
     known.map(|call| Change::Keys { call, epoch: Epoch::new(BEGIN, 6) }).collect()

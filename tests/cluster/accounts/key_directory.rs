@@ -1,8 +1,12 @@
 //! Key directory: the directory of device chains and key packages for end-to-end encryption.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use futures_util::future::join_all;
 use hyper::Method;
 use serde_json::{Value, json};
@@ -11,8 +15,24 @@ use testkit::cluster::{Cluster, User};
 
 use crate::program_under_test::{ROOKERY, shared};
 
-/// Returns an entry of a device chain. Nodes do not check the signature.
-fn entry(user: &User, n: u64, previous: Option<&str>, change: &str) -> String {
+/// Returns the keys of a device, which depend only on its name.
+fn key_pair(device: &str) -> Ed25519KeyPair {
+    Ed25519KeyPair::from_seed_unchecked(digest(&SHA256, device.as_bytes()).as_ref()).unwrap()
+}
+
+/// Returns the line that adds a device.
+fn add(device: &str) -> String {
+    format!("add {device} ed25519:{}", STANDARD.encode(key_pair(device).public_key()))
+}
+
+/// Returns an entry of a device chain, with the signatures of the devices in `by`.
+fn entry(
+    user: &User,
+    n: impl Display,
+    previous: Option<&str>,
+    change: &str,
+    by: &[&str],
+) -> String {
     let before = previous.map_or_else(
         || "0".repeat(64),
         |previous| {
@@ -21,7 +41,11 @@ fn entry(user: &User, n: u64, previous: Option<&str>, change: &str) -> String {
         },
     );
     let name = &user.name;
-    format!("rookery device 1\nuser {name}\nn {n}\nbefore {before}\n{change}\nsign phone AAAA\n")
+    let signed = format!("rookery device 1\nuser {name}\nn {n}\nbefore {before}\n{change}\n");
+    by.iter().fold(signed.clone(), |text, device| {
+        let signature = STANDARD.encode(key_pair(device).sign(signed.as_bytes()));
+        format!("{text}sign {device} {signature}\n")
+    })
 }
 
 pub(crate) async fn call(
@@ -37,7 +61,7 @@ pub(crate) async fn call(
 
 /// Adds the device `phone` and stores its packages.
 pub(crate) async fn publish(url: &str, user: &User, single: &[&str]) {
-    let first = entry(user, 1, None, "add phone ed25519:AAAA");
+    let first = entry(user, 1, None, &add("phone"), &["phone"]);
     let added = call(url, Method::POST, "/v1/devices", user, Some(json!({"entry": first}))).await;
     assert_eq!(added.status, 204, "{}", added.text);
     let keys = json!({"single": single, "last": "TEFTVA=="});
@@ -66,17 +90,67 @@ async fn a_device_chain_grows_in_one_order() {
     let chain = async |node| call(&cluster.url(node), Method::GET, &path, &bob, None).await.body;
     assert_eq!(chain("b").await, json!({"entries": []}));
 
-    let first = entry(&ann, 1, None, "add phone ed25519:AAAA");
+    let first = entry(&ann, 1, None, &add("phone"), &["phone"]);
     for _retry in 0..2 {
         assert_eq!(append(&first).await, (204, String::new()));
     }
-    let rival = entry(&ann, 1, None, "add tablet ed25519:AAAA");
+    let rival = entry(&ann, 1, None, &add("tablet"), &["tablet"]);
     assert_eq!(append(&rival).await, (409, "conflict".to_owned()));
-    let second = entry(&ann, 2, Some(&first), "add laptop ed25519:AAAA");
+    let second = entry(&ann, 2, Some(&first), &add("laptop"), &["laptop", "phone"]);
     assert_eq!(append(&second).await.0, 204);
     assert_eq!(chain("c").await, json!({"entries": [first, second]}));
-    assert_eq!(append(&entry(&bob, 3, Some(&second), "remove phone")).await.0, 400);
+    assert_eq!(append(&entry(&bob, 3, Some(&second), "remove phone", &["phone"])).await.0, 400);
     assert_eq!(append("remove phone").await, (400, "bad_request".to_owned()));
+}
+
+#[tokio::test]
+async fn an_entry_that_clients_would_refuse_is_not_stored() {
+    let cluster = shared().await;
+    let (ann, url) = (cluster.user("ann").await, cluster.url("a"));
+    let append = async |entry: &str| {
+        call(&url, Method::POST, "/v1/devices", &ann, Some(json!({"entry": entry}))).await
+    };
+    let first = entry(&ann, 1, None, &add("phone"), &["phone"]);
+    assert_eq!(append(&first).await.status, 204);
+    let next = |n: &str, change: &str, by: &[&str]| entry(&ann, n, Some(&first), change, by);
+    let (tv, old_key) = (add("tv"), add("phone").replace("add phone", "add tv"));
+    for bad in [
+        next("2", &tv, &["tv"]),
+        next("2", &tv, &["tv", "tv"]),
+        next("2", &tv, &["phone", "tv"]),
+        next("2", &tv, &["tv", "spy"]).replace("sign spy", "sign phone"),
+        next("2", &tv, &["spy", "phone"]).replace("sign spy", "sign tv"),
+        next("2", &tv, &["tv", "phone", "phone"]),
+        next("2", &tv, &["tv", "phone"]) + "\n",
+        next("02", &tv, &["tv", "phone"]),
+        next("2", "add tv ed25519:AAAA", &["tv", "phone"]),
+        next("2", &old_key, &["phone", "phone"]).replacen("sign phone", "sign tv", 1),
+        next("2", &add("phone"), &["phone", "phone"]),
+        next("2", "remove tv", &["phone"]),
+        next("2", "remove phone", &["spy"]),
+        next("1", "remove phone", &["phone"]),
+        next("1", &tv, &["spy"]).replace("sign spy", "sign tv"),
+    ] {
+        let refused = append(&bad).await;
+        assert_eq!((refused.status, &refused.body["field"]), (400, &json!("entry")), "{bad}");
+    }
+    assert_eq!(append(&next("1", &tv, &["tv"])).await.status, 204, "a new chain");
+}
+
+#[tokio::test]
+async fn the_token_of_a_device_writes_only_its_own_packages() {
+    let cluster = shared().await;
+    let (ann, url) = (cluster.user("ann").await, cluster.url("a"));
+    publish(&url, &ann, &["b25l"]).await;
+    let login = json!({"user": ann.name, "password": web::PASSWORD, "device": "tv"});
+    let login = web::call(Method::POST, &format!("{url}/v1/login"), None, Some(&login)).await;
+    let token = login.unwrap().body["token"].as_str().unwrap().to_owned();
+    let tv = User { name: ann.name.clone(), token };
+    let (phone, keys) = ("/v1/devices/phone/keys", json!({"single": [], "last": "dHY="}));
+    let refused = call(&url, Method::PUT, phone, &tv, Some(keys.clone())).await;
+    assert_eq!((refused.status, &refused.body["code"]), (403, &json!("forbidden")));
+    assert_eq!(call(&url, Method::GET, phone, &ann, None).await.body["single"], 1);
+    assert_eq!(call(&url, Method::PUT, "/v1/devices/tv/keys", &tv, Some(keys)).await.status, 204);
 }
 
 #[tokio::test]

@@ -79,7 +79,7 @@ impl OptionalParts {
         }
         let subscriptions = take_optional(&mut bytes)?;
         let mut keys: KeyDirectory = take_optional(&mut bytes)?;
-        keys.long = take_optional(&mut bytes)?;
+        keys.extras = take_optional(&mut bytes)?;
         let sign_in = take_optional(&mut bytes)?;
         let attachments = take_optional(&mut bytes)?;
         let uploaders =

@@ -4,6 +4,7 @@ use super::pending_replies::PendingReply;
 use super::questions::MailboxQuestion;
 use crate::ids::UserId;
 use crate::mailbox::change::Change;
+use crate::mailbox::key_directory::KeyDirectory;
 use crate::message::people::Call;
 use crate::message::{Refusal, keys, uploaders};
 use crate::packet::{Answer, Question, Requester};
@@ -19,6 +20,9 @@ pub(super) fn reply_to(user: &UserId, requester: Requester, change: &Change) -> 
             Question::KeysTaken(*request)
         }
         Change::Uploaders { file, .. } => Question::Uploaders(uploaders::Request::File(*file)),
+        Change::Keys { call: call @ keys::Call::TakeShare { .. }, .. } => {
+            Question::Keys(call.clone())
+        }
         _ => return PendingReply::Confirmation(requester),
     };
     PendingReply::Account(Box::new(MailboxQuestion { user: user.clone(), requester, question }))
@@ -50,12 +54,21 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
             if !knows_long {
                 return Ok(Answer::Keys(taken));
             }
-            let with_long = taken.into_iter().map(|(device, package)| {
-                let long = directory.long(&device).cloned();
-                (device, package, long)
-            });
-            Answer::KeysWithLong(with_long.collect())
+            with_long(directory, taken)
+        }
+        Question::Keys(keys::Call::TakeShare { request, except, .. }) => {
+            let owner = user.user_of_keys().ok_or(Refusal::NotFound)?;
+            let reusable = || directory.reusable(&owner, except.as_ref());
+            with_long(directory, directory.taken(*request).cloned().unwrap_or_else(reusable))
         }
         _ => Answer::Done,
     })
+}
+
+fn with_long(directory: &KeyDirectory, taken: keys::Packages) -> Answer {
+    let with_long = taken.into_iter().map(|(device, package)| {
+        let long = directory.long(&device).cloned();
+        (device, package, long)
+    });
+    Answer::KeysWithLong(with_long.collect())
 }
