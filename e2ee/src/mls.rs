@@ -12,10 +12,10 @@ use data_encoding::{BASE64, HEXLOWER};
 use openmls::key_packages::errors::KeyPackageVerifyError;
 use openmls::prelude::tls_codec::{DeserializeBytes, Serialize as _};
 use openmls::prelude::{
-    BasicCredential, Ciphersuite, CredentialWithKey, GroupId, KeyPackage, KeyPackageIn, Lifetime,
-    Member, MlsGroup, MlsGroupJoinConfig, MlsMessageOut, OpenMlsProvider, OpenMlsRand,
-    ProcessedMessageContent, ProtocolVersion, RatchetTreeIn, Sender, SenderRatchetConfiguration,
-    StagedWelcome,
+    BasicCredential, Ciphersuite, CredentialType, CredentialWithKey, GroupId, KeyPackage,
+    KeyPackageIn, LeafNode, Lifetime, Member, MlsGroup, MlsGroupJoinConfig, MlsMessageOut,
+    OpenMlsCrypto, OpenMlsProvider, OpenMlsRand, ProcessedMessageContent, ProtocolVersion,
+    RatchetTreeIn, Sender, SenderRatchetConfiguration, StagedWelcome,
 };
 use openmls::treesync::errors::LifetimeError;
 use openmls_rust_crypto::OpenMlsRustCrypto;
@@ -34,8 +34,10 @@ pub(crate) const CLOCK_TOLERANCE: Duration = Duration::from_secs(60 * 60);
 const LONG_LIFETIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 /// Longest remaining lifetime that is accepted.
 const REMAINING_MAX: Duration = Duration::from_secs(430 * 24 * 60 * 60);
-/// Maximum size of a key package, in bytes.
-const PACKAGE_MAX: usize = 4_096;
+/// Shortest remaining lifetime that is accepted. openmls checks it again for the new group.
+const REMAINING_MIN: Duration = Duration::from_secs(60 * 60);
+/// Maximum size of a key package, in bytes. Larger ones would inflate the invitation for everybody.
+const PACKAGE_MAX: usize = 1_024;
 /// Number of skipped messages of a device whose keys are kept.
 const SKIPPED_MAX: u32 = 1_000;
 /// Maximum number of messages of a device that can be missing in a row.
@@ -159,13 +161,22 @@ fn reference(bytes: &[u8]) -> String {
     HEXLOWER.encode(bytes)
 }
 
-/// Key package of another device, with a valid signature and lifetime.
+/// Key package of another device, which both MLS libraries accept in a group.
 #[derive(Debug, Clone)]
 pub(crate) struct ValidPackage {
     /// `USER/DEVICE`.
     pub(crate) name: String,
     pub(crate) key: PublicKey,
+    /// Keys that no other package of a group may have.
+    pub(crate) unique_keys: [UniqueKey; 3],
     package: KeyPackage,
+}
+
+/// Public key that MLS permits once in a group (RFC 9420, section 7.3).
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum UniqueKey {
+    Signature(Vec<u8>),
+    Encryption(Vec<u8>),
 }
 
 /// Reason why a key package cannot be used.
@@ -189,14 +200,42 @@ impl ValidPackage {
         let package = package.map_err(|error| unusable(&error, now.as_secs()))?;
         // Only the end of the lifetime limits the use of stolen keys.
         let end = Duration::from_secs(package.life_time().not_after());
-        if end <= now || end > now + REMAINING_MAX || package.ciphersuite() != SUITE {
+        if end <= now + REMAINING_MIN || end > now + REMAINING_MAX || package.ciphersuite() != SUITE
+        {
             return Err(Unusable::Invalid);
         }
-        let leaf = package.leaf_node();
+        let (leaf, init) = (package.leaf_node(), package.hpke_init_key());
+        // Only an encryption shows a key of another length or of a small order.
+        let trial = crypto.crypto().hpke_seal(SUITE.hpke_config(), init.as_slice(), &[], &[], &[]);
+        if trial.is_err() || !is_portable(leaf) {
+            return Err(Unusable::Invalid);
+        }
+        let encoded =
+            [init.tls_serialize_detached(), leaf.encryption_key().tls_serialize_detached()];
+        let [Ok(init_key), Ok(leaf_key)] = encoded else { return Err(Unusable::Invalid) };
+        if leaf_key.len() != init_key.len() {
+            return Err(Unusable::Invalid);
+        }
+        let unique_keys = [
+            UniqueKey::Signature(leaf.signature_key().as_slice().to_vec()),
+            UniqueKey::Encryption(init_key),
+            UniqueKey::Encryption(leaf_key),
+        ];
         let name = String::from_utf8(leaf.credential().serialized_content().to_vec());
         let key = PublicKey::from_bytes(leaf.signature_key().as_slice());
-        Ok(Self { name: name.map_err(|_| Unusable::Invalid)?, key, package })
+        Ok(Self { name: name.map_err(|_| Unusable::Invalid)?, key, unique_keys, package })
     }
+}
+
+/// Returns whether openmls and ts-mls both join a group with this leaf. ts-mls reads no unknown
+/// versions, and the two libraries accept different extensions.
+fn is_portable(leaf: &LeafNode) -> bool {
+    let capabilities = leaf.capabilities();
+    leaf.credential().credential_type() == CredentialType::Basic
+        && capabilities.credentials().contains(&CredentialType::Basic)
+        && capabilities.ciphersuites().contains(&SUITE.into())
+        && capabilities.versions() == [ProtocolVersion::Mls10]
+        && leaf.extensions().iter().next().is_none()
 }
 
 /// Finds the cause of a refusal by openmls, which reads the clock of the system and has no way around

@@ -3,6 +3,9 @@
 //! Each direction of a one-to-one conversation is a stream of its own, such as `ann>bob`. A group
 //! conversation is one stream.
 
+/// Last key generation. Any member can jump to it, so the numbers then begin again.
+pub(crate) const GENERATION_MAX: u64 = 999_999_999;
+
 /// Returns the stream of a message. `conv` is the conversation as this user names it.
 pub(crate) fn stream(conv: &str, from: &str, me: &str) -> String {
     match conv.strip_prefix("u:") {
@@ -23,7 +26,7 @@ impl<'a> GroupName<'a> {
     pub(crate) fn parse(id: &'a str) -> Option<Self> {
         let (rest, random) = id.rsplit_once('/')?;
         let (stream, number) = rest.rsplit_once('/')?;
-        let generation: u64 = number.parse().ok()?;
+        let generation: u64 = number.parse().ok().filter(|n| (1..=GENERATION_MAX).contains(n))?;
         let is_random =
             random.len() == 16 && random.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
         (is_random && generation.to_string() == number).then_some(Self { stream, generation })

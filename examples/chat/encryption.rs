@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::time::Duration;
 
 use anyhow::Context;
 use rookery_client::encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
@@ -12,6 +13,9 @@ use tokio::sync::mpsc;
 use super::conversation::Item;
 use super::deleted_messages::DELETED;
 use super::{Arguments, Chat, Moment, one_line};
+
+/// Longest time for which the result of a message waits for the report about its protection.
+const REPORT_WAIT: Duration = Duration::from_secs(1);
 
 /// News about keys.
 pub(super) enum News {
@@ -132,13 +136,42 @@ pub(super) fn post(client: &Client, encryption: Option<Encryption>, letter: Lett
 impl Chat {
     /// Finds out whether messages in the open conversation are encrypted.
     pub(super) fn check_protection(&self, moments: &mpsc::Sender<Moment>) {
-        let Some(encryption) = self.encryption.clone() else { return };
+        tokio::spawn(self.report_protection(moments));
+    }
+
+    /// Reports the protection of a group again after a message, whose encryption finds the members
+    /// with invalid key packages.
+    pub(super) fn with_report(
+        &self,
+        sent: SendFuture,
+        moments: &mpsc::Sender<Moment>,
+    ) -> SendFuture {
+        if !self.conversation.conv.starts_with("g:") {
+            return sent;
+        }
+        let report = self.report_protection(moments);
+        Box::pin(async move {
+            let accepted = sent.await;
+            // The check mark must not wait for a node that has just failed.
+            let _ = tokio::time::timeout(REPORT_WAIT, tokio::spawn(report)).await;
+            accepted
+        })
+    }
+
+    /// Returns a task that reports the protection of the open conversation.
+    fn report_protection(
+        &self,
+        moments: &mpsc::Sender<Moment>,
+    ) -> impl Future<Output = ()> + use<> {
         let (conv, moments) = (self.conversation.conv.clone(), moments.clone());
-        tokio::spawn(async move {
-            if let Ok(next) = encryption.next(&conv).await {
+        let encryption = self.encryption.clone();
+        async move {
+            if let Some(encryption) = encryption
+                && let Ok(next) = encryption.next(&conv).await
+            {
                 let _ = moments.send(Moment::Keys(News::Next(conv, next))).await;
             }
-        });
+        }
     }
 
     /// Handles news about keys. Returns the line to print in pipe mode.
@@ -208,7 +241,7 @@ impl Chat {
             Next::Encrypted => None,
             Next::EncryptedExcept(users) => {
                 let users = users.join(", ");
-                Some(conversation.note(format!("{users} cannot read new messages: no keys")))
+                Some(conversation.note(format!("{users} cannot read new messages: no valid keys")))
             }
             Next::Refused(_) if waits => None,
             Next::Unencrypted(reason) | Next::Refused(reason) => {

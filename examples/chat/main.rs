@@ -253,7 +253,7 @@ impl Chat {
             self.conversation.say(Item::Mine { body: body.to_owned(), fate: Fate::Waiting, at });
         self.conversation.unanswered += 1;
         self.check_protection(moments);
-        let moments = moments.clone();
+        let (accepted, moments) = (self.with_report(accepted, moments), moments.clone());
         tokio::spawn(async move {
             let _ = moments.send(Moment::Answered(conv, index, accepted.await)).await;
         });

@@ -23,6 +23,21 @@ const SIGNED =
   /^rookery device 1\nuser (\S+)\nn ([1-9]\d{0,2})\nbefore ([0-9a-f]{64})\n(add|remove) (\S+)(?: ed25519:(\S+))?\n/;
 const SIGNATURES = /^(?:sign \S+ \S+\n){1,2}$/;
 
+/** Prime of Ed25519, and the y coordinates of its eight points of small order. */
+const PRIME = 2n ** 255n - 19n;
+const ORDER_8 = 0x5fc536d880238b13933c6d305acdfd5f098eff289f4c345b027b2c28f95e826n;
+const SMALL_ORDER = [0n, 1n, PRIME - 1n, ORDER_8, PRIME - ORDER_8];
+
+/**
+ * Whether a key or a signature has a point of small order. Some browsers accept such a signature, and other clients do not.
+ *
+ * @param {Uint8Array} key @param {Uint8Array} signature
+ */
+export const isWeak = (key, signature) =>
+  [key, signature].some((bytes) =>
+    SMALL_ORDER.includes(BigInt.asUintN(255, numberOf(bytes.slice(0, 32).reverse())) % PRIME),
+  );
+
 /** Reads an entry, without a check of its signatures. @param {string} text @returns {Entry} */
 export function readEntry(text) {
   const [signed = "", user, n, before, verb, device, key = ""] = SIGNED.exec(text) ?? [];
@@ -42,6 +57,7 @@ export function readEntry(text) {
 
 /** @param {string} key @param {string} signature @param {string} text */
 async function isSigned(key, signature, text) {
+  if (isWeak(fromBase64(key), fromBase64(signature))) return false;
   const imported = await crypto.subtle.importKey("raw", fromBase64(key), "Ed25519", false, ["verify"]);
   return crypto.subtle.verify("Ed25519", imported, fromBase64(signature), utf8(text));
 }

@@ -3,6 +3,7 @@
 import { ClusterClock } from "./cluster-clock.js";
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
+import { SealError } from "./error.js";
 import { limiter } from "./concurrency-limit.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
@@ -176,7 +177,12 @@ export class Directory {
       throw error;
     }
     // A wrong chain changes nothing that is stored.
-    await this.#checkedOnce(user, chain);
+    try {
+      await this.#checkedOnce(user, chain);
+    } catch (cause) {
+      if (cause instanceof SealError) throw cause;
+      throw new SealError("seal_forged_chain", `the device chain of ${user} is forged or damaged`, { cause });
+    }
     // A restored cluster can serve the chain from before the user began anew. It then lacks all entries of the present one.
     if (known && this.#isOwn(known) && readEntry(known.chain[0]).before === (await hashOf(chain.at(-1) ?? "")))
       chain = [];

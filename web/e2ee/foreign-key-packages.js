@@ -13,6 +13,7 @@ import { namesOf } from "./readers.js";
 /** @import { Audience } from "./readers.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /** Packages of a user for the next group of a stream. @typedef {{ stream: string, user: string, at: number, packages: string[] }} PackagesRow */
+/** Valid package, with the unchecked ones that came after it. @typedef {ForeignPackage & { further: string[] }} Offer */
 
 /** Requests at once. */
 const REQUESTS = 6;
@@ -37,14 +38,34 @@ export class Packages {
   }
 
   /**
-   * Returns a package of each other device. Records the devices that have none.
+   * Returns a package of each other device. Fails if no other user has one.
    *
    * @param {string} stream @param {Audience} audience @param {number} [wait] Time until the next attempt.
    * @returns {Promise<ForeignPackage[]>}
    */
   async of(stream, audience, wait = 500) {
     const { users, devices } = audience;
-    const { id: own, user: me } = this.#device;
+    const { user: me } = this.#device;
+    const packages = await this.ofDevices(stream, devices);
+    const others = users.filter((user) => user !== me);
+    if (!others.length || packages.some(({ id }) => !id.startsWith(`${me}/`))) return packages;
+    if (wait > WAIT)
+      throw new SealError(
+        "seal_no_key_packages",
+        `no device of ${namesOf(others)} has keys for new messages. Try again later`,
+      );
+    // A new device uploads its packages after its approval.
+    await new Promise((resolve) => setTimeout(resolve, wait));
+    return this.of(stream, audience, 2 * wait);
+  }
+
+  /**
+   * Returns a usable package of each of these devices. Records the devices that have none.
+   *
+   * @param {string} stream @param {ReadonlyMap<string, string>} devices
+   */
+  async ofDevices(stream, devices) {
+    const { id: own } = this.#device;
     /** Keys of the devices of each user. @type {Map<string, Map<string, string>>} */
     const wanted = new Map();
     for (const [id, key] of devices) {
@@ -61,23 +82,15 @@ export class Packages {
       this.#limited(async () => (isOver ? [] : this.#load(stream, user, keys, kept.get(user)))),
     );
     // After an error, the next attempt makes the other requests.
-    const packages = (
+    const offers = (
       await Promise.all(loading).finally(() => {
         isOver = true;
       })
     ).flat();
+    const packages = await withUniqueKeys(offers, this.#directory.clock.now());
     const present = new Set([own, ...packages.map(({ id }) => id)]);
-    await this.#record([...devices.keys()], present);
-    const others = users.filter((user) => user !== me);
-    if (!others.length || packages.some(({ id }) => !id.startsWith(`${me}/`))) return packages;
-    if (wait > WAIT)
-      throw new SealError(
-        "seal_no_key_packages",
-        `no device of ${namesOf(others)} has keys for new messages. Try again later`,
-      );
-    // A new device uploads its packages after its approval.
-    await new Promise((resolve) => setTimeout(resolve, wait));
-    return this.of(stream, audience, 2 * wait);
+    await this.#record(stream, [...devices.keys()], present);
+    return packages;
   }
 
   /** Deletes the packages that a group has used. @param {string} stream @returns {Promise<Change[]>} */
@@ -121,19 +134,17 @@ export class Packages {
     }
   }
 
-  /** Records which devices have no package. @param {string[]} ids @param {ReadonlySet<string>} present */
-  async #record(ids, present) {
+  /** Records which devices have no package. @param {string} stream @param {string[]} ids @param {ReadonlySet<string>} present */
+  async #record(stream, ids, present) {
     const known = new Map((await this.#vault.all("absent")).map((row) => [row.id, row]));
     const now = this.#directory.clock.now();
-    await this.#vault.write(
-      ids
-        .filter((id) => known.has(id) || !present.has(id))
-        .map((id) => ({
-          table: "absent",
-          key: id,
-          row: present.has(id) ? undefined : { id, since: known.get(id)?.since ?? now, at: now },
-        })),
-    );
+    const absent = ids.filter((id) => !present.has(id));
+    await this.#vault.write([
+      ...ids.filter((id) => known.has(id) && present.has(id)).map((id) => ({ table: "absent", key: id })),
+      ...absent.map((id) => ({ table: "absent", key: id, row: { id, since: known.get(id)?.since ?? now, at: now } })),
+      // The next attempt needs other packages.
+      ...absent.map((id) => ({ table: "fetched", key: [stream, id.split("/")[0]] })),
+    ]);
   }
 }
 
@@ -143,7 +154,32 @@ export class Packages {
  * @param {string[]} texts @param {ReadonlyMap<string, string>} keys @param {number} now
  */
 async function read(texts, keys, now) {
-  // A damaged or expired package counts as a missing one.
-  const found = await Promise.all(texts.map((text) => readPackage(text, now).catch(() => undefined)));
-  return [...keys].flatMap(([id, key]) => found.find((each) => each?.id === id && each.key === key) ?? []);
+  /** @type {Offer[]} */
+  const offers = [];
+  const wanted = new Map(keys);
+  for (const [i, text] of texts.entries()) {
+    // A damaged or expired package counts as a missing one.
+    const found = await readPackage(text, now, wanted).catch(() => undefined);
+    if (!found) continue;
+    wanted.delete(found.id);
+    offers.push({ ...found, further: texts.slice(i + 1) });
+  }
+  return offers;
+}
+
+/**
+ * Returns packages that fit into one group. A member can copy a public key of another one, and nothing shows its owner. So both
+ * devices fall back on their next package.
+ *
+ * @param {Offer[]} offers @param {number} now @returns {Promise<ForeignPackage[]>}
+ */
+async function withUniqueKeys(offers, now) {
+  const uses = new Map();
+  for (const key of offers.flatMap(({ uniqueKeys }) => uniqueKeys)) uses.set(key, (uses.get(key) ?? 0) + 1);
+  const isUnique = (/** @type {Offer} */ { uniqueKeys }) => uniqueKeys.every((key) => uses.get(key) === 1);
+  if (offers.every(isUnique)) return offers;
+  const next = offers.map(async (offer) =>
+    isUnique(offer) ? [offer] : read(offer.further, new Map([[offer.id, offer.key]]), now),
+  );
+  return withUniqueKeys((await Promise.all(next)).flat(), now);
 }

@@ -16,13 +16,7 @@ import {
   verifyFramedContentSignature,
 } from "ts-mls/framedContent.js";
 import { decodeGroupContext, groupContextEncoder } from "ts-mls/groupContext.js";
-import {
-  decodeKeyPackage,
-  encodeKeyPackage,
-  generateKeyPackageWithKey,
-  makeKeyPackageRef,
-  verifyKeyPackage,
-} from "ts-mls/keyPackage.js";
+import { decodeKeyPackage, encodeKeyPackage, generateKeyPackageWithKey, makeKeyPackageRef } from "ts-mls/keyPackage.js";
 import { initializeEpoch } from "ts-mls/keySchedule.js";
 import { decodeMlsMessage, encodeMlsMessage } from "ts-mls/message.js";
 import { protectApplicationData } from "ts-mls/messageProtection.js";
@@ -38,6 +32,7 @@ import { treeHashRoot } from "ts-mls/treeHash.js";
 import { leafWidth, toLeafIndex } from "ts-mls/treemath.js";
 import { decryptGroupInfo, decryptGroupSecrets, encryptGroupInfo, encryptGroupSecrets } from "ts-mls/welcome.js";
 import { ratchetTreeFromExtension } from "ts-mls/groupInfo.js";
+import { createKeys, isWeak } from "./device-chain.js";
 import { fromBase64, textOf, toBase64, toHex, utf8 } from "./encoding.js";
 import { withPauses } from "./event-loop-yield.js";
 
@@ -67,9 +62,9 @@ import { withPauses } from "./event-loop-yield.js";
  * @typedef {{ ref: string, value: string, init: string, leaf: string, until: number }} OwnPackage
  */
 /**
- * Key package of another device, after a check of its signature.
+ * Key package of another device, which both MLS libraries accept. No other package of a group may have one of its `uniqueKeys`.
  *
- * @typedef {{ id: string, key: string, value: Package }} ForeignPackage
+ * @typedef {{ id: string, key: string, uniqueKeys: string[], value: Package }} ForeignPackage
  */
 
 const DAY = 86_400;
@@ -79,6 +74,8 @@ const USUAL = { before: 3_600, after: 90 * DAY - 3_600 };
 const LONG = { before: 400 * DAY, after: 400 * DAY };
 /** Longest remaining lifetime that is accepted, in seconds. */
 const REMAINING_MAX = 430 * DAY;
+/** Size of a key package, in bytes. Larger ones would inflate the invitation for everybody. */
+const PACKAGE_MAX = 1_024;
 /** Skipped messages of one member whose keys are kept, and number of messages that can be missing in a row. */
 const SKIPPED = 1_000;
 const GAP = 10_000;
@@ -88,6 +85,8 @@ const SUITE = "MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519";
 const suite = () => (loading ??= getCiphersuiteImpl(getCiphersuiteFromName(SUITE)).then(withPauses));
 /** @type {ReturnType<typeof getCiphersuiteImpl> | undefined} */
 let loading;
+/** Group without a use, against which the library checks single packages. @type {Promise<ClientState> | undefined} */
+let trialGroup;
 
 /**
  * Reads a whole value.
@@ -142,19 +141,55 @@ export async function createPackage(id, keys, now, isLong) {
  * Reads and checks the key package of another device. Its lifetime may begin in the future: older clients use their own clock,
  * and only the end limits the use of stolen keys.
  *
- * @param {string} text @param {number} now @returns {Promise<ForeignPackage>}
+ * @param {string} text @param {number} now @param {ReadonlyMap<string, string>} [wanted] Devices with their signature keys.
+ * @returns {Promise<ForeignPackage>}
  */
-export async function readPackage(text, now) {
+export async function readPackage(text, now, wanted) {
   const value = read(decodeKeyPackage, text);
-  const { leafNode, cipherSuite } = value;
+  const { leafNode, initKey } = value;
+  const [id, key] = [idOf(leafNode.credential), toBase64(leafNode.signaturePublicKey)];
+  if (wanted && wanted.get(id) !== key) throw new Error("a key package belongs to another device");
   const remaining = Number(leafNode.lifetime.notAfter) - now / 1_000;
-  const isValid =
-    cipherSuite === SUITE &&
-    remaining > 0 &&
-    remaining <= REMAINING_MAX &&
-    (await verifyKeyPackage(value, (await suite()).signature));
-  if (!isValid) throw new Error("a key package is invalid");
-  return { id: idOf(leafNode.credential), key: toBase64(leafNode.signaturePublicKey), value };
+  if (remaining <= 0 || remaining > REMAINING_MAX || fromBase64(text).length > PACKAGE_MAX || !isPortable(value))
+    throw new Error("a key package is invalid");
+  trialGroup ??= createKeys().then((keys) => groupOfOne("trial", "trial", keys, now));
+  await propose(await trialGroup, [value]);
+  // Only an encryption shows a key of another length or of a small order.
+  const { hpke } = await suite();
+  await hpke.seal(await hpke.importPublicKey(initKey), new Uint8Array(), new Uint8Array());
+  const uniqueKeys = [`signature ${key}`, toBase64(initKey), toBase64(leafNode.hpkePublicKey)];
+  return { id, key, uniqueKeys, value };
+}
+
+/** Whether ts-mls and openmls both join a group with this package. They accept different extensions. @param {Package} value */
+const isPortable = ({
+  initKey,
+  leafNode: { capabilities, extensions, hpkePublicKey, signaturePublicKey, signature },
+}) =>
+  capabilities.credentials.includes("basic") &&
+  capabilities.ciphersuites.includes(SUITE) &&
+  capabilities.versions.join() === "mls10" &&
+  !extensions.length &&
+  hpkePublicKey.length === initKey.length &&
+  !isWeak(signaturePublicKey, signature);
+
+/** @param {string} groupId @param {string} id @param {Keys} keys @param {number} now */
+async function groupOfOne(groupId, id, keys, now) {
+  const { publicPackage, privatePackage } = await generate(id, keys, now);
+  return createGroup(utf8(groupId), publicPackage, privatePackage, [], await suite());
+}
+
+/** Lets the library check packages, and returns the tree with their devices. @param {ClientState} state @param {Package[]} packages */
+async function propose(state, packages) {
+  const leafIndex = toLeafIndex(state.privatePath.leafIndex);
+  /** @type {import("ts-mls").ProposalOrRef[]} */
+  const proposals = packages.map((keyPackage) => ({
+    proposalOrRefType: "proposal",
+    proposal: { proposalType: "add", add: { keyPackage } },
+  }));
+  // With `false`, the library checks everything in the packages except their lifetimes.
+  const { tree, pskSecret } = await applyProposals(state, proposals, leafIndex, emptyPskIndex, false, await suite());
+  return { leafIndex, proposals, tree, pskSecret };
 }
 
 /** Returns the part of a group that is stored. @param {ClientState} state */
@@ -189,9 +224,7 @@ function stored({ groupContext, keySchedule, privatePath, ratchetTree, secretTre
  * @returns {Promise<ReturnType<typeof stored> & { welcome?: string }>}
  */
 export async function create(groupId, id, keys, packages, now) {
-  const cipherSuite = await suite();
-  const { publicPackage, privatePackage } = await generate(id, keys, now);
-  const state = await createGroup(utf8(groupId), publicPackage, privatePackage, [], cipherSuite);
+  const state = await groupOfOne(groupId, id, keys, now);
   if (!packages.length) return stored(state);
   const { next, welcome } = await addMembers(
     state,
@@ -210,14 +243,7 @@ export async function create(groupId, id, keys, packages, now) {
 async function addMembers(state, packages) {
   const cipherSuite = await suite();
   const { hash, hpke, kdf, signature: signer } = cipherSuite;
-  const leafIndex = toLeafIndex(state.privatePath.leafIndex);
-  /** @type {import("ts-mls").ProposalOrRef[]} */
-  const proposals = packages.map((keyPackage) => ({
-    proposalOrRefType: "proposal",
-    proposal: { proposalType: "add", add: { keyPackage } },
-  }));
-  // With `false`, the library checks everything in the packages except their lifetimes.
-  const { tree, pskSecret } = await applyProposals(state, proposals, leafIndex, emptyPskIndex, false, cipherSuite);
+  const { leafIndex, proposals, tree, pskSecret } = await propose(state, packages);
   const { signature, framedContent } = await createContentCommitSignature(
     state.groupContext,
     "mls_private_message",

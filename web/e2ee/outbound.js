@@ -8,8 +8,9 @@ import { Packages } from "./foreign-key-packages.js";
 import { create, encrypt } from "./mls.js";
 import { namesOf } from "./readers.js";
 import {
+  canWait,
   groupRows,
-  isPresent,
+  lackingIn,
   memberRows,
   newestOf,
   nextId,
@@ -26,9 +27,10 @@ import {
 /** @import { Directory } from "./device-directory.js" */
 /** @import { EncryptedConversations } from "./encrypted-conversations.js" */
 /** @import { Invitations } from "./invitation-files.js" */
+/** @import { Member } from "./mls.js" */
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { Readers, Audience } from "./readers.js" */
-/** @import { GroupRow } from "./streams.js" */
+/** @import { Absence, GroupRow } from "./streams.js" */
 /** @import { Vault } from "./vault.js" */
 
 /** Age of the device chains from which a new group is made, in milliseconds. */
@@ -120,21 +122,41 @@ export class Outbound {
    *
    * @param {string} stream @param {Audience} audience @returns {Promise<GroupRow | undefined>}
    */
-  async #find(stream, { devices }) {
+  async #find(stream, audience) {
+    const { row, lacking } = await this.#newest(stream, audience);
+    if (!lacking) return;
+    /** @type {Absence[]} */
+    const absences = lacking.size ? await this.#vault.all("absent") : [];
+    const waiting = absences.filter((each) => lacking.has(each.id) && canWait(each, this.#directory.clock.now()));
+    return waiting.length === lacking.size ? row : undefined;
+  }
+
+  /** Returns the newest group, and the devices that it lacks if it is right otherwise. @param {string} stream @param {Audience} audience */
+  async #newest(stream, { devices }) {
     const row = newestOf(await this.#vault.all("groups", stream));
-    if (!row) return;
-    const [members, absences] = await Promise.all([
-      this.#vault.get("members", row.group.id),
-      this.#vault.all("absent"),
-    ]);
-    return isPresent(row, members, devices, absences, { now: this.#directory.clock.now(), own: Date.now() })
-      ? row
-      : undefined;
+    /** @type {Member[]} */
+    const members = row ? await this.#vault.get("members", row.group.id) : [];
+    const lacking = row && lackingIn(row, members, devices, { now: this.#directory.clock.now(), own: Date.now() });
+    return { row, members, lacking };
+  }
+
+  /** Returns the members of a group without a device that can read new messages. @param {Conv} conv @param {Audience} audience */
+  async leftOut(conv, audience) {
+    const { users, devices, reason, isForSome } = audience;
+    if (conv[0] !== "g" || (reason && !isForSome)) return [];
+    const absent = new Set((await this.#vault.all("absent")).map(({ id }) => id));
+    if (absent.size) for (const { id } of (await this.#newest(conv, audience)).members) absent.delete(id);
+    const readers = new Set([...devices.keys()].filter((id) => !absent.has(id)).map((id) => id.split("/")[0]));
+    return users.filter((user) => !readers.has(user)).sort();
   }
 
   /** Creates the next group of a stream. @param {string} stream @param {Audience} audience @returns {Promise<GroupRow>} */
   async #renew(stream, audience) {
-    const { id, keys } = this.#device;
+    const { id, keys, user } = this.#device;
+    const { row: newest, members, lacking } = await this.#newest(stream, audience);
+    // As long as the lacking devices have no packages, those of the other members are not used up.
+    const hasOthers = members.some((member) => !member.id.startsWith(`${user}/`));
+    if (lacking && hasOthers && !(await this.#packages.ofDevices(stream, lacking)).length) return newest;
     const packages = await this.#packages.of(stream, audience);
     // The missing devices may have no packages. Then the present group is still the right one.
     const present = await this.#find(stream, audience);

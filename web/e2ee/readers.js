@@ -1,11 +1,12 @@
 // Readers of a conversation: the devices for which messages are encrypted.
 
 import { withRetry } from "./device-directory.js";
+import { SealError } from "./error.js";
 import { step } from "./event-loop-yield.js";
 import { isShared } from "./public-account.js";
 
 /** @import { Conv } from "../client/rookery.js" */
-/** @import { Directory } from "./device-directory.js" */
+/** @import { ChainRow, Directory } from "./device-directory.js" */
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { SealReasonCode } from "./seal.js" */
 /**
@@ -27,6 +28,8 @@ import { isShared } from "./public-account.js";
 const DEVICES = 500;
 /** Users from which on a group is large: its device chains are loaded in the background. */
 const LARGE = 32;
+/** Time after which a refused chain is loaded again, in milliseconds. */
+const REFUSED_AGAIN = 10_000;
 /** Users that a reason names. */
 const NAMES = 3;
 
@@ -45,7 +48,7 @@ const NOT_APPROVED = {
   reason: "this device is not approved yet. Enter its digits on another device of yours",
 };
 /** @param {readonly string[]} users @returns {Cause} */
-const withoutKeys = (users) => ({
+export const withoutKeys = (users) => ({
   reasonCode: "seal_users_without_keys",
   reason: `${namesOf(users)} cannot receive encrypted messages yet`,
 });
@@ -60,6 +63,8 @@ export class Readers {
    * @type {Map<Conv, { version: number, users: Promise<string[]> }>}
    */
   #members = new Map();
+  /** Users whose chains were refused at the last look. @type {Map<string, { error: unknown, at: number }>} */
+  #refused = new Map();
 
   /**
    * @param {OwnDevice} device @param {Directory} directory
@@ -95,6 +100,26 @@ export class Readers {
   }
 
   /**
+   * Returns the chain of a user. Rejects until the nodes serve a valid one.
+   *
+   * @param {string} user @param {Map<string, ChainRow> | undefined} rows Stored chains, in a large group. @param {number} [maxAge]
+   */
+  async #chainOf(user, rows, maxAge) {
+    const refused = this.#refused.get(user);
+    if (refused && Math.abs(Date.now() - refused.at) < REFUSED_AGAIN) throw refused.error;
+    try {
+      const chain = await (rows && !refused
+        ? this.#directory.devicesOfMember(user, rows, maxAge)
+        : this.#directory.devices(user, refused ? 0 : maxAge));
+      this.#refused.delete(user);
+      return chain;
+    } catch (error) {
+      if (isAboutChain(error)) this.#refused.set(user, { error, at: Date.now() });
+      throw error;
+    }
+  }
+
+  /**
    * @param {Conv} conv @param {number} [maxAge] Age from which the device chains are loaded again.
    * @param {boolean} [isNew] Whether a new MLS group needs them. Then this age holds for large groups, too.
    * @returns {Promise<Audience>}
@@ -111,13 +136,19 @@ export class Readers {
     if (audience.users.length > DEVICES) return open(TOO_MANY);
     /** @type {string[]} */
     const without = [];
+    /** Errors of invalid chains. They cost only their users, and never lead to clear text. @type {unknown[]} */
+    const errors = [];
     const rows = audience.users.length < LARGE ? undefined : await this.#directory.rows();
     await Promise.all(
       audience.users.map(async (user) => {
         await step();
-        const chain = await (rows
-          ? this.#directory.devicesOfMember(user, rows, isNew ? maxAge : undefined)
-          : this.#directory.devices(user, maxAge));
+        let chain;
+        try {
+          chain = await this.#chainOf(user, rows, rows && !isNew ? undefined : maxAge);
+        } catch (error) {
+          if (user === me || !isAboutChain(error)) throw error;
+          return void errors.push(error);
+        }
         for (const [device, key] of chain?.active ?? [])
           if (!isShared(key)) audience.devices.set(`${user}/${device}`, key);
         if (!chain?.active.size) without.push(user);
@@ -126,9 +157,11 @@ export class Readers {
       }),
     );
     const others = without.filter((user) => user !== me);
+    const hasOthers = others.length + errors.length < audience.users.length - 1;
+    if (errors.length && !hasOthers) throw errors[0];
     const isActive = audience.devices.get(id) === keys.publicKey;
     if (others.length) {
-      const isForSome = isActive && others.length < audience.users.length - 1 && audience.devices.size <= DEVICES;
+      const isForSome = isActive && hasOthers && audience.devices.size <= DEVICES;
       return { ...open(withoutKeys(others)), isForSome };
     }
     if (without.length) return open(failure ?? NO_KEYS);
@@ -137,6 +170,9 @@ export class Readers {
     return { ...audience, ...(failure ?? NOT_APPROVED) };
   }
 }
+
+/** @param {unknown} error */
+const isAboutChain = (error) => error instanceof SealError && error.reasonCode === "seal_forged_chain";
 
 /** Returns the first names of a list. @param {readonly string[]} users */
 export const namesOf = (users) =>

@@ -110,6 +110,11 @@ export interface ConversationState {
   readonly reasonCode?: ReasonCode;
   /** Users whose keys have changed unexpectedly. `verify` removes a user from this list. */
   readonly newKeys: readonly string[];
+  /**
+   * Members of an encrypted group who cannot read new messages, because their keys are missing or invalid. Invalid key packages
+   * show only after this device has sent a message.
+   */
+  readonly leftOut: readonly string[];
 }
 
 export interface Contact {

@@ -28,7 +28,7 @@ import { queue } from "./concurrency-limit.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
-import { Readers } from "./readers.js";
+import { Readers, withoutKeys } from "./readers.js";
 import { Restores } from "./restores.js";
 import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
@@ -266,9 +266,12 @@ class Encryption {
   state(conv) {
     let state = this.#states.get(conv);
     if (!state) {
-      state = live(/** @type {seal.ConversationState} */ ({ state: "checking", newKeys: [] }), (isWatched) => {
-        if (isWatched || !this.#checked.has(conv)) this.#check(conv, isWatched ? OPENED : undefined);
-      });
+      state = live(
+        /** @type {seal.ConversationState} */ ({ state: "checking", newKeys: [], leftOut: [] }),
+        (isWatched) => {
+          if (isWatched || !this.#checked.has(conv)) this.#check(conv, isWatched ? OPENED : undefined);
+        },
+      );
       this.#states.set(conv, state);
     }
     return state;
@@ -277,16 +280,20 @@ class Encryption {
   /** Finds out whether a conversation is encrypted. @param {Conv} conv @param {number} [maxAge] */
   async #check(conv, maxAge) {
     this.#checked.add(conv);
-    const { conversations, device, marks, readers } = await this.#ready();
+    const { conversations, device, marks, outbound, readers } = await this.#ready();
     await device.ready();
-    const { reason, reasonCode, isOpen, newKeys } = await readers
+    const { reason, reasonCode, isOpen, newKeys, leftOut } = await readers
       .of(conv, maxAge)
+      .then(async (audience) => ({ ...audience, leftOut: await outbound.leftOut(conv, audience) }))
       // Messages cannot be sent, for example because a chain is forged.
-      .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [] }));
+      .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [], leftOut: [] }));
     if (device.isOver) return;
     const wasEncrypted = await conversations.has(conv);
     /** @type {seal.ConversationState} */
-    const next = { state: isOpen && !wasEncrypted ? "open" : "encrypted", reason, reasonCode, newKeys };
+    const next =
+      isOpen && !wasEncrypted
+        ? { state: "open", reason, reasonCode, newKeys, leftOut: [] }
+        : { state: "encrypted", ...(leftOut.length ? withoutKeys(leftOut) : { reason, reasonCode }), newKeys, leftOut };
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
     if (!isOpen && !wasEncrypted && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);

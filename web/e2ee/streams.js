@@ -25,6 +25,8 @@ export const KEEP_FOR = 30 * DAY;
  */
 const RETRY_MIN = 5_000;
 const RETRY_MAX = 3_600_000;
+/** Last key generation. Any member can jump to it, so the numbers then begin again. */
+const GENERATION_MAX = 999_999_999;
 /** Encrypted content has a multiple of this length, in bytes. */
 const BLOCK = 128;
 /** Content of a message, in bytes. */
@@ -43,17 +45,19 @@ export function partsOf(id) {
   return { stream, generation: Number(generation) };
 }
 
+/** Returns the generation that a successor must exceed: 0 at first, and after the last one. @param {GroupRow} [row] */
+const generationToExceed = (row) => (row ? partsOf(row.group.id).generation % GENERATION_MAX : 0);
+
 /** Returns the id of the next generation. @param {string} stream @param {readonly GroupRow[]} rows */
-export function nextId(stream, rows) {
-  const last = Math.max(0, ...rows.map(({ group }) => partsOf(group.id).generation));
-  return `${stream}/${last + 1}/${toHex(random(8))}`;
-}
+export const nextId = (stream, rows) => `${stream}/${generationToExceed(newestOf(rows)) + 1}/${toHex(random(8))}`;
 
 /** Returns the newest group. Of several with one generation, all devices choose the same. @param {readonly GroupRow[]} rows */
 export const newestOf = (rows) =>
-  [...rows].sort(
-    ({ group: a }, { group: b }) => partsOf(b.id).generation - partsOf(a.id).generation || (a.id < b.id ? -1 : 1),
-  )[0];
+  rows
+    .filter(({ replaced }) => !replaced)
+    .sort(
+      ({ group: a }, { group: b }) => partsOf(b.id).generation - partsOf(a.id).generation || (a.id < b.id ? -1 : 1),
+    )[0];
 
 /**
  * Adds a group to those of its stream. Returns the rows to write.
@@ -61,32 +65,33 @@ export const newestOf = (rows) =>
  * @param {readonly GroupRow[]} rows @param {GroupRow} added @param {number} now @returns {GroupRow[]}
  */
 export function withGroup(rows, added, now) {
-  const generationOf = (/** @type {GroupRow} */ { group }) => partsOf(group.id).generation;
-  const newest = Math.max(...[...rows, added].map(generationOf));
-  const isReplaced = (/** @type {GroupRow} */ row) => !row.replaced && generationOf(row) < newest;
-  const replaced = rows.filter(isReplaced).map((row) => ({ ...row, replaced: now }));
-  return [isReplaced(added) ? { ...added, replaced: now } : added, ...replaced];
+  const { generation } = partsOf(added.group.id);
+  if (generation < generationToExceed(newestOf(rows))) return [{ ...added, replaced: now }];
+  const older = rows.filter((row) => !row.replaced && generationToExceed(row) < generation);
+  return [added, ...older.map((row) => ({ ...row, replaced: now }))];
 }
 
 /**
- * Whether the newest group of a stream is right for the next message. Otherwise a new one is needed.
+ * Returns the devices that the newest group of a stream lacks. Undefined if it is too old, or has other members.
  *
  * @param {GroupRow} row
  * @param {readonly Member[]} members Members of this group.
  * @param {ReadonlyMap<string, string>} devices Expected devices: `USER/DEVICE` and their signature keys.
- * @param {readonly Absence[]} absences
  * @param {{ now: number, own: number }} times Time of the cluster, and that of this device.
  */
-export function isPresent({ since, seen }, members, devices, absences, { now, own }) {
+export function lackingIn({ since, seen }, members, devices, { now, own }) {
   // A time in the future comes from a wrong clock.
-  if (!since || since < now - RENEW_AFTER || since > now + DAY) return false;
+  if (!since || since < now - RENEW_AFTER || since > now + DAY) return;
   // A node can stop the time of the cluster.
-  if (Math.abs(own - (seen ?? own)) > RENEW_AFTER) return false;
+  if (Math.abs(own - (seen ?? own)) > RENEW_AFTER) return;
+  if (members.some(({ id, key }) => devices.get(id) !== key)) return;
   const ids = new Set(members.map(({ id }) => id));
-  for (const { id, since: first, at } of absences)
-    if (Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - first))) ids.add(id);
-  return members.every(({ id, key }) => devices.get(id) === key) && [...devices.keys()].every((id) => ids.has(id));
+  return new Map([...devices].filter(([id]) => !ids.has(id)));
 }
+
+/** Whether a device without a key package needs no further attempt yet. @param {Absence} absence @param {number} now */
+export const canWait = ({ since, at }, now) =>
+  Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - since));
 
 /** @param {{ kind: string, body: string }} content */
 export function pack({ kind, body }) {

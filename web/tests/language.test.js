@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
+import { Nodes } from "../client/http.js";
 import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
 import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/invented-language.js";
 
@@ -245,6 +246,15 @@ async function visitGroupCall(ann, bob) {
     .waitFor();
 }
 
+async function visitLeftOutMember(ann, visit) {
+  const [nodes, user, password] = [new Nodes(visit.url), `${visit.user("bob")}2`, "correct horse"];
+  await nodes.call("POST /v1/register", { user, password });
+  const { token } = await nodes.call("POST /v1/login", { user: visit.user("ann"), password });
+  const { group } = (await nodes.call("GET /v1/groups", {}, token)).groups.find(({ title }) => title === "λίμνη");
+  await nodes.call("POST /v1/groups/{group}/members", { group, users: [user] }, token);
+  await ann.getByText(/cannot read new messages/).waitFor();
+}
+
 browserTest(
   "all screens are translated into a longer language that is written from right to left",
   async (visit) => {
@@ -275,6 +285,7 @@ browserTest(
     await visitImport(ann);
     await visitGroup(ann, visit);
     await visitGroupCall(ann, bob);
+    await visitLeftOutMember(ann, visit);
     await visitApproval(ann, await openDevice(), visit);
 
     assert.ok(found.includes("καλημέρα"), "the page has reported no texts");

@@ -69,7 +69,7 @@ fn learn(rules: &mut Rules, loaded: SupplyItem, now: Duration) -> Option<String>
             match rules.learn_chain(&user, &entries, now) {
                 Ok(Keys::New) if !is_known => return Some(user),
                 Ok(_) => {}
-                // The rules refuse messages to this user.
+                // The rules encrypt nothing for this user.
                 Err(error) => tracing::warn!(user, %error, "device chain refused"),
             }
         }

@@ -75,7 +75,8 @@ pub enum Protection {
 pub enum Next {
     /// The message will be encrypted.
     Encrypted,
-    /// The message will be encrypted, but these members of the group have no keys to read it.
+    /// The message will be encrypted, but these members of the group cannot read it: their keys are
+    /// missing or invalid. Ask again after [`Encryption::send`], which finds invalid key packages.
     EncryptedExcept(Vec<String>),
     /// The message will not be encrypted. The text is for the user.
     Unencrypted(String),

@@ -7,14 +7,16 @@ use std::time::Duration;
 use data_encoding::BASE64;
 
 use super::outbound::{INVITATION, padded};
-use super::{CHAIN_FRESH, Group, Need, Refusal, Rules, identity};
+use super::{CHAIN_FRESH, Group, Need, Refusal, Rules, identity, name_of};
 use crate::mls::{self, Members, Unusable, ValidPackage};
-use crate::streams::GroupName;
+use crate::streams::{GENERATION_MAX, GroupName};
 
 /// Maximum age of a group for new messages. Its successor has fresh keys.
 const GROUP_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Time after which a device without a key package is tried again.
 const LEFT_OUT_AGAIN: Duration = Duration::from_secs(60 * 60);
+/// The same if the user has no other device in the group.
+const USER_LEFT_OUT_AGAIN: Duration = Duration::from_secs(60);
 /// Maximum size of an invitation in a message, in bytes. The Welcome of a longer one is in a file.
 const INVITATION_MAX: usize = 24 * 1_024;
 
@@ -53,22 +55,34 @@ impl Rules {
         devices: &Members,
         now: Duration,
     ) -> Option<(&String, &Group)> {
-        let groups = self.groups.iter().filter(|(_, group)| group.stream == stream);
-        // Of several groups with the highest generation, all devices choose the smallest id.
-        let newest = groups.rev().max_by_key(|(_, group)| group.generation)?;
-        let group = newest.1;
-        let is_left_out = |name: &String| {
-            let tried = group.left_out.get(name);
-            tried.is_some_and(|tried| now.abs_diff(*tried) < LEFT_OUT_AGAIN)
+        let (id, group) = self.newest_group(stream)?;
+        let can_wait = |name: &String| {
+            let pause =
+                if group.has_user(user_of(name)) { LEFT_OUT_AGAIN } else { USER_LEFT_OUT_AGAIN };
+            group.left_out.get(name).is_some_and(|tried| now.abs_diff(*tried) < pause)
         };
-        let has_no_other = group.members.keys().all(|name| devices.contains_key(name));
-        let has_all = devices.iter().all(|(name, key)| match group.members.get(name) {
-            Some(member) => member == key,
-            None => is_left_out(name),
-        });
-        // A time far in the future comes from a wrong clock.
-        let is_recent = !group.made_at.is_zero() && now.abs_diff(group.made_at) <= GROUP_AGE_MAX;
-        (has_no_other && has_all && is_recent).then_some(newest)
+        group.lacking(devices, now)?.keys().all(can_wait).then_some((id, group))
+    }
+
+    pub(super) fn newest_group(&self, stream: &str) -> Option<(&String, &Group)> {
+        let is_current = |group: &Group| group.stream == stream && group.replaced_at.is_none();
+        let groups = self.groups.iter().filter(|(_, group)| is_current(group));
+        // Of several groups with the highest generation, all devices choose the smallest id.
+        groups.rev().max_by_key(|(_, group)| group.generation)
+    }
+
+    /// Returns the generation that a successor must exceed: 0 at first, and after the last one.
+    pub(super) fn generation_of(&self, stream: &str) -> u64 {
+        let newest = self.newest_group(stream).map(|(_, group)| group.generation);
+        newest.filter(|newest| *newest < GENERATION_MAX).unwrap_or(0)
+    }
+
+    /// Returns the devices whose key packages are needed next. Devices that the newest group lacks
+    /// come first: as long as they have none, the packages of the others are not used up.
+    pub(super) fn wanted_devices(&self, stream: &str, devices: &Members, now: Duration) -> Members {
+        let lacking = self.newest_group(stream).and_then(|(_, group)| group.lacking(devices, now));
+        let lacking = lacking.filter(|lacking| self.choose_packages(lacking).is_empty());
+        lacking.unwrap_or_else(|| devices.clone())
     }
 
     /// Returns the users whose key packages are needed for a new group.
@@ -91,22 +105,18 @@ impl Rules {
         now: Duration,
     ) -> Result<(), Refusal> {
         let me = self.identity_name();
-        let mut packages: BTreeMap<String, ValidPackage> = BTreeMap::new();
-        for package in self.fetched.values().flat_map(|fetched| &fetched.packages) {
-            let is_expected =
-                package.name != me && devices.get(&package.name) == Some(&package.key);
-            if is_expected {
-                packages.insert(package.name.clone(), package.clone());
-            }
-        }
+        let wanted = self.wanted_devices(stream, devices, now);
+        let packages = self.choose_packages(&wanted);
         // A later attempt asks for packages again.
         let fetched = std::mem::take(&mut self.fetched).into_values();
         let unusable: BTreeMap<_, _> = fetched.flat_map(|fetched| fetched.unusable).collect();
         let is_missing = |name: &&String| **name != me && !packages.contains_key(*name);
-        let missing = devices.keys().filter(is_missing).map(|name| (name.clone(), now));
+        let missing = wanted.keys().filter(is_missing).map(|name| (name.clone(), now));
         let left_out: BTreeMap<String, Duration> = missing.collect();
         let left_out_by = |cause| left_out.keys().find(|name| unusable.get(*name) == Some(&cause));
-        if left_out_by(Unusable::OwnClock).is_some() {
+        // A member can choose a lifetime that looks like a wrong clock. That must not stop a group.
+        let has_wrong_clock = left_out_by(Unusable::OwnClock).is_some();
+        if has_wrong_clock && !stream.starts_with("g:") {
             return Err(Refusal::OwnClock);
         }
         for group in self.groups.values_mut().filter(|group| group.stream == stream) {
@@ -119,6 +129,7 @@ impl Rules {
         let other = devices.keys().find(is_other).map(|name| user_of(name).to_owned());
         if let Some(other) = other.filter(|_| !packages.keys().any(|name| is_other(&name))) {
             return Err(match left_out_by(Unusable::ForeignClock) {
+                _ if has_wrong_clock => Refusal::OwnClock,
                 Some(name) => Refusal::ForeignClock(user_of(name).to_owned()),
                 None => Refusal::NoPackages(other),
             });
@@ -138,8 +149,7 @@ impl Rules {
         invited: &[ValidPackage],
         now: Duration,
     ) -> Result<(), Refusal> {
-        let streams = self.groups.values().filter(|group| group.stream == stream);
-        let generation = streams.map(|group| group.generation).max().unwrap_or(0) + 1;
+        let generation = self.generation_of(stream) + 1;
         let random = mls::random_digits()?;
         let id = format!("{stream}/{generation}/{random}");
         let created = mls::create(&id, identity(&self.identity_name(), &self.key), invited, now)?;
@@ -179,13 +189,31 @@ impl Rules {
     /// Adds or updates a group. Marks older generations of its stream as replaced.
     pub(super) fn keep_group(&mut self, id: String, group: Group, now: Duration) {
         for other in self.groups.values_mut().filter(|other| other.stream == group.stream) {
-            if other.generation < group.generation {
+            if other.generation < group.generation || other.generation >= GENERATION_MAX {
                 other.replaced_at.get_or_insert(now);
             }
         }
         // Invariant: the id names the stream and the generation of the group.
         debug_assert!(GroupName::parse(&id).is_some_and(|name| name.stream == group.stream));
         self.groups.insert(id, group);
+    }
+}
+
+impl Group {
+    /// Returns whether a device of this user is a member.
+    fn has_user(&self, user: &str) -> bool {
+        let next = self.members.range(name_of(user, "")..).next();
+        next.is_some_and(|(name, _)| user_of(name) == user)
+    }
+
+    /// Returns the devices that are no members. `None` if the group is old, or has other members.
+    fn lacking(&self, devices: &Members, now: Duration) -> Option<Members> {
+        let has_no_other = self.members.iter().all(|(name, key)| devices.get(name) == Some(key));
+        // A time far in the future comes from a wrong clock.
+        let is_recent = !self.made_at.is_zero() && now.abs_diff(self.made_at) <= GROUP_AGE_MAX;
+        let lacking = devices.iter().filter(|(name, _)| !self.members.contains_key(*name));
+        let lacking = lacking.map(|(name, key)| (name.clone(), key.clone()));
+        (has_no_other && is_recent).then(|| lacking.collect())
     }
 }
 

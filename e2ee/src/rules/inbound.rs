@@ -175,9 +175,7 @@ impl Rules {
     fn keep_joined(&mut self, body: &Body, id: String, group: Group, now: Duration) {
         let invited = body.invited();
         self.packages.retain(|reference, keys| keys.last_resort || !invited.contains(reference));
-        let newest = self.groups.values().filter(|other| other.stream == group.stream);
-        let newest = newest.map(|other| other.generation).max();
-        let replaced_at = newest.is_some_and(|newest| newest > group.generation).then_some(now);
+        let replaced_at = (self.generation_of(&group.stream) > group.generation).then_some(now);
         self.keep_group(id, Group { replaced_at, ..group }, now);
     }
 

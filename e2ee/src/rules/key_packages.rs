@@ -1,6 +1,6 @@
 //! Key packages: public keys with which other devices invite this one while it is offline.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use data_encoding::BASE64;
@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{FetchedPackages, KEPT, PackageKeys, Rules, identity};
 use crate::mls::{
-    CLOCK_TOLERANCE, MlsError, PACKAGE_LIFETIME, Purpose, Unusable, ValidPackage, new_package,
+    CLOCK_TOLERANCE, Members, MlsError, PACKAGE_LIFETIME, Purpose, UniqueKey, Unusable,
+    ValidPackage, new_package,
 };
 
 /// Number of single-use packages in an upload.
@@ -93,15 +94,12 @@ impl Rules {
     }
 
     /// Takes key packages of a user: devices with their packages in Base64. Of several packages of a
-    /// device, the first valid one counts. So pass a long-lived package after the other one.
+    /// device, the first usable one counts. So pass a long-lived package after the other one.
     pub fn learn_packages(&mut self, user: &str, packages: &[(String, String)], now: Duration) {
         let mut fetched =
             FetchedPackages { packages: Vec::new(), unusable: BTreeMap::new(), at: now };
         for (device, package) in packages {
             let name = super::name_of(user, device);
-            if fetched.packages.iter().any(|valid| valid.name == name) {
-                continue;
-            }
             let bytes = BASE64.decode(package.as_bytes()).map_err(|_| Unusable::Invalid);
             match bytes.and_then(|bytes| ValidPackage::parse(&bytes, now)) {
                 Ok(valid) if valid.name == name => fetched.packages.push(valid),
@@ -110,6 +108,34 @@ impl Rules {
             }
         }
         self.fetched.insert(user.to_owned(), fetched);
+    }
+
+    /// Returns a fetched package for each of these devices that has a usable one, by `USER/DEVICE`.
+    ///
+    /// A member can copy a public key of another one, and nothing shows its owner. So both devices
+    /// fall back on their next package.
+    pub(super) fn choose_packages(&self, devices: &Members) -> BTreeMap<String, ValidPackage> {
+        let me = self.identity_name();
+        let mut offers: BTreeMap<&str, VecDeque<&ValidPackage>> = BTreeMap::new();
+        for package in self.fetched.values().flat_map(|fetched| &fetched.packages) {
+            if package.name != me && devices.get(&package.name) == Some(&package.key) {
+                offers.entry(&package.name).or_default().push_back(package);
+            }
+        }
+        loop {
+            let first: Vec<_> =
+                offers.values().filter_map(|offer| offer.front().copied()).collect();
+            let mut uses: BTreeMap<&UniqueKey, usize> = BTreeMap::new();
+            for key in first.iter().flat_map(|package| &package.unique_keys) {
+                *uses.entry(key).or_default() += 1;
+            }
+            if uses.values().all(|count| *count == 1) {
+                return first.into_iter().map(|one| (one.name.clone(), one.clone())).collect();
+            }
+            for offer in offers.values_mut() {
+                offer.pop_front_if(|package| package.unique_keys.iter().any(|key| uses[key] > 1));
+            }
+        }
     }
 
     /// Creates a key package, and keeps its private keys. Returns its public part in Base64.

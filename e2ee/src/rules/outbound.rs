@@ -131,7 +131,7 @@ impl Rules {
         let content = padded(outgoing.kind, outgoing.body)?;
         let stream = stream(outgoing.conv, &self.user, &self.user);
         if self.usable_group(&stream, &devices, now).is_none() {
-            let needs = self.missing_packages(&devices, now);
+            let needs = self.missing_packages(&self.wanted_devices(&stream, &devices, now), now);
             if !needs.is_empty() {
                 return Ok(Sealed::Needs(needs));
             }

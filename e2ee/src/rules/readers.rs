@@ -1,8 +1,9 @@
 //! Readers: devices for which the messages of a conversation are encrypted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::groups::user_of;
 use super::{CHAIN_FRESH, LoadedChain, NO_CHAIN_FRESH, Need, Refusal, Rules, name_of};
 use crate::keys::PublicKey;
 use crate::mls::Members;
@@ -17,7 +18,8 @@ pub enum Readers {
     Devices {
         /// Public keys by `USER/DEVICE`.
         devices: BTreeMap<String, PublicKey>,
-        /// Members of the group that have no keys, and cannot read the messages.
+        /// Members of the group that cannot read the messages, because their keys are missing or
+        /// invalid. Invalid key packages show only after [`Rules::seal`] has asked for them.
         without: Vec<String>,
     },
     /// New messages are not encrypted.
@@ -55,12 +57,12 @@ impl Rules {
             return Ok(Readers::Needs(needs));
         }
         let (devices, without) = self.devices(&users)?;
+        let has_others = devices.keys().any(|name| user_of(name) != self.user);
+        self.refuse_invalid_chains(&users, has_others)?;
         let was_encrypted = self.was_encrypted(conv);
         // A new member without keys must not end the encryption of a group for the others.
-        let is_for_some = conv.starts_with("g:")
-            && was_encrypted
-            && !without.contains(&self.user)
-            && without.len() + 1 < users.len();
+        let is_for_some =
+            conv.starts_with("g:") && was_encrypted && !without.contains(&self.user) && has_others;
         let reason = match without.first() {
             _ if devices.len() > DEVICES_MAX => Some(Unencrypted::TooManyDevices),
             Some(user) if !is_for_some => Some(Unencrypted::NoKeys(user.clone())),
@@ -72,8 +74,32 @@ impl Rules {
             None if devices.get(&self.identity_name()) != Some(&self.key.public()) => {
                 Err(Refusal::NotApproved)
             }
-            None => Ok(Readers::Devices { devices, without }),
+            None => Ok(Readers::Devices { without: self.left_out(conv, users, &devices), devices }),
         }
+    }
+
+    /// Refuses an invalid chain of this user. One of another user costs only that user, unless no
+    /// other reader is left. It never leads to clear text.
+    fn refuse_invalid_chains(&self, users: &[String], has_others: bool) -> Result<(), Refusal> {
+        for user in users.iter().filter(|user| !has_others || **user == self.user) {
+            if let Some(LoadedChain { chain: Err(error), .. }) = self.chain(user) {
+                return Err(Refusal::InvalidChain(user.clone(), error.clone()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the users without a device that can read new messages of a group.
+    fn left_out(&self, conv: &str, mut users: Vec<String>, devices: &Members) -> Vec<String> {
+        let group = self.newest_group(conv).map(|(_, group)| group);
+        let can_read = |name: &&String| {
+            group
+                .is_none_or(|it| it.members.contains_key(*name) || !it.left_out.contains_key(*name))
+        };
+        let readers: BTreeSet<_> =
+            devices.keys().filter(can_read).map(|name| user_of(name)).collect();
+        users.retain(|user| !readers.contains(user.as_str()));
+        users
     }
 
     /// Returns the users who can read a message, without duplicates.
@@ -101,16 +127,12 @@ impl Rules {
         stale.map(|user| Need::Chain(user.clone())).collect()
     }
 
-    /// Returns the active devices of the users, and the users without any.
+    /// Returns the active devices of the users, and the users without any. Skips invalid chains.
     fn devices(&self, users: &[String]) -> Result<(Members, Vec<String>), Refusal> {
         let mut devices = Members::new();
         let mut without = Vec::new();
         for user in users {
-            let chain = match self.chain(user).map(|loaded| &loaded.chain) {
-                Some(Ok(chain)) => chain,
-                Some(Err(error)) => return Err(Refusal::InvalidChain(user.clone(), error.clone())),
-                None => continue,
-            };
+            let Some(LoadedChain { chain: Ok(chain), .. }) = self.chain(user) else { continue };
             if self.trust.get(user).is_some_and(|trust| trust.verified && trust.new_keys) {
                 return Err(Refusal::NewKeys(user.clone()));
             }

@@ -1,6 +1,7 @@
 //! Tests: devices of several users, and a node that stores their keys.
 
 mod attacks;
+mod bad_members;
 mod chains;
 mod crashes;
 mod earlier_messages;
@@ -171,7 +172,7 @@ impl World {
         rules: &mut Rules,
         outgoing: &Outgoing<'_>,
     ) -> Result<Sealed, Refusal> {
-        for _ in 0..5 {
+        for _ in 0..6 {
             match rules.seal(outgoing, self.now)? {
                 Sealed::Needs(needs) => self.supply(rules, needs),
                 Sealed::Invitation { cid, body } => {

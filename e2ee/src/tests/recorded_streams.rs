@@ -64,7 +64,7 @@ struct Content {
     body: String,
 }
 
-fn recorded<T: DeserializeOwned>(name: &str) -> T {
+pub(super) fn recorded<T: DeserializeOwned>(name: &str) -> T {
     let path = format!("{}/../tests/e2ee/{name}.json", env!("CARGO_MANIFEST_DIR"));
     serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }

@@ -93,7 +93,11 @@ impl Device {
     }
 
     async fn send(&self, to: &User, text: &str) {
-        let letter = self.client.letter(&to.conv(), "text", text);
+        self.send_to(&to.conv(), text).await;
+    }
+
+    async fn send_to(&self, conv: &str, text: &str) {
+        let letter = self.client.letter(conv, "text", text);
         timeout(PATIENCE, self.encryption.send(letter)).await.unwrap().unwrap();
     }
 
@@ -313,4 +317,50 @@ async fn a_member_whom_the_sender_does_not_know_yet_gets_the_text() {
     let letter = sender.client.letter(&conv, "text", "hello all");
     timeout(PATIENCE, sender.encryption.send(letter)).await.unwrap().unwrap();
     assert_eq!(joined.readable(&mut sender).await, ["hello all"]);
+}
+
+/// Starts an active device for each user. Returns them with a group of all users.
+async fn club(cluster: &Cluster, users: [&User; 3]) -> ([Device; 3], String) {
+    let mut devices = users.map(|user| Device::start(cluster, user, "phone"));
+    for device in &mut devices {
+        assert_eq!(device.approval().await, Approval::Active);
+    }
+    let members = [users[1].name.as_str(), users[2].name.as_str()];
+    let group = devices[0].client.create_group("Club", &members).await.unwrap();
+    (devices, format!("g:{group}"))
+}
+
+#[tokio::test]
+async fn a_member_with_bad_packages_is_named_and_can_still_write() {
+    let cluster = shared().await;
+    let (ann, bob, eve) =
+        tokio::join!(cluster.user("ann"), cluster.user("bob"), cluster.user("eve"));
+    let ([mut a, mut b, mut e], conv) = club(&cluster, [&ann, &bob, &eve]).await;
+    let supply = format!("{}/v1/devices/phone/keys", cluster.first_url());
+    let bad = json!({"single": [], "last": "YmFk"});
+    assert_eq!(call(Method::PUT, &supply, Some(&eve.token), Some(&bad)).await.unwrap().status, 204);
+    a.send_to(&conv, "hello").await;
+    assert_eq!(b.message().await, ("hello".to_owned(), Protection::Encrypted));
+    assert_eq!(a.encryption.next(&conv).await.unwrap(), Next::EncryptedExcept(vec![eve.name]));
+
+    assert!(matches!(e.message().await, (_, Protection::Unreadable(_))));
+    e.send_to(&conv, "here I am").await;
+    assert_eq!(a.message().await, ("here I am".to_owned(), Protection::Encrypted));
+}
+
+#[tokio::test]
+async fn a_blocked_member_uses_up_no_package_and_the_group_goes_on() {
+    let cluster = shared().await;
+    let (ann, bob, eve) =
+        tokio::join!(cluster.user("ann"), cluster.user("bob"), cluster.user("eve"));
+    let ([mut a, mut b, e], conv) = club(&cluster, [&ann, &bob, &eve]).await;
+    let block = format!("{}/v1/blocked/{}", cluster.first_url(), eve.name);
+    assert!(call(Method::PUT, &block, Some(&ann.token), None).await.unwrap().status < 300);
+    e.send_to(&conv, "hello").await;
+    let supply = format!("{}/v1/devices/phone/keys", cluster.first_url());
+    for (user, device, left) in [(&ann, &mut a, 8), (&bob, &mut b, 7)] {
+        let supply = call(Method::GET, &supply, Some(&user.token), None).await.unwrap();
+        assert_eq!(supply.body["single"], left);
+        assert_eq!(device.message().await, ("hello".to_owned(), Protection::Encrypted));
+    }
 }

@@ -9,6 +9,7 @@ import { showDelays } from "./delay-notice.js";
 import { presence } from "../ui/dates.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
+import { LeftOutNotice } from "../encryption/left-out-notice.js";
 import { icon } from "../ui/icon.js";
 import { MessageList } from "./message-list.js";
 import { TimerButton } from "./timer-button.js";
@@ -98,6 +99,7 @@ export class TalkView extends LiveElement {
     this.replaceChildren(bar, this.#list, Object.assign(new KeyNotice(), { chat, conv }), this.#compose);
 
     if (group) {
+      this.#compose.before(Object.assign(new LeftOutNotice(), { chat, conv }));
       this.watch(chat.conversations, update);
       this.watch(group, ({ title, icon: picture, members: list }) => {
         for (const member of list) members.set(member.user, member.name);

@@ -152,7 +152,7 @@ export function encryptionOf(conv) {
         end();
         end = () => {};
         if (running) end = running.state(conv).subscribe(listener);
-        else listener({ state: "checking", newKeys: [] });
+        else listener({ state: "checking", newKeys: [], leftOut: [] });
       });
       return () => {
         endAll();
