@@ -320,19 +320,21 @@ impl RateLimits {
     /// Counts a request for key packages. Each uses up packages of another user.
     pub(super) fn keys(&self, user: &UserId) -> Result<(), Problem> {
         let slowed = |wait| limited("too many requests for keys; try again later", wait);
-        self.keys.take(user, clock::wall()).map_err(slowed)
+        self.keys.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("key_requests"))
     }
 
     /// Counts an upload of key packages.
     pub(super) fn key_upload(&self, user: &UserId) -> Result<(), Problem> {
         let slowed = |wait| limited("too many uploads of keys; try again later", wait);
-        self.key_uploads.take(user, clock::wall()).map_err(slowed)
+        self.key_uploads.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("key_uploads"))
     }
 
     /// Counts an entry for the device chain.
     pub(super) fn chain_entry(&self, user: &UserId) -> Result<(), Problem> {
         let slowed = |wait| limited("too many changes of devices; try again later", wait);
-        self.chain_entries.take(user, clock::wall()).map_err(slowed)
+        self.chain_entries
+            .take(user, clock::wall())
+            .map_err(|wait| slowed(wait).limit("chain_entries"))
     }
 
     /// Counts a message that a user sends.

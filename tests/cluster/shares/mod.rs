@@ -5,6 +5,7 @@ mod stalled_request;
 
 mod connections;
 mod disk;
+mod key_packages;
 mod lists;
 mod mailboxes;
 mod transfers;
