@@ -69,6 +69,8 @@
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).
 //! Sealed runs of ledgers and `cid`s have summaries with filters (`mailbox/paged_queue/mod.rs`).
+//! Mailboxes store more privacy settings, and withhold receipts (`mailbox/user_settings.rs`).
+//! Silent messages make no contact (`mailbox/peer_counters.rs`).
 //! The head of a shard has registers (`register.rs`).
 //! Mailboxes store attachments instead of signs of life (`mailbox/devices/last_seen.rs`).
 //! Checkpoints store when each mailbox is due (`shard/state/schedule.rs`).

@@ -11,6 +11,7 @@ pub mod invitation;
 pub mod keys;
 mod limit;
 pub mod people;
+pub mod privacy;
 mod refusal;
 pub mod sign_in;
 pub mod uploaders;

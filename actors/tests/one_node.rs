@@ -167,6 +167,7 @@ impl<'a> Socket<'a> {
                 Inbound::Tell(tell) => return tell,
                 Inbound::LeaderChanged(_)
                 | Inbound::Looked { .. }
+                | Inbound::Admitted { .. }
                 | Inbound::Named { .. }
                 | Inbound::Erased { .. }
                 | Inbound::Signalled { .. }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use actors::ids::{Conversation, DeviceId, GroupId, MessageId, ShardId, UserId};
 use actors::message::Entry;
 use actors::packet::{LeaderRequest, Signal};
+use actors::router::Addition;
 use actors::session::RequestRef;
 
 use super::close_reason::CloseReason;
@@ -17,6 +18,8 @@ pub(super) enum Action {
     Tell(Outgoing),
     /// Checks that these users exist. `Connection::inbound` gets the result.
     LookUp(RequestRef, Vec<UserId>),
+    /// Checks the new members of a group. `Connection::inbound` gets the result.
+    Admit(RequestRef, Box<Addition>),
     /// Requests the display names of these users. `Connection::inbound` gets the result.
     Name(RequestRef, Vec<UserId>),
     /// Creates a link to this group. `Connection::link_created` gets the link.

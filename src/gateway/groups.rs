@@ -1,10 +1,11 @@
-//! Group requests: handles them for one connection. Checks first that all named users exist.
+//! Group requests: handles them for one connection. New members are checked first.
 
 use actors::ids::{Conversation, GroupId, UserId};
 use actors::message::Refusal;
 use actors::message::group::Call;
 use actors::message::people;
 use actors::packet::Question;
+use actors::router::{Addition, NotAdded};
 use actors::session::{Output, RequestRef};
 
 use super::action::{Action, refuse};
@@ -37,27 +38,27 @@ impl Connection {
                     ));
                 }
                 let group = GroupId::made_by(&by, &cid);
-                let users = members.iter().filter(|user| **user != by).cloned().collect();
                 let named = RequestSubject::Made(group.clone());
                 let call = Call::Create { title, members };
                 let request = self.in_flight.start(id, None, named);
-                return self.look_up(request, users, Lookup::Group(group, call), now, out, actions);
+                return self.check_members(
+                    request,
+                    Addition { by, group, call },
+                    now,
+                    out,
+                    actions,
+                );
             }
             GroupRequest::Call(group, call) => {
-                if let Call::Add(users) = &call {
-                    let users = users.clone();
-                    let named = RequestSubject::To(Conversation::Group(group.clone()));
-                    let request = self.in_flight.start(id, None, named);
-                    return self.look_up(
-                        request,
-                        users,
-                        Lookup::Group(group, call),
-                        now,
-                        out,
-                        actions,
-                    );
-                }
-                (group, Question::Group { by, call: Box::new(call) })
+                let named = RequestSubject::To(Conversation::Group(group.clone()));
+                let request = self.in_flight.start(id, None, named);
+                return self.check_members(
+                    request,
+                    Addition { by, group, call },
+                    now,
+                    out,
+                    actions,
+                );
             }
             GroupRequest::CreateLink(group) => {
                 let named = RequestSubject::To(Conversation::Group(group.clone()));
@@ -94,20 +95,41 @@ impl Connection {
         self.carry(out, now, actions);
     }
 
-    fn look_up(
+    fn check_members(
         &mut self,
         request: RequestRef,
-        users: Vec<UserId>,
-        lookup: Lookup,
+        addition: Addition,
         now: Now,
         out: &mut Vec<Output>,
         actions: &mut Vec<Action>,
     ) {
-        self.lookups.push((request, lookup));
-        if users.is_empty() {
-            self.looked(request, Ok(None), now, out, actions);
+        if addition.users().next().is_none() {
+            self.members_checked(request, Ok(addition), now, out, actions);
         } else {
-            actions.push(Action::LookUp(request, users));
+            actions.push(Action::Admit(request, Box::new(addition)));
+        }
+    }
+
+    /// Sends a command to its group after the check of the new members, or refuses it.
+    pub(super) fn members_checked(
+        &mut self,
+        request: RequestRef,
+        result: Result<Addition, NotAdded>,
+        now: Now,
+        out: &mut Vec<Output>,
+        actions: &mut Vec<Action>,
+    ) {
+        match result {
+            Ok(Addition { by, group, call }) => {
+                let question = Question::Group { by, call: Box::new(call) };
+                self.session.question_group(request, &group, question, now.running, out);
+            }
+            Err(NotAdded { user, refusal }) => {
+                if let Some(user) = user {
+                    self.in_flight.rename(request, RequestSubject::NewMember(user));
+                }
+                self.answer(request, Err(refusal), now, actions);
+            }
         }
     }
 
@@ -122,12 +144,8 @@ impl Connection {
         actions: &mut Vec<Action>,
     ) {
         let Some(waiting) = self.looked_for(request) else { return };
-        match (unknown, waiting, self.session.user().cloned()) {
-            (Ok(None), Lookup::Group(group, call), Some(by)) => {
-                let question = Question::Group { by, call: Box::new(call) };
-                self.session.question_group(request, &group, question, now.running, out);
-            }
-            (Ok(None), Lookup::Block(user), _) => {
+        match (unknown, waiting) {
+            (Ok(None), Lookup::Block(user)) => {
                 let question = Question::People(people::Call::Block(user));
                 self.session.question(request, question, now.running, out);
             }
@@ -136,7 +154,7 @@ impl Connection {
                 self.answer(request, Err(Refusal::NotFound), now, actions);
             }
             (Err(refusal), ..) => self.answer(request, Err(refusal), now, actions),
-            (Ok(None), Lookup::Group(..) | Lookup::Names(..) | Lookup::Token(_), _) => {}
+            (Ok(None), Lookup::Names(..) | Lookup::Token(_)) => {}
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actors::ids::{Conversation, DeviceId, GroupId, MessageId};
+use actors::ids::{Conversation, DeviceId, GroupId, MessageId, UserId};
 use actors::message::Refusal;
 use actors::rate_limit::charge;
 use actors::session::RequestRef;
@@ -19,6 +19,8 @@ pub(super) enum RequestSubject {
     To(Conversation),
     Device(DeviceId),
     Message(MessageId),
+    /// User who cannot be added to a group.
+    NewMember(UserId),
     /// Group that the request creates.
     Made(GroupId),
     /// Group that the user joins by its link.
@@ -127,9 +129,10 @@ impl RequestSubject {
     pub(super) fn refused(&self, refusal: Refusal) -> Error {
         let error = Error::from(refusal);
         let message = match (refusal, self) {
-            (Refusal::NotFound, Self::To(Conversation::User(user))) => {
+            (Refusal::NotFound, Self::To(Conversation::User(user)) | Self::NewMember(user)) => {
                 format!("no such user: {user}")
             }
+            (_, Self::NewMember(user)) => format!("{user}: {refusal}"),
             (Refusal::NotFound, Self::Joined(_)) => group_links::UNKNOWN_SECRET.to_owned(),
             (Refusal::NotFound, Self::To(Conversation::Group(group)) | Self::Link(group, _)) => {
                 format!("no such group: {group}")

@@ -52,7 +52,7 @@ use actors::clock;
 use actors::ids::{Conversation, MessageId, SessionId, ShardId, Timestamp, UserId};
 use actors::inbox;
 use actors::packet::{LeaderRequest, Signal};
-use actors::router::{Inbound, NoLeader, Router};
+use actors::router::{Addition, Inbound, NoLeader, Router};
 use actors::session;
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
@@ -216,6 +216,8 @@ pub trait Backend: Send + Sync {
     fn ask_leader(&self, ask: LeaderRequest) -> Result<(), NoLeader>;
     /// Checks that all users exist. The connection receives the result as `Inbound::Looked`.
     fn look_up(&self, session: SessionId, request: u32, users: Vec<UserId>, within: Duration);
+    /// Checks the new members of a group. The connection receives `Inbound::Admitted`.
+    fn admit(&self, session: SessionId, request: u32, addition: Addition, within: Duration);
     /// Requests the display names of users. The connection receives them as `Inbound::Named`.
     fn name(&self, session: SessionId, request: u32, users: Vec<UserId>, by: UserId);
     /// Sends a signal. The connection receives the result as `Inbound::Signalled`.
@@ -255,6 +257,10 @@ impl Backend for Router {
 
     fn look_up(&self, session: SessionId, request: u32, users: Vec<UserId>, within: Duration) {
         self.look_up(session, request, users, within);
+    }
+
+    fn admit(&self, session: SessionId, request: u32, addition: Addition, within: Duration) {
+        self.admit_for(session, request, addition, within);
     }
 
     fn name(&self, session: SessionId, request: u32, users: Vec<UserId>, by: UserId) {

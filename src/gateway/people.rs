@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use actors::ids::{Conversation, GroupId, UserId};
 use actors::message::Refusal;
-use actors::message::group::{Access, Call, Info};
+use actors::message::group::{Access, Info};
 use actors::message::people;
 use actors::packet::{Answer, Question};
 use actors::session::{Output, RequestRef};
@@ -26,8 +26,6 @@ const SETTINGS_PER_SECOND: u32 = 1;
 /// Request that waits for further information.
 #[derive(Debug)]
 pub(super) enum Lookup {
-    /// Group command whose users must exist.
-    Group(GroupId, Call),
     /// User to block, who must exist.
     Block(UserId),
     /// Group whose members' display names are requested.
@@ -58,7 +56,7 @@ impl Connection {
             }
             PeopleRequest::Call(call) => {
                 let (rate, burst) = (SETTINGS_PER_SECOND, SETTINGS_AT_ONCE);
-                if matches!(call, people::Call::LastSeen(_))
+                if matches!(call, people::Call::LastSeen(_) | people::Call::Privacy(_))
                     && let Err(wait) = self.settings.take(10, rate, burst, now.running)
                 {
                     let error = Error::too_fast("too many settings changes; try again later", wait);

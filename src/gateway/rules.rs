@@ -174,6 +174,10 @@ impl Connection {
             Inbound::Looked { request, unknown } => {
                 self.looked(RequestRef(request), unknown, now, &mut out, actions);
             }
+            Inbound::Admitted { request, result } => {
+                let result = result.map(|addition| *addition);
+                self.members_checked(RequestRef(request), result, now, &mut out, actions);
+            }
             Inbound::Named { request, names } => {
                 self.named(RequestRef(request), names, now, actions);
             }

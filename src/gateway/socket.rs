@@ -117,6 +117,7 @@ impl Drop for ConnectionGuard {
                 Action::Watch(_)
                 | Action::Tell(_)
                 | Action::LookUp(..)
+                | Action::Admit(..)
                 | Action::Name(..)
                 | Action::CreateLink(..)
                 | Action::Erase(..)
@@ -313,6 +314,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                 match action {
                     Action::Tell(outgoing) => outgoings.said.push(outgoing),
                     Action::LookUp(request, users) => guard.look_up(request, users),
+                    Action::Admit(request, addition) => {
+                        let within = guard.env.limits.session.leader_wait;
+                        guard.env.backend.admit(guard.id, request.0, *addition, within);
+                    }
                     Action::Name(request, users) => guard.name(request, users),
                     Action::CreateLink(request, group) => {
                         links.push((request, guard.env.group_links.create(&group), group));

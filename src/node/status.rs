@@ -21,7 +21,7 @@ use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::node as chat;
 use actors::packet::{Answer, Question, ShardHealth};
-use actors::router::{ProfilePurpose, Router, UserPage};
+use actors::router::{Addition, NotAdded, ProfilePurpose, Router, UserPage};
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
 
@@ -402,6 +402,14 @@ impl rest::Backend for Router {
 
     fn now(&self) -> actors::ids::Timestamp {
         self.agreed()
+    }
+
+    fn admit(
+        &self,
+        addition: Addition,
+        within: Duration,
+    ) -> Pending<'_, Result<Addition, NotAdded>> {
+        Box::pin(self.admit(addition, within))
     }
 
     fn unknown_of(

@@ -135,6 +135,7 @@ impl From<Refusal> for Code {
             Refusal::TooManyDevices
             | Refusal::NotAMember
             | Refusal::NotAnAdmin
+            | Refusal::NotAddable
             | Refusal::Locked
             | Refusal::OnlyAdminsPost
             | Refusal::Removed
@@ -202,6 +203,7 @@ mod tests {
             Refusal::LastAdmin,
             Refusal::Gone,
             Refusal::Blocked,
+            Refusal::NotAddable,
             Refusal::Oneself,
             Refusal::TooManyBlocked,
             Refusal::AlreadyRemoved,

@@ -27,7 +27,7 @@ use super::passkeys::PasskeySummary;
 use super::problem::{Code, Problem};
 use super::{InvitationSummary, Rest, directory, history, invitations, sign_in};
 use crate::auth::VerifiedToken;
-use crate::protocol::schemas::{Device, DeviceLabel, Group, Role, SeenBy, User};
+use crate::protocol::schemas::{AddedBy, Device, DeviceLabel, Group, Role, SeenBy, User};
 
 /// Attempts to reach a shard leader before an export is aborted.
 const TRIES: usize = 10;
@@ -93,6 +93,14 @@ pub(super) enum Line<'a> {
         /// Users who can see the user's online status and last-seen time.
         #[schema(value_type = SeenBy)]
         last_seen: &'static str,
+        /// Users who can add the user to groups. Missing for `everyone`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[schema(value_type = Option<AddedBy>, nullable = false)]
+        group_add: Option<&'static str>,
+        /// Whether other users learn that the user has read their messages. Missing for `true`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[schema(nullable = false)]
+        read_receipts: Option<bool>,
     },
     /// Directory entry of the user. Missing if the user is listed and has no mail address.
     Directory {
@@ -374,8 +382,13 @@ async fn people(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
         let (name, about, avatar) = (name.as_deref(), about.as_deref(), avatar.as_deref());
         part.extend(line(&Line::Profile { name, about, avatar }));
     }
-    if let Answer::Settings(set) = rest.backend.ask(user, Question::Settings, rest.timeout).await? {
-        part.extend(line(&Line::Settings { last_seen: set.last_seen.as_str() }));
+    let settings = rest.backend.ask(user, Question::Settings, rest.timeout).await?;
+    if let Some((set, options)) = settings.into_settings() {
+        part.extend(line(&Line::Settings {
+            last_seen: set.last_seen.as_str(),
+            group_add: options.group_add_field(),
+            read_receipts: options.read_receipts_field(),
+        }));
     }
     if let Some(entry) = directory::entry(rest, user).await?.filter(Entry::has_own_data) {
         let mail = entry.mail.as_ref().map(MailAddress::as_str);

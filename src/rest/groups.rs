@@ -13,7 +13,7 @@ use actors::message::Refusal;
 use actors::message::group::{Call, Info, MEMBERS_MAX, Posters, TEXT_BYTES_MAX, TITLE_BYTES_MAX};
 use actors::message::people::is_visible;
 use actors::packet::{Answer, GroupClaim, Question};
-use actors::router::ProfilePurpose;
+use actors::router::{Addition, NotAdded, ProfilePurpose};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -58,7 +58,7 @@ const fn role(admin: bool) -> &'static str {
         description = "The group exists. The answer has its id.",
         body = CreateGroupResponse,
     )),
-    extensions(("x-codes" = json!(["not_found", "conflict", "too_large"]))),
+    extensions(("x-codes" = json!(["not_found", "forbidden", "blocked", "conflict", "too_large"]))),
 )]
 pub(super) async fn create(
     State(rest): State<Arc<Rest>>,
@@ -72,9 +72,8 @@ pub(super) async fn create(
     let title = title(&input::text("title", draft.title)?)?;
     let members = draft.members.map(|raw| names("members", raw)).transpose()?.unwrap_or_default();
     let group = GroupId::made_by(&by, &input::cid(draft.cid, key)?);
-    let others = members.iter().filter(|user| **user != by).cloned().collect();
-    known(&rest, others, "members").await?;
-    ask(&rest, &group, by, Call::Create { title, members }).await?;
+    let call = Call::Create { title, members };
+    add_members(&rest, Addition { by, group: group.clone(), call }, "members").await?;
     let created = CreateGroupResponse { group: group.to_string() };
     Ok((StatusCode::CREATED, Json(created)).into_response())
 }
@@ -237,7 +236,8 @@ pub(super) async fn update(
 ///
 /// Users who are members already stay as they are, so the request may be repeated. If a user does
 /// not exist, the request fails with 404 `not_found` and adds nobody. A group has at most 1,024
-/// members (413 `too_large`).
+/// members (413 `too_large`). A user whom the caller may not add fails with 403 `blocked` or
+/// `forbidden`.
 #[utoipa::path(
     post,
     path = "/v1/groups/{group}/members",
@@ -250,7 +250,7 @@ pub(super) async fn update(
         description = "Users added. Existing members are unchanged.",
         body = EmptyResponse,
     )),
-    extensions(("x-codes" = json!(["not_found", "forbidden", "too_large"]))),
+    extensions(("x-codes" = json!(["not_found", "forbidden", "blocked", "too_large"]))),
 )]
 pub(super) async fn add(
     State(rest): State<Arc<Rest>>,
@@ -265,8 +265,7 @@ pub(super) async fn add(
     if users.is_empty() {
         return Err(Problem::field("users", "must be an array with at least one user name"));
     }
-    known(&rest, users.clone(), "users").await?;
-    ask(&rest, &group, by, Call::Add(users)).await
+    add_members(&rest, Addition { by, group, call: Call::Add(users) }, "users").await
 }
 
 /// Removes a member from a group. Only for admins; every member may remove itself.
@@ -372,20 +371,36 @@ pub(super) async fn reserve(
 
 async fn question(rest: &Rest, group: &GroupId, question: Question) -> Result<Answer, Problem> {
     let asked = rest.backend.ask(&UserId::of_group(group), question, rest.timeout).await;
-    asked.map_err(|refusal| match refusal {
+    asked.map_err(|refusal| of_group(refusal, group))
+}
+
+/// Converts a refusal into a problem. `NotFound` names the group.
+fn of_group(refusal: Refusal, group: &GroupId) -> Problem {
+    match refusal {
         Refusal::NotFound => {
             Problem::new(Code::NotFound, format!("no such group: {group}")).of("group")
         }
         refusal => refusal.into(),
-    })
+    }
 }
 
-/// Refuses names of users that do not exist. Each name costs as much as a request to a shard
-/// leader.
-async fn known(rest: &Rest, users: Vec<UserId>, field: &'static str) -> Result<(), Problem> {
-    match rest.backend.unknown_of(users, rest.timeout).await? {
-        None => Ok(()),
-        Some(user) => Err(Problem::new(Code::NotFound, format!("no such user: {user}")).of(field)),
+/// Sends a command if all its users exist and let the caller add them. Each name costs as much as a
+/// request to a shard leader.
+async fn add_members(
+    rest: &Rest,
+    addition: Addition,
+    field: &'static str,
+) -> Result<Response, Problem> {
+    let group = addition.group.clone();
+    match rest.backend.admit(addition, rest.timeout).await {
+        Ok(Addition { by, call, .. }) => ask(rest, &group, by, call).await,
+        Err(NotAdded { user: None, refusal }) => Err(of_group(refusal, &group)),
+        Err(NotAdded { user: Some(user), refusal: Refusal::NotFound }) => {
+            Err(Problem::new(Code::NotFound, format!("no such user: {user}")).of(field))
+        }
+        Err(NotAdded { user: Some(user), refusal }) => {
+            Err(Problem::new(refusal.into(), format!("{user}: {refusal}")).of(field))
+        }
     }
 }
 

@@ -54,7 +54,7 @@ use actors::ids::{Conversation, MessageId, Timestamp, UserId};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Question};
-use actors::router::{ProfilePurpose, UserPage};
+use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{MatchedPath, State};
@@ -120,6 +120,13 @@ pub trait Backend: Send + Sync {
 
     /// Returns the time of the cluster clock.
     fn now(&self) -> Timestamp;
+
+    /// Checks the new members of a group. Returns the command to send to the group.
+    fn admit(
+        &self,
+        addition: Addition,
+        within: Duration,
+    ) -> Pending<'_, Result<Addition, NotAdded>>;
 
     /// Returns one of these users that has no mailbox; `None` if all have.
     fn unknown_of(
@@ -469,7 +476,7 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     let change = accounts::change_of(bytes).map(|_| ()).map_err(IntoResponse::into_response);
     let key = input::idempotency_key(&headers).ok().flatten();
     let profile = people::profile_in(bytes).map_err(IntoResponse::into_response);
-    let settings = people::last_seen_in(bytes).map_err(IntoResponse::into_response);
+    let settings = people::settings_in(bytes).map_err(IntoResponse::into_response);
     let send = messages::compose(bytes.len(), from, key, bytes);
     let send = send.map_err(IntoResponse::into_response);
     let known = login.is_ok() || change.is_ok() || send.is_ok();

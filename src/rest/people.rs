@@ -7,6 +7,7 @@ use std::sync::Arc;
 use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::people::{BadText, Call, LastSeen, Profile, Settings};
+use actors::message::privacy::{GroupAdd, Update};
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::body::Body;
@@ -20,7 +21,7 @@ use utoipa::ToSchema;
 use super::authentication::{Authenticated, Caller};
 use super::problem::{Code, Problem};
 use super::{Rest, input};
-use crate::protocol::schemas::{SeenBy, User};
+use crate::protocol::schemas::{AddedBy, SeenBy, User};
 
 /// New profile values. Missing fields keep their value.
 #[derive(Deserialize, ToSchema)]
@@ -44,13 +45,21 @@ struct UpdateProfileRequest<'a> {
     avatar: Option<&'a RawValue>,
 }
 
-/// New privacy settings.
+/// New privacy settings. Missing fields keep their value.
 #[derive(Deserialize, ToSchema)]
 struct UpdateSettingsRequest<'a> {
     /// Users who can see the caller's online status and last-seen time.
     #[serde(borrow)]
-    #[schema(value_type = SeenBy)]
+    #[schema(value_type = Option<SeenBy>)]
     last_seen: Option<&'a RawValue>,
+    /// Users who can add the caller to groups.
+    #[serde(borrow)]
+    #[schema(value_type = Option<AddedBy>)]
+    group_add: Option<&'a RawValue>,
+    /// Whether other users learn that the caller has read their messages.
+    #[serde(borrow)]
+    #[schema(value_type = Option<bool>)]
+    read_receipts: Option<&'a RawValue>,
 }
 
 /// Profile of a user.
@@ -80,6 +89,14 @@ struct SettingsResponse {
     /// Users who can see the caller's online status and last-seen time.
     #[schema(value_type = SeenBy)]
     last_seen: &'static str,
+    /// Users who can add the caller to groups. Missing for `everyone`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<AddedBy>, nullable = false)]
+    group_add: Option<&'static str>,
+    /// Whether other users learn that the caller has read their messages. Missing for `true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    read_receipts: Option<bool>,
 }
 
 /// Users blocked by the caller.
@@ -175,9 +192,8 @@ pub(super) async fn settings(
 
 /// Changes the caller's privacy settings.
 ///
-/// `last_seen` selects the users who can see the caller's online status and last-seen time. A
-/// repeated request changes nothing. Ten changes are possible at once, then one per second (429
-/// `rate_limited`).
+/// The request needs at least one field. A repeated request changes nothing. Ten changes are
+/// possible at once, then one per second (429 `rate_limited`).
 #[utoipa::path(
     patch,
     path = "/v1/settings",
@@ -193,11 +209,12 @@ pub(super) async fn set(
     request: Request<Body>,
 ) -> Result<Response, Problem> {
     let (bytes, _permit) = rest.body(request).await?;
-    let Some(last_seen) = last_seen_in(&bytes)? else {
-        return Err(Problem::field("last_seen", "is missing"));
+    let Some(call) = settings_in(&bytes)?.into_call() else {
+        let missing = "is missing; send `last_seen`, `group_add` or `read_receipts`";
+        return Err(Problem::field("last_seen", missing));
     };
     rest.rate_limits.setting(&user)?;
-    let question = Question::People(Call::LastSeen(last_seen));
+    let question = Question::People(call);
     set_so(rest.backend.ask(&user, question, rest.timeout).await?)
 }
 
@@ -224,8 +241,9 @@ pub(super) async fn blocked(
 /// Blocks a user.
 ///
 /// One-to-one messages of a blocked user to the caller are refused with `blocked`, and the blocked
-/// user sees the caller as offline. Common groups are not affected. A repeated request has no
-/// effect. A user can block at most 1,000 others (413 `too_large`).
+/// user sees the caller as offline. The blocked user cannot add the caller to groups. Messages in
+/// common groups still arrive, but cause no notification. A repeated request has no effect.
+/// A user can block at most 1,000 others (413 `too_large`).
 #[utoipa::path(
     put,
     path = "/v1/blocked/{user}",
@@ -291,8 +309,8 @@ async fn own(rest: &Rest, user: &UserId, question: Question) -> Result<Option<An
 /// Returns whether a caller hides the online status from all users, and therefore sees all users as
 /// offline.
 pub(super) async fn hides(rest: &Rest, user: &UserId) -> Result<bool, Problem> {
-    let hides = Some(Answer::Settings(Settings { last_seen: LastSeen::Nobody }));
-    Ok(own(rest, user, Question::Settings).await? == hides)
+    let settings = own(rest, user, Question::Settings).await?.and_then(Answer::into_settings);
+    Ok(settings.is_some_and(|(settings, _)| settings.last_seen == LastSeen::Nobody))
 }
 
 /// Converts a refusal into a problem. `NotFound` names the user from the request.
@@ -312,8 +330,13 @@ fn shown(user: &UserId, answer: Answer) -> Result<Response, Problem> {
 }
 
 fn set_so(answer: Answer) -> Result<Response, Problem> {
-    let Answer::Settings(settings) = answer else { return Err(Problem::internal()) };
-    Ok(Json(SettingsResponse { last_seen: settings.last_seen.as_str() }).into_response())
+    let (settings, options) = answer.into_settings().ok_or_else(Problem::internal)?;
+    let response = SettingsResponse {
+        last_seen: settings.last_seen.as_str(),
+        group_add: options.group_add_field(),
+        read_receipts: options.read_receipts_field(),
+    };
+    Ok(Json(response).into_response())
 }
 
 /// Parses and checks the new profile values of a request body.
@@ -343,10 +366,23 @@ pub(super) fn checked(profile: Profile) -> Result<Profile, Problem> {
     Ok(profile)
 }
 
-/// Parses the field `last_seen` of a request body; `None` if the field is missing.
-pub(super) fn last_seen_in(bytes: &[u8]) -> Result<Option<LastSeen>, Problem> {
+/// Parses the new privacy settings of a request body.
+pub(super) fn settings_in(bytes: &[u8]) -> Result<Update, Problem> {
     let draft: UpdateSettingsRequest<'_> = input::object(bytes)?;
-    let word = input::optional_text("last_seen", draft.last_seen)?;
-    let wrong = || Problem::field("last_seen", "must be `everyone`, `contacts` or `nobody`");
-    word.map(|word| LastSeen::parse(&word).ok_or_else(wrong)).transpose()
+    let flag = draft.read_receipts.map(|raw| serde_json::from_str(raw.get())).transpose();
+    Ok(Update {
+        last_seen: audience("last_seen", draft.last_seen, LastSeen::parse)?,
+        group_add: audience("group_add", draft.group_add, GroupAdd::parse)?,
+        read_receipts: flag
+            .map_err(|_| Problem::field("read_receipts", "must be true or false"))?,
+    })
+}
+
+fn audience<T>(
+    field: &'static str,
+    raw: Option<&RawValue>,
+    parse: fn(&str) -> Option<T>,
+) -> Result<Option<T>, Problem> {
+    let wrong = || Problem::field(field, "must be `everyone`, `contacts` or `nobody`");
+    input::optional_text(field, raw)?.map(|word| parse(&word).ok_or_else(wrong)).transpose()
 }

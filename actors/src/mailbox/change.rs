@@ -215,6 +215,7 @@ impl Change {
             Self::SignIn { .. } => level >= sign_in::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Uploaders { .. } => level >= uploaders::LEVEL,
+            Self::People(call) => level >= call.level(),
             Self::Directory(_) => level >= directory::LEVEL,
             Self::Group { call, .. } => level >= call.level(),
             _ => true,

@@ -53,8 +53,8 @@ use crate::codec::{self, BadBytes};
 use crate::group::{AccessRules, Group};
 use crate::ids::{Epoch, Number, Seq, Timestamp, UserId};
 use crate::level;
-use crate::message::Entry;
 use crate::message::access::Access;
+use crate::message::{Entry, privacy};
 
 /// First level at which a checkpoint writes only the new rows of each list.
 const LISTS_LEVEL: u8 = 3;
@@ -225,7 +225,9 @@ pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> C
 fn save_queues(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
     writer.queue(List::LogRuns, &mut mailbox.log.sealed);
     let (changed, counters) = mailbox.peers.changes();
-    writer.queue_as(List::Peers, changed, |user| (user.clone(), counters[user]));
+    writer.queue_as(List::Peers, changed, |user| {
+        (user.clone(), counters[user], counters[user].standing)
+    });
     let mut unused = conversation_index::Head::default();
     let index = mailbox.conversations.used().map_or(&mut unused, |index| index.head_mut());
     writer.queue(List::Names, &mut index.names);
@@ -269,6 +271,7 @@ fn save_head(
         if level >= LISTS_LEVEL {
             mailbox.group.iter().for_each(|group| codec::append(&mut bytes, group.removals()));
             codec::append(&mut bytes, &lists);
+            codec::append(&mut bytes, &mailbox.user_settings.options);
         }
         append_optional(&mut bytes, mailbox);
     }
@@ -404,6 +407,10 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     if !mailbox.shares.is_unused() {
         codec::append(&mut bytes, &*mailbox.shares);
     }
+    if mailbox.user_settings.options != privacy::Options::default() {
+        codec::append(&mut bytes, &mailbox.user_settings.options);
+    }
+    mailbox.peers.standings().for_each(|row| codec::append(&mut bytes, &row));
     let group_access = group_access(mailbox);
     if group_access != AccessRules::default() {
         codec::append(&mut bytes, &group_access);

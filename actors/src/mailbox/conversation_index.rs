@@ -123,7 +123,7 @@ impl ConversationIndex {
     }
 
     /// Adds the next log entry. The entry before it arrived at `before`.
-    pub(super) fn push(&mut self, entry: &Entry, before: Timestamp, level: u8) {
+    pub(super) fn push(&mut self, entry: &Entry, before: Timestamp, is_silent: bool) {
         let (n, last, at, what) = (entry.n, entry.last(), entry.at, &entry.what);
         let (conv, part) = match what {
             EntryKind::Message { from, .. } => {
@@ -141,7 +141,7 @@ impl ConversationIndex {
             | EntryKind::Read { .. }
             | EntryKind::Erased { .. } => (None, Part::Change),
         };
-        let silent = if level >= 2 && what.is_silent() { SILENT } else { 0 };
+        let silent = if is_silent { SILENT } else { 0 };
         let row = conv.map_or(NONE, |conv| silent | self.id(conv) << 2 | part as u32);
         self.rows.extend((n.0..=last.0).map(|_| row));
         let timed = self.head.times.back().map(|(_, timed)| *timed);

@@ -12,7 +12,7 @@ use crate::group::{Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
 use crate::message::group::{Call, News};
 use crate::message::{
-    Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal, Send,
+    Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal, Send, privacy,
 };
 use crate::packet::EnvelopeKind;
 
@@ -38,6 +38,8 @@ impl Mailbox {
         }
         match what {
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
+                let has_no_receipt =
+                    now.level >= privacy::LEVEL && what.is_silent() && !self.shows_itself_to(from);
                 let Some(known) = self.memberships.get_mut(group) else { return };
                 match cid.filter(|_| *from == self.owner) {
                     Some(cid) => {
@@ -51,6 +53,9 @@ impl Mailbox {
                         self.record_own(copy, cid_use, now, effects);
                     }
                     None => {
+                        if has_no_receipt {
+                            known.withhold_receipt(*seq);
+                        }
                         known.receive(self.log.head().next(), *seq, 1);
                         self.record(what.clone(), now, effects);
                     }

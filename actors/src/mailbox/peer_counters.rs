@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::checkpoint::TrackedQueue;
 use super::receipts::Marks;
 use crate::group::Watermarks;
-use crate::ids::{Seq, UserId};
+use crate::ids::{Kind, Seq, UserId};
+use crate::message::privacy;
 use crate::mutant::{Mutant, is_planted};
 
 /// Message counters between the owner and another user.
@@ -25,9 +26,42 @@ pub struct Peer {
     pub sent_delivered: Seq,
     /// Newest message of the owner that the other user has read.
     pub sent_read: Seq,
+    /// Stored separately from the other fields.
+    #[serde(skip)]
+    pub(super) standing: Standing,
+}
+
+/// Part of a `Peer` that exists since level 3.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Standing {
+    /// Whether the other user is a contact. `None` if any message of the owner makes one.
+    is_contact: Option<bool>,
+    /// Whether the first message between both users came at level 3 or later.
+    is_new: bool,
+    /// Number of messages from the other user since the last one that was not silent.
+    silent_tail: u64,
 }
 
 impl Peer {
+    /// Returns whether the other user is a contact of the owner.
+    pub(super) fn is_contact(&self) -> bool {
+        self.standing.is_contact.unwrap_or(self.sent > Seq(0))
+    }
+
+    /// Returns whether the other user is a contact, or has exchanged messages below level 3.
+    pub(super) fn is_known(&self) -> bool {
+        self.is_contact() || self.has_messages() && !self.standing.is_new
+    }
+
+    const fn has_messages(&self) -> bool {
+        self.received.0 > 0 || self.sent.0 > 0
+    }
+
+    /// Returns whether all undelivered messages of the other user are silent.
+    pub(super) const fn has_only_silent_waiting(&self) -> bool {
+        self.received.0.saturating_sub(self.delivered.0) <= self.standing.silent_tail
+    }
+
     /// Returns the progress of the conversation.
     pub(super) const fn marks(&self) -> Marks {
         Marks {
@@ -60,10 +94,12 @@ impl Eq for Peers {}
 
 impl Peers {
     /// Restores the counters from their stored rows.
-    pub(super) fn restore(rows: TrackedQueue<(UserId, Peer)>) -> Self {
+    pub(super) fn restore(rows: TrackedQueue<(UserId, Peer, Standing)>) -> Self {
         let mut counters = BTreeMap::new();
-        counters.extend(rows.iter().cloned());
-        Self { counters, changed: rows.map(|(user, _)| user) }
+        for (user, peer, standing) in rows.iter().cloned() {
+            counters.insert(user, Peer { standing, ..peer });
+        }
+        Self { counters, changed: rows.map(|(user, ..)| user) }
     }
 
     /// Returns the user of each row for a checkpoint, and the counters of all users.
@@ -91,19 +127,40 @@ impl Peers {
         self.counters.get(user)
     }
 
+    /// Returns the standings that differ from the default.
+    pub(super) fn standings(&self) -> impl Iterator<Item = (&UserId, Standing)> {
+        let all = self.counters.iter().map(|(user, peer)| (user, peer.standing));
+        all.filter(|(_, standing)| *standing != Standing::default())
+    }
+
     /// Counts a new message from a user, and returns its sequence number.
-    pub(super) fn count_received(&mut self, from: &UserId) -> Seq {
+    pub(super) fn count_received(&mut self, from: &UserId, kind: &Kind, level: u8) -> Seq {
         let peer = self.change(from);
+        peer.standing.is_new |= level >= privacy::LEVEL && !peer.has_messages();
+        peer.standing.silent_tail = match level >= privacy::LEVEL && kind.is_silent() {
+            true => peer.standing.silent_tail.saturating_add(1),
+            false => 0,
+        };
         peer.received = peer.received.next();
         peer.received
     }
 
-    /// Counts a message of the owner. Returns whether it is the first one to this user.
-    pub(super) fn count_sent(&mut self, to: &UserId, seq: Seq) -> bool {
+    /// Counts a message of the owner. Returns whether it has made the user a contact.
+    ///
+    /// Clients send silent messages by themselves, also in reply to strangers.
+    pub(super) fn count_sent(&mut self, to: &UserId, seq: Seq, kind: &Kind, level: u8) -> bool {
         let peer = self.change(to);
-        let is_first = peer.sent == Seq(0);
+        peer.standing.is_new |= level >= privacy::LEVEL && !peer.has_messages();
+        let was_contact = peer.is_contact();
+        let stays_stranger = !was_contact && level >= privacy::LEVEL && kind.is_silent();
+        peer.standing.is_contact = stays_stranger.then_some(false);
         peer.sent = peer.sent.max(seq);
-        is_first
+        !was_contact && !stays_stranger
+    }
+
+    /// Makes a user a contact without a message.
+    pub(super) fn add_contact(&mut self, user: &UserId) {
+        self.change(user).standing.is_contact = Some(true);
     }
 
     /// Marks the messages of a user up to `seq` as delivered. Returns the watermarks for a receipt
@@ -144,7 +201,7 @@ impl Peers {
 
     /// Returns the approximate memory size in bytes.
     pub(super) fn weight(&self) -> usize {
-        const PEER: usize = 96;
+        const PEER: usize = 112;
         self.counters.len() * PEER + self.changed.len() * size_of::<UserId>()
     }
 

@@ -2,6 +2,10 @@
 //!
 //! An acknowledgement or a read report of the owner sends an envelope to the sender, or to the
 //! group. The receipts for the owner's own messages become entries of the owner's log.
+//!
+//! Two kinds of receipts are withheld. Read receipts go to nobody if the owner has turned them off.
+//! Silent messages get no receipt of their own if their sender may not see the owner's presence:
+//! such messages could test, unnoticed, whether the owner is online.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +14,7 @@ use super::peer_counters::Peer;
 use super::rules::{Effect, Mailbox, Now};
 use crate::group::Watermarks;
 use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
-use crate::message::EntryKind;
+use crate::message::{EntryKind, privacy};
 use crate::packet::EnvelopeKind;
 
 /// Progress of the messages in one conversation.
@@ -72,11 +76,18 @@ impl Mailbox {
         seq: Seq,
         effects: &mut Vec<Effect>,
     ) -> Option<Seq> {
+        let before = self.marks(conv).had;
         let had = match conv {
             Conversation::User(from) => self.peers.read(from, seq)?,
             Conversation::Group(group) => self.memberships.get_mut(group)?.read(seq)?,
         };
-        effects.push(receipt(conv.owner(), &self.owner, had));
+        if !self.user_settings.options.hides_reading || had.delivered > before.delivered {
+            effects.push(receipt(
+                conv.owner(),
+                &self.owner,
+                shown(had, self.user_settings.options),
+            ));
+        }
         Some(had.read)
     }
 
@@ -118,17 +129,24 @@ impl Mailbox {
         for row in self.ledger.between(self.delivered, n) {
             newest.insert(&row.from, row.seq);
         }
+        let options = self.user_settings.options;
         for (from, seq) in newest {
-            if let Some(had) = self.peers.deliver(from, seq) {
-                effects.push(receipt(from.clone(), &self.owner, had));
+            let is_told = self.shows_itself_to(from) || !self.peer(from).has_only_silent_waiting();
+            if let Some(had) = self.peers.deliver(from, seq).filter(|_| is_told) {
+                effects.push(receipt(from.clone(), &self.owner, shown(had, options)));
             }
         }
         self.memberships.deliver(n, |group, had| {
-            effects.push(receipt(UserId::of_group(group), &self.owner, had));
+            effects.push(receipt(UserId::of_group(group), &self.owner, shown(had, options)));
         });
         self.delivered = n;
         self.free_room(n);
     }
+}
+
+/// Returns the watermarks as other users may see them. Their receivers keep an earlier, higher one.
+const fn shown(had: Watermarks, options: privacy::Options) -> Watermarks {
+    if options.hides_reading { Watermarks { read: Seq(0), ..had } } else { had }
 }
 
 /// Creates the envelope that tells a sender, or a group, how far `by` has received and read.

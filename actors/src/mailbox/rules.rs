@@ -250,7 +250,7 @@ impl Mailbox {
         if self.blocks(&send.from) {
             return Err(Refusal::Blocked);
         }
-        let seq = self.peers.count_received(&send.from);
+        let seq = self.peers.count_received(&send.from, &send.content.kind, now.level);
         let at = now.time_after(self.log.newest_at());
         let n = self.log.head().next();
         self.ledger.push(Row {
@@ -292,7 +292,7 @@ impl Mailbox {
         match enclosed {
             EnvelopeKind::Sent { mid, conv, seq, at, cid, device, content } => {
                 if let Conversation::User(user) = &conv
-                    && self.peers.count_sent(user, seq)
+                    && self.peers.count_sent(user, seq, &content.kind, now.level)
                 {
                     self.first_wrote_to(user, effects);
                 }
@@ -348,7 +348,8 @@ impl Mailbox {
         self.hide_erased(std::slice::from_mut(&mut entry));
         let last = entry.last();
         self.arrived.mark(at, last, now.policy.expiry);
-        self.conversations.push(&entry, newest_at, now.level);
+        let is_silent = self.mutes(&entry.what, now.level);
+        self.conversations.push(&entry, newest_at, is_silent);
         effects.push(Effect::Logged(entry.clone()));
         self.log.push(entry);
     }

@@ -1,8 +1,19 @@
-//! User settings: the owner's block list, profile and presence visibility.
+//! User settings: the owner's block list, profile and privacy settings.
 //!
 //! The leader of the owner's shard enforces blocking and visibility, based on replicated state. A
 //! user who hides their presence cannot see the presence of others. The leader of *that* user's
 //! shard enforces this rule: it tells the user's sessions (`session`), and HTTP requests ask it.
+//!
+//! # The paths of a block
+//!
+//! | path | place |
+//! |---|---|
+//! | direct messages, stories | `Mailbox::append` |
+//! | signals, calls | `Mailbox::admit_signal` |
+//! | new members of groups | `Mailbox::admit_adding`, `router::new_members` |
+//! | messages in common groups | `Mailbox::mutes`, `shard::leader::push` |
+//! | presence, typing | `shard::worker::presence` |
+//! | receipts | `mailbox::receipts` |
 
 use std::collections::BTreeSet;
 
@@ -11,14 +22,15 @@ use serde::{Deserialize, Serialize};
 use super::lazy_box::Empty;
 use super::rules::{Effect, Mailbox};
 use crate::directory::AccountSummary;
-use crate::ids::{Conversation, Seq, UserId};
-use crate::message::Refusal;
+use crate::ids::UserId;
 use crate::message::access::Access;
 use crate::message::people::{
     AccountPart, Audience, BLOCKED_MAX, Call, LastSeen, Profile, ProfileSummary, Settings,
     VisibleProfile,
 };
-use crate::packet::Signal;
+use crate::message::privacy::{self, GroupAdd, Options};
+use crate::message::{EntryKind, Refusal};
+use crate::packet::{Answer, Signal};
 
 /// Settings of a mailbox owner. Most owners never change them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +38,9 @@ pub(super) struct UserSettings {
     blocked: BTreeSet<UserId>,
     last_seen: LastSeen,
     profile: Profile,
+    /// Stored separately from the other fields.
+    #[serde(skip)]
+    pub(super) options: Options,
 }
 
 impl Empty for UserSettings {
@@ -33,6 +48,7 @@ impl Empty for UserSettings {
         blocked: BTreeSet::new(),
         last_seen: LastSeen::Everyone,
         profile: Profile { name: None, about: None, avatar: None },
+        options: Options { group_add: GroupAdd::Everyone, hides_reading: false },
     };
 
     fn is_unused(&self) -> bool {
@@ -41,6 +57,11 @@ impl Empty for UserSettings {
 }
 
 impl UserSettings {
+    /// Completes decoded settings with the separately stored options.
+    pub(super) fn with_options(self, options: Options) -> Self {
+        Self { options, ..self }
+    }
+
     fn apply(
         &mut self,
         call: Call,
@@ -67,12 +88,10 @@ impl UserSettings {
                 }
             }
             Call::LastSeen(last_seen) => {
-                if self.last_seen != last_seen {
-                    self.last_seen = last_seen;
-                    effects.push(Effect::Visibility(None));
-                    effects.push(Effect::Changed(AccountPart::Settings));
-                }
+                let new = privacy::Update { last_seen: Some(last_seen), ..Default::default() };
+                self.update(new, effects);
             }
+            Call::Privacy(new) => self.update(new, effects),
             Call::Describe(profile) => {
                 let before = self.profile.clone();
                 self.profile.update(profile);
@@ -82,6 +101,21 @@ impl UserSettings {
             }
         }
         Ok(())
+    }
+
+    fn update(&mut self, new: privacy::Update, effects: &mut Vec<Effect>) {
+        let last_seen = new.last_seen.unwrap_or(self.last_seen);
+        let options = Options {
+            group_add: new.group_add.unwrap_or(self.options.group_add),
+            hides_reading: new.read_receipts.map_or(self.options.hides_reading, |on| !on),
+        };
+        if last_seen != self.last_seen {
+            effects.push(Effect::Visibility(None));
+        }
+        if (last_seen, options) != (self.last_seen, self.options) {
+            effects.push(Effect::Changed(AccountPart::Settings));
+        }
+        (self.last_seen, self.options) = (last_seen, options);
     }
 
     /// Returns the owner's profile as `user` may see it. A blocked user sees only the name.
@@ -138,13 +172,37 @@ impl Mailbox {
         self.user_settings.blocked.contains(user)
     }
 
-    /// Returns whether the owner's devices may receive a signal. In groups, blocking has no effect.
+    /// Returns whether the owner's devices may receive a signal.
     pub fn admit_signal(&self, signal: &Signal) -> Result<(), Refusal> {
-        let is_personal = matches!(signal.conv, Conversation::User(_));
         if self.is_erased() {
             return Err(Refusal::Gone);
         }
-        if is_personal && self.blocks(&signal.from) { Err(Refusal::Blocked) } else { Ok(()) }
+        if self.blocks(&signal.from) { Err(Refusal::Blocked) } else { Ok(()) }
+    }
+
+    /// Returns whether a user may add the owner to a group.
+    pub fn admit_adding(&self, by: &UserId) -> Result<(), Refusal> {
+        match self.user_settings.options.group_add {
+            _ if self.blocks(by) => Err(Refusal::Blocked),
+            GroupAdd::Everyone => Ok(()),
+            GroupAdd::Contacts if self.is_contact(by) => Ok(()),
+            GroupAdd::Contacts | GroupAdd::Nobody => Err(Refusal::NotAddable),
+        }
+    }
+
+    /// Returns whether an entry is a message that must not draw the owner's attention.
+    ///
+    /// Group messages of blocked users count as silent. Devices still need them, because sequence
+    /// numbers have no gaps, and because the messages can change the keys of the group.
+    pub(super) fn mutes(&self, what: &EntryKind, level: u8) -> bool {
+        let is_blocked = matches!(what, EntryKind::GroupMessage { from, .. } if self.blocks(from));
+        level >= 2 && what.is_silent() || level >= privacy::LEVEL && is_blocked
+    }
+
+    /// Returns whether the owner has blocked at least one user.
+    #[must_use]
+    pub fn blocks_anybody(&self) -> bool {
+        !self.user_settings.blocked.is_empty()
     }
 
     /// Returns the blocked users, in alphabetical order.
@@ -165,6 +223,15 @@ impl Mailbox {
         Settings { last_seen: self.user_settings.last_seen }
     }
 
+    /// Returns all privacy settings, in the form of the oldest level that has one.
+    #[must_use]
+    pub fn answer_settings(&self) -> Answer {
+        match self.user_settings.options {
+            options if options == Options::default() => Answer::Settings(self.settings()),
+            options => Answer::Privacy(self.settings(), options),
+        }
+    }
+
     /// Returns whether the owner hides their presence from all users. Such an owner cannot see the
     /// presence of others either.
     #[must_use]
@@ -172,10 +239,25 @@ impl Mailbox {
         self.user_settings.last_seen == LastSeen::Nobody
     }
 
-    /// Returns whether a user is the owner, or the owner has written to that user.
+    /// Returns whether a user is the owner, or has got a direct message from the owner that was
+    /// not silent.
     #[must_use]
     pub fn is_contact(&self, user: &UserId) -> bool {
-        *user == self.owner || self.peer(user).sent > Seq(0)
+        *user == self.owner || self.peer(user).is_contact()
+    }
+
+    /// Returns whether a user is a contact, or has exchanged messages with the owner below level 3.
+    #[must_use]
+    pub fn is_known(&self, user: &UserId) -> bool {
+        *user == self.owner || self.peer(user).is_known()
+    }
+
+    /// Makes a user a contact without a message. Only from level 3 on.
+    pub fn add_contact(&mut self, user: &UserId, effects: &mut Vec<Effect>) {
+        if !self.is_contact(user) {
+            self.peers.add_contact(user);
+            self.first_wrote_to(user, effects);
+        }
     }
 
     /// Returns whether a user may see the owner's presence and last-seen time.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::privacy;
 use crate::ids::UserId;
 
 /// Maximum number of users that a user may block.
@@ -27,6 +28,8 @@ pub enum Call {
     LastSeen(LastSeen),
     /// Change the given fields of the profile. Empty fields are removed.
     Describe(Profile),
+    /// Change the given privacy settings. Since level 3.
+    Privacy(privacy::Update),
 }
 
 impl Call {
@@ -35,7 +38,16 @@ impl Call {
     pub fn weight(&self) -> usize {
         match self {
             Self::Describe(profile) => profile.weight(),
-            Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) => 0,
+            Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) | Self::Privacy(_) => 0,
+        }
+    }
+
+    /// Returns the first level that knows this change.
+    #[must_use]
+    pub const fn level(&self) -> u8 {
+        match self {
+            Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) | Self::Describe(_) => 1,
+            Self::Privacy(_) => privacy::LEVEL,
         }
     }
 }
@@ -46,7 +58,7 @@ pub enum LastSeen {
     /// All users.
     #[default]
     Everyone,
-    /// Users to whom this user has sent a direct message.
+    /// Users to whom this user has sent a direct message that is not silent.
     Contacts,
     /// No other user. In return, this user cannot see the presence of others.
     Nobody,

@@ -93,6 +93,9 @@ pub enum Refusal {
     /// A share of the account is used up. Since level 3.
     #[error(transparent)]
     Limit(#[from] Limit),
+    /// The user's setting does not let the caller add them to groups. Since level 3.
+    #[error("this user does not let you add them to groups; send them a link to the group")]
+    NotAddable,
 }
 
 impl Refusal {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{Conversation, Timestamp, UserId};
+use crate::ids::{Conversation, GroupId, Timestamp, UserId};
 
 /// Online status and last-seen time of a user.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +41,22 @@ pub enum PresenceRequest {
         to: UserId,
         /// `true` while the user is typing, `false` when they have stopped.
         on: bool,
+    },
+    /// The session's own user is typing in a group, or has stopped. Since level 3.
+    TypingIn {
+        /// The group.
+        group: GroupId,
+        /// `true` while the user is typing, `false` when they have stopped.
+        on: bool,
+    },
+    /// Like `Typing`, from the leader of the typing user's shard. Since level 3.
+    TypingExcept {
+        /// The typing user.
+        from: UserId,
+        /// `true` while the user is typing, `false` when they have stopped.
+        on: bool,
+        /// Users who are not notified, in alphabetical order.
+        blocked: Box<[UserId]>,
     },
 }
 

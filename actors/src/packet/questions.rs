@@ -9,7 +9,7 @@ use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{
-    CidUse, DeviceInfo, Entry, group, invitation, keys, people, sign_in, uploaders,
+    CidUse, DeviceInfo, Entry, group, invitation, keys, people, privacy, sign_in, uploaders,
 };
 use crate::register::{self, Register};
 
@@ -184,6 +184,11 @@ pub enum Question {
     },
     /// Reserve storage for the user's command to a group. Since level 3.
     ReserveForGroup(Box<GroupClaim>),
+    /// Check whether the user can be added to a group. Answered by `Done`. Since level 3.
+    MayAdd {
+        /// User who adds.
+        by: UserId,
+    },
 }
 
 impl From<directory::Change> for Question {
@@ -300,6 +305,8 @@ pub enum Answer {
     Register(Register),
     /// Result of a reservation. Since level 3.
     Reserved(Box<Reserved>),
+    /// Like `Settings`, if the options differ from their defaults. Since level 3.
+    Privacy(people::Settings, privacy::Options),
 }
 
 impl Answer {
@@ -309,6 +316,16 @@ impl Answer {
         match self {
             Self::Group(group, info) => Some((group, info, group::Access::default())),
             Self::GroupAccess(group, info, access) => Some((group, info, access)),
+            _ => None,
+        }
+    }
+
+    /// Returns the privacy settings.
+    #[must_use]
+    pub fn into_settings(self) -> Option<(people::Settings, privacy::Options)> {
+        match self {
+            Self::Settings(settings) => Some((settings, privacy::Options::default())),
+            Self::Privacy(settings, options) => Some((settings, options)),
             _ => None,
         }
     }

@@ -10,10 +10,10 @@ use crate::clock;
 use crate::directory;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
-use crate::message::{Accepted, CidUse, Limit, Refusal, Send, sign_in, uploaders};
+use crate::message::{Accepted, CidUse, Limit, Refusal, Send, privacy, sign_in, uploaders};
 use crate::packet::{
-    Answer, Cost, LeaderRequest, MessageClaim, Question, SessionPacket, ShardEvent, ShardRequest,
-    StreamPosition, Verdict,
+    Answer, Cost, LeaderRequest, MessageClaim, PresenceRequest, Question, SessionPacket,
+    ShardEvent, ShardRequest, StreamPosition, Verdict,
 };
 use crate::register;
 
@@ -181,6 +181,24 @@ impl Router {
         Some(asked)
     }
 
+    /// Returns a replacement for a request that the leader's program does not know.
+    pub(super) fn older_form(
+        &self,
+        leader: NodeId,
+        asked: &LeaderRequest,
+    ) -> Option<LeaderRequest> {
+        let ShardRequest::PresenceRequest(PresenceRequest::TypingIn { group, on }) = &asked.ask
+        else {
+            return None;
+        };
+        if self.levels().may_know(leader, privacy::LEVEL) {
+            return None;
+        }
+        let typing = PresenceRequest::Typing { from: asked.user.clone(), on: *on };
+        let (user, ask) = (UserId::of_group(group), ShardRequest::PresenceRequest(typing));
+        Some(LeaderRequest { shard: self.shard_of(&user), user, session: asked.session, ask })
+    }
+
     /// Refuses a request that the leader's program does not know. Returns whether it did.
     pub(super) fn refuse_too_new(&self, leader: NodeId, asked: &LeaderRequest) -> bool {
         let (level, tell) = match &asked.ask {
@@ -198,6 +216,8 @@ impl Router {
                     | Question::Signal(_) => 2,
                     Question::Uploaders(_) => uploaders::LEVEL,
                     Question::ChangeMap(map) => map.level(),
+                    Question::People(call) => call.level(),
+                    Question::MayAdd { .. } => privacy::LEVEL,
                     Question::GetRegister(_) | Question::SetRegister(_) => register::LEVEL,
                     Question::Keys(call) => call.level(),
                     Question::Group { call, .. } if call.level() > 2 => call.level(),
@@ -243,6 +263,7 @@ impl Router {
                     Inbound::Tell(tell) => answered(tell),
                     Inbound::LeaderChanged(_)
                     | Inbound::Looked { .. }
+                    | Inbound::Admitted { .. }
                     | Inbound::Named { .. }
                     | Inbound::Erased { .. }
                     | Inbound::Signalled { .. }

@@ -17,6 +17,7 @@ mod heartbeats;
 mod leader_changes;
 mod leader_requests;
 mod membership;
+mod new_members;
 mod node_admission;
 mod peers;
 mod profile_cache;
@@ -26,6 +27,7 @@ mod signals;
 mod user_list;
 
 pub use heartbeats::Peer;
+pub use new_members::{Addition, NotAdded};
 pub use node_admission::Introduction;
 pub use profile_cache::ProfilePurpose;
 pub use session_events::Inbound;
@@ -282,6 +284,9 @@ impl Router {
             return Ok(());
         }
         let Some(ask) = self.without_reservation(leader, ask) else { return Ok(()) };
+        if let Some(older) = self.older_form(leader, &ask) {
+            return self.ask_leader(older);
+        }
         if self.refuse_too_new(leader, &ask) {
             return Ok(());
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::{Addition, NotAdded};
 use crate::ids::{ShardId, UserId};
 use crate::message::Refusal;
 use crate::packet::ShardEvent;
@@ -20,6 +21,13 @@ pub enum Inbound {
         request: u32,
         /// Name of a user who does not exist, or `None` if all exist.
         unknown: Result<Option<UserId>, Refusal>,
+    },
+    /// Result of the check of a group's new members.
+    Admitted {
+        /// Number of the session's request.
+        request: u32,
+        /// Command to send to the group.
+        result: Result<Box<Addition>, NotAdded>,
     },
     /// Display names of users, as far as they are known.
     Named {

@@ -18,7 +18,7 @@ use actors::message::{
 use actors::packet::{
     Answer, LeaderRequest, Presence, PresenceRequest, Question, ShardEvent, ShardRequest, Signal,
 };
-use actors::router::{Inbound, NoLeader};
+use actors::router::{Addition, Inbound, NoLeader, NotAdded};
 use futures_util::future::BoxFuture;
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
@@ -102,6 +102,17 @@ impl Backend for Model {
         let inboxes = self.inboxes.lock().unwrap();
         if let Some(inbox) = inboxes.get(&session) {
             inbox.send(Box::new(Inbound::Looked { request, unknown }));
+        }
+    }
+
+    fn admit(&self, session: SessionId, request: u32, addition: Addition, _: Duration) {
+        let unknown = addition.users().find(|user| user.as_str() == "nobody").cloned();
+        let result = match unknown {
+            None => Ok(Box::new(addition)),
+            user => Err(NotAdded { user, refusal: Refusal::NotFound }),
+        };
+        if let Some(inbox) = self.inboxes.lock().unwrap().get(&session) {
+            inbox.send(Box::new(Inbound::Admitted { request, result }));
         }
     }
 

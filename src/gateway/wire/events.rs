@@ -120,7 +120,8 @@ impl From<Answer> for Body {
             Answer::Progress(members) => Self::Group(GroupBody::Receipts(members)),
             Answer::Presence(rows) => Self::Presence(rows),
             Answer::Blocked(users) => Self::People(PeopleBody::Blocked(users)),
-            Answer::Settings(settings) => Self::People(PeopleBody::Settings(settings)),
+            Answer::Settings(set) => Self::People(PeopleBody::Settings(set, Default::default())),
+            Answer::Privacy(set, options) => Self::People(PeopleBody::Settings(set, options)),
             Answer::Told(devices) => Self::Told(devices),
             Answer::Profile(profile) => Self::People(PeopleBody::Profile(profile)),
             // `Connection::told` adds the members' names to a group. No connection sends the other

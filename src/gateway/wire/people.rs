@@ -3,9 +3,10 @@
 
 use actors::ids::UserId;
 use actors::message::people::{AccountPart, BadText, Call, LastSeen, Profile, Settings};
+use actors::message::privacy::{GroupAdd, Options, Update};
 
 use super::raw::Raw;
-use super::request::{Request, fields, parsed, text, wrong};
+use super::request::{Request, fields, flag, parsed, text, wrong};
 use super::writer::Writer;
 use super::{Code, Error};
 
@@ -48,13 +49,18 @@ fn user(d: Raw<'_>, call: fn(UserId) -> Call) -> Result<PeopleRequest, Error> {
 }
 
 fn settings(d: Raw<'_>) -> Result<PeopleRequest, Error> {
-    let [last_seen] = fields(d, &["last_seen"])?;
-    let Some(last_seen) = last_seen.filter(|raw| !raw.is_null()) else {
-        return Ok(PeopleRequest::Settings);
+    let given = fields(d, &["last_seen", "group_add", "read_receipts"])?;
+    let [last_seen, group_add, read_receipts] = given.map(|raw| raw.filter(|raw| !raw.is_null()));
+    let update = Update {
+        last_seen: last_seen.map(|raw| audience("last_seen", raw, LastSeen::parse)).transpose()?,
+        group_add: group_add.map(|raw| audience("group_add", raw, GroupAdd::parse)).transpose()?,
+        read_receipts: read_receipts.map(|raw| flag("read_receipts", Some(raw))).transpose()?,
     };
-    let word = LastSeen::parse(&text("last_seen", Some(last_seen))?);
-    let last_seen = word.ok_or_else(|| wrong("last_seen", "everyone, contacts or nobody"))?;
-    Ok(PeopleRequest::Call(Call::LastSeen(last_seen)))
+    Ok(update.into_call().map_or(PeopleRequest::Settings, PeopleRequest::Call))
+}
+
+fn audience<T>(field: &str, raw: Raw<'_>, parse: fn(&str) -> Option<T>) -> Result<T, Error> {
+    parse(&text(field, Some(raw))?).ok_or_else(|| wrong(field, "everyone, contacts or nobody"))
 }
 
 fn profile(d: Raw<'_>) -> Result<PeopleRequest, Error> {
@@ -91,7 +97,7 @@ pub(crate) enum PeopleBody {
     /// Result of `blocked`.
     Blocked(Vec<UserId>),
     /// Result of `settings`.
-    Settings(Settings),
+    Settings(Settings, Options),
     /// Result of `profile`.
     Profile(Box<Profile>),
 }
@@ -118,9 +124,16 @@ pub(super) fn write_body(frame: &mut Writer, body: &PeopleBody) {
             }
             frame.end_list();
         }
-        PeopleBody::Settings(settings) => {
-            frame.map(1);
+        PeopleBody::Settings(settings, options) => {
+            let (group_add, receipts) = (options.group_add_field(), options.read_receipts_field());
+            frame.map(1 + usize::from(group_add.is_some()) + usize::from(receipts.is_some()));
             frame.key("last_seen").text(settings.last_seen.as_str());
+            if let Some(word) = group_add {
+                frame.key("group_add").text(word);
+            }
+            if let Some(on) = receipts {
+                frame.key("read_receipts").flag(on);
+            }
         }
         PeopleBody::Profile(profile) => {
             let Profile { name, about, avatar } = &**profile;
@@ -197,6 +210,8 @@ mod tests {
             ("blocked", json!([]), bad, "d"),
             ("settings", json!({"last_seen": "sometimes"}), bad, "last_seen"),
             ("settings", json!({"last_seen": true}), bad, "last_seen"),
+            ("settings", json!({"group_add": "friends"}), bad, "group_add"),
+            ("settings", json!({"read_receipts": "no"}), bad, "read_receipts"),
             ("profile", json!({"name": 7}), bad, "name"),
             ("profile", json!({"name": "  "}), bad, "name"),
             ("profile", json!({"about": "a\nb"}), bad, "about"),
@@ -222,7 +237,12 @@ mod tests {
         let users = ["ann", "cat"].map(|name| UserId::parse(name).unwrap()).into();
         assert_eq!(encoded(PeopleBody::Blocked(users)), json!({"users": ["ann", "cat"]}));
         let settings = Settings { last_seen: LastSeen::Nobody };
-        assert_eq!(encoded(PeopleBody::Settings(settings)), json!({"last_seen": "nobody"}));
+        let with = |options| encoded(PeopleBody::Settings(settings, options));
+        assert_eq!(with(Options::default()), json!({"last_seen": "nobody"}));
+        assert_eq!(
+            with(Options { group_add: GroupAdd::Contacts, hides_reading: true }),
+            json!({"last_seen": "nobody", "group_add": "contacts", "read_receipts": false})
+        );
         let profile =
             Profile { name: Some("Ann".into()), about: Some("\"hi\"".into()), avatar: None };
         let shown = json!({"name": "Ann", "about": "\"hi\""});

@@ -212,8 +212,9 @@ pub(crate) const OPS: &[Op] = &[
          A retry with the same `cid`, title and members returns the same group. \
          The same `cid` with another title or other members fails with `conflict`. \
          An unknown member fails with `not_found`, and no group is created. \
+         A member whom the caller may not add fails with `blocked` or `forbidden`. \
          All members get the event `group`.",
-        &[NotFound, Conflict, TooLarge, Gone, Unavailable],
+        &[NotFound, Forbidden, Blocked, Conflict, TooLarge, Gone, Unavailable],
         || json!({"title": "Holidays", "members": ["bob"], "cid": "holidays"}),
     ),
     op::<GroupReference, GroupDetails>(
@@ -260,8 +261,9 @@ pub(crate) const OPS: &[Op] = &[
         "Adds users to a group. Only for admins.\n\n\
          Adding a member again has no effect. \
          If one of the users does not exist, the request fails with `not_found` and adds no user. \
+         A user whom the caller may not add fails with `blocked` or `forbidden`. \
          A group has at most 1,024 members (`too_large`).",
-        &[NotFound, Forbidden, TooLarge, Gone, Unavailable],
+        &[NotFound, Forbidden, Blocked, TooLarge, Gone, Unavailable],
         || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7", "users": ["carol"]}),
     ),
     op::<SetMemberRoleRequest, EmptyResponse>(
@@ -327,7 +329,8 @@ pub(crate) const OPS: &[Op] = &[
         "block",
         "Blocks a user.\n\n\
          One-to-one messages of a blocked user to the caller fail with `blocked`, and the blocked user sees the \
-         caller as offline. Common groups are not affected. \
+         caller as offline. The blocked user cannot add the caller to groups. \
+         Messages in common groups still arrive, but cause no notification. \
          Blocking a user again has no effect. A user can block 1,000 others (`too_large`).",
         &[NotFound, TooLarge, Gone, Unavailable],
         || json!({"user": "carol"}),
@@ -357,8 +360,7 @@ pub(crate) const OPS: &[Op] = &[
     ),
     op::<SettingsRequest, SettingsResponse>(
         "settings",
-        "Returns the caller's privacy settings, and changes them if the request has `last_seen`.\n\n\
-         `last_seen` selects the users who can see the caller's online status and last-seen time. \
+        "Returns the caller's privacy settings, and changes the fields that the request has.\n\n\
          Ten changes are possible at once, then one per second (`rate_limited`).",
         &[Gone, Unavailable],
         || json!({"last_seen": "everyone"}),

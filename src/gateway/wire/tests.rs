@@ -358,7 +358,7 @@ fn op_of(outgoing: &Outgoing) -> Option<&'static str> {
         Body::Group(GroupBody::Receipts(_)) => "receipts",
         Body::Presence(_) => "watch",
         Body::People(PeopleBody::Blocked(_)) => "blocked",
-        Body::People(PeopleBody::Settings(_)) => "settings",
+        Body::People(PeopleBody::Settings(..)) => "settings",
         Body::People(PeopleBody::Profile(_)) => "profile",
     })
 }

@@ -24,7 +24,7 @@ use actors::message::access::{Access, Revocation};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Presence, Question};
-use actors::router::{ProfilePurpose, UserPage};
+use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, StatusCode, header};
@@ -138,6 +138,20 @@ impl Backend for FakeBackend {
             (Ok(()), _) => Ok(Answer::Done),
         };
         Box::pin(async { answer })
+    }
+
+    fn admit(
+        &self,
+        addition: Addition,
+        within: Duration,
+    ) -> Pending<'_, Result<Addition, NotAdded>> {
+        Box::pin(async move {
+            let users = addition.users().cloned().collect();
+            match self.unknown_of(users, within).await? {
+                None => Ok(addition),
+                user => Err(NotAdded { user, refusal: Refusal::NotFound }),
+            }
+        })
     }
 
     fn unknown_of(

@@ -118,7 +118,7 @@ async fn a_block_survives_node_failures_and_keeps_accepted_messages() {
         assert_eq!((&again["mid"], &again["dup"]), (&before["mid"], &json!(true)));
         let list = b.request("blocked", json!({})).await.unwrap();
         assert_eq!(list, json!({"users": [ann.name]}));
-        // The block does not apply to groups.
+        // Messages in common groups still arrive.
         a.send(&club, &format!("club-{round}"), "all").await;
         b.event_about(&club).await;
         b.send(&ann.conv(), &format!("back-{round}"), "the blocker may write").await;

@@ -33,9 +33,9 @@ use crate::mailbox::sign_in::SignIn;
 use crate::mailbox::time_index::TimeIndex;
 use crate::mailbox::uploaders::UploaderTable;
 use crate::mailbox::user_settings::UserSettings;
-use crate::message::Entry;
 use crate::message::access::Access;
 use crate::message::people::VisibleProfile;
+use crate::message::{Entry, privacy};
 
 /// A head with all its trailing parts.
 pub(super) struct FullHead {
@@ -63,6 +63,7 @@ struct Level2Parts {
 struct OptionalParts {
     /// `None` below level 3.
     lists: Option<Vec<ListHead>>,
+    privacy: privacy::Options,
     subscriptions: Subscriptions,
     keys: KeyDirectory,
     sign_in: SignIn,
@@ -72,10 +73,11 @@ struct OptionalParts {
 
 impl OptionalParts {
     fn read(level: u8, mut bytes: &[u8]) -> Result<Self, BadBytes> {
-        let mut lists = None;
+        let (mut lists, mut privacy) = (None, privacy::Options::default());
         if level >= LISTS_LEVEL {
             let (heads, rest) = codec::decode_start(bytes)?;
-            (lists, bytes) = (Some(heads), rest);
+            lists = Some(heads);
+            (privacy, bytes) = codec::decode_start(rest)?;
         }
         let subscriptions = take_optional(&mut bytes)?;
         let mut keys: KeyDirectory = take_optional(&mut bytes)?;
@@ -84,7 +86,7 @@ impl OptionalParts {
         let attachments = take_optional(&mut bytes)?;
         let uploaders =
             if bytes.is_empty() { UploaderTable::default() } else { codec::decode(bytes)? };
-        Ok(Self { lists, subscriptions, keys, sign_in, attachments, uploaders })
+        Ok(Self { lists, privacy, subscriptions, keys, sign_in, attachments, uploaders })
     }
 }
 
@@ -334,7 +336,7 @@ impl FullHead {
             conversations: conversations.into(),
             erasures: ErasedIds::restore(removed.first, removals),
             erased,
-            user_settings: settings.into(),
+            user_settings: settings.with_options(optional.privacy).into(),
             access: access.into(),
             subscriptions: optional.subscriptions,
             uploaders: optional.uploaders.into(),

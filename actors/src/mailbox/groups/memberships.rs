@@ -146,6 +146,13 @@ impl Membership {
         self.received = seq;
     }
 
+    /// Keeps the next message from causing a delivery receipt, unless an earlier one needs it.
+    pub(super) fn withhold_receipt(&mut self, seq: Seq) {
+        if self.waiting.back().is_none_or(|(_, newest)| *newest <= self.had.delivered) {
+            self.had.delivered = seq;
+        }
+    }
+
     /// Counts `count` messages of other members, at least one. They start at log entry `n` and at
     /// `seq` in the group.
     pub(super) fn receive(&mut self, n: Number, seq: Seq, count: u32) {

@@ -4,9 +4,13 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::ids::{Cid, Conversation, DeviceId, Epoch, Kind, MessageId, ShardId, Timestamp};
+use crate::ids::{
+    Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Seq, ShardId, Timestamp,
+};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use crate::mailbox::rules::Now;
+use crate::message::group::News;
 use crate::message::{Content, Extra, Send};
 use crate::packet::EnvelopeKind;
 use crate::shard::state::{Batch, Command, ShardEffect, State};
@@ -73,7 +77,11 @@ impl Bench {
 
     /// Restores bob's mailbox from a checkpoint. Also returns the chunks of its head.
     fn stored(&self) -> (Mailbox, Vec<Vec<u8>>) {
-        let (mut mailbox, mut stored) = (self.bob().clone(), CheckpointIndex::default());
+        Self::restored(self.bob().clone())
+    }
+
+    fn restored(mut mailbox: Mailbox) -> (Mailbox, Vec<Vec<u8>>) {
+        let mut stored = CheckpointIndex::default();
         let changes = checkpoint::save(&mut mailbox, &mut stored, crate::level::NEWEST);
         let value =
             |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
@@ -285,6 +293,92 @@ fn settings_are_deleted_with_the_account() {
     for call in [Call::Block(user("ann")), Call::Describe(name)] {
         assert_eq!(bench.wants(call), Outcome::Refused(Refusal::Gone));
     }
+}
+
+fn at_level(level: u8) -> Now {
+    Now { level, ..State::new(ShardId(0), 1).now() }
+}
+
+/// Returns the message of ann to bob with this number.
+fn letter(number: u64, kind: &str) -> Send {
+    let kind = Kind::parse(kind).unwrap();
+    Send {
+        from: user("ann"),
+        device: DeviceId::parse("phone").unwrap(),
+        to: Conversation::User(user("bob")),
+        cid: Cid::parse(&format!("c{number}")).unwrap(),
+        content: Content { kind, body: "hi".into(), reply_to: None, extra: Extra::None }.into(),
+    }
+}
+
+#[test]
+fn silent_messages_neither_make_nor_end_a_contact_from_level_3_on() {
+    for (messages, is_contact) in [
+        ([(3, ".x"), (3, ".x")], false),
+        ([(3, ".x"), (3, "text")], true),
+        ([(3, "text"), (3, ".x")], true),
+        ([(2, ".x"), (3, ".x")], true),
+    ] {
+        let mut bob = Mailbox::new(user("bob"), Epoch(1));
+        for (number, (level, kind)) in (1..).zip(messages) {
+            let Send { from, device, cid, content, .. } = letter(number, kind);
+            let (mid, seq, at) = (MessageId(number.into()), Seq(number), Timestamp(1));
+            let conv = Conversation::User(from);
+            let copy = EnvelopeKind::Sent { mid, conv, seq, at, cid, device, content };
+            bob.receive(copy, at_level(level), &mut Vec::new());
+            bob = Bench::restored(bob).0;
+        }
+        assert_eq!(bob.is_contact(&user("ann")), is_contact, "{messages:?}");
+    }
+}
+
+/// Sends messages of these kinds from ann, and returns whether their acknowledgement causes a receipt.
+fn causes_receipt(last_seen: LastSeen, level: u8, is_group: bool, kinds: &[&str]) -> bool {
+    let (mut bob, now) = (Mailbox::new(user("bob"), Epoch(1)), at_level(level));
+    let (club, at, mut effects) = (GroupId::parse("club").unwrap(), now.wall, Vec::new());
+    let phone = DeviceId::parse("phone").unwrap();
+    bob.ensure_device(&phone, now).unwrap();
+    bob.change_settings(Call::LastSeen(last_seen), &mut effects).unwrap();
+    let news = News::Created { title: "Club".into(), users: vec![user("bob")] }.into();
+    let created = EntryKind::Group { group: club.clone(), seq: Seq(1), at, by: user("ann"), news };
+    bob.hear(&created, None, now, &mut effects);
+    for (number, kind) in (2_u64..).zip(kinds) {
+        let (send, mid, seq) = (letter(number, kind), MessageId(number.into()), Seq(number));
+        if is_group {
+            let (Send { from, device, content, .. }, group) = (send, club.clone());
+            let what = EntryKind::GroupMessage { group, mid, from, device, seq, at, content };
+            bob.hear(&what, None, now, &mut effects);
+        } else {
+            bob.append(send, mid, now, &mut effects).unwrap();
+        }
+    }
+    effects.clear();
+    bob.acknowledge(&phone, bob.log().head(), now, &mut effects);
+    !effects.is_empty()
+}
+
+#[test]
+fn only_silent_messages_to_a_hidden_user_get_no_receipt() {
+    for is_group in [false, true] {
+        assert!(!causes_receipt(LastSeen::Contacts, 3, is_group, &[".x", ".x"]));
+        assert!(causes_receipt(LastSeen::Contacts, 3, is_group, &["text", ".x"]));
+        assert!(causes_receipt(LastSeen::Contacts, 3, is_group, &[".x", "text"]));
+        assert!(causes_receipt(LastSeen::Contacts, 2, is_group, &[".x"]));
+        assert!(causes_receipt(LastSeen::Everyone, 3, is_group, &[".x"]));
+    }
+}
+
+#[test]
+fn the_options_need_level_3_and_are_stored() {
+    let mut update = privacy::Update { last_seen: Some(LastSeen::Nobody), ..Default::default() };
+    assert!(Change::People(update.into_call().unwrap()).is_known_at(1));
+    (update.group_add, update.read_receipts) = (Some(GroupAdd::Nobody), Some(false));
+    assert!(!Change::People(update.into_call().unwrap()).is_known_at(2));
+    let mut bob = Mailbox::new(user("bob"), Epoch(1));
+    bob.change_settings(Call::Privacy(update), &mut Vec::new()).unwrap();
+    let options = Options { group_add: GroupAdd::Nobody, hides_reading: true };
+    let expected = Answer::Privacy(Settings { last_seen: LastSeen::Nobody }, options);
+    assert_eq!(Bench::restored(bob).0.answer_settings(), expected);
 }
 
 #[derive(Debug, Clone)]

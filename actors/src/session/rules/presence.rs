@@ -162,19 +162,13 @@ impl Session {
     /// no reply.
     pub fn typing(&self, to: &Conversation, on: bool, out: &mut Vec<Output>) {
         let Some(Identity { user: from, .. }) = &self.identity else { return };
-        match to {
-            // The leader of the user's own shard passes the event on, because it knows the blocked
-            // users.
-            Conversation::User(to) => {
-                let typing = PresenceRequest::TypingTo { to: to.clone(), on };
-                self.request(from, self.own_shard, typing, out);
-            }
-            Conversation::Group(_) => {
-                let (owner, typing) =
-                    (to.owner(), PresenceRequest::Typing { from: from.clone(), on });
-                self.request(&owner, shard_of(&owner, self.shards), typing, out);
-            }
-        }
+        let typing = match to.clone() {
+            Conversation::User(to) => PresenceRequest::TypingTo { to, on },
+            Conversation::Group(group) => PresenceRequest::TypingIn { group, on },
+        };
+        // The leader of the user's own shard passes the event on, because it knows the blocked
+        // users.
+        self.request(from, self.own_shard, typing, out);
     }
 
     /// Ends all subscriptions after the socket was closed.

@@ -14,7 +14,7 @@ use crate::shard::state::State;
 /// expects them. Otherwise a plain confirmation.
 pub(super) fn reply_to(user: &UserId, requester: Requester, change: &Change) -> PendingReply {
     let question = match change {
-        Change::People(Call::LastSeen(_)) => Question::Settings,
+        Change::People(Call::LastSeen(_) | Call::Privacy(_)) => Question::Settings,
         Change::People(Call::Describe(_)) => Question::Profile { by: user.clone() },
         Change::Keys { call: keys::Call::Take { request, .. }, .. } => {
             Question::KeysTaken(*request)
@@ -42,7 +42,8 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
             let entry = state.directory().get(user).ok_or(Refusal::NotFound)?;
             Answer::DirectoryEntry(Box::new(entry.clone()))
         }
-        Question::Settings => Answer::Settings(mailbox.settings()),
+        Question::Settings => mailbox.answer_settings(),
+        Question::MayAdd { by } => mailbox.admit_adding(by).map(|()| Answer::Done)?,
         Question::Profile { by } => Answer::Profile(Box::new(mailbox.profile_for(by))),
         Question::DeviceChain => Answer::DeviceChain(directory.chain().to_vec()),
         Question::KeysLeft(device) if knows_long => {

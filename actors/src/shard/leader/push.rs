@@ -5,10 +5,11 @@
 //!           notification. While the conversation stays unread, more notifications follow after
 //!           growing pauses. Notifications are never early, and late by at most an eighth of that
 //!           time plus one tick. Urgent messages do not wait (`urgent`).
-//! Never     names a sender or contains message text.
+//! Never     names a sender, contains message text, or reports a blocked user (`block_filter`).
 //! Fails by  forgetting. The next leader checks the users with unacknowledged messages. A repeated
 //!           notification has the same entry number.
 
+mod block_filter;
 mod urgent;
 
 use std::collections::BTreeMap;
@@ -199,7 +200,7 @@ impl PushScheduler {
         for _ in 0..AT_ONCE {
             let Some((user, check)) = self.take_due(now) else { return };
             if let Some(mailbox) = state.mailbox(&user) {
-                let notices = self.look(&user, mailbox, cursors, check, now);
+                let notices = self.look(&user, mailbox, cursors, cache, check, now);
                 send(mailbox, cache, notices, out);
             } else if let Some(chunks) = state.cold(&user) {
                 out.push(Output::Load(user.clone(), chunks));
@@ -265,20 +266,21 @@ impl PushScheduler {
         user: &UserId,
         mailbox: &Mailbox,
         cursors: &PendingCursors,
+        cache: &GroupMessageCache,
         Check { scope, span }: Check,
         now: Duration,
     ) -> Vec<Notice> {
         let mut notices = Vec::new();
         for device in cursors.devices(user, mailbox) {
             let acked = device.acked;
-            let mut found = mailbox.theirs(span.after.max(acked), span.last);
+            let mut found = block_filter::theirs(mailbox, cache, span.after.max(acked), span.last);
             if let Some((of, only)) = &scope {
                 if *of != device.device {
                     continue;
                 }
                 found.retain(|conv, _| *conv == only);
                 if found.is_empty() {
-                    notices.extend(self.remind(user, mailbox, &device, only, now));
+                    notices.extend(self.remind(user, mailbox, cache, &device, only, now));
                 }
             }
             for (conv, (first, newest)) in found {
@@ -321,6 +323,7 @@ impl PushScheduler {
         &mut self,
         user: &UserId,
         mailbox: &Mailbox,
+        cache: &GroupMessageCache,
         device: &DeviceInfo,
         conv: &Conversation,
         now: Duration,
@@ -332,7 +335,8 @@ impl PushScheduler {
             return None;
         }
         // The device may have acknowledged some of the messages.
-        let (first, _) = *mailbox.theirs(device.acked, last.upto).get(conv)?;
+        let (first, _) =
+            *block_filter::theirs(mailbox, cache, device.acked, last.upto).get(conv)?;
         last.n = last.n.max(first);
         (last.at, last.count, last.reminders) = (now, last.count + 1, last.reminders + 1);
         self.note(key, last);

@@ -7,9 +7,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::WorkerCore;
-use crate::ids::{Conversation, NodeId, SessionId, ShardId, UserId};
-use crate::message::Refusal;
-use crate::packet::{Answer, Packet, Presence, PresenceRequest, Requester, ShardEvent, Typing};
+use crate::ids::{Conversation, GroupId, NodeId, SessionId, ShardId, UserId};
+use crate::mailbox::rules::Mailbox;
+use crate::message::{Refusal, privacy};
+use crate::packet::{
+    Answer, LeaderRequest, Packet, Presence, PresenceRequest, Requester, ShardEvent, ShardRequest,
+    Typing,
+};
 use crate::shard::leader::{presence_of, was_there_lately};
 use crate::user::presence::{Change, Observation, TooManyWatchers};
 use crate::user::rules as user;
@@ -145,7 +149,11 @@ impl WorkerCore {
                     hosted.watchers.unwatch(user, session);
                 }
             }
-            PresenceRequest::Typing { from, on } => self.typing(shard, user, from, on),
+            PresenceRequest::Typing { from, on } => self.typing(shard, user, from, on, &[]),
+            PresenceRequest::TypingExcept { from, on, blocked } => {
+                self.typing(shard, user, from, on, &blocked);
+            }
+            PresenceRequest::TypingIn { group, on } => self.typing_in(user, session, &group, on),
             PresenceRequest::TypingTo { to, on } => self.typing_to(shard, user, to, on),
         }
     }
@@ -219,7 +227,14 @@ impl WorkerCore {
     }
 
     /// Forwards a typing event for a user or group of this shard to the connected recipients.
-    fn typing(&mut self, shard: ShardId, owner: &UserId, from: UserId, on: bool) {
+    fn typing(
+        &mut self,
+        shard: ShardId,
+        owner: &UserId,
+        from: UserId,
+        on: bool,
+        except: &[UserId],
+    ) {
         let Some(hosted) = self.shards.get(&shard) else { return };
         let Some(mailbox) = hosted.replica.state().mailbox(owner) else { return };
         let Some(group) = owner.group() else {
@@ -228,7 +243,8 @@ impl WorkerCore {
         };
         let Some(held) = mailbox.group().filter(|held| held.has(&from)) else { return };
         let mut by_node: BTreeMap<NodeId, Vec<UserId>> = BTreeMap::new();
-        for member in held.members().filter(|member| **member != from) {
+        let is_told = |member: &&UserId| **member != from && except.binary_search(member).is_err();
+        for member in held.members().filter(is_told) {
             if let Some((_, node)) = self.router.leader(self.router.shard_of(member)) {
                 by_node.entry(node).or_default().push(member.clone());
             }
@@ -254,12 +270,28 @@ impl WorkerCore {
         }
     }
 
-    /// Whether a user should receive typing events from `from`. False for a direct chat if the
-    /// block list is not in memory.
-    fn accepts_typing(&self, user: &UserId, conv: &Conversation, from: &UserId) -> bool {
-        let hosted = self.shards.get(&self.router.shard_of(user));
-        let mailbox = hosted.and_then(|hosted| hosted.replica.state().mailbox(user));
-        matches!(conv, Conversation::Group(_)) || mailbox.is_some_and(|m| !m.blocks(from))
+    /// Forwards a typing event to a group, with the users whom its sender has blocked.
+    fn typing_in(&mut self, from: &UserId, session: SessionId, group: &GroupId, on: bool) {
+        let Some(blocked) = self.loaded_mailbox(from).map(Mailbox::blocked) else { return };
+        let (user, from) = (UserId::of_group(group), from.clone());
+        let shard = self.router.shard_of(&user);
+        let Some((_, node)) = self.router.leader(shard) else { return };
+        let typing = match self.router.levels().may_know(node, privacy::LEVEL) {
+            true => PresenceRequest::TypingExcept { from, on, blocked: blocked.into() },
+            false => PresenceRequest::Typing { from, on },
+        };
+        let ask = ShardRequest::PresenceRequest(typing);
+        self.outgoing.replica(
+            node,
+            shard,
+            Packet::LeaderRequest(LeaderRequest { shard, user, session, ask }),
+        );
+        self.schedule();
+    }
+
+    /// Returns a user's mailbox if this worker has it in memory.
+    pub(super) fn loaded_mailbox(&self, user: &UserId) -> Option<&Mailbox> {
+        self.shards.get(&self.router.shard_of(user))?.replica.state().mailbox(user)
     }
 
     /// Sends updated presence after a user's visibility has changed, for one viewer (`whom`) or for
@@ -290,14 +322,12 @@ impl WorkerCore {
     /// Sends a typing event to the sessions of the recipients who are connected here.
     pub(super) fn forward_typing(&mut self, typing: Typing) {
         let Typing { conv, from, on, mut to } = typing;
-        if matches!(conv, Conversation::User(_)) {
-            to.retain(|user| {
-                let (conv, from) = (conv.clone(), from.clone());
-                let event = || Event::Typing(Typing { conv, from, on, to: vec![user.clone()] });
-                self.users.is_attached(user) && !self.defer_event(user, event)
-            });
-        }
-        to.retain(|user| self.accepts_typing(user, &conv, &from));
+        to.retain(|user| {
+            let (conv, from) = (conv.clone(), from.clone());
+            let event = || Event::Typing(Typing { conv, from, on, to: vec![user.clone()] });
+            self.users.is_attached(user) && !self.defer_event(user, event)
+        });
+        to.retain(|user| self.loaded_mailbox(user).is_some_and(|mailbox| !mailbox.blocks(&from)));
         for session in to.iter().flat_map(|user| self.users.sessions_at(user)) {
             let tell = ShardEvent::Typing { conv: conv.clone(), from: from.clone(), on };
             self.outgoing.tell(session, tell);

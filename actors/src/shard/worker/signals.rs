@@ -40,7 +40,9 @@ impl WorkerCore {
             self.signals.add(signal.id, told);
             told
         });
-        let answer = Ok(Answer::Told(told));
+        // The number would reveal a hidden presence.
+        let is_shown = self.loaded_mailbox(user).is_some_and(|it| it.shows_itself_to(&signal.from));
+        let answer = Ok(Answer::Told(if is_shown { told } else { 0 }));
         self.outgoing.tell(asker, ShardEvent::Answer { request, answer });
     }
 

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use super::events::UserPresence;
 use crate::protocol::schemas::{
-    Device, DeviceLabel, Epoch, Group, Mid, Posters, Role, SeenBy, User,
+    AddedBy, Device, DeviceLabel, Epoch, Group, Mid, Posters, Role, SeenBy, User,
 };
 
 /// Empty object: the request succeeded and has no further result.
@@ -53,7 +53,8 @@ pub(super) enum ResetReason {
 /// Receivers of a signal.
 #[derive(ToSchema)]
 pub(super) struct SignalResponse {
-    /// Number of devices that received the signal.
+    /// Number of devices that received the signal, without those of users whose online status is
+    /// hidden from the caller.
     pub(super) told: u32,
 }
 
@@ -212,6 +213,12 @@ pub(super) struct BlockedUsersResponse {
 pub(super) struct SettingsResponse {
     /// Users who can see the caller's online status and last-seen time.
     pub(super) last_seen: SeenBy,
+    /// Users who can add the caller to groups. Missing for `everyone`.
+    #[schema(nullable = false)]
+    pub(super) group_add: Option<AddedBy>,
+    /// Whether other users learn that the caller has read their messages. Missing for `true`.
+    #[schema(nullable = false)]
+    pub(super) read_receipts: Option<bool>,
 }
 
 /// Profile of the caller.

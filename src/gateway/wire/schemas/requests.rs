@@ -6,7 +6,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use crate::protocol::schemas::{
-    Cid, Conv, Device, Group, Kind, MessageBody, Mid, Posters, Role, SeenBy, Title, User,
+    AddedBy, Cid, Conv, Device, Group, Kind, MessageBody, Mid, Posters, Role, SeenBy, Title, User,
 };
 
 /// Empty object: the request has no parameters.
@@ -239,6 +239,10 @@ pub(super) struct UserReference {
 pub(super) struct SettingsRequest {
     /// Users who can see the caller's online status and last-seen time.
     pub(super) last_seen: Option<SeenBy>,
+    /// Users who can add the caller to groups.
+    pub(super) group_add: Option<AddedBy>,
+    /// Whether other users learn that the caller has read their messages.
+    pub(super) read_receipts: Option<bool>,
 }
 
 /// New profile values. Missing fields keep their value; an empty object changes nothing.

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::*;
-use crate::ids::{Cid, Kind, MessageId};
+use crate::ids::{Cid, GroupId, Kind, MessageId, Seq};
 use crate::mailbox::rules::{Effect, Now, Policy};
-use crate::message::{Content, Extra, Send};
+use crate::message::group::News;
+use crate::message::{Content, Extra, Send, people};
 
 const AFTER: Duration = Duration::from_secs(20);
 const TICK: Duration = Duration::from_millis(500);
@@ -21,6 +22,10 @@ fn device(name: &str) -> DeviceId {
     DeviceId::parse(name).unwrap()
 }
 
+fn club() -> GroupId {
+    GroupId::parse("club").unwrap()
+}
+
 fn conv(name: &str) -> Conversation {
     Conversation::User(user(name))
 }
@@ -29,6 +34,7 @@ fn conv(name: &str) -> Conversation {
 struct Bench {
     mailbox: Mailbox,
     push: PushScheduler,
+    cache: GroupMessageCache,
     now: Duration,
     messages: Vec<(Conversation, Number, Duration)>,
     notices: Vec<(Notice, Duration)>,
@@ -48,7 +54,15 @@ impl Bench {
         for name in devices {
             mailbox.ensure_device(&device(name), now).unwrap();
         }
-        Self { mailbox, push, now: Duration::ZERO, messages: Vec::new(), notices: Vec::new() }
+        let cache = GroupMessageCache::default();
+        Self {
+            mailbox,
+            push,
+            cache,
+            now: Duration::ZERO,
+            messages: Vec::new(),
+            notices: Vec::new(),
+        }
     }
 
     fn wall(&self) -> Now {
@@ -82,6 +96,40 @@ impl Bench {
         }
     }
 
+    fn block(&mut self, name: &str) {
+        self.mailbox.change_settings(people::Call::Block(user(name)), &mut Vec::new()).unwrap();
+    }
+
+    /// Applies the next entry of a group.
+    fn hear(&mut self, what: &EntryKind) {
+        let (mut effects, now) = (Vec::new(), self.wall());
+        self.mailbox.hear(what, None, now, &mut effects);
+        for effect in effects {
+            let Effect::Logged(entry) = effect else { continue };
+            self.push.logged(&user("bob"), &entry, self.now);
+        }
+    }
+
+    /// Adds a message of a group, as a reference if the group is large.
+    fn post(&mut self, from: &str, seq: Seq, is_large: bool) {
+        let kind = Kind::parse("text").unwrap();
+        let content = Content { kind, body: "hi".into(), reply_to: None, extra: Extra::None };
+        let mut what = EntryKind::GroupMessage {
+            group: club(),
+            mid: MessageId(seq.0.into()),
+            from: user(from),
+            device: device("phone"),
+            seq,
+            at: CREATED_AT,
+            content: Arc::new(content),
+        };
+        if is_large {
+            self.cache.put([&Entry { n: Number(seq.0), at: CREATED_AT, what }]);
+            what = EntryKind::Referred { group: club(), seq, count: 1 };
+        }
+        self.hear(&what);
+    }
+
     fn acknowledge(&mut self, name: &str, n: u64) {
         let now = self.wall();
         self.mailbox.acknowledge(&device(name), Number(n), now, &mut Vec::new());
@@ -91,7 +139,8 @@ impl Bench {
         self.push.forget(self.now);
         while let Some((user, check)) = self.push.take_due(self.now) {
             let cursors = PendingCursors::default();
-            let notices = self.push.look(&user, &self.mailbox, &cursors, check, self.now);
+            let notices =
+                self.push.look(&user, &self.mailbox, &cursors, &self.cache, check, self.now);
             self.notices.extend(notices.into_iter().map(|notice| (notice, self.now)));
         }
     }
@@ -119,6 +168,38 @@ impl Bench {
         let notices: Vec<(&str, &str, u64)> =
             notices.iter().map(|(d, c, n)| (d.as_str(), c.as_str(), *n)).collect();
         assert_eq!(notices, expected);
+    }
+}
+
+#[test]
+fn a_block_ends_the_notifications_about_earlier_messages() {
+    let mut bench = Bench::new(&["phone"]);
+    bench.message("eve");
+    bench.pass(2 * AFTER);
+    assert_eq!(bench.notices().len(), 1);
+    bench.message("eve");
+    bench.block("eve");
+    bench.pass(LONGEST_PAUSE);
+    assert_eq!(bench.notices(), []);
+}
+
+#[test]
+fn a_blocked_member_of_a_group_causes_no_notification() {
+    for is_large in [false, true] {
+        let mut bench = Bench::new(&["phone"]);
+        let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("bob")] });
+        let (group, by) = (club(), user("ann"));
+        bench.hear(&EntryKind::Group { group, seq: Seq(1), at: CREATED_AT, by, news });
+        bench.block("eve");
+        bench.post("eve", Seq(2), is_large);
+        bench.pass(2 * AFTER);
+        assert_eq!(bench.notices(), []);
+        for (from, seq) in [("eve", 3), ("ann", 4), ("eve", 5)] {
+            bench.post(from, Seq(seq), is_large);
+        }
+        bench.pass(2 * AFTER);
+        let named: Vec<u64> = bench.notices().into_iter().map(|(.., n)| n).collect();
+        assert_eq!(named, [4]);
     }
 }
 
@@ -223,7 +304,7 @@ fn uncommitted_acknowledgements_prevent_notifications() {
     let (bob, check) = bench.push.take_due(bench.now).unwrap();
     let mut cursors = PendingCursors::default();
     cursors.advance(&bob, device("phone"), Number(1));
-    let notices = bench.push.look(&bob, &bench.mailbox, &cursors, check, bench.now);
+    let notices = bench.push.look(&bob, &bench.mailbox, &cursors, &bench.cache, check, bench.now);
     assert_eq!(notices, []);
 }
 
