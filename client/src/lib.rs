@@ -69,7 +69,7 @@ pub use protocol::{Accepted, Device, Fault, Letter, Presence, Resume};
 pub use protocol::{
     Change, Group, GroupLink, Listed, Member, News, Posters, Progress, Role, Update,
 };
-pub use protocol::{LastSeen, Profile};
+pub use protocol::{GroupAdd, LastSeen, Privacy, Profile};
 pub use reconnect::{After, Backoff, after};
 pub use rules::{Acks, Effect, Rules, Settings};
 pub use timers::Timers;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::handle::{Client, parse};
 use super::http::{self, Failed};
-use super::protocol::{Fault, LastSeen, Profile};
+use super::protocol::{Fault, GroupAdd, LastSeen, Privacy, Profile};
 
 impl Client {
     /// Logs the user out on all other devices. They keep their messages, and need the password to
@@ -23,8 +23,11 @@ impl Client {
         })
     }
 
-    /// Blocks a user, who then cannot send messages to this user or see their presence and typing.
-    /// Common groups are not affected.
+    /// Blocks a user, who then cannot write to this user, ring them, add them to groups, or see
+    /// their presence and typing.
+    ///
+    /// Messages in common groups still arrive, without a push notification. Compare their senders
+    /// with [`Client::blocked`] to hide them.
     ///
     /// # Errors
     /// `not_found` if the user does not exist, `bad_request` for the user's own name, `too_large`
@@ -59,7 +62,7 @@ impl Client {
     /// # Errors
     /// The last error, if no attempt succeeded within one minute.
     pub async fn last_seen_is_shown_to(&self) -> Result<LastSeen, Fault> {
-        self.settings(json!({})).await
+        Ok(self.privacy().await?.last_seen)
     }
 
     /// Sets the visibility of the user's presence and last-seen time. Returns the new setting.
@@ -67,7 +70,33 @@ impl Client {
     /// # Errors
     /// The last error, if no attempt succeeded within one minute.
     pub async fn show_last_seen_to(&self, whom: LastSeen) -> Result<LastSeen, Fault> {
-        self.settings(json!({"last_seen": whom})).await
+        Ok(self.settings(json!({"last_seen": whom})).await?.last_seen)
+    }
+
+    /// Returns all privacy settings.
+    ///
+    /// # Errors
+    /// The last error, if no attempt succeeded within one minute.
+    pub async fn privacy(&self) -> Result<Privacy, Fault> {
+        self.settings(json!({})).await
+    }
+
+    /// Chooses the users who can add this user to groups. Returns the settings that hold: a node of
+    /// an older version ignores this one.
+    ///
+    /// # Errors
+    /// The last error, if no attempt succeeded within one minute.
+    pub async fn set_group_add(&self, by: GroupAdd) -> Result<Privacy, Fault> {
+        self.settings(json!({"group_add": by})).await
+    }
+
+    /// Turns read receipts to other users on or off. The user's own devices always learn of
+    /// reading. Returns the settings that hold: a node of an older version ignores this one.
+    ///
+    /// # Errors
+    /// The last error, if no attempt succeeded within one minute.
+    pub async fn set_read_receipts(&self, on: bool) -> Result<Privacy, Fault> {
+        self.settings(json!({"read_receipts": on})).await
     }
 
     /// Returns the user's profile.
@@ -88,12 +117,7 @@ impl Client {
         parse(self.ask_with_retries("profile", json!(profile)).await?)
     }
 
-    async fn settings(&self, d: Value) -> Result<LastSeen, Fault> {
-        #[derive(serde::Deserialize)]
-        struct Settings {
-            last_seen: LastSeen,
-        }
-        let settings: Settings = parse(self.ask_with_retries("settings", d).await?)?;
-        Ok(settings.last_seen)
+    async fn settings(&self, d: Value) -> Result<Privacy, Fault> {
+        parse(self.ask_with_retries("settings", d).await?)
     }
 }

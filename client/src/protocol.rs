@@ -11,6 +11,6 @@ mod requests;
 
 pub use events::{Entry, Erased, Expired, Hello, Message, Presence, Receipt, Sent, Signal, Typing};
 pub use groups::{Change, Group, GroupLink, Listed, Member, News, Posters, Progress, Role, Update};
-pub use profiles::{LastSeen, Profile};
+pub use profiles::{GroupAdd, LastSeen, Privacy, Profile};
 pub use replies::{Accepted, Device, Fault, Frame, Reply, Welcome};
 pub use requests::{Letter, Request, Resume, conversation_id};

@@ -1,8 +1,8 @@
-// Account: the user's profile, settings and devices, logouts, and signals to other devices.
+// Account: the user's profile and devices, logouts, and signals to other devices.
 
 import { Refusal } from "./http.js";
 
-/** @import { Chat, Profile, Settings } from "./rookery.js" */
+/** @import { Chat, Profile } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 
 /** @param {Client} chat */
@@ -52,17 +52,6 @@ export async function updateProfile(chat, changes) {
   const present = await chat.requestWithRetry("profile", { ...changes });
   await chat.data.commit([{ table: "people", key: chat.user, row: { ...present, at: Date.now() } }]);
   return present;
-}
-
-/** @param {Client} chat @param {Partial<Settings>} [changes] @returns {Promise<Settings>} */
-export async function updateSettings(chat, changes) {
-  return { lastSeen: (await chat.requestWithRetry("settings", { last_seen: changes?.lastSeen })).last_seen };
-}
-
-/** @param {Client} chat @param {string} user */
-export async function setBlocked(chat, user, on = true) {
-  await chat.requestWithRetry(on ? "block" : "unblock", { user });
-  await chat.people.loadBlocked();
 }
 
 /** @param {Client} chat @returns {ReturnType<Chat["devices"]>} */

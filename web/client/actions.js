@@ -6,17 +6,17 @@
 import { Client } from "./chat.js";
 import { GroupTalk } from "./groups.js";
 
+/** @import { Settings } from "./rookery.js" */
+
 export {
   changePassword,
   listDevices as devices,
   logoutEverywhere,
   removeDevice,
   sendSignal as signal,
-  setBlocked as block,
   signOut,
   takeOver,
   updateProfile as profile,
-  updateSettings as settings,
 } from "./account.js";
 export { createGroup, joinGroup } from "./groups.js";
 export { fileUrl, openFile } from "./media/open.js";
@@ -41,6 +41,17 @@ const oldClient = Client.prototype;
 oldClient.enqueue ??= oldClient.write;
 oldClient.requestFromLeader ??= oldClient.askLeader;
 oldClient.requestWithRetry ??= oldClient.insist;
+
+/** @param {Client} chat @param {{ lastSeen?: Settings["lastSeen"] }} [changes] */
+export async function settings(chat, changes) {
+  return { lastSeen: (await chat.requestWithRetry("settings", { last_seen: changes?.lastSeen })).last_seen };
+}
+
+/** @param {Client & { people: { loadBlocked(): Promise<void> } }} chat @param {string} user */
+export async function block(chat, user, on = true) {
+  await chat.requestWithRetry(on ? "block" : "unblock", { user });
+  await chat.people.loadBlocked();
+}
 
 /** Returns a function that takes the object of a method as its first argument. @param {Function} method */
 const asFunction = (method) => method.call.bind(method);

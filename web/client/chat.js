@@ -11,6 +11,7 @@ import { Leader } from "./leader-tab.js";
 import { Lifecycle } from "./lifecycle.js";
 import { live, register } from "./live.js";
 import { People } from "./people.js";
+import { Privacy } from "./privacy.js";
 import { search } from "./search.js";
 import { StorageState } from "./storage/availability.js";
 import { Talks } from "./talks.js";
@@ -40,7 +41,9 @@ export class Client {
   list = new List(this);
   talks = new Talks(this);
   person = this.people.person;
-  blocked = this.people.blocked;
+  privacyState = new Privacy(this);
+  privacy = this.privacyState.settings;
+  blocked = this.privacyState.blocked;
   conversations = this.list.conversations;
   unread = this.list.unread;
 
@@ -124,6 +127,7 @@ export class Client {
     await data.load().catch((error) => console.warn("rookery: cannot read the stored data again:", error));
     if (data !== this.data || this.leader || this.#lifecycle.signal.aborted || this.tabs?.isLeader === false) return;
     this.session?.resume(data.session);
+    this.privacyState.show();
     this.list.refresh();
     // These rows move to the database as soon as it has space.
     const kept = data.side?.changes;
@@ -163,7 +167,10 @@ export class Client {
     if (link) {
       this.#linkNotice = notice;
       this.link.set({ ...link, refusal: link.refusal && new Refusal(link.refusal) });
-      if (link.state === "live") this.people.watchAll();
+      if (link.state === "live") {
+        this.people.watchAll();
+        this.privacyState.refresh();
+      }
     }
     if (storage) this.storageState.report(LEADER, storage.failure);
     if (isNew && this.leader) {
@@ -313,6 +320,7 @@ export class Client {
 
   /** Shows changed rows. @param {Change[]} changes */
   changed(changes) {
+    if (changes.some(({ key }) => key === "settings" || key === "blocked")) this.privacyState.show();
     this.talks.show(changes);
     if (changes.some(({ table, row }) => table === "purges" && row)) void this.leader?.purger.run();
   }
@@ -350,12 +358,12 @@ export class Client {
 
   /** @param {Partial<Settings>} [changes] */
   settings(changes) {
-    return account.updateSettings(this, changes);
+    return this.privacyState.update(changes);
   }
 
   /** @param {string} user @param {boolean} [on] */
   block(user, on) {
-    return account.setBlocked(this, user, on);
+    return this.privacyState.block(user, on);
   }
 
   devices() {

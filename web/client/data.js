@@ -59,7 +59,7 @@ export class Data {
    * - `people`: profiles, with the time of their request. Groups are stored by their conversation.
    * - `drafts`: unsent text of each conversation.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
-   * - `self`: `session`, `position`, `log`, `expiring`, `clockAhead` and `deletionHints`.
+   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead` and `deletionHints`.
    * - `deleted`, `cuts`, `purges`: messages that the user has deleted, by `mid` and by conversation. See `deletion/rules.js`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
@@ -145,6 +145,11 @@ export class Data {
   /** Time by which the clock of this device was ahead of the cluster's at the last connection. @returns {number} */
   get clockAhead() {
     return this.tables.self.get("clockAhead") ?? 0;
+  }
+
+  /** Users whom the user has blocked. @returns {readonly string[]} */
+  get blocked() {
+    return this.tables.self.get("blocked") ?? [];
   }
 
   get era() {

@@ -23,7 +23,7 @@ export class GroupTalk extends Talk {
 
   /** @param {string[]} users */
   async add(...users) {
-    await requestAbout(this, "group.add", { users });
+    await requestAbout(this, "group.add", { users }).catch(rejectWithUser(users));
   }
 
   /** @param {string[]} users */
@@ -89,7 +89,8 @@ export class GroupTalk extends Talk {
 
 /** @param {Client} chat @param {string} title @param {readonly string[]} members @returns {Promise<GroupTalk>} */
 export async function createGroup(chat, title, members) {
-  const { group } = await chat.requestWithRetry("group.create", { title, members: [...members], cid: newCid() });
+  const d = { title, members: [...members], cid: newCid() };
+  const { group } = await chat.requestWithRetry("group.create", d).catch(rejectWithUser(members));
   return chat.talk(`g:${group}`);
 }
 
@@ -97,6 +98,13 @@ export async function createGroup(chat, title, members) {
 export async function joinGroup(chat, secret) {
   const { group } = await chat.requestWithRetry("group.join", { secret });
   return chat.talk(`g:${group}`);
+}
+
+/** Returns a handler that adds the user who cannot be added to a refusal. @param {readonly string[]} users */
+function rejectWithUser(users) {
+  return (/** @type {Refusal} */ error) => {
+    throw Object.assign(error, { user: users.find((user) => error.message.startsWith(`${user}: `)) });
+  };
 }
 
 /** Sends a request about a group. @param {GroupTalk} talk @param {keyof Ops} op @param {object} d @returns {Promise<any>} */

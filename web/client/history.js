@@ -56,6 +56,7 @@ export class History {
       era: data.era,
       past,
       clockAhead: data.clockAhead,
+      blocked: data.blocked,
       starred: this.state.starred ?? [],
     };
   }

@@ -13,6 +13,9 @@ const TIMEOUT = 15_000;
  */
 
 export class Refusal extends Error {
+  /** @type {string | undefined} */
+  user;
+
   /** @param {Fault} fault */
   constructor(fault) {
     super(fault.message ?? fault.detail ?? fault.code);

@@ -2,7 +2,7 @@
 
 import { DELETE, Deletions, deletionsIn, purgeRow, withCut } from "./deletion/rules.js";
 import { TIMER, readTimer, replaces, timerIn } from "./disappearing/timer.js";
-import { isBefore, isSameEra, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "./kinds.js";
+import { isBefore, isBlocked, isSameEra, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "./kinds.js";
 
 /** @import { Conv, Key } from "./rookery.js" */
 /** @import { Change, Data, TalkRow } from "./data.js" */
@@ -138,7 +138,7 @@ export class Inbox {
       if (!isOwn) this.#compareWithTimer(talk, row);
       talk.at = Math.max(talk.at, at);
       if (!talk.last || !isBefore(row, talk.last)) talk.last = row;
-      if (isNew && seq > talk.readUpTo) {
+      if (isNew && seq > talk.readUpTo && !isBlocked(row, this.#data)) {
         talk.recent = [...talk.recent, seq];
         this.unread.push(row);
       }

@@ -41,7 +41,7 @@ import { Refusal } from "./http.js";
  * positions of the eras before `era`. `clockAhead`: time by which this device's clock is ahead of the cluster's.
  *
  * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[], era?: number, past?: Past,
- *   clockAhead?: number }} Context
+ *   clockAhead?: number, blocked?: readonly string[] }} Context
  */
 
 /**
@@ -84,6 +84,9 @@ export const timeOf = (mid = "") => mid.slice(0, 10);
  * @param {{ kind?: string, read?: number }} row
  */
 export const isSilent = ({ kind, read }) => kind?.[0] === "." || read !== undefined;
+
+/** Whether a blocked user has written a row in a group. @param {Row} row @param {{ blocked?: readonly string[] }} context */
+export const isBlocked = ({ conv, from }, { blocked }) => conv[0] === "g" && !!blocked?.includes(from);
 
 /** Whether a message has the mark for clear text in an encrypted conversation. @param {{ client?: any }} message */
 export const isUnencrypted = ({ client }) => !!client?.unencrypted;
@@ -191,7 +194,9 @@ export function project(row, notes, context) {
     ...new Map(sorted.filter((note) => note.kind === silent).map((note) => [note.from, note])).values(),
   ];
   const edit = sorted.findLast((note) => note.kind === ".edit" && isValidEdit(note, row));
-  const reactions = newest(".reaction").filter((note) => note.body && note.body.length < 40);
+  const reactions = newest(".reaction").filter(
+    (note) => note.body && note.body.length < 40 && !isBlocked(note, context),
+  );
   return {
     key: keyOf(row),
     conv,
@@ -209,6 +214,7 @@ export function project(row, notes, context) {
     erased,
     mentions: texts(client?.mentions),
     starred: isStarred(row, context),
+    blocked: !change && isBlocked(row, context),
     gapAfter: false,
     mid,
     client,

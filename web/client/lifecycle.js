@@ -146,6 +146,7 @@ export class Lifecycle {
     chat.data = data;
     chat.session = session;
     chat.remember(row.user);
+    chat.privacyState.show();
     chat.me.set({ user: row.user, device });
     chat.list.refresh();
     chat.link.set({ state: "connecting" });
@@ -218,6 +219,7 @@ export class Lifecycle {
     chat.session = undefined;
     chat.data = new Data();
     chat.me.set(undefined);
+    chat.privacyState.show();
     chat.list.refresh();
     chat.talks.reset();
   }

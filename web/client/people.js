@@ -1,4 +1,4 @@
-// People: profiles, presence and blocked users.
+// People: profiles and presence.
 
 import { live } from "./live.js";
 
@@ -22,12 +22,6 @@ export class People {
   #deferred = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
-  #hasBlocked = false;
-
-  /** @type {Live<ReadonlySet<string>>} */
-  blocked = live(/** @type {ReadonlySet<string>} */ (new Set()), () => {
-    if (!this.#hasBlocked) this.loadBlocked();
-  });
 
   /** @param {Client} chat */
   constructor(chat) {
@@ -105,15 +99,6 @@ export class People {
     this.show(user, { online, lastSeen: last_seen_ms ?? undefined });
   }
 
-  async loadBlocked() {
-    this.#hasBlocked = true;
-    const answer = await this.#chat.requestWithRetry("blocked", {}).catch(() => {
-      // The next use of the list repeats the request.
-      this.#hasBlocked = false;
-    });
-    if (answer) this.blocked.set(new Set(answer.users));
-  }
-
   /** Handles an event without a number. @param {Frame} frame */
   handleEvent(frame) {
     const { ev, d } = frame;
@@ -121,7 +106,7 @@ export class People {
     else if (ev === "typing") this.#chat.talk(d.conv).setTyping(d.from, d.on);
     else if (ev === "presence") this.#showPresence(d);
     else if (ev === "changed") {
-      if (d.what === "blocked") this.loadBlocked();
+      if (d.what === "blocked" || d.what === "settings") this.#chat.privacyState.refresh();
       if (d.what === "profile") this.#chat.profile();
     } else this.#chat.emit("other", frame);
   }

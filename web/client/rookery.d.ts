@@ -123,8 +123,10 @@ export interface Chat {
 
   /** Changes the user's own profile. Resolves with the current values; an empty text removes a field. */
   profile(changes?: Partial<Profile>): Promise<Profile>;
-  /** Changes who can see the user's last-seen time. Resolves with the current values. */
+  /** Changes the privacy settings. Resolves with the current values. */
   settings(changes?: Partial<Settings>): Promise<Settings>;
+  /** Privacy settings. They follow changes on the other devices. */
+  readonly privacy: Live<Settings>;
   readonly blocked: Live<ReadonlySet<string>>;
   block(user: string, on?: boolean): Promise<void>;
   /** Devices of the user: at most eight. */
@@ -366,6 +368,8 @@ export interface Message {
     readonly unencrypted?: boolean;
   };
   readonly starred: boolean;
+  /** Whether a blocked user has written it in a group. Hide its content. It is not unread, and causes no event `message`. */
+  readonly blocked?: boolean;
   /** Whether messages between this one and the next are not loaded. `earlier` fills the gap. */
   readonly gapAfter: boolean;
 }
@@ -480,6 +484,10 @@ export interface Profile {
 }
 export interface Settings {
   readonly lastSeen: "everyone" | "contacts" | "nobody";
+  /** Users who can add this user to groups. Links to groups always work. */
+  readonly groupAdd: "everyone" | "contacts" | "nobody";
+  /** Whether other users learn that this user has read their messages. The user's own devices always do. */
+  readonly readReceipts: boolean;
 }
 export interface Device {
   readonly device: string;
@@ -522,6 +530,8 @@ export class Refusal extends Error {
   /** Whether a retry can help, and after how long. */
   readonly retry: boolean;
   readonly retryAfterMs?: number;
+  /** User who cannot be added to a group. The request has added nobody. */
+  readonly user?: string;
   /** Whether the conversation is encrypted, but the message could only be sent as clear text. */
   readonly isDowngrade?: boolean;
 }

@@ -245,10 +245,10 @@ export class Talk extends History {
       this.#refresh(row.reply_to);
     }
     const { context } = this;
-    const isClockNew = changes.some(({ key }) => key === "clockAhead");
+    const isAllNew = changes.some(({ key }) => key === "clockAhead" || key === "blocked");
     for (const entry of this.entries) {
       const { row, item } = entry;
-      if (isClockNew || item?.state !== stateOf(row, context) || item.starred !== isStarred(row, context))
+      if (isAllNew || item?.state !== stateOf(row, context) || item.starred !== isStarred(row, context))
         entry.item = undefined;
     }
     this.insert(rows);

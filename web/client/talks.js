@@ -56,7 +56,7 @@ export class Talks {
       }
     }
     // One conversation holds the settings of all others.
-    const isAll = changes.some(({ key, row }) => row?.kind === ".state" || key === "clockAhead");
+    const isAll = changes.some(({ key, row }) => row?.kind === ".state" || key === "clockAhead" || key === "blocked");
     for (const [conv, talk] of this.#talks) if (isAll || convs.has(conv)) talk.changed(changes);
     if (isAll || convs.size) list.refresh(isAll ? undefined : convs);
   }
