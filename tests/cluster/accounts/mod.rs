@@ -11,6 +11,8 @@ pub(crate) mod key_directory;
 mod offboarding;
 mod passkeys;
 mod people;
+mod privacy;
+mod relations;
 mod sign_on;
 mod tokens;
 mod user_commands;
