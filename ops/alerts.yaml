@@ -160,3 +160,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+
+      - alert: UserReport
+        expr: sum(increase(rookery_reports_total[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "a user has reported a person or a group: see `rookery reports`"

@@ -61,6 +61,12 @@ pub struct Event<'a> {
     /// Id of the file that the event concerns.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<&'a str>,
+    /// Id of the report that the event concerns.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub report: Option<&'a str>,
+    /// Id of the group that the event concerns.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<&'a str>,
     /// Reason of a refusal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<&'a str>,
@@ -294,8 +300,16 @@ mod tests {
 
     use super::*;
 
-    const LOGIN: Event<'_> =
-        Event { by: "user", event: "login", result: "ok", device: None, file: None, reason: None };
+    const LOGIN: Event<'_> = Event {
+        by: "user",
+        event: "login",
+        result: "ok",
+        device: None,
+        file: None,
+        report: None,
+        group: None,
+        reason: None,
+    };
 
     impl AuditLog {
         fn flushed(&self, path: &Path) -> Vec<Value> {

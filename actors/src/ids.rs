@@ -165,6 +165,24 @@ impl UserId {
         self.0.strip_prefix("k:").and_then(|user| Self::parse(user).ok())
     }
 
+    /// Returns the owner of the mailbox with the reports that a user has sent, `r:<user>`. Since
+    /// level 3.
+    #[must_use]
+    pub fn of_reports(user: &Self) -> Self {
+        Self(format_compact!("r:{user}"))
+    }
+
+    /// Returns the reporter if this is the owner of a mailbox of reports, otherwise `None`.
+    #[must_use]
+    pub fn user_of_reports(&self) -> Option<Self> {
+        self.0.strip_prefix("r:").and_then(|user| Self::parse(user).ok())
+    }
+
+    /// Returns a prefix such as `g:`. It sorts directly before the owners that begin with it.
+    pub(crate) fn prefix(letter: char) -> Self {
+        Self(format_compact!("{letter}:"))
+    }
+
     /// Returns whether this is a user, and not the owner of a group or of a key directory.
     #[must_use]
     pub fn is_user(&self) -> bool {
@@ -181,6 +199,7 @@ impl UserId {
             Some(("o", "invitations")) => Ok(Self::of_operators()),
             Some(("g", group)) => GroupId::parse(group).map(|group| Self::of_group(&group)),
             Some(("k", user)) => Self::parse(user).map(|user| Self::of_keys(&user)),
+            Some(("r", user)) => Self::parse(user).map(|user| Self::of_reports(&user)),
             _ => Self::parse(name),
         }
     }

@@ -72,6 +72,7 @@
 //! Mailboxes store more privacy settings, and withhold receipts (`mailbox/user_settings.rs`).
 //! Silent messages make no contact (`mailbox/peer_counters.rs`).
 //! The head of a shard has registers (`register.rs`).
+//! Mailboxes store reports to the operator (`mailbox/reports/mod.rs`).
 //! Mailboxes store attachments instead of signs of life (`mailbox/devices/last_seen.rs`).
 //! Checkpoints store when each mailbox is due (`shard/state/schedule.rs`).
 //!

@@ -10,6 +10,7 @@ pub mod history;
 pub mod invitation;
 pub mod keys;
 mod limit;
+pub mod moderation;
 pub mod people;
 pub mod privacy;
 mod refusal;

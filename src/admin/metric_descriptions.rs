@@ -62,6 +62,7 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_relay_bytes_total", "Relayed bytes of calls from (in) and to (out) clients."),
     ("rookery_relay_refused_total", "Requests and packets that the relay has refused or dropped."),
     ("rookery_replica_lag_entries", "Largest lag of a replica behind this node, in log entries."),
+    ("rookery_reports_total", "Accepted reports of users to the operator, including retries."),
     ("rookery_send_seconds", "Time from the arrival of a message to its check mark."),
     ("rookery_sends_in_flight", "Messages without an answer yet."),
     ("rookery_sends_turned_away_total", "Messages refused because the node was overloaded."),

@@ -158,7 +158,7 @@ fn time_left(until_ms: u64) -> String {
 }
 
 /// Accepts a user name as pages show it and people type it, such as `@Ann`.
-fn typed_user(text: &str) -> Result<String, String> {
+pub(super) fn typed_user(text: &str) -> Result<String, String> {
     let name = text.trim().trim_start_matches('@').to_lowercase();
     match actors::ids::UserId::parse(&name) {
         Ok(_) => Ok(name),

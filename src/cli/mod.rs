@@ -20,6 +20,7 @@ mod http;
 mod invite;
 mod logging;
 mod manual;
+mod moderation;
 mod node;
 mod nodes;
 mod processes;
@@ -89,7 +90,7 @@ pub(crate) type Outcome = Result<(), Failure>;
         1  failure, `status` found an incomplete cluster, or a node must not stop now\n  \
         2  wrong arguments or configuration\n  \
         3  data directory or backup refused\n  \
-        4  no such user or message, or the name is taken"
+        4  no such user, group, report or message, or the name is taken"
 )]
 struct Arguments {
     #[command(subcommand)]
@@ -235,6 +236,14 @@ enum Command {
         rookery invite --group Family --uses 30 --config cluster.toml\n  \
         rookery invite --reset alice --config cluster.toml")]
     Invite(invite::Invite),
+    /// List, show and close the reports that users have sent about people and groups.
+    ///
+    /// The messages in a report are the reporter's word: the server cannot verify them.
+    #[command(after_help = "Example: rookery reports --config cluster.toml")]
+    Reports(moderation::reports::Options),
+    /// Find and show groups, appoint an admin, remove a member, or close a group.
+    #[command(after_help = "Example: rookery groups list --member eve --config cluster.toml")]
+    Groups(moderation::groups::Options),
     /// Write manual pages and completions of shells, for packages.
     #[command(hide = true)]
     Manual {
@@ -380,6 +389,8 @@ pub(crate) fn main() -> ExitCode {
         Command::Token(token) => token::run(&token.config, &token.user, token.days, token.json),
         Command::Invite(invite) => block_on(invite::run(invite)),
         Command::User(user) => block_on(user::run(user)),
+        Command::Reports(options) => block_on(moderation::reports::run(options)),
+        Command::Groups(options) => block_on(moderation::groups::run(options)),
         Command::Manual { to } => manual::run(&to),
     };
     match outcome {

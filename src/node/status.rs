@@ -17,6 +17,7 @@ use actors::facts::rules::Problem;
 use actors::ids::{NodeId, ShardId, Timestamp};
 use actors::level;
 use actors::map::{self, ClusterMap, Member};
+use actors::message::moderation::OwnerKind;
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::node as chat;
@@ -427,6 +428,16 @@ impl rest::Backend for Router {
         within: Duration,
     ) -> Pending<'_, Result<UserPage, Refusal>> {
         Box::pin(self.users_after(after, limit, within))
+    }
+
+    fn owners_after(
+        &self,
+        kind: OwnerKind,
+        after: Option<actors::ids::UserId>,
+        limit: usize,
+        within: Duration,
+    ) -> Pending<'_, Result<UserPage, Refusal>> {
+        Box::pin(self.owners_after(kind, after, limit, within))
     }
 
     fn search_directory(

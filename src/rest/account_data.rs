@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Caller, TimedBackend};
+use super::moderation::{ReportDetails, reports};
 use super::offboarding::files::delete_picture;
 use super::passkeys::PasskeySummary;
 use super::problem::{Code, Problem};
@@ -47,7 +48,7 @@ struct DeleteAccountResponse {
     groups_left: usize,
     /// Data that is not deleted, and where the data remains: English sentences for the user.
     #[schema(value_type = Vec<String>)]
-    remains: [&'static str; 5],
+    remains: [&'static str; 6],
 }
 
 /// Line of an account export. The field `type` names the variant.
@@ -120,6 +121,8 @@ pub(super) enum Line<'a> {
     Passkey(PasskeySummary),
     /// Invitation that the user has created.
     Invitation(InvitationSummary),
+    /// Open report that the user has sent to the operator.
+    Report(ReportDetails),
     /// Group that the user is a member of.
     Group {
         /// Id of the group.
@@ -179,6 +182,7 @@ pub(super) async fn erase(
             "old copies on the servers' disks are removed with the next checkpoints and compactions",
             "your access tokens no longer give access to your account, and expire at their usual time",
             "files you uploaded stay until they expire, except a profile picture that the server knows as yours alone",
+            "reports by you or about you stay with the operator for up to 90 days",
         ],
     };
     Ok(Json(deleted).into_response())
@@ -261,7 +265,7 @@ enum Stage {
 /// Downloads the caller's account data and messages.
 ///
 /// The answer has one JSON object per line, each an `ExportLine`: account, devices, profile,
-/// settings, directory entry, blocked users, passkeys, invitations, groups and messages, in this
+/// settings, directory entry, blocked users, passkeys, invitations, reports, groups and messages, in this
 /// order. Each user can run one export at a time on a node; another is refused with 429
 /// `rate_limited`. If the connection breaks, start again from the beginning.
 #[utoipa::path(
@@ -370,6 +374,9 @@ async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
     }
     part.extend(people(rest, user).await?);
     part.extend(passkeys_and_invitations(rest, user).await?);
+    for report in reports::of_user(rest, user).await? {
+        part.extend(line(&Line::Report(report)));
+    }
     Ok(part)
 }
 

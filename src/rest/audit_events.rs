@@ -1,5 +1,6 @@
 //! Audit events of requests: records the result of each request about accounts and tokens.
 
+use actors::message::moderation::ReportId;
 use axum::body::Body;
 use axum::extract::MatchedPath;
 use axum::http::{Method, Request};
@@ -30,6 +31,15 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::DELETE, "/v1/invitations/{id}", "revoke_invitation"),
     (Method::POST, "/v1/invitations/accept", "accept_invitation"),
     (Method::POST, "/v1/reset", "reset"),
+    (Method::POST, "/v1/reports", "report"),
+    (Method::GET, "/admin/reports", "list_reports"),
+    (Method::GET, "/admin/reports/{report}", "show_report"),
+    (Method::DELETE, "/admin/reports/{report}", "close_report"),
+    (Method::GET, "/admin/groups", "list_groups"),
+    (Method::GET, "/admin/groups/{group}", "show_group"),
+    (Method::DELETE, "/admin/groups/{group}", "close_group"),
+    (Method::PUT, "/admin/groups/{group}/admins/{user}", "appoint_admin"),
+    (Method::DELETE, "/admin/groups/{group}/members/{user}", "remove_member"),
     (Method::POST, "/admin/invitations", "invite"),
     (Method::DELETE, "/admin/invitations/{id}", "revoke_invitation"),
     (Method::POST, "/admin/users/{user}/reset", "new_reset_link"),
@@ -73,7 +83,9 @@ pub(crate) async fn audited(
     };
     let by = if path.starts_with("/admin/") { "operator" } else { "user" };
     let target = request.uri().path().to_owned();
-    let device = target.rsplit('/').next().filter(|_| path.ends_with("{device}"));
+    let parameter = |name: &str| target.split('/').nth(path.split('/').position(|it| it == name)?);
+    let (device, group, report) =
+        (parameter("{device}"), parameter("{group}"), parameter("{report}"));
     let file = target.rsplit('/').nth(1).filter(|_| path.contains("/media/{id}"));
     audit::of_client(client, async {
         let response = next.run(request).await;
@@ -82,7 +94,9 @@ pub(crate) async fn audited(
             tracing::info!(event, result, path = target, "request of an operator");
         }
         let reason = response.extensions().get::<Reason>().map(|reason| reason.0);
-        audit::record(Event { by, event, result, device, file, reason });
+        let created = response.extensions().get::<ReportId>().map(ReportId::to_string);
+        let report = report.or(created.as_deref());
+        audit::record(Event { by, event, result, device, file, report, group, reason });
         response
     })
     .await

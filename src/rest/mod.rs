@@ -27,6 +27,7 @@ mod keys;
 mod links;
 mod messages;
 mod middleware;
+mod moderation;
 mod offboarding;
 mod one_message;
 mod operators;
@@ -51,6 +52,7 @@ use std::time::Duration;
 use actors::clock;
 use actors::directory::{Matches, Search};
 use actors::ids::{Conversation, MessageId, Timestamp, UserId};
+use actors::message::moderation::OwnerKind;
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Question};
@@ -84,6 +86,10 @@ pub use explain::{Explanation, Reached, SenderKnows};
 pub use health::{Ready, while_starting};
 pub use invitations::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
 pub use links::NewLink;
+pub use moderation::{
+    GroupDetails, GroupMember, GroupOverview, ListPage, ReportDetails, ReportSummary,
+    ReportedMessage,
+};
 pub use offboarding::files::{FileState, UserFile, UserFiles};
 pub use offboarding::{LeftGroup, Offboarded};
 pub use operators::{Account, AccountDevice, AccountList, AccountState, LoginBy};
@@ -138,6 +144,15 @@ pub trait Backend: Send + Sync {
     /// Returns one page of all users, after `after`.
     fn users_after(
         &self,
+        after: Option<UserId>,
+        limit: usize,
+        within: Duration,
+    ) -> Pending<'_, Result<UserPage, Refusal>>;
+
+    /// Returns one page of all groups, or of all mailboxes with reports.
+    fn owners_after(
+        &self,
+        kind: OwnerKind,
         after: Option<UserId>,
         limit: usize,
         within: Duration,
@@ -369,6 +384,7 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(people::blocked))
         .routes(routes!(people::block, people::unblock))
         .routes(routes!(directory::search))
+        .routes(routes!(moderation::reports::create))
         .routes(routes!(directory::setting, directory::set))
         .routes(routes!(keys::chain))
         .routes(routes!(keys::replace, keys::left))

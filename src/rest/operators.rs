@@ -22,7 +22,8 @@ use serde_json::value::RawValue;
 use super::people::of_user;
 use super::problem::{Code, Problem};
 use super::{
-    Rest, account_data, accounts, directory, explain, input, invitations, offboarding, sign_in,
+    Rest, account_data, accounts, directory, explain, input, invitations, moderation, offboarding,
+    sign_in,
 };
 use crate::audit;
 use crate::auth::is_mark;
@@ -146,6 +147,7 @@ pub(crate) fn routes(rest: Arc<Rest>) -> Router {
             post(accounts::reset::create).delete(accounts::reset::end),
         )
         .merge(invitations::operator_routes())
+        .merge(moderation::operator_routes())
         .route("/admin/users/{user}/lock", revoking(Revocation::Lock))
         .route("/admin/users/{user}/unlock", revoking(Revocation::Unlock))
         .route("/admin/users/{user}/logout", revoking(Revocation::All { except: None }))

@@ -39,6 +39,14 @@ impl Words {
         self.0.is_empty()
     }
 
+    /// Returns whether a text contains each word.
+    #[must_use]
+    pub fn matches(&self, text: &str) -> bool {
+        let mut folded = String::new();
+        fold(text, &mut folded);
+        self.are_in(&folded)
+    }
+
     /// Returns whether a folded text contains each word.
     pub(super) fn are_in(&self, folded: &str) -> bool {
         self.0.iter().all(|word| folded.contains(word.as_str()))

@@ -213,15 +213,21 @@ impl Group {
         if !self.has(by) {
             return Err(Refusal::NotAMember);
         }
+        Ok(self.description())
+    }
+
+    /// Returns the description of the group, for members and operators.
+    #[must_use]
+    pub fn description(&self) -> Info {
         let mut members: Vec<(&UserId, &Member)> = self.members.iter().collect();
         members.sort_by_key(|(_, member)| member.joining_order);
-        Ok(Info {
+        Info {
             title: self.title.clone(),
             icon: self.icon.clone(),
             status: self.status.clone(),
             members: members.into_iter().map(|(user, m)| (user.clone(), m.admin)).collect(),
             created_at: self.created_at,
-        })
+        }
     }
 
     /// Returns the progress of each member. Only members may see it.

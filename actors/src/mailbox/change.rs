@@ -8,7 +8,7 @@ use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestam
 use crate::message::access::{Grant, LoginId, Revocation};
 use crate::message::group::Call;
 use crate::message::{Accepted, ErasureTarget, Refusal, Send};
-use crate::message::{keys, people, sign_in, uploaders};
+use crate::message::{keys, moderation, people, sign_in, uploaders};
 
 /// A change of one mailbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,6 +174,13 @@ pub enum Change {
         /// Time of the device's last sign of life.
         seen: Timestamp,
     },
+    /// Changes a mailbox of reports. Since level 3.
+    Report {
+        /// The change.
+        call: Box<moderation::Call>,
+        /// The epoch to assign if the mailbox is new.
+        epoch: Epoch,
+    },
 }
 
 impl Change {
@@ -213,6 +220,7 @@ impl Change {
             | Self::EndSubscription(_) => level >= 2,
             Self::Attach(_) | Self::Detach { .. } => level >= last_seen::LEVEL,
             Self::SignIn { .. } => level >= sign_in::LEVEL,
+            Self::Report { .. } => level >= moderation::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Uploaders { .. } => level >= uploaders::LEVEL,
             Self::People(call) => level >= call.level(),

@@ -287,11 +287,12 @@ fn save_head(
 }
 
 /// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,
-/// and from level 3 on its long-lived packages, the sign-in data, the attachments and the uploaders.
+/// and from level 3 on its long-lived packages, sign-in data, attachments, uploaders and reports.
 fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let keys = mailbox.keys();
     let attachments = mailbox.devices.attachments();
-    let needs_attachments = !attachments.is_empty() || !mailbox.uploaders.is_unused();
+    let needs_uploaders = !mailbox.reports.is_unused() || !mailbox.uploaders.is_unused();
+    let needs_attachments = needs_uploaders || !attachments.is_empty();
     let needs_sign_in = needs_attachments || !mailbox.sign_in.is_unused();
     let needs_long = needs_sign_in || !keys.extras.is_empty();
     let needs_keys = needs_long || !keys.is_unused();
@@ -310,8 +311,11 @@ fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     if needs_attachments {
         codec::append(bytes, &attachments);
     }
-    if !mailbox.uploaders.is_unused() {
+    if needs_uploaders {
         codec::append(bytes, &*mailbox.uploaders);
+    }
+    if !mailbox.reports.is_unused() {
+        codec::append(bytes, mailbox.reports());
     }
 }
 
@@ -423,6 +427,9 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     }
     if !mailbox.keys().is_unused() {
         codec::append(&mut bytes, mailbox.keys());
+    }
+    if !mailbox.reports.is_unused() {
+        codec::append(&mut bytes, mailbox.reports());
     }
     if !mailbox.keys().extras.is_empty() {
         codec::append(&mut bytes, &mailbox.keys().extras);

@@ -72,6 +72,7 @@ impl Mailbox {
             Change::Subscribe { device, subscription } => self.subscribe(device, subscription)?,
             Change::EndSubscription(subscription) => self.subscriptions.end(&subscription),
             Change::SignIn { call, .. } => self.change_sign_in(*call, now, effects)?,
+            Change::Report { call, .. } => self.reports.apply(*call, now.wall)?,
             Change::Erase => self.erase(now.level, effects),
             Change::People(call) => self.change_settings(call, effects)?,
             Change::Keys { call, .. } => self.change_keys(call)?,

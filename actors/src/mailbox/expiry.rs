@@ -45,6 +45,9 @@ impl Mailbox {
         if let Some(uploaders) = self.uploaders.used() {
             uploaders.expire(now.cautious);
         }
+        if let Some(reports) = self.reports.used() {
+            reports.expire(now);
+        }
         self.settle(now);
         let gone = self.overdue(now);
         if gone > self.log.low() {
@@ -157,6 +160,7 @@ impl Mailbox {
             self.devices.least_active().map(|device| device.seen.after(expiry)),
             self.ledger_due(expiry),
             self.uploaders.due(),
+            self.reports.due(),
             // The due time of `cid`s is rounded up, so that one run of `expire` removes many.
             // Removing them later has no visible effect.
             self.cids.oldest_at().map(|at| at.after(to_the_end_of(expiry))),

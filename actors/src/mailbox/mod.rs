@@ -29,6 +29,7 @@
 //! | groups | `groups` |
 //! | account | `password`, `logins`, `user_settings`, `push_subscriptions`, `key_directory` |
 //! | files | `uploaders` |
+//! | moderation | [`reports`] |
 //! | deletion | `expiry`, [`erasure`] |
 //!
 //! `queries` and `history` only read it.
@@ -65,6 +66,7 @@ pub mod peer_counters;
 mod push_subscriptions;
 mod queries;
 mod receipts;
+pub mod reports;
 pub mod rules;
 pub mod send_queue;
 pub mod shares;

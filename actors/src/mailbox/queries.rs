@@ -5,6 +5,7 @@ use super::devices::Device;
 use super::key_directory::KeyDirectory;
 use super::log::Log;
 use super::peer_counters::Peer;
+use super::reports::Reports;
 use super::rules::Mailbox;
 use super::shares::Shares;
 use super::sign_in::SignIn;
@@ -148,6 +149,7 @@ impl Mailbox {
             + self.access.used_weight(Access::weight)
             + self.subscriptions.weight()
             + self.uploaders.used_weight(UploaderTable::weight)
+            + self.reports.used_weight(Reports::weight)
             + self.keys.used_weight(KeyDirectory::weight)
             + self.sign_in.used_weight(SignIn::weight)
     }

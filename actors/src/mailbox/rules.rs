@@ -22,6 +22,7 @@ use super::log::Log;
 use super::password::Password;
 use super::peer_counters::Peers;
 use super::push_subscriptions::Subscriptions;
+use super::reports::Reports;
 use super::shares::{Shares, Usage};
 use super::sign_in::SignIn;
 use super::time_index::TimeIndex;
@@ -176,6 +177,8 @@ pub struct Mailbox {
     pub(super) uploaders: LazyBox<UploaderTable>,
     /// Device chain and key packages, if the owner is a key directory.
     pub(super) keys: LazyBox<KeyDirectory>,
+    /// Reports to the operator, if the owner is a mailbox of reports.
+    pub(super) reports: LazyBox<Reports>,
     /// The owner's passkeys, reset link and invitations.
     pub(super) sign_in: LazyBox<SignIn>,
 }
@@ -208,6 +211,7 @@ impl Mailbox {
             subscriptions: Subscriptions::default(),
             uploaders: LazyBox::default(),
             keys: LazyBox::default(),
+            reports: LazyBox::default(),
             sign_in: LazyBox::default(),
         }
     }

@@ -29,6 +29,9 @@ pub enum Limit {
     /// Free space on the disk of a node.
     #[error("a disk of the server is nearly full; try again later, and tell the operator")]
     DiskSpace,
+    /// Open reports to the operator.
+    #[error("you have too many open reports; wait until the operator has closed some")]
+    Reports,
 }
 
 impl Limit {
@@ -41,6 +44,7 @@ impl Limit {
             Self::Groups => "groups",
             Self::Memberships => "memberships",
             Self::DiskSpace => "disk_space",
+            Self::Reports => "reports",
         }
     }
 

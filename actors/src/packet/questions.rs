@@ -9,7 +9,8 @@ use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{
-    CidUse, DeviceInfo, Entry, group, invitation, keys, people, privacy, sign_in, uploaders,
+    CidUse, DeviceInfo, Entry, group, invitation, keys, moderation, people, privacy, sign_in,
+    uploaders,
 };
 use crate::register::{self, Register};
 
@@ -189,6 +190,10 @@ pub enum Question {
         /// User who adds.
         by: UserId,
     },
+    /// Read reports, or groups as an operator. Since level 3.
+    Moderation(moderation::Query),
+    /// To a mailbox of reports: change them. Since level 3.
+    Report(Box<moderation::Call>),
 }
 
 impl From<directory::Change> for Question {
@@ -307,6 +312,8 @@ pub enum Answer {
     Reserved(Box<Reserved>),
     /// Like `Settings`, if the options differ from their defaults. Since level 3.
     Privacy(people::Settings, privacy::Options),
+    /// Reports or a group. Since level 3.
+    Moderation(Box<moderation::Reply>),
 }
 
 impl Answer {

@@ -10,7 +10,9 @@ use crate::clock;
 use crate::directory;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
-use crate::message::{Accepted, CidUse, Limit, Refusal, Send, privacy, sign_in, uploaders};
+use crate::message::{
+    Accepted, CidUse, Limit, Refusal, Send, moderation, privacy, sign_in, uploaders,
+};
 use crate::packet::{
     Answer, Cost, LeaderRequest, MessageClaim, PresenceRequest, Question, SessionPacket,
     ShardEvent, ShardRequest, StreamPosition, Verdict,
@@ -215,6 +217,7 @@ impl Router {
                     | Question::EndSubscription(_)
                     | Question::Signal(_) => 2,
                     Question::Uploaders(_) => uploaders::LEVEL,
+                    Question::Moderation(_) | Question::Report(_) => moderation::LEVEL,
                     Question::ChangeMap(map) => map.level(),
                     Question::People(call) => call.level(),
                     Question::MayAdd { .. } => privacy::LEVEL,

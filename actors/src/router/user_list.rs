@@ -9,6 +9,7 @@ use crate::clock;
 use crate::directory::{Matches, Request, Search};
 use crate::ids::{ShardId, UserId};
 use crate::message::Refusal;
+use crate::message::moderation::{OwnerKind, Query};
 use crate::packet::{Answer, Question};
 
 /// Users beyond the average that each shard adds to a page. So most pages are full.
@@ -36,8 +37,29 @@ impl Router {
         limit: usize,
         within: Duration,
     ) -> Result<UserPage, Refusal> {
-        let each = u16::try_from(self.share_of(limit)).unwrap_or(u16::MAX);
-        let question = Question::Users { after, limit: each };
+        self.merged_page(|limit| Question::Users { after, limit }, limit, within).await
+    }
+
+    /// Returns owners of other mailboxes than those of users, like `users_after`.
+    pub async fn owners_after(
+        &self,
+        kind: OwnerKind,
+        after: Option<UserId>,
+        limit: usize,
+        within: Duration,
+    ) -> Result<UserPage, Refusal> {
+        let question = |limit| Question::Moderation(Query::Owners { kind, after, limit });
+        self.merged_page(question, limit, within).await
+    }
+
+    /// Merges the answers of all shards. `question` takes the limit for one shard.
+    async fn merged_page(
+        &self,
+        question: impl FnOnce(u16) -> Question,
+        limit: usize,
+        within: Duration,
+    ) -> Result<UserPage, Refusal> {
+        let question = question(u16::try_from(self.share_of(limit)).unwrap_or(u16::MAX));
         let answers =
             self.ask_all_shards(question, ASKED_AT_ONCE, clock::monotonic() + within).await?;
         let lists = answers.into_iter().map(|answer| match answer {

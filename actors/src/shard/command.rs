@@ -151,6 +151,7 @@ impl Command {
             Self::Mailbox(_, Change::Append { send, .. }) => FIXED + send.content.weight(),
             Self::Mailbox(_, Change::People(call)) => FIXED + call.weight(),
             Self::Mailbox(_, Change::Group { call, .. }) => FIXED + call.weight(),
+            Self::Mailbox(_, Change::Report { call, .. }) => FIXED + call.weight(),
             Self::Mailbox(_, Change::SignIn { call, .. }) => FIXED + call.weight(),
             Self::Mailbox(_, Change::Keys { call, .. }) => FIXED + call.weight(),
             Self::Receive { envelopes, .. } => {

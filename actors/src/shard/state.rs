@@ -7,6 +7,7 @@ mod directory;
 mod expiry;
 mod fuzzing;
 mod memory;
+mod moderation;
 mod purge;
 mod redistribution;
 mod row_runs;
@@ -320,6 +321,7 @@ impl State {
             | Change::LogIn { epoch, .. }
             | Change::Uploaders { epoch, .. }
             | Change::Open { epoch }
+            | Change::Report { epoch, .. }
             | Change::Keys {
                 call:
                     keys::Call::Append(_)

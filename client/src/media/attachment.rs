@@ -1,12 +1,14 @@
 //! Attachment: content of a message of the kind `media`, which refers to an encrypted file.
 
+use std::io::Write;
 use std::path::Path;
 
+use bytes::Bytes;
 use data_encoding::{BASE64URL_NOPAD, Encoding, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use super::MediaError;
 use super::format::{self, FileKey};
+use super::{MediaError, download};
 
 /// Kind of messages with an [`Attachment`], for [`Letter::kind`](crate::Letter::kind).
 pub const KIND: &str = "media";
@@ -121,6 +123,25 @@ impl Attachment {
     #[must_use]
     pub fn body(&self) -> String {
         serde_json::json!(self).to_string()
+    }
+
+    /// Returns the length of the encrypted file in bytes.
+    #[must_use]
+    pub fn stored_size(&self) -> u64 {
+        format::stored_length(self.size)
+    }
+
+    /// Checks and decrypts the stored file, if it comes from another source than
+    /// [`Media::download`](super::Media::download). After an error, delete the written part.
+    ///
+    /// # Errors
+    /// [`MediaError::Damaged`] if the bytes are not those of this file.
+    pub fn decrypt<W: Write>(
+        &self,
+        stored: impl Iterator<Item = Bytes>,
+        out: W,
+    ) -> Result<W, MediaError> {
+        download::write(stored, self, out)
     }
 
     /// Returns a name under which the file can be stored.

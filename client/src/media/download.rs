@@ -26,7 +26,8 @@ where
     W: Write + Send + 'static,
 {
     transfer_handle::start(async move |reporter: Reporter| {
-        let (sender, parts) = mpsc::channel(PARTS_MAX);
+        let (sender, mut parts) = mpsc::channel(PARTS_MAX);
+        let parts = std::iter::from_fn(move || parts.blocking_recv());
         let expected = file.clone();
         let writing = tokio::task::spawn_blocking(move || write(parts, &expected, out));
         let received = tokio::select! {
@@ -117,14 +118,14 @@ fn start_of(range: &str) -> Option<u64> {
 }
 
 /// Checks, decrypts and writes the parts of a stored file.
-fn write<W: Write>(
-    mut parts: mpsc::Receiver<Bytes>,
+pub(super) fn write<W: Write>(
+    parts: impl Iterator<Item = Bytes>,
     file: &Attachment,
     out: W,
 ) -> Result<W, MediaError> {
     let mut opener = Opener::new(Decompressor::new(out, file.pack), &file.key, file.size);
     let mut hash = digest::Context::new(&digest::SHA256);
-    while let Some(part) = parts.blocking_recv() {
+    for part in parts {
         hash.update(&part);
         opener.write(&part).map_err(damaged_or_local)?;
     }

@@ -21,6 +21,7 @@ use actors::directory::{Matches, Search};
 use actors::ids::{Conversation, Epoch, MessageId, Seq, Timestamp, UserId};
 use actors::mailbox::rules::Mailbox;
 use actors::message::access::{Access, Revocation};
+use actors::message::moderation::{self, OwnerKind};
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Presence, Question};
@@ -135,6 +136,9 @@ impl Backend for FakeBackend {
             (Ok(()), Question::History(_) | Question::GroupLog { .. }) => {
                 Ok(self.pages.clone().unwrap_or(Answer::Done))
             }
+            (Ok(()), Question::Moderation(_)) => {
+                Ok(Answer::Moderation(Box::new(moderation::Reply::Reports(Vec::new()))))
+            }
             (Ok(()), _) => Ok(Answer::Done),
         };
         Box::pin(async { answer })
@@ -176,6 +180,16 @@ impl Backend for FakeBackend {
         let more = users.len() > limit;
         users.truncate(limit);
         Box::pin(async move { Ok(UserPage { users, more }) })
+    }
+
+    fn owners_after(
+        &self,
+        _kind: OwnerKind,
+        _after: Option<UserId>,
+        _limit: usize,
+        _within: Duration,
+    ) -> Pending<'_, Result<UserPage, Refusal>> {
+        Box::pin(async { self.asks.map(|()| UserPage::default()) })
     }
 
     fn search_directory(

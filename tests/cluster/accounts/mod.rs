@@ -8,6 +8,7 @@ mod directory;
 mod export_and_deletion;
 mod invitations;
 pub(crate) mod key_directory;
+mod moderation;
 mod offboarding;
 mod passkeys;
 mod people;

@@ -8,4 +8,5 @@ mod disk;
 mod key_packages;
 mod lists;
 mod mailboxes;
+mod reports;
 mod transfers;

@@ -27,6 +27,7 @@ use crate::mailbox::lazy_box::LazyBox;
 use crate::mailbox::log::Log;
 use crate::mailbox::peer_counters::Peers;
 use crate::mailbox::push_subscriptions::Subscriptions;
+use crate::mailbox::reports::Reports;
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
 use crate::mailbox::sign_in::SignIn;
@@ -69,6 +70,7 @@ struct OptionalParts {
     sign_in: SignIn,
     attachments: Attachments,
     uploaders: UploaderTable,
+    reports: Reports,
 }
 
 impl OptionalParts {
@@ -84,9 +86,9 @@ impl OptionalParts {
         keys.extras = take_optional(&mut bytes)?;
         let sign_in = take_optional(&mut bytes)?;
         let attachments = take_optional(&mut bytes)?;
-        let uploaders =
-            if bytes.is_empty() { UploaderTable::default() } else { codec::decode(bytes)? };
-        Ok(Self { lists, privacy, subscriptions, keys, sign_in, attachments, uploaders })
+        let uploaders = take_optional(&mut bytes)?;
+        let reports = if bytes.is_empty() { Reports::default() } else { codec::decode(bytes)? };
+        Ok(Self { lists, privacy, subscriptions, keys, sign_in, attachments, uploaders, reports })
     }
 }
 
@@ -341,6 +343,7 @@ impl FullHead {
             subscriptions: optional.subscriptions,
             uploaders: optional.uploaders.into(),
             keys: optional.keys.into(),
+            reports: optional.reports.into(),
             sign_in: optional.sign_in.into(),
         })
     }

@@ -59,6 +59,7 @@ impl Mailbox {
             | Change::EndSubscription(_)
             | Change::Uploaders { .. }
             | Change::Keys { .. }
+            | Change::Report { .. }
             | Change::Directory(_)
             | Change::Attach(_)
             | Change::Detach { .. }

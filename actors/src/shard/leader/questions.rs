@@ -123,6 +123,7 @@ impl ShardLeader {
             Question::Directory(directory::Request::Search(search)) => {
                 state.search_directory(&search).map(Box::new).map(Answer::Matches)
             }
+            Question::Moderation(query) => state.answer_moderation(user, &query),
             Question::Open => Ok(Answer::Done),
             Question::Register(_) => Err(Refusal::Taken),
             // Invariant: the callers have handled these questions.
@@ -135,6 +136,7 @@ impl ShardLeader {
             | Question::Keys(_)
             | Question::Revoke(_)
             | Question::ChangeSignIn(_)
+            | Question::Report(_)
             | Question::Subscribe { .. }
             | Question::EndSubscription(_)
             | Question::LogIn { .. }
@@ -220,6 +222,7 @@ fn change(question: Question, is_known: bool, epoch: Epoch) -> Result<Change, Qu
     Ok(match question {
         Question::RemoveDevice { device, by } => Change::LogOutDevice { device, by },
         Question::ChangeSignIn(call) => Change::SignIn { call, epoch },
+        Question::Report(call) => Change::Report { call, epoch },
         Question::Erase => Change::Erase,
         Question::Directory(directory::Request::Change(change)) => Change::Directory(change),
         Question::People(call) => Change::People(call),
@@ -271,6 +274,9 @@ fn answer_at_once(
     }
     if let (Question::Signal(signal), Some(mailbox)) = (question, mailbox) {
         return mailbox.admit_signal(signal).err().map(Err);
+    }
+    if let (Question::Report(call), Some(mailbox)) = (question, mailbox) {
+        return Some(mailbox.reports().result_without_change(call)?.map(|()| Answer::Done));
     }
     is_subscribed(question, mailbox).then_some(Ok(Answer::Done))
 }

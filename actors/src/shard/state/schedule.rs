@@ -160,6 +160,11 @@ impl Schedule {
         self.unknown.iter()
     }
 
+    /// Returns whether a mailbox may have data that will expire.
+    pub(super) fn may_expire(&self, user: &UserId) -> bool {
+        self.expiries.get(user).is_some() || self.unknown.contains(user)
+    }
+
     /// Returns the next mailbox that may have recent unacknowledged messages.
     pub(super) fn next_unacknowledged(&self, after: Option<&UserId>) -> Option<&UserId> {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
