@@ -32,6 +32,7 @@ const SHEETS = {
   "new-talk": () => import("./list/new-talk-sheet.js"),
   payment: () => import("./payments/sheet.js"),
   person: () => import("./people/person-sheet.js"),
+  report: () => import("./people/report-sheet.js"),
   reset: () => import("./account/reset-sheet.js"),
   search: () => import("./list/search-sheet.js"),
   settings: () => import("./account/settings-sheet.js"),

@@ -520,6 +520,21 @@ export function allMessages(talk: Talk): AsyncIterable<Message>;
  */
 export function sendOnce(talk: Talk, draft: Draft, cid: string): Promise<Message>;
 
+/**
+ * Reports the other user or the group to the operator, and resolves with the id of the report. The operator can read the given
+ * messages and open their files, also in an encrypted conversation: tell the user so before.
+ */
+export function sendReport(talk: Talk, report: Report): Promise<string>;
+export interface Report {
+  reason: "spam" | "abuse" | "illegal" | "other";
+  /** At most 1,000 characters. */
+  comment?: string;
+  /** Messages to reveal: at most 50, with 64 KiB in all. */
+  messages?: readonly Message[];
+  /** Id that makes a second call with the same content safe. Default: a new one. */
+  cid?: string;
+}
+
 /** Reason for a refusal, with the codes of the protocol. */
 export class Refusal extends Error {
   readonly code: Codes;

@@ -6,6 +6,7 @@ export { openConnection } from "./connection.js";
 export { indexedDbStore } from "./data.js";
 export { Refusal } from "./http.js";
 export { memoryStore } from "./memory-store.js";
+export { sendReport } from "./report.js";
 export { fileOf } from "./media/file.js";
 
 /** @import * as rookery from "./rookery.js" */

@@ -1,5 +1,5 @@
-// Operator's page: shows the cluster, its people or the form for the token. Reads the state of the cluster every second
-// while it is visible. People are read only on demand, because the audit log records each request.
+// Operator's page: shows the cluster, its people, their reports or the form for the token. Reads the state of the cluster
+// every second while it is visible. The rest is read only on demand, because the audit log records each request.
 
 import { adminToken, HttpError, reason, request } from "./admin-api.js";
 import { Chart } from "./chart.js";
@@ -13,6 +13,7 @@ import { showNodes } from "./nodes.js";
 import { AccountList } from "./people/account-list.js";
 import { openAuditLog } from "./people/audit-log.js";
 import { loadInvitations, openInvitationForm } from "./people/invitations.js";
+import { loadReports } from "./reports/report-list.js";
 import { query, showPlace } from "./search.js";
 import { Shards } from "./shards.js";
 
@@ -54,7 +55,9 @@ let answered = Date.now();
 let next;
 
 const get = (/** @type {string} */ path) => request("GET", path, { within: WITHIN });
-const wantsPeople = () => location.hash === "#people";
+const PARTS = /** @type {const} */ (["cluster", "people", "reports"]);
+const wantedPart = () => PARTS.find((part) => location.hash === `#${part}`) ?? "cluster";
+const wantsCluster = () => wantedPart() === "cluster";
 
 /** @param {Cluster} latest */
 function show(latest) {
@@ -79,11 +82,11 @@ async function refresh() {
   clearTimeout(next);
   try {
     const latest = await get("/admin/cluster");
-    if (wantsPeople()) return;
+    if (!wantsCluster()) return;
     show(latest);
     setView("content");
   } catch (error) {
-    if (wantsPeople() || (error instanceof HttpError && error.status === 401)) return;
+    if (!wantsCluster() || (error instanceof HttpError && error.status === 401)) return;
     health.lost(reason(error), cluster, answered);
     byId("content").classList.add("stale");
     setView("content");
@@ -97,10 +100,17 @@ async function refresh() {
 function route() {
   clearTimeout(next);
   closeDialogs();
-  byId("to-cluster").ariaCurrent = wantsPeople() ? null : "page";
-  byId("to-people").ariaCurrent = wantsPeople() ? "page" : null;
-  if (wantsPeople()) showPeople();
-  else refresh();
+  for (const part of PARTS) byId(`to-${part}`).ariaCurrent = part === wantedPart() ? "page" : null;
+  const showPart = { cluster: refresh, people: showPeople, reports: showReports }[wantedPart()];
+  showPart();
+}
+
+function showReports() {
+  document.title = "Reports";
+  if (adminToken.value === null) return askForToken();
+  setView("reports");
+  loadReports();
+  showClusterName();
 }
 
 function showPeople() {
@@ -109,6 +119,10 @@ function showPeople() {
   setView("people");
   accounts.load();
   loadInvitations();
+  showClusterName();
+}
+
+function showClusterName() {
   get("/admin/cluster").then(
     (latest) => setText(byId("cluster"), latest.cluster),
     (error) => console.warn("cannot read the name of the cluster:", error),
@@ -119,9 +133,10 @@ function closeDialogs() {
   for (const dialog of document.querySelectorAll("dialog")) dialog.close();
 }
 
-/** @param {"content" | "people" | "token"} view */
+/** @param {"content" | "people" | "reports" | "token"} view */
 function setView(view) {
   byId("people").hidden = view !== "people";
+  byId("reports").hidden = view !== "reports";
   byId("content").hidden = view !== "content";
   byId("search").hidden = view !== "content";
   if (view !== "content") byId("found").hidden = true;
@@ -162,7 +177,7 @@ byId("search").addEventListener("submit", async (event) => {
 
 document.addEventListener("visibilitychange", () => {
   if (document.hidden) clearTimeout(next);
-  else if (!wantsPeople()) refresh();
+  else if (wantsCluster()) refresh();
 });
 addEventListener("hashchange", route);
 byId("charts").append(...charts.map(({ element }) => element));

@@ -93,6 +93,10 @@ async function visitMessages(ann, bob) {
   assert.ok((await own.boundingBox()).x < (await other.boundingBox()).x, "own messages are on the left");
 
   await other.click({ button: "right" });
+  await click(ann, "Report", "menuitem");
+  await see(ann, "Report message");
+  await close(ann);
+  await other.click({ button: "right" });
   await click(ann, "Forward", "menuitem");
   await ann.getByRole("list", { name: phrase("Forward to") }).waitFor();
   await close(ann);

@@ -77,6 +77,11 @@ export function openMessageMenu(row, context, at) {
       run: () => void talk.star(message, !message.starred).catch(toastError),
     },
     "-",
+    !own && {
+      label: t("Report"),
+      icon: "flag",
+      run: () => emit(row, "open-sheet", { name: "report", conv: talk.conv, messages: row.album }),
+    },
     deleteForMe,
     erasable && { label: t("Delete for everyone"), icon: "trash", danger: true, run: () => void erase(row, context) },
     el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),

@@ -29,6 +29,7 @@ const LIMITS = {
   upload_bytes: t("You have sent too many files today. Try again later."),
   mailbox: MAILBOX_FULL,
   stranger_share: MAILBOX_FULL,
+  reports: t("You have too many open reports. Wait until the operator has handled some."),
   groups: t("You have created or joined too many groups lately."),
   memberships: t("One of these people was added to too many groups. Send them the link of the group."),
 };

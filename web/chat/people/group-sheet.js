@@ -11,6 +11,7 @@ import { signInOptions } from "../ui/sign-in-options.js";
 import { openMenu } from "../ui/menu.js";
 import { PeoplePicker } from "./people-picker.js";
 import { largeButton, muteButton, profileHead } from "./profile-head.js";
+import { reportButton } from "./report-button.js";
 import { ask, closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { toastError } from "../ui/toast.js";
@@ -80,7 +81,8 @@ export class GroupSheet extends LiveElement {
       }),
       admin && largeButton("edit", t("Edit"), () => this.#openEdit()),
     );
-    if (group.myRole === "gone") return refill(this.#body, head, this.#gallery);
+    if (group.myRole === "gone")
+      return refill(this.#body, head, this.#gallery, el("section", { class: "card" }, reportButton(this, conv)));
     refill(
       this.#body,
       head,
@@ -118,6 +120,7 @@ export class GroupSheet extends LiveElement {
           icon("leave"),
           el("span", { class: "item-text" }, el("b", { text: t("Leave group") })),
         ),
+        reportButton(this, conv),
       ),
     );
   }

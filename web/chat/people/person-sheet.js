@@ -7,6 +7,7 @@ import { EncryptionCard } from "../encryption/encryption-card.js";
 import { GalleryCard } from "../media/gallery.js";
 import { icon } from "../ui/icon.js";
 import { largeButton, muteButton, profileHead } from "./profile-head.js";
+import { reportButton } from "./report-button.js";
 import { ask, closeSheet, sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -148,6 +149,7 @@ export class PersonSheet extends LiveElement {
                 ),
               ),
             ),
+            reportButton(this, `u:${user}`),
           ),
     );
   }

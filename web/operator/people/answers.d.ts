@@ -56,6 +56,8 @@ export interface AuditEvent {
   client?: string;
   device?: string;
   invitation?: string;
+  report?: string;
+  group?: string;
   file?: string;
   reason?: string;
   result?: string;

@@ -52,7 +52,21 @@ function eventList({ enabled, events }) {
 }
 
 /** @param {AuditEvent} line */
-function eventRow({ time, event, user, by, client, device, invitation, file, reason, result = "ok", lines }) {
+function eventRow({
+  time,
+  event,
+  user,
+  by,
+  client,
+  device,
+  invitation,
+  report,
+  group,
+  file,
+  reason,
+  result = "ok",
+  lines,
+}) {
   const subject = user ? `@${user}` : lines ? plural(lines, "line") : "";
   const details = [
     clock(Date.parse(time)),
@@ -60,6 +74,8 @@ function eventRow({ time, event, user, by, client, device, invitation, file, rea
     client,
     device,
     invitation && `invitation ${invitation}`,
+    report && `report ${report}`,
+    group && `group ${group}`,
     file,
     reason,
   ]
