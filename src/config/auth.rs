@@ -34,6 +34,9 @@ pub struct Auth {
     /// Whether users can find each other by parts of their names.
     #[serde(default)]
     pub directory: bool,
+    /// Whether all accounts know each other, so that no message is a message request.
+    #[serde(default)]
+    pub all_known: bool,
     /// Lifetime of a token.
     #[serde(default = "token_life", rename = "token_days", deserialize_with = "units::days")]
     pub token_life: Duration,

@@ -105,14 +105,15 @@ pub(crate) enum Posters {
 /// Users who can see whether a user is online and when the user was last online.
 ///
 /// `everyone`: all users except blocked ones. `contacts`: users to whom the user has sent a
-/// one-to-one message that is not silent. `nobody`: no other user; in return, the user sees all
+/// one-to-one message that is not silent, and accepted users.
+/// `nobody`: no other user; in return, the user sees all
 /// other users as offline.
 #[derive(ToSchema)]
 #[schema(as = LastSeenVisibility, rename_all = "snake_case")]
 pub(crate) enum SeenBy {
     /// All users except blocked ones.
     Everyone,
-    /// Users to whom the user has sent a one-to-one message that is not silent.
+    /// Users to whom the user has sent a one-to-one message that is not silent, and accepted users.
     Contacts,
     /// No other user. In return, the user sees all other users as offline.
     Nobody,
@@ -121,13 +122,14 @@ pub(crate) enum SeenBy {
 /// Users who can add a user to groups.
 ///
 /// `everyone`: all users except blocked ones. `contacts`: users to whom the user has sent a
-/// one-to-one message that is not silent. `nobody`: no other user. Links to groups always work.
+/// one-to-one message that is not silent, and accepted users.
+/// `nobody`: no other user. Links to groups always work.
 #[derive(ToSchema)]
 #[schema(as = GroupAddPermission, rename_all = "snake_case")]
 pub(crate) enum AddedBy {
     /// All users except blocked ones.
     Everyone,
-    /// Users to whom the user has sent a one-to-one message that is not silent.
+    /// Users to whom the user has sent a one-to-one message that is not silent, and accepted users.
     Contacts,
     /// No other user.
     Nobody,

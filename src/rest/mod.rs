@@ -13,6 +13,7 @@ mod account_data;
 mod accounts;
 mod audit_events;
 mod authentication;
+mod contacts;
 mod devices;
 mod directory;
 mod documents;
@@ -205,6 +206,7 @@ pub struct Rest {
     open_registration: bool,
     login: bool,
     directory: bool,
+    all_known: bool,
     inviters: Inviters,
     passkeys: Option<RelyingParty>,
     /// URL at which people open the pages of this node.
@@ -247,6 +249,7 @@ impl Rest {
             open_registration: auth.open_registration,
             login: auth.login,
             directory: auth.directory,
+            all_known: auth.all_known,
             inviters: auth.invite,
             passkeys: RelyingParty::of(auth),
             chat_url: String::new(),
@@ -383,6 +386,9 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(people::settings, people::set))
         .routes(routes!(people::blocked))
         .routes(routes!(people::block, people::unblock))
+        .routes(routes!(contacts::strangers))
+        .routes(routes!(contacts::add))
+        .routes(routes!(contacts::introduction))
         .routes(routes!(directory::search))
         .routes(routes!(moderation::reports::create))
         .routes(routes!(directory::setting, directory::set))

@@ -288,7 +288,7 @@ pub(super) async fn unblock(
     change(&rest, &user, Call::Unblock(other)).await
 }
 
-async fn change(rest: &Rest, user: &UserId, call: Call) -> Result<Response, Problem> {
+pub(super) async fn change(rest: &Rest, user: &UserId, call: Call) -> Result<Response, Problem> {
     match rest.backend.ask(user, Question::People(call), rest.timeout).await {
         Ok(_) => Ok(StatusCode::NO_CONTENT.into_response()),
         Err(Refusal::Oneself) => Err(Problem::field("user", "must be another user, not yourself")),

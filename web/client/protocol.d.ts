@@ -7,7 +7,7 @@ export type AccountChange = {
 };
 
 /** Part of an account of which clients keep a copy. */
-export type AccountPart = "profile" | "settings" | "blocked" | "devices";
+export type AccountPart = "profile" | "settings" | "blocked" | "devices" | "contacts";
 
 /** Position up to which the client has stored the log. */
 export type AckRequest = {
@@ -179,6 +179,9 @@ export type ExpiredMessage = {
   /** Number of the message: in the order of messages from this user to the recipient, or in the order of the group. */
   seq: number;
 };
+
+/** Users who can add a user to groups. */
+export type GroupAddPermission = "everyone" | "contacts" | "nobody";
 
 /** Change of a group. The field `change` names the kind of change. */
 export type GroupChange = {
@@ -618,14 +621,22 @@ export type SetMemberRoleRequest = {
 
 /** New privacy settings. An empty object changes nothing. */
 export type SettingsRequest = {
+  /** Users who can add the caller to groups. */
+  group_add?: GroupAddPermission | null;
   /** Users who can see the caller's online status and last-seen time. */
   last_seen?: LastSeenVisibility | null;
+  /** Whether other users learn that the caller has read their messages. */
+  read_receipts?: boolean | null;
 };
 
 /** Privacy settings of the caller. */
 export type SettingsResponse = {
+  /** Users who can add the caller to groups. Missing for `everyone`. */
+  group_add?: GroupAddPermission;
   /** Users who can see the caller's online status and last-seen time. */
   last_seen: LastSeenVisibility;
+  /** Whether other users learn that the caller has read their messages. Missing for `true`. */
+  read_receipts?: boolean;
 };
 
 /** Announcement that the node shuts down. */
@@ -650,7 +661,7 @@ export type SignalRequest = {
 
 /** Receivers of a signal. */
 export type SignalResponse = {
-  /** Number of devices that received the signal. */
+  /** Number of devices that received the signal, without those of users whose online status is hidden from the caller. */
   told: number;
 };
 
@@ -791,6 +802,14 @@ export type ChangePasswordRequest = {
   proof?: PasskeyAssertion | null;
 };
 
+/** Group of which two users are members. */
+export type CommonGroup = {
+  /** Id of the group. */
+  group: GroupId;
+  /** Title of the group. */
+  title: string;
+};
+
 /** Conversation of the caller with a user or a group. */
 export type Conversation = {
   /** Avatar from the other user's profile. Missing in the same cases as `name`. */
@@ -847,6 +866,20 @@ export type CreateInvitationRequest = {
   note?: string | null;
   /** Number of people who can use the invitation, 1 to 100. The default is 1. */
   uses?: number | null;
+};
+
+/** Complaint about a user or a group. */
+export type CreateReportRequest = {
+  /** Id that makes a retry safe. Required unless the header `Idempotency-Key` is sent. */
+  cid?: IdempotencyKey;
+  /** Words of the reporter, at most 1000 characters. */
+  comment?: string | null;
+  /** Reported user or group. */
+  conv: ConversationId;
+  /** Messages that the reporter reveals to the operator, at most 50. */
+  messages?: ReportedMessage[] | null;
+  /** Category: `spam`, `abuse`, `illegal` or `other`. */
+  reason: string;
 };
 
 /** Result of an account deletion. */
@@ -923,8 +956,12 @@ export type ExportLine = {
   name: string | null;
   type: "profile";
 } | {
+  /** Users who can add the user to groups. Missing for `everyone`. */
+  group_add?: GroupAddPermission;
   /** Users who can see the user's online status and last-seen time. */
   last_seen: LastSeenVisibility;
+  /** Whether other users learn that the user has read their messages. Missing for `true`. */
+  read_receipts?: boolean;
   type: "settings";
 } | {
   /** Whether other users find the user in the directory. */
@@ -940,6 +977,8 @@ export type ExportLine = {
   type: "passkey";
 } | InvitationSummary & {
   type: "invitation";
+} | ReportDetails & {
+  type: "report";
 } | {
   /** Id of the group. */
   group: GroupId;
@@ -974,6 +1013,14 @@ export type Information = {
   size_max: number;
   /** Address of the media service of this node. Paths such as `/v1/uploads` follow. */
   url: string;
+};
+
+/** Facts that help to judge a message request. */
+export type IntroductionResponse = {
+  /** Creation of the account in milliseconds since the Unix epoch, rounded down to the hour. Missing for deleted accounts, and for accounts from before level 3. */
+  created_at?: number;
+  /** Groups of which both the user and the caller are members. */
+  groups: CommonGroup[];
 };
 
 /** Invitations that are open or have closed recently, without revoked ones. */
@@ -1138,6 +1185,12 @@ export type NewPasskey = {
   state: string;
 };
 
+/** Stored report. */
+export type NewReport = {
+  /** Id under which the operator sees the report. */
+  id: string;
+};
+
 /** Result of `navigator.credentials.get`. All values are base64url. */
 export type PasskeyAssertion = {
   /** Value of `response.authenticatorData`. */
@@ -1268,6 +1321,48 @@ export type ReplaceKeysRequest = {
   long?: string | null;
   /** Packages that are given out once each: at most 32, in Base64, of at most 4 KiB. */
   single: string[];
+};
+
+/** Open report. */
+export type ReportDetails = ReportSummary & {
+  /** Words of the reporter. Can be empty. */
+  comment: string;
+  /** Messages as the reporter quotes them. */
+  unverified_messages: ReportedMessage[];
+};
+
+/** Open report without its texts. */
+export type ReportSummary = {
+  /** Reported user or group. */
+  conv: ConversationId;
+  /** Time of the report, in milliseconds since the Unix epoch. */
+  created_at: number;
+  /** Time of the report's deletion, in milliseconds since the Unix epoch. */
+  expires_at: number;
+  /** Number of revealed files. */
+  file_count: number;
+  /** Id of the report. */
+  id: string;
+  /** Number of revealed messages. */
+  message_count: number;
+  /** Category of the complaint. */
+  reason: string;
+  /** User who has sent the report. */
+  reporter: UserId;
+};
+
+/** Message in clear text, as a reporter quotes it. The server cannot verify any field. */
+export type ReportedMessage = {
+  /** Time of the message, in milliseconds since the Unix epoch. */
+  at?: number | null;
+  /** Attached file with its key: the object in the body of a message of the kind `media`. */
+  file?: {} | null;
+  /** Author of the message. */
+  from: UserId;
+  /** Id of the message. */
+  mid?: MessageId | null;
+  /** Text or caption. Can be empty. */
+  text: string;
 };
 
 /** Account of a reset link. */
@@ -1410,6 +1505,12 @@ export type StoredFile = {
   until_ms: number;
 };
 
+/** Users whose messages to the caller are message requests. */
+export type StrangersResponse = {
+  /** Names of the users, in the order of the request. */
+  users: UserId[];
+};
+
 /** Key packages of a user. */
 export type TakeKeysResponse = {
   /** One package of each device in the device chain. Devices without packages are missing. */
@@ -1468,10 +1569,14 @@ export type UpdateProfileRequest = {
   name?: string | null;
 };
 
-/** New privacy settings. */
+/** New privacy settings. Missing fields keep their value. */
 export type UpdateSettingsRequest = {
+  /** Users who can add the caller to groups. */
+  group_add?: GroupAddPermission | null;
   /** Users who can see the caller's online status and last-seen time. */
-  last_seen: LastSeenVisibility;
+  last_seen?: LastSeenVisibility | null;
+  /** Whether other users learn that the caller has read their messages. */
+  read_receipts?: boolean | null;
 };
 
 /** Codes of refusals. */
@@ -1527,7 +1632,7 @@ export interface Ops {
   "receipts": { d: GroupReceiptsRequest; ok: GroupReceiptsResponse };
   /** Sends a message to a user or a group. */
   "send": { d: SendMessageRequest; ok: SendMessageResponse };
-  /** Returns the caller's privacy settings, and changes them if the request has `last_seen`. */
+  /** Returns the caller's privacy settings, and changes the fields that the request has. */
   "settings": { d: SettingsRequest; ok: SettingsResponse };
   /** Sends a short message to the connected devices of a user, or of the other members of a group. */
   "signal": { d: SignalRequest; ok: SignalResponse };
@@ -1600,6 +1705,11 @@ export interface Calls {
   /** Blocks a user. */
   "PUT /v1/blocked/{user}": { given: {
     /** Name of the user to block. */
+    user: UserId;
+  }; ok: void };
+  /** Makes a user a contact of the caller, which accepts a message request. */
+  "PUT /v1/contacts/{user}": { given: {
+    /** Name of the user to accept. */
     user: UserId;
   }; ok: void };
   /** Lists the caller's conversations, most recently active first. */
@@ -1838,6 +1948,8 @@ export interface Calls {
   "PATCH /v1/profile": { given: UpdateProfileRequest; ok: HttpProfileResponse };
   /** Creates an account and logs the new user in. */
   "POST /v1/register": { given: RegisterRequest; ok: TokenResponse };
+  /** Reports a user or a group to the operator. */
+  "POST /v1/reports": { given: CreateReportRequest; ok: NewReport };
   /** Uses a reset link: replaces the password and all passkeys, and logs the user in. */
   "POST /v1/reset": { given: ResetRequest; ok: TokenResponse };
   /** Describes a reset link without using it. */
@@ -1860,6 +1972,11 @@ export interface Calls {
   "POST /v1/sso/start": { given: SsoStartRequest; ok: SsoStart };
   /** Exchanges the ticket of a single sign-on for the access token of a device. */
   "POST /v1/sso/token": { given: SsoTokenRequest; ok: TokenResponse };
+  /** Returns the given users whose messages to the caller are message requests. */
+  "GET /v1/strangers": { given: {
+    /** Names of 1 to 100 users, separated by commas. */
+    users: string;
+  }; ok: StrangersResponse };
   /** Exchanges a valid access token for a new one with a later expiry time. */
   "POST /v1/token": { given: {}; ok: TokenResponse };
   /** Get credentials for calls. */
@@ -1886,6 +2003,11 @@ export interface Calls {
     /** Name of the user. */
     user: UserId;
   }; ok: DeviceChainResponse };
+  /** Returns the age of a user's account, and the groups that the user shares with the caller. */
+  "GET /v1/users/{user}/introduction": { given: {
+    /** Name of the user. */
+    user: UserId;
+  }; ok: IntroductionResponse };
   /** Takes one key package of each device of a user. */
   "POST /v1/users/{user}/keys": { given: {
     /** Name of the user. */

@@ -83,7 +83,9 @@ impl Index {
         let entry = match self.get(user) {
             Some(old) if old.summary == summary => return,
             Some(old) if !summary.is_erased => Entry { summary, ..old.clone() },
-            _ => Entry { user: user.clone(), summary, is_listed: true, mail: None },
+            _ => {
+                Entry { user: user.clone(), summary, is_listed: true, mail: None, created_at: None }
+            }
         };
         self.put(entry);
     }
@@ -190,7 +192,7 @@ impl Block {
     /// Returns the folded text for one kind of searcher. Hidden entries have empty lines.
     fn text(&self, by: &Searcher) -> Box<str> {
         let mut text = String::new();
-        for Entry { user, summary, is_listed, mail } in &self.entries {
+        for Entry { user, summary, is_listed, mail, .. } in &self.entries {
             let (user, name) = (Some(user.as_str()), summary.name.as_deref());
             let is_public = *is_listed && !summary.is_locked && !summary.is_erased;
             let fields = match by {

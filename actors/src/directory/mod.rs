@@ -1,7 +1,7 @@
 //! Directory: finds accounts by parts of their names, without their mailboxes.
 //!
 //! Owns      one [`Entry`] for each account. Display name and state are copies from the mailbox.
-//!           The mail address, and the choice to be listed, are stored only here.
+//!           Mail address, creation time and the choice to be listed are stored only here.
 //! Promises  a search reads no disk, and one request examines a limited number of entries. An entry
 //!           changes with the same command and the same checkpoint as its mailbox.
 //! Never     compares a mail address in the search of a user.
@@ -23,7 +23,7 @@ mod words;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{BadName, UserId};
+use crate::ids::{BadName, Timestamp, UserId};
 
 pub use index::{Index, KEY_PREFIX};
 pub use words::Words;
@@ -44,6 +44,8 @@ pub struct Entry {
     pub is_listed: bool,
     /// Mail address. Only for operators, and for the user's export.
     pub mail: Option<MailAddress>,
+    /// Creation of the account. `None` if it is erased, or older than [`LEVEL`].
+    pub created_at: Option<Timestamp>,
 }
 
 /// Part of a mailbox that the directory copies.

@@ -69,7 +69,11 @@ impl UserSettings {
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
         match call {
-            Call::Block(user) if user == *owner => return Err(Refusal::Oneself),
+            Call::Block(user) | Call::Accept(user) if user == *owner => {
+                return Err(Refusal::Oneself);
+            }
+            // The peer counters store the contacts.
+            Call::Accept(_) => {}
             Call::Block(user) => {
                 if self.blocked.contains(&user) {
                     return Ok(());
@@ -159,6 +163,12 @@ impl Mailbox {
         call: Call,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
+        if let Call::Accept(user) = &call
+            && !self.is_contact(user)
+        {
+            self.add_contact(user, effects);
+            effects.push(Effect::Changed(AccountPart::Contacts));
+        }
         // The change works on a copy, so that unchanged or default settings take no memory.
         let mut settings = UserSettings::clone(&self.user_settings);
         settings.apply(call, &self.owner, effects)?;
@@ -240,7 +250,7 @@ impl Mailbox {
     }
 
     /// Returns whether a user is the owner, or has got a direct message from the owner that was
-    /// not silent.
+    /// not silent, or was accepted.
     #[must_use]
     pub fn is_contact(&self, user: &UserId) -> bool {
         *user == self.owner || self.peer(user).is_contact()

@@ -30,6 +30,8 @@ pub enum Call {
     Describe(Profile),
     /// Change the given privacy settings. Since level 3.
     Privacy(privacy::Update),
+    /// Make a user a contact. Since level 3.
+    Accept(UserId),
 }
 
 impl Call {
@@ -38,7 +40,11 @@ impl Call {
     pub fn weight(&self) -> usize {
         match self {
             Self::Describe(profile) => profile.weight(),
-            Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) | Self::Privacy(_) => 0,
+            Self::Block(_)
+            | Self::Unblock(_)
+            | Self::LastSeen(_)
+            | Self::Privacy(_)
+            | Self::Accept(_) => 0,
         }
     }
 
@@ -47,7 +53,7 @@ impl Call {
     pub const fn level(&self) -> u8 {
         match self {
             Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) | Self::Describe(_) => 1,
-            Self::Privacy(_) => privacy::LEVEL,
+            Self::Privacy(_) | Self::Accept(_) => privacy::LEVEL,
         }
     }
 }
@@ -58,7 +64,7 @@ pub enum LastSeen {
     /// All users.
     #[default]
     Everyone,
-    /// Users to whom this user has sent a direct message that is not silent.
+    /// Users to whom this user has sent a direct message that is not silent, and accepted users.
     Contacts,
     /// No other user. In return, this user cannot see the presence of others.
     Nobody,
@@ -100,6 +106,8 @@ pub enum AccountPart {
     Blocked,
     /// Devices.
     Devices,
+    /// Contacts that the user has accepted. Since level 3.
+    Contacts,
 }
 
 /// Profile of a user.

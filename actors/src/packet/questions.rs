@@ -194,6 +194,8 @@ pub enum Question {
     Moderation(moderation::Query),
     /// To a mailbox of reports: change them. Since level 3.
     Report(Box<moderation::Call>),
+    /// Select the users whose messages to this user are message requests. Since level 3.
+    Strangers(Vec<UserId>),
 }
 
 impl From<directory::Change> for Question {
@@ -314,6 +316,8 @@ pub enum Answer {
     Privacy(people::Settings, privacy::Options),
     /// Reports or a group. Since level 3.
     Moderation(Box<moderation::Reply>),
+    /// Users whose messages are message requests. Since level 3.
+    Strangers(Vec<UserId>),
 }
 
 impl Answer {

@@ -298,6 +298,7 @@ impl State {
     pub(super) fn create(&mut self, user: &UserId, epoch: Epoch) {
         self.schedule.add(user);
         self.insert(user, Mailbox::new(user.clone(), epoch), CheckpointIndex::default());
+        self.date_account(user);
     }
 
     fn change(
@@ -455,7 +456,8 @@ impl State {
                 codec::append(&mut bytes, &checkpoint::digest(&warm.mailbox));
             }
         }
-        let entries = self.directory.entries().filter(|entry| entry.has_own_data());
+        let entries =
+            self.directory.entries().filter(|it| it.has_own_data() || it.created_at.is_some());
         entries.for_each(|entry| codec::append(&mut bytes, entry));
         xxhash_rust::xxh3::xxh3_64(&bytes)
     }

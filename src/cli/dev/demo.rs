@@ -172,6 +172,7 @@ async fn write_conversations(url: &str, urls: &[String]) -> Result<(), NotWritte
         tokio::spawn(drain(events));
         people.push(Person { token: pass.token, client });
     }
+    make_contacts(url, &people).await?;
     let mut groups = Vec::new();
     for (number, (title, members)) in GROUPS.iter().enumerate() {
         let others: Vec<&str> = members[1..].iter().map(|who| PEOPLE[*who].0).collect();
@@ -183,6 +184,21 @@ async fn write_conversations(url: &str, urls: &[String]) -> Result<(), NotWritte
     for person in &people {
         http::remove_device(url, &person.token, DEVICE).await?;
         person.client.close();
+    }
+    Ok(())
+}
+
+/// Makes all people contacts of each other, so that no conversation is a message request.
+async fn make_contacts(url: &str, people: &[Person]) -> Result<(), http::Failed> {
+    for (person, (own, ..)) in people.iter().zip(PEOPLE) {
+        for (other, ..) in PEOPLE.iter().filter(|(other, ..)| *other != own) {
+            let path = format!("/v1/contacts/{other}");
+            match http::call::<()>(url, Method::PUT, &path, Some(&person.token), None).await {
+                // A cluster below level 3 has no requests.
+                Err(http::Failed::Refused(fault)) if fault.code == "unavailable" => {}
+                result => result?,
+            }
+        }
     }
     Ok(())
 }

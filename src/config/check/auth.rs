@@ -25,6 +25,13 @@ pub(super) fn check(findings: &mut Findings, auth: &Auth) {
         let what = "new users cannot log in again, because auth.login is false";
         findings.unwise("auth.open_registration", what);
     }
+    if auth.all_known && !auth.directory {
+        findings.wrong("auth.all_known", "requires auth.directory = true");
+    } else if auth.all_known && auth.open_registration {
+        let what =
+            "lets anybody register and ring all users, because auth.open_registration is true";
+        findings.unwise("auth.all_known", what);
+    }
     if let Some(of) = &auth.issuer {
         issuer(findings, of);
         sign_on(findings, auth, of);

@@ -150,6 +150,7 @@ impl From<Answer> for Body {
             | Answer::Uploaders(_)
             | Answer::Moderation(_)
             | Answer::Title(_)
+            | Answer::Strangers(_)
             | Answer::Register(_)
             | Answer::Backup(_) => Self::Done,
         }

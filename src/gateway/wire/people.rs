@@ -110,6 +110,7 @@ pub(super) fn write_change(frame: &mut Writer, part: AccountPart) {
         AccountPart::Settings => "settings",
         AccountPart::Blocked => "blocked",
         AccountPart::Devices => "devices",
+        AccountPart::Contacts => "contacts",
     });
 }
 

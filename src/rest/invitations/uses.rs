@@ -2,7 +2,8 @@
 //!
 //! 1. The inviter's mailbox reserves a use for a name, with a deadline.
 //! 2. The newcomer's shard creates the account, only before that deadline.
-//! 3. The groups add the newcomer, and the inviter's mailbox marks the use as complete.
+//! 3. Inviter and newcomer become contacts, and the groups add the newcomer.
+//! 4. The inviter's mailbox marks the use as complete.
 //!
 //! Promises  an invitation creates at most as many accounts as it has uses.
 //! Fails by  leaving a use reserved. A repeated request continues it. A request that finds no free
@@ -13,7 +14,7 @@ use std::time::Duration;
 use actors::ids::{Timestamp, UserId};
 use actors::message::invitation::{Call, Invitation, Stage, Use};
 use actors::message::sign_in::{Account, Query, Refused};
-use actors::message::{Refusal, group};
+use actors::message::{Refusal, group, people};
 use actors::packet::{Answer, Question};
 
 use super::change;
@@ -81,9 +82,15 @@ impl<'a> FoundInvitation<'a> {
         taken.map_err(links::refused(self.field))
     }
 
-    /// Adds a user with an account and a use to the groups, and completes the use.
+    /// Adds a user with an account and a use to contacts and groups, and completes the use.
     pub(in crate::rest) async fn complete(&self, user: &UserId) -> Result<(), Refusal> {
         let invited_at = self.invitation.created_at;
+        if self.owner.is_user() {
+            for (owner, other) in [(user, &self.owner), (&self.owner, user)] {
+                let question = Question::People(people::Call::Accept(other.clone()));
+                skip_if_final(self.rest.backend.ask(owner, question, self.rest.timeout).await)?;
+            }
+        }
         for (group, title) in &self.invitation.groups {
             let (by, call) = match self.owner.is_user() {
                 true => (self.owner.clone(), group::Call::Admit { user: user.clone(), invited_at }),

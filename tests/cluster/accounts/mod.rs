@@ -3,6 +3,7 @@
 mod auth;
 mod authenticator;
 mod closed_server;
+mod contacts;
 mod devices;
 mod directory;
 mod export_and_deletion;

@@ -42,7 +42,7 @@ auth.token_secret = "another-secret-another-secret-another-secret"
 auth.old_secrets = ["another-secret-another-secret-another-secret"]
 auth.open_registration = false
 auth.login = false
-auth.directory = true
+auth = { directory = true, all_known = true }
 auth = { invite = "users", passkey_domain = "localhost" }
 auth.token_days = 1
 auth.session_days = 1

@@ -6,7 +6,7 @@ use crate::ids::UserId;
 use crate::mailbox::change::Change;
 use crate::mailbox::key_directory::KeyDirectory;
 use crate::message::people::Call;
-use crate::message::{Refusal, keys, uploaders};
+use crate::message::{Refusal, keys, privacy, uploaders};
 use crate::packet::{Answer, Question, Requester};
 use crate::shard::state::State;
 
@@ -35,6 +35,10 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
     Ok(match question {
         Question::SignIn(query) => mailbox.answer_sign_in(*query)?,
         Question::Blocked => Answer::Blocked(mailbox.blocked()),
+        Question::Strangers(_) if state.level() < privacy::LEVEL => Answer::Strangers(Vec::new()),
+        Question::Strangers(users) => {
+            Answer::Strangers(users.iter().filter(|it| !mailbox.is_known(it)).cloned().collect())
+        }
         Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
         Question::Uploaders(request) => Answer::Uploaders(mailbox.uploaders(request)),
         Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),

@@ -98,6 +98,7 @@ impl ShardLeader {
             | Question::Directory(directory::Request::Entry)
             | Question::SignIn(_)
             | Question::Blocked
+            | Question::Strangers(_)
             | Question::MayAdd { .. }
             | Question::Settings
             | Question::DeviceChain
@@ -209,6 +210,7 @@ const fn asks_of_the_owner(question: &Question) -> bool {
             | Question::SignIn(_)
             | Question::Access
             | Question::Blocked
+            | Question::Strangers(_)
             | Question::MayAdd { .. }
             | Question::Settings
             | Question::Profile { .. }
@@ -299,6 +301,7 @@ pub(super) const fn is_refused_to_unknown(ask: &ShardRequest) -> bool {
                 | Question::Progress { .. }
                 | Question::Presence { .. }
                 | Question::Blocked
+                | Question::Strangers(_)
                 | Question::MayAdd { .. }
                 | Question::Settings
                 | Question::Profile { .. }

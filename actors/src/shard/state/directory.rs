@@ -5,7 +5,7 @@
 
 use super::State;
 use crate::codec::BadBytes;
-use crate::directory::{AccountSummary, Index, LEVEL, Matches, Search};
+use crate::directory::{AccountSummary, Entry, Index, LEVEL, Matches, Search};
 use crate::ids::UserId;
 use crate::mailbox::checkpoint::Pair;
 use crate::mailbox::rules::Mailbox;
@@ -59,6 +59,14 @@ impl State {
         if let Some(summary) = self.account_summary(user) {
             self.unindexed.remove(user);
             self.directory.update(user, summary);
+        }
+    }
+
+    /// Records the creation time of a new account.
+    pub(super) fn date_account(&mut self, user: &UserId) {
+        let now = self.now();
+        if let Some(entry) = self.directory.get(user).filter(|_| now.level >= LEVEL).cloned() {
+            self.directory.put(Entry { created_at: Some(now.wall), ..entry });
         }
     }
 

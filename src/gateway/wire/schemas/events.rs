@@ -82,6 +82,8 @@ pub(super) enum AccountPart {
     Blocked,
     /// Request `device.list`.
     Devices,
+    /// Call `GET /v1/strangers`.
+    Contacts,
 }
 
 /// Conversation that another device of the user has read.
