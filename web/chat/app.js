@@ -72,6 +72,7 @@ const encryption = () =>
 const chat = openChat({
   url: location.origin,
   login,
+  requests: true,
   signedOut: isBackFromProvider,
   seal: {
     close: async (conv, content) => (await encryption()).close(conv, content),

@@ -1,6 +1,7 @@
 // Chat: the object that an application uses. Holds the session, and connects its parts.
 
 import * as account from "./account.js";
+import { Requests } from "./contacts/requests.js";
 import { List } from "./conversation-list.js";
 import { Data } from "./data.js";
 import { createGroup, joinGroup } from "./groups.js";
@@ -38,6 +39,7 @@ export class Client {
   storageState = new StorageState(this);
   storage = this.storageState.state;
   people = new People(this);
+  requests = new Requests(this);
   list = new List(this);
   talks = new Talks(this);
   person = this.people.person;
@@ -224,6 +226,7 @@ export class Client {
     this.tabs = undefined;
     this.lead(false);
     this.people.stop();
+    this.requests.stop();
     this.data.close();
     this.storageState.report(LEADER);
   }

@@ -40,6 +40,7 @@ export class List {
       archived,
       avatar: person?.avatar ?? person?.icon,
       last: last && talk.project(last),
+      ...(this.#chat.requests.has(conv) && { request: true, avatar: undefined }),
     };
   }
 

@@ -137,8 +137,12 @@ export class Leader {
       const inbox = this.#chat.inbox();
       inbox.read(conv, read);
       delete inbox.talk(conv).pastUnread;
+      // A request counts as read only on this device, until it is accepted.
+      const isWithheld = this.#chat.requests.has(conv);
+      if (isWithheld) inbox.put("outbox", cid);
       this.#data.commit(inbox.changes);
-      return wire.run((rules) => rules.read(conv, read));
+      if (!isWithheld) wire.run((rules) => rules.read(conv, read));
+      return;
     }
     const change = (/** @type {Partial<Row>} */ changes) => {
       const row = this.#data.tables.outbox.get(cid);
@@ -272,6 +276,7 @@ export class Leader {
       batch.filter((frame, i) => !stored[i] || isAboutMessage(frame)),
       true,
     );
+    changes.push(...(await chat.requests.findIn(received)));
     // The next leader gets these events again.
     if (this.#isOver) return;
     const inbox = chat.inbox();
@@ -294,6 +299,7 @@ export class Leader {
     this.#storing = undefined;
     if (this.#isOver) return;
     if (n) this.#wire?.run((rules) => rules.ack(n));
+    chat.requests.follow(received);
     const { state, node } = chat.link.value;
     for (const row of inbox.unread) if (state === "live" || row.at > Date.now() - FRESH) chat.talks.announce(row);
     if (isCaughtUp) {

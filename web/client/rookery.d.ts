@@ -59,6 +59,11 @@ export interface ChatOptions {
   store?: Store;
   /** Encrypts and decrypts the content of messages. Without it, the content is sent as it is. */
   seal?: Seal;
+  /**
+   * Whether a conversation that a stranger begins is a message request (`Conversation.request`). The stranger then gets no
+   * read receipts and no typing events. Default: false.
+   */
+  requests?: boolean;
   /** WebSocket class for Node.js 20, which has none of its own: `import WebSocket from "ws"`. */
   WebSocket?: new (url: string, protocols?: string | string[]) => WebSocket;
   /** Receives every frame, for a log. Tokens are left out. */
@@ -224,6 +229,8 @@ export interface Conversation {
   readonly mutedUntil: number;
   readonly pinned: boolean;
   readonly archived: boolean;
+  /** Set for a message request, until any device accepts or answers it. A request has no `avatar`. Needs `ChatOptions.requests`. */
+  readonly request?: boolean;
 }
 
 export interface Talk {
@@ -289,6 +296,9 @@ export interface Talk {
   star(message: Message, on: boolean): Promise<void>;
   /** Changes the settings of this conversation on all devices of the user. `mutedUntil` is in ms; 0 ends the muting. */
   set(state: { mutedUntil?: number; pinned?: boolean; archived?: boolean }): Promise<void>;
+
+  /** Makes the other user a contact, which ends a message request on all devices. Needs a connection. */
+  accept(): Promise<void>;
 
   /** Finds a message by its `mid`, for example the answered one. Undefined if it does not exist. */
   find(mid: string): Promise<Message | undefined>;

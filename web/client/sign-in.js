@@ -76,6 +76,7 @@ export async function loadConversations(chat) {
     );
     await chat.unseal(lasts.filter((last) => !deletions.has(last)));
     for (const entry of page.conversations) entry.unread = await countUnread(chat, entry, deletions);
+    const requests = await chat.requests.find(page.conversations.map(({ conv }) => /** @type {Conv} */ (conv)));
     const inbox = chat.inbox();
     let at = Date.now();
     for (const {
@@ -106,7 +107,7 @@ export async function loadConversations(chat) {
       hideDeleted(inbox, talk, deletions);
       if (name || avatar) inbox.put("people", conv.slice(2), { name, avatar, at: 0 });
     }
-    await data.commit(inbox.changes);
+    await data.commit([...inbox.changes, ...requests]);
   } while (cursor);
   if (start.epoch && !data.position)
     await data.commit([{ table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);

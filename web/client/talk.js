@@ -376,6 +376,10 @@ export class Talk extends History {
     }
   }
 
+  accept() {
+    return this.chat.requests.accept(this.conv);
+  }
+
   /** @param {Message} [upTo] */
   read(upTo) {
     const { received, readUpTo, pastUnread } = this.#talk;
@@ -397,7 +401,7 @@ export class Talk extends History {
   /** @param {string} text */
   write(text) {
     this.#saveDraft(text);
-    this.#reportTyping(text);
+    if (!this.chat.requests.has(this.conv)) this.#reportTyping(text);
   }
 
   /** @param {string} text */

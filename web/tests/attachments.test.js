@@ -2,12 +2,13 @@
 
 import assert from "node:assert/strict";
 import { attach, photo } from "./support/attachments.js";
-import { browserTest, keeps, messages, say, talkTo, TICK } from "./support/browser.js";
+import { browserTest, keeps, makeContacts, messages, say, talkTo, TICK } from "./support/browser.js";
 
 browserTest(
   "photos that are sent together arrive as one album, and open in the whole window",
   async (visit) => {
     const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    await makeContacts(ann, bob);
     await talkTo(ann, visit.user("bob"));
     const dialog = await attach(ann, "Photos and videos", [
       await photo(ann, "red"),
@@ -54,6 +55,7 @@ browserTest(
 
 browserTest("a photo that is deleted for everyone leaves the device of its reader", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   const dialog = await attach(ann, "Photos and videos", [await photo(ann, "red")]);
   await dialog.getByRole("button", { name: "Send", exact: true }).click();
@@ -70,6 +72,7 @@ browserTest("a photo that is deleted for everyone leaves the device of its reade
 
 browserTest("a voice message is recorded and played", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   await ann.getByRole("button", { name: "Record a voice message" }).click();
   const recorder = ann.getByRole("group", { name: "Voice message" });
@@ -103,6 +106,7 @@ browserTest("a voice message is recorded and played", async (visit) => {
 
 browserTest("files are pasted and dropped, and a refused one tells the reason and is sent again", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   const give = (/** @type {string} */ event, /** @type {string} */ selector) =>
     ann.evaluate(([name, target]) => {

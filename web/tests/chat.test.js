@@ -1,10 +1,11 @@
 // Tests of the chat as two people use it.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, talkTo } from "./support/browser.js";
+import { browserTest, makeContacts, messages, say, talkTo } from "./support/browser.js";
 
 browserTest("two people chat, with check marks, typing and last seen", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   const status = ann.getByRole("main").getByRole("button", { name: "Bob" });
   await status.getByText("online").waitFor();

@@ -43,6 +43,8 @@ browserTest(
   "a visitor finds a photo, a voice message and a story",
   async (visit) => {
     const mia = await lookAround(visit, "Mia");
+    await mia.getByRole("link", { name: /^Ana Ruiz/ }).waitFor();
+    assert.equal(await mia.getByRole("heading", { name: "Message requests" }).count(), 0);
     await mia.getByRole("link", { name: /Lake weekend/ }).click();
     const photo = messages(mia).filter({ hasText: "Our hut" });
     await photo.scrollIntoViewIfNeeded();

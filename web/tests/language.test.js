@@ -277,7 +277,10 @@ browserTest(
     const bob = await visit.join("Bob");
     await talkTo(bob, visit.user("ann"));
     await say(bob, "γεια");
+    await see(ann, "Message requests");
     await click(ann, /Bob/, "link");
+    await ann.getByText(/No groups in common/).waitFor();
+    await see(ann, ".*is not in your contacts");
     await visitMessages(ann, bob);
     await visitMedia(ann);
     await visitCall(ann, bob);

@@ -1,7 +1,7 @@
 // Browser tests of notifications. The browser's debugging protocol takes the place of the push service.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, messages, ready, talkTo } from "./support/browser.js";
+import { browserTest, installed, makeContacts, messages, ready, talkTo } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -63,11 +63,13 @@ async function pushesTo(page, user) {
   await session.send("ServiceWorker.enable");
   await eventually(() => registrationId);
   const notified = await notifiedBy(await eventually(() => page.context().serviceWorkers().at(-1)));
-  return async (/** @type {string} */ conv, unread = 1) => {
-    const data = JSON.stringify({ user, conv, kind: "message", unread });
+  return async (/** @type {string} */ conv, unread = 1, kind = "message") => {
+    const data = JSON.stringify({ user, conv, kind, unread });
     await notified(() =>
       session.send("ServiceWorker.deliverPushMessage", { origin: new URL(page.url()).origin, registrationId, data }),
     );
+    // The worker closes the notification of a stranger's call at once.
+    if (kind === "signal") return eventually(async () => !(await shown(page, conv)));
     return (await eventually(() => shown(page, conv))).text;
   };
 }
@@ -79,6 +81,7 @@ browserTest(
       visit.join("Ann"),
       visit.join("Bob", { options: { permissions: ["notifications"] } }),
     ]);
+    await makeContacts(ann, bob);
     const [toBob, toAnn] = [`u:${visit.user("bob")}`, `u:${visit.user("ann")}`];
     const group = await ann.evaluate(
       async (member) =>
@@ -102,6 +105,21 @@ browserTest(
     assert.equal(await push(toAnn), "Ann | Disappearing message");
     const swimming = await act(ann, group, "send", "Swimming?");
     assert.equal(await push(group), "Lake | Ann: Swimming?");
+
+    const [eve, toEve] = [await visit.plainClient("Eve"), `u:${visit.user("eve")}`];
+    await eve.talk(`u:${visit.user("bob")}`).send("My new number");
+    assert.equal(await push(toEve), `Eve (@${visit.user("eve")}) | Message request`);
+    await push(toEve, 1, "signal");
+    // An older node has no requests.
+    const worker = await eventually(() => bob.context().serviceWorkers().at(-1));
+    await worker.evaluate(() => {
+      const real = fetch;
+      globalThis.fetch = async (url, options) =>
+        String(url).includes("/v1/strangers")
+          ? Response.json({ code: "not_found" }, { status: 404 })
+          : real(url, options);
+    });
+    assert.equal(await push(toEve), "Eve | My new number");
 
     // A tab starts while the worker decrypts, and reads all messages with keys that the worker has used before. Ann is offline, so
     // that she sends no message again.

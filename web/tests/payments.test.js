@@ -1,10 +1,11 @@
 // Browser tests of payment requests.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, talkTo } from "./support/browser.js";
+import { browserTest, makeContacts, messages, talkTo } from "./support/browser.js";
 
 browserTest("a payment request shows its amount and its way, and a damaged one is shown as text", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob", { options: { locale: "de-DE" } })]);
+  await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   const request = async () => {
     await ann.getByRole("button", { name: "Add", exact: true }).click();

@@ -6,6 +6,7 @@ import {
   enterPassword,
   installed,
   isStored,
+  makeContacts,
   messages,
   ready,
   say,
@@ -38,6 +39,7 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   const [bob] = await Promise.all([visit.join("Bob"), visit.register(ann, "Ann")]);
   // Chromium does not promise to keep the storage of a new page.
   await ann.getByRole("status").filter({ hasText: "install Rookery" }).getByRole("button", { name: "Got it" }).click();
+  await makeContacts(ann, bob);
   await talkTo(bob, visit.user("ann"));
   await say(bob, "With space");
   await ann.getByRole("link", { name: /Bob.*With space/ }).click();

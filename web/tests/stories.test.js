@@ -1,7 +1,17 @@
 // Browser tests of stories: who gets them, who has seen them, answers, and their end.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, isStored, keeps, messages, say, talkTo, UNREACHABLE } from "./support/browser.js";
+import {
+  browserTest,
+  installed,
+  isStored,
+  keeps,
+  makeContacts,
+  messages,
+  say,
+  talkTo,
+  UNREACHABLE,
+} from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -33,6 +43,7 @@ async function friends(visit) {
     ["bob", bob],
     ["cem", cem],
   ])) {
+    await makeContacts(ann, page);
     await talkTo(ann, visit.user(name));
     await say(ann, "Hello");
     await page.getByRole("link", { name: /Ann/ }).waitFor();
@@ -141,6 +152,7 @@ browserTest(
 
 browserTest("a story that ended while its reader was away leaves no trace", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   await say(ann, "Hello");
   await bob.getByRole("link", { name: /Ann.*Hello/ }).click();

@@ -1,4 +1,4 @@
-// Page of the settings for privacy: the audience of the presence, the directory, and blocked people.
+// Page of the settings for privacy: presence, groups, read receipts, the directory, and blocked people.
 
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
@@ -9,14 +9,13 @@ import { attempt, radioRow, switchRow } from "./settings-controls.js";
 
 /** @import { SettingsSheet } from "./settings-sheet.js" */
 
-/** @typedef {import("../../client/rookery.js").Settings["lastSeen"]} Audience */
+/** @typedef {SettingsSheet["chat"]["privacy"]["value"]} Privacy */
 
-/** @type {readonly [Audience, string, string][]} */
-const AUDIENCES = [
-  ["everyone", t("Everyone"), ""],
-  ["contacts", t("My contacts"), t("People to whom you have written")],
-  ["nobody", t("Nobody"), t("You then cannot see it of others either")],
-];
+/** Settings that choose an audience: their title, and the consequence of `nobody`. */
+const AUDIENCE_TEXTS = {
+  lastSeen: [t("Who can see when you are online"), t("You then cannot see it of others either")],
+  groupAdd: [t("Who can add you to groups"), t("You can still join by a link")],
+};
 
 /** @param {SettingsSheet} sheet */
 export async function openPrivacyPage(sheet) {
@@ -24,25 +23,18 @@ export async function openPrivacyPage(sheet) {
   const page = el("div", {});
   sheet.showPage(t("Privacy"), page);
   const directory = directorySection(chat);
-  // After a failure, the page says that the setting needs a connection.
-  let { lastSeen } = await chat.settings().catch(() => ({ lastSeen: undefined }));
+  // Without an answer, the page says so instead of showing the defaults.
+  const isLoaded = await chat.settings().then(
+    () => true,
+    () => false,
+  );
+  const change = (/** @type {Partial<Privacy>} */ changes) => void attempt(() => chat.settings(changes)).then(show);
   const show = () =>
     refill(
       page,
-      el("h3", { class: "heading", text: t("Who can see when you are online") }),
-      lastSeen
-        ? el(
-            "div",
-            { role: "radiogroup", "aria-label": t("Who can see when you are online") },
-            ...AUDIENCES.map(([value, label, text]) =>
-              radioRow("last-seen", value, label, text, value === lastSeen, () =>
-                attempt(async () => {
-                  ({ lastSeen } = await chat.settings({ lastSeen: value }));
-                }).then(show),
-              ),
-            ),
-          )
-        : el("p", { class: "note padded", text: t("This setting needs a connection.") }),
+      ...(isLoaded
+        ? settingRows(chat.privacy.value, change)
+        : [el("p", { class: "note padded", text: t("This setting needs a connection.") })]),
       directory,
       el("h3", { class: "heading", text: t("Blocked people") }),
       ...blockedRows(),
@@ -66,7 +58,33 @@ export async function openPrivacyPage(sheet) {
           );
         })
       : [el("p", { class: "note padded", text: t("Nobody. To block somebody, open their profile.") })];
+  sheet.watch(chat.privacy, show);
   sheet.watch(chat.blocked, show);
+}
+
+/** @param {Privacy} privacy @param {(changes: Partial<Privacy>) => void} change */
+function settingRows(privacy, change) {
+  const audienceRows = (/** @type {keyof typeof AUDIENCE_TEXTS} */ setting) => {
+    const [title, ofNobody] = AUDIENCE_TEXTS[setting];
+    const rows = [
+      ["everyone", t("Everyone"), ""],
+      ["contacts", t("My contacts"), t("People you have written to or accepted")],
+      ["nobody", t("Nobody"), ofNobody],
+    ].map(([value, label, text]) =>
+      radioRow(setting, value, label, text, value === privacy[setting], () => change({ [setting]: value })),
+    );
+    return [
+      el("h3", { class: "heading", text: title }),
+      el("div", { role: "radiogroup", "aria-label": title }, ...rows),
+    ];
+  };
+  const text = t("Others see when you have read their messages or seen their stories.");
+  return [
+    ...audienceRows("lastSeen"),
+    ...audienceRows("groupAdd"),
+    el("h3", { class: "heading", text: t("Messages") }),
+    switchRow("ticks", t("Send read receipts"), text, privacy.readReceipts, (on) => change({ readReceipts: on })),
+  ];
 }
 
 /** Returns the switch for the directory. The section stays empty on a server without one. @param {SettingsSheet["chat"]} chat */

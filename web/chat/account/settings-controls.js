@@ -74,7 +74,7 @@ export function switchRow(image, label, text, checked, change) {
  * @param {() => void} choose
  */
 export function radioRow(name, value, label, text, checked, choose) {
-  const box = el("input", { type: "radio", class: "pick", name, value, checked, "data-for": value });
+  const box = el("input", { type: "radio", class: "pick", name, value, checked, "data-for": `${name} ${value}` });
   box.addEventListener("change", choose);
   return el(
     "label",

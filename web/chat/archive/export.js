@@ -11,6 +11,7 @@ import { FORMAT } from "./own-format.js";
 import { pageOf } from "./page.js";
 import { ZipWriter } from "./zip-writer.js";
 import { t } from "../i18n/translation.js";
+import { Namesakes, withUserName } from "../ui/namesakes.js";
 
 /** @import { Chat, Conv, MediaFile, Message } from "../../client/rookery.js" */
 /** @import { ExportedFile, ExportedMessage } from "./page.js" */
@@ -118,6 +119,9 @@ async function namesOf(chat, conv, messages) {
     }
     names.set(user, name || user);
   }
+  const people = [...names].filter(([user]) => !user.startsWith("~")).map(([user, name]) => ({ user, name }));
+  const namesakes = new Namesakes(people);
+  for (const { user, name } of people) if (namesakes.isAmbiguous(user, name)) names.set(user, withUserName(user, name));
   return names;
 }
 

@@ -9,6 +9,7 @@ import { CallView } from "./view.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
+import { fullName } from "../ui/names.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { CallSignal } from "./call.js" */
@@ -118,7 +119,7 @@ export class CallControl {
         : navigator.serviceWorker?.getRegistration();
     const title = isGroup
       ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
-      : this.#chat.person(conv.slice(2)).value.name || conv.slice(2);
+      : fullName(this.#chat, conv.slice(2));
     const showing = registering
       ?.then(async (registration) => {
         await registration?.showNotification(title, {

@@ -22,17 +22,29 @@ export function receiveCalls(chat) {
     });
     return loading;
   };
+  const { requests } = /** @type {import("../../client/chat.js").Client} */ (chat);
   document.addEventListener("start-call", (event) => {
     const { conv, video } = /** @type {CustomEvent} */ (event).detail;
+    // A call answers a message request.
+    if (requests.has(conv)) requests.accept(conv).catch(toastError);
     load()
       .then((control) => control.start(conv, video))
       .catch(toastError);
   });
-  chat.on("signal", ({ conv: name, from, body }) => {
+  /** Running checks of callers. Later signals wait for them, so that an end cannot overtake its ring. @type {Map<Conv, Promise<boolean>>} */
+  const checks = new Map();
+  chat.on("signal", async ({ conv: name, from, body }) => {
     const conv = /** @type {Conv} */ (name);
     const signal = parseSignal(body);
     if (!signal) return;
     if (conv.startsWith("g:")) follow(conv, signal);
+    if (signal.type === "ring" && !checks.has(conv))
+      checks.set(
+        conv,
+        requests.isWithStranger(conv).finally(() => checks.delete(conv)),
+      );
+    const isStranger = await checks.get(conv);
+    if (signal.type === "ring" && (isStranger || chat.blocked.value.has(from))) return;
     // The first call or ring needs the rest.
     if (loading || signal.type === "ring")
       load()

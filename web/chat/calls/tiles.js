@@ -4,6 +4,7 @@ import { avatar } from "../ui/avatar.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { t } from "../i18n/translation.js";
+import { fullName } from "../ui/names.js";
 
 /** @import { Person } from "../../client/rookery.js" */
 /** @import { Call, Other, Shown } from "./call.js" */
@@ -41,7 +42,7 @@ class Tile {
   constructor(call, user, isOwn) {
     this.video.muted = isOwn === true;
     this.end = call.chat.person(user).subscribe((/** @type {Person} */ { name, avatar: picture }) => {
-      this.#name.textContent = isOwn ? t("You") : name || user;
+      this.#name.textContent = isOwn ? t("You") : fullName(call.chat, user, name);
       this.#avatar.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 96 }));
     });
   }

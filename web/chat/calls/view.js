@@ -9,6 +9,7 @@ import { icon } from "../ui/icon.js";
 import { lengthOf } from "../messages/message-text.js";
 import { toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
+import { fullName } from "../ui/names.js";
 
 /** @import { GroupTalk } from "../../client/rookery.js" */
 /** @import { Outcome, Shown } from "./call.js" */
@@ -157,7 +158,7 @@ export class CallView {
           )
         : chat
             .person(conv.slice(2))
-            .subscribe(({ user, name, avatar: picture }) => this.#showName(name || user, picture)),
+            .subscribe(({ user, name, avatar: picture }) => this.#showName(fullName(chat, user, name), picture)),
       shown.subscribe((next) => this.#update(next)),
     );
     if (shown.peek().phase === "incoming") this.#takeFocus();
@@ -231,7 +232,7 @@ export class CallView {
   /** @param {Shown} shown */
   #statusOf({ phase, isRinging, since, outcome, others: [other, ...more] }) {
     const { video, isGroup, chat, from } = this.#call;
-    const caller = isGroup && from ? chat.person(from).value.name || from : undefined;
+    const caller = isGroup && from ? fullName(chat, from) : undefined;
     const count = t("{count, plural, other {# people}}", { count: more.length + 2 });
     return {
       calling: isRinging ? t("Ringing…") : t("Calling…"),

@@ -45,7 +45,7 @@ export function openMessageMenu(row, context, at) {
     return;
   }
   const own = message.from === me;
-  const media = mediaOf(message);
+  const media = context.request ? undefined : mediaOf(message);
   const isKnown = message.kind === "text" || media !== undefined;
   const erasable = own ? Date.now() - message.at < ERASE_MS : isAdmin(talk);
   row.classList.add("held");

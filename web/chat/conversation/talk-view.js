@@ -11,6 +11,9 @@ import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
 import { LeftOutNotice } from "../encryption/left-out-notice.js";
 import { icon } from "../ui/icon.js";
+import { fullName, isRequest, namesakesOf, needsUserName, shortName } from "../ui/names.js";
+import { cleanName } from "../ui/namesakes.js";
+import { RequestCard } from "../requests/request-card.js";
 import { MessageList } from "./message-list.js";
 import { TimerButton } from "./timer-button.js";
 import "../payments/card.js";
@@ -31,8 +34,6 @@ export class TalkView extends LiveElement {
   #avatar = el("span", { class: "face" });
   #title = el("b", { dir: "auto" });
   #status = el("small");
-  /** Names that the rows show. The rows render again only if one of them changes. */
-  #names = "";
   #endDrop = () => {};
   #endDelays = () => {};
 
@@ -60,6 +61,8 @@ export class TalkView extends LiveElement {
     const bar = el(
       "header",
       { class: "bar" },
+      // On a phone, the heading of the list is hidden.
+      el("h1", { class: "unseen", text: t("Conversation") }),
       tool("back", t("Back to the list"), () => emit(this, "close-talk")),
       el(
         "button",
@@ -74,8 +77,13 @@ export class TalkView extends LiveElement {
     );
 
     const members = new Map();
-    const nameOf = (/** @type {string} */ each) =>
-      each.startsWith("~") ? each.slice(1) : members.get(each) || chat.person(each).value?.name || each;
+    /** Shown names. The rows render again only if one of them changes. @type {Map<string, string>} */
+    const names = new Map();
+    const nameOf = (/** @type {string} */ each) => {
+      const name = each.startsWith("~") ? each.slice(1) : fullName(chat, each, members.get(each));
+      names.set(each, name);
+      return name;
+    };
     /** Shown pictures of authors. Their profiles can arrive later. @type {Map<string, string | undefined>} */
     const avatars = new Map();
     const avatarOf = (/** @type {string} */ each) => {
@@ -84,11 +92,11 @@ export class TalkView extends LiveElement {
       return picture;
     };
     const update = () => {
-      const names = [...members].join();
+      const request = isRequest(chat, conv);
+      const isRenamed = [...names].some(([each, shown]) => nameOf(each) !== shown);
       const isNew = [...avatars].some(([each, shown]) => avatarOf(each) !== shown);
-      if (names !== this.#names || isNew || !this.#compose.context) {
-        const context = { chat, talk, me, group: group !== undefined, nameOf, avatarOf };
-        this.#names = names;
+      if (isRenamed || isNew || this.#compose.context?.request !== request) {
+        const context = { chat, talk, me, group: group !== undefined, request, nameOf, avatarOf };
         this.#list.context = context;
         this.#compose.context = context;
       }
@@ -100,7 +108,6 @@ export class TalkView extends LiveElement {
 
     if (group) {
       this.#compose.before(Object.assign(new LeftOutNotice(), { chat, conv }));
-      this.watch(chat.conversations, update);
       this.watch(group, ({ title, icon: picture, members: list }) => {
         for (const member of list) members.set(member.user, member.name);
         update();
@@ -108,13 +115,14 @@ export class TalkView extends LiveElement {
         this.#showStatus();
       });
     } else {
-      this.watch(chat.person(/** @type {string} */ (user)), (person) => {
-        members.set(person.user, person.name);
-        update();
-        this.#identity(user === me ? t("Notes to yourself") : person.name || person.user, person.user, person.avatar);
-        this.#showStatus();
-      });
+      this.#watchPerson(conv.slice(2));
     }
+    this.watch(chat.conversations, update);
+    let namesakes = namesakesOf(chat);
+    this.watch(chat.conversations, () => {
+      if (namesakes !== namesakesOf(chat)) this.#showStatus();
+      namesakes = namesakesOf(chat);
+    });
     this.watch(talk.typing, () => this.#showStatus());
     this.watch(chat.link, ({ state }) => {
       this.#list.busy = state === "opening" || state === "catching-up";
@@ -132,6 +140,27 @@ export class TalkView extends LiveElement {
     this.#endDrop = onDrop(this, {
       canDrop: () => this.#compose.isOpen,
       run: (files) => void this.#compose.attach(files),
+    });
+  }
+
+  /** @param {string} user */
+  #watchPerson(user) {
+    const { chat, conv } = this;
+    let shown = "";
+    const show = () => {
+      const { name, avatar: own } = chat.person(user).value;
+      const title = user === chat.me.value?.user ? t("Notes to yourself") : cleanName(name || user);
+      const picture = isRequest(chat, conv) ? undefined : own;
+      if (shown !== `${title} ${picture}`) this.#identity(title, user, picture);
+      shown = `${title} ${picture}`;
+      this.#showStatus();
+    };
+    this.watch(chat.person(user), show);
+    this.watch(chat.conversations, show);
+    this.#compose.before(Object.assign(new RequestCard(), { chat, conv }));
+    this.addEventListener("request-accepted", () => {
+      // A phone would cover half of the messages with its keyboard.
+      if (matchMedia("(hover: hover)").matches) this.#compose.focus();
     });
   }
 
@@ -195,8 +224,10 @@ export class TalkView extends LiveElement {
     const typing = talk.typing.value;
     const me = chat.me.value?.user;
     const nodes = conv.startsWith("g:")
-      ? groupStatus(/** @type {GroupTalk} */ (talk).group.value.members, typing, me)
+      ? groupStatus(chat, /** @type {GroupTalk} */ (talk).group.value.members, typing)
       : [typing.length ? t("typing") : conv === `u:${me}` ? "" : presence(chat.person(conv.slice(2)).value)];
+    if (needsUserName(chat, { conv, title: this.#title.textContent ?? "" }))
+      nodes.unshift(bdi(`@${conv.slice(2)}`), nodes[0] ? " · " : "");
     this.#status.classList.toggle("typing", typing.length > 0);
     const next = el("small", {}, ...nodes.filter(Boolean));
     if (this.#status.textContent !== next.textContent) this.#status.replaceChildren(...next.childNodes);
@@ -221,11 +252,12 @@ customElements.define("talk-view", TalkView);
 /**
  * Returns the line below the title of a group: the members who are typing, or else all members.
  *
- * @param {GroupTalk["group"]["value"]["members"]} members @param {readonly string[]} typing @param {string | undefined} me
+ * @param {Chat} chat @param {GroupTalk["group"]["value"]["members"]} members @param {readonly string[]} typing
  */
-function groupStatus(members, typing, me) {
+function groupStatus(chat, members, typing) {
+  const me = chat.me.value?.user;
   const nameOf = (/** @type {string} */ user) =>
-    bdi((members.find((member) => member.user === user)?.name || user).split(" ")[0] ?? user);
+    bdi(shortName(chat, user, members.find((member) => member.user === user)?.name || user));
   if (!typing.length)
     return listNodes(
       members.map(({ user }) => (user === me ? t("you") : nameOf(user))),

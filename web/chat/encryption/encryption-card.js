@@ -8,6 +8,7 @@ import { refill, showPage } from "../ui/sheet-page.js";
 import { ask } from "../ui/sheet.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 import { t, tNodes } from "../i18n/translation.js";
+import { fullName } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
@@ -84,7 +85,7 @@ export class KeyNotice extends LiveElement {
       // The name can arrive later.
       else
         this.watch(this.chat.person(user), ({ name }) => {
-          if (user === this.#user) this.#show(user, name || user);
+          if (user === this.#user) this.#show(user, fullName(this.chat, user, name));
         });
     });
   }

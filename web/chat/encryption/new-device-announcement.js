@@ -20,10 +20,10 @@ export async function announce(chat, running) {
   for await (const { state, retryAt } of chat.link)
     if (retryAt || (state !== "opening" && state !== "connecting")) break;
   const { user, device } = chat.me.value ?? {};
-  const others = chat.conversations.value.map(({ conv }) => conv).filter((conv) => conv !== `u:${user}`);
+  const others = chat.conversations.value.filter(({ conv, request }) => !request && conv !== `u:${user}`);
   // All tabs do this. Messages with the same id are sent once.
   const id = `new-${device}-${Math.floor(Date.now() / SAME_MS)}`;
-  for (const [index, conv] of others.slice(0, CONVERSATIONS).entries()) {
+  for (const [index, { conv }] of others.slice(0, CONVERSATIONS).entries()) {
     for await (const { state } of running.state(conv)) {
       if (state === "checking") continue;
       if (state === "encrypted") {

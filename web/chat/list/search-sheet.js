@@ -11,6 +11,7 @@ import { preview } from "../messages/message-text.js";
 import { OlderMessages } from "./older-messages.js";
 import { knownPeople } from "../people/people-picker.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
+import { fullName, fullTitle } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -71,7 +72,7 @@ export class SearchSheet extends HTMLElement {
 
   /** @param {Conv} conv */
   #title(conv) {
-    return this.chat.conversations.value.find((each) => each.conv === conv)?.title ?? conv.slice(2);
+    return fullTitle(this.chat, conv);
   }
 
   #search() {
@@ -173,7 +174,7 @@ export class SearchSheet extends HTMLElement {
 
   /** @param {string} user */
   #nameOf(user) {
-    return user.startsWith("~") ? user.slice(1) : this.chat.person(user).value.name || user;
+    return user.startsWith("~") ? user.slice(1) : fullName(this.chat, user);
   }
 
   /**

@@ -1,15 +1,13 @@
 // The list of conversations, with a search field and the archive.
 
-import { t, tNodes } from "../i18n/translation.js";
+import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
-import { shortTime } from "../ui/dates.js";
-import { bdi, el, emit, LiveElement } from "../ui/element.js";
+import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { signInOptions } from "../ui/sign-in-options.js";
-import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
-import { authorOf } from "../messages/message-text.js";
-import { labelled, TICKS } from "../messages/message-row.js";
 import { unseen } from "../stories/inbox.js";
+import { RequestSection } from "./request-section.js";
+import { TalkRow } from "./talk-row.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
@@ -35,7 +33,9 @@ export class TalkList extends LiveElement {
     title: t("Settings"),
   });
   #back = el("button", { type: "button", class: "icon-button", "aria-label": t("Back to all chats") }, icon("back"));
-  #list = el("ul", { class: "talks" });
+  #requests = new RequestSection(() => this.#show());
+  #chats = el("ul", { class: "talks" });
+  #list = el("div", {}, this.#requests.element, this.#chats);
   #more = el("div", { class: "more" });
   /** People of the directory, below an empty list. @type {HTMLElement | undefined} */
   #suggested;
@@ -95,6 +95,7 @@ export class TalkList extends LiveElement {
     );
     this.#list.addEventListener("keydown", (event) => this.#key(event));
     this.watch(chat.conversations, () => this.#show());
+    this.watch(chat.blocked, () => this.#show());
     this.watch(chat.link, () => this.#show());
     this.watch(unseen, () => this.#rows.forEach((row) => row.showStory()));
     this.watch(chat.me, (me) => {
@@ -153,33 +154,44 @@ export class TalkList extends LiveElement {
     this.#list.querySelector("a")?.focus();
   }
 
-  #visible() {
+  #visible({ requests, chats } = this.#sections()) {
+    return [...this.#requests.visible(requests), ...chats];
+  }
+
+  #sections() {
     const words = this.#filter;
-    return this.chat.conversations.value.filter(({ title, conv, archived }) =>
+    const blocked = this.chat.blocked.value;
+    const isWaiting = (/** @type {Conversation} */ { conv, request }) => request && !blocked.has(conv.slice(2));
+    const found = this.chat.conversations.value.filter(({ title, conv, archived }) =>
       words ? title.toLowerCase().includes(words) || conv.slice(2).startsWith(words) : archived === this.#archive,
     );
+    return { requests: found.filter(isWaiting), chats: found.filter((each) => !isWaiting(each)) };
+  }
+
+  /** @param {HTMLElement} parent @param {readonly Conversation[]} conversations */
+  #placeRows(parent, conversations) {
+    let place = parent.firstElementChild;
+    for (const conversation of conversations) {
+      const row = this.#rows.get(conversation.conv) ?? new TalkRow(this.chat);
+      this.#rows.set(conversation.conv, row);
+      row.show(conversation, conversation.conv === this.#current);
+      if (row === place) place = place.nextElementSibling;
+      else parent.insertBefore(row, place);
+    }
   }
 
   #show() {
     const all = this.chat.conversations.value;
-    const list = this.#visible();
-    const convs = new Set(list.map(({ conv }) => conv));
+    const { requests, chats } = this.#sections();
+    const convs = new Set(this.#visible({ requests, chats }).map(({ conv }) => conv));
     for (const [conv, row] of this.#rows) {
       if (convs.has(/** @type {Conv} */ (conv))) continue;
       row.remove();
       this.#rows.delete(conv);
     }
-    let place = this.#list.firstElementChild;
-    for (const conversation of list) {
-      let row = this.#rows.get(conversation.conv);
-      if (!row) {
-        row = new TalkRow(this.chat);
-        this.#rows.set(conversation.conv, row);
-      }
-      row.show(conversation, conversation.conv === this.#current);
-      if (row === place) place = place.nextElementSibling;
-      else this.#list.insertBefore(row, place);
-    }
+    this.#placeRows(this.#requests.list, this.#requests.visible(requests));
+    this.#placeRows(this.#chats, chats);
+    this.#requests.show(requests.length, chats.length > 0);
     this.#title.textContent = this.#archive ? t("Archive") : t("Chats");
     this.#back.hidden = !this.#archive;
     this.#stories.classList.toggle("away", this.#archive || this.#filter !== "");
@@ -272,7 +284,8 @@ export class TalkList extends LiveElement {
       event.preventDefault();
       this.#list.querySelector("a")?.focus();
     } else if (event.key === "Enter") {
-      const first = this.#visible()[0];
+      // A stranger can have the name that the user has typed.
+      const first = this.#sections().chats[0] ?? this.#visible()[0];
       if (first && this.#filter) this.#leaveSearch(first.conv);
     }
   }
@@ -307,156 +320,4 @@ export class TalkList extends LiveElement {
     );
   }
 }
-
-/**
- * One conversation in the list. While it is visible, it watches the presence of the other user, or the name of the user
- * who wrote the last message of a group.
- */
-class TalkRow extends LiveElement {
-  /** @type {Conversation} */
-  conversation = /** @type {any} */ (undefined);
-  #chat;
-  #time = el("time");
-  #online = false;
-  #current = false;
-  #isVisible = false;
-  /** The watched user. */
-  #person = "";
-  /** @type {(() => void) | undefined} */
-  #unwatch;
-  #visible = new IntersectionObserver((entries) => {
-    this.#isVisible = entries.at(-1)?.isIntersecting === true;
-    this.#watchPerson();
-  });
-
-  /** @param {Chat} chat */
-  constructor(chat) {
-    super();
-    this.#chat = chat;
-  }
-
-  connectedCallback() {
-    if (!this.#chat) return;
-    this.role = "listitem";
-    this.#visible.observe(this);
-  }
-
-  /** @override */
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    this.#visible.disconnect();
-    this.#isVisible = false;
-    this.#watchPerson();
-  }
-
-  /**
-   * @param {Conversation} conversation
-   * @param {boolean} current
-   */
-  show(conversation, current) {
-    const changed = this.conversation !== conversation || this.#current !== current;
-    this.conversation = conversation;
-    this.#current = current;
-    if (!changed) return;
-    this.#render();
-    this.#watchPerson();
-  }
-
-  showTime() {
-    const { last } = this.conversation;
-    this.#time.textContent = last ? shortTime(last.at) : "";
-  }
-
-  /** Shows whether the person has a story that the user has not seen. */
-  showStory() {
-    const { conv } = this.conversation;
-    this.querySelector(".avatar")?.classList.toggle("story", conv.startsWith("u:") && unseen.value.has(conv.slice(2)));
-  }
-
-  #watchPerson() {
-    if (!this.#chat) return;
-    const { conv, last } = this.conversation;
-    const group = conv.startsWith("g:");
-    const user = (this.#isVisible && (group ? last?.from : conv.slice(2))) || "";
-    const person = user === this.#chat.me.value?.user ? "" : user;
-    if (person === this.#person) return;
-    this.#unwatch?.();
-    this.#unwatch = undefined;
-    this.#person = person;
-    if (!person) return;
-    let shown = this.#chat.person(person).value.name;
-    this.#unwatch = this.#chat.person(person).subscribe(({ online, name }) => {
-      this.#online = online && !group;
-      this.querySelector(".avatar")?.classList.toggle("online", this.#online);
-      if (name === shown) return;
-      shown = name;
-      if (group) this.#render();
-    });
-  }
-
-  #render() {
-    const { conv, title, avatar: picture, last, unread, typing, draft, mutedUntil, pinned } = this.conversation;
-    const me = this.#chat.me.value?.user ?? "";
-    const group = conv.startsWith("g:");
-    const nameOf = (/** @type {string} */ user) =>
-      user.startsWith("~") ? user.slice(1) : (this.#chat.person(user).value?.name || user).split(" ")[0] || user;
-    const muted = mutedUntil > Date.now();
-    const image = avatar({ title, id: conv.slice(2), avatar: picture, group });
-    image.classList.toggle("online", this.#online);
-
-    const text = el("span", { class: "last" });
-    if (typing.length) {
-      const nodes = group ? tNodes("{name} is typing", { name: bdi(nameOf(typing[0] ?? "")) }) : [t("typing")];
-      text.append(el("span", { class: "typing" }, ...nodes));
-    } else if (draft && !this.#current)
-      text.append(el("span", { class: "draft" }, t("Draft:"), " "), bdi(draft.slice(0, 200)));
-    else if (last) {
-      const author = authorOf(last);
-      if (author === me && last.state !== "received" && !last.erased) {
-        const [name, label] = TICKS[last.state];
-        const tick = labelled(name, label);
-        tick.classList.add(last.state);
-        text.append(tick);
-      } else if (group && !last.change) text.append(...authorPrefix(author === me ? t("You") : nameOf(author)));
-      text.append(el("bdi", {}, ...previewNodes(last, nameOf, me)));
-    } else text.append(t("No messages yet"));
-    this.showTime();
-    const marks = el("span", { class: "marks" });
-    if (muted) marks.append(labelled("bell-off", t("Muted")));
-    if (pinned) marks.append(labelled("pin", t("Pinned")));
-    if (unread) {
-      marks.append(
-        el(
-          "span",
-          { class: muted ? "badge quiet" : "badge" },
-          unread > 999 ? "999+" : unread,
-          el("span", { class: "unseen" }, " ", t("{count, plural, other {unread}}", { count: unread })),
-        ),
-      );
-    }
-    const focused = this.contains(document.activeElement);
-    this.classList.toggle("current", this.#current);
-    this.replaceChildren(
-      el(
-        "a",
-        { href: `#${conv}`, class: "item", draggable: false, "aria-current": this.#current ? "page" : undefined },
-        image,
-        el(
-          "span",
-          { class: "item-text" },
-          el(
-            "span",
-            { class: "top" },
-            el("b", { text: conv === `u:${me}` ? t("Notes to yourself") : title, dir: "auto" }),
-            this.#time,
-          ),
-          el("span", { class: "bottom" }, text, marks),
-        ),
-      ),
-    );
-    this.showStory();
-    if (focused) this.querySelector("a")?.focus();
-  }
-}
-customElements.define("talk-row", TalkRow);
 customElements.define("talk-list", TalkList);

@@ -156,6 +156,7 @@ class Gallery extends LiveElement {
 
   /** @param {Message} message */
   #entryOf(message) {
+    if (message.blocked) return undefined;
     if (this.#view === "media") return isVisual(message) ? pictureOf(message, this.context) : undefined;
     return this.#view === "files" ? this.#fileOf(message) : this.#linksOf(message);
   }

@@ -180,5 +180,5 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
 /** Whether the viewer can show a message. @param {Message} message */
 export function isVisual(message) {
   const file = mediaOf(message);
-  return file !== undefined && /^(photo|video)$/.test(formOf(file));
+  return file !== undefined && !message.blocked && /^(photo|video)$/.test(formOf(file));
 }

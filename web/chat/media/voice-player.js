@@ -128,7 +128,7 @@ class Player extends EventTarget {
     if (!message || !context) return;
     const list = context.talk.messages.value;
     const next = list[list.findIndex(({ key }) => key === message.key) + 1];
-    const file = next && mediaOf(next);
+    const file = next && !next.blocked && mediaOf(next);
     if (next && file && formOf(file) === "voice") void this.play(next, context);
   }
 

@@ -26,14 +26,15 @@ import {
  * @param {string} body
  * @param {readonly string[]} mentions
  * @param {NameOf} nameOf
+ * @param {boolean} [isInert] Whether links stay text.
  * @returns {(Node | string)[]}
  */
-export function textNodes(body, mentions, nameOf) {
+export function textNodes(body, mentions, nameOf, isInert) {
   const parts = partsOf(body, mentions);
   let end = 0;
   const placed = parts.map((part) => ({ ...part, from: end, to: (end += part.text.length) }));
   const nodes = (/** @type {{ text: string, link?: true, user?: string }} */ { text, link, user }) => {
-    if (link) return el("a", { href: text, target: "_blank", rel: "noopener noreferrer", text });
+    if (link && !isInert) return el("a", { href: text, target: "_blank", rel: "noopener noreferrer", text });
     if (!user) return text;
     const open = (/** @type {Event} */ event) =>
       emit(/** @type {Element} */ (event.currentTarget), "open-sheet", { name: "person", user });
@@ -67,6 +68,7 @@ export function previewNodes(message, nameOf, me) {
 
 /** @param {Message} message @param {NameOf} nameOf @param {string} me @returns {(Node | string)[]} */
 function contentNodes(message, nameOf, me) {
+  if (message.blocked) return [icon("block"), preview(message, nameOf, me)];
   const call = callOf(message);
   if (call) return [icon(call.isVideo ? "video" : "phone"), call.text];
   if (isUnreadable(message)) return [icon("lock"), t("Not readable on this device")];

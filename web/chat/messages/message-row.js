@@ -17,9 +17,10 @@ import { reasonOf, toastError } from "../ui/toast.js";
 /** @typedef {import("../media/media-box.js").MediaBox} MediaBox */
 
 /**
- * Values that all rows of a conversation share. A new object makes all rows render again.
+ * Values that all rows of a conversation share. A new object makes all rows render again. In a message `request`,
+ * links stay text and no file is loaded.
  *
- * @typedef {{ chat: import("../../client/rookery.js").Chat, talk: Talk, me: string, group: boolean,
+ * @typedef {{ chat: import("../../client/rookery.js").Chat, talk: Talk, me: string, group: boolean, request?: boolean,
  *   nameOf: (user: string) => string, avatarOf?: (user: string) => string | undefined }} Context
  */
 
@@ -56,6 +57,8 @@ export class MessageRow extends HTMLElement {
   #shown;
   /** Pictures, recordings and files stay when the row renders again. @type {MediaBox | undefined} */
   #media;
+  /** Whether the user has chosen to see this message of a blocked person. */
+  #isRevealed = false;
 
   /** The message of this row. */
   get message() {
@@ -108,7 +111,9 @@ export class MessageRow extends HTMLElement {
   #render({ message, context, album, quoted, first, last, timed, day, unread }) {
     const isLine = message.change !== undefined || isUnreadable(message);
     const own = message.from === context.me && !isLine;
+    const isFolded = message.blocked && !message.erased && !this.#isRevealed;
     const large =
+      !isFolded &&
       message.kind === "text" &&
       !message.erased &&
       !message.replyTo &&
@@ -123,7 +128,7 @@ export class MessageRow extends HTMLElement {
       return;
     }
     const all = album ?? [message];
-    const media = mediaOf(message);
+    const media = !isFolded && !(context.request && !own) && mediaOf(message);
     this.className = [
       own && "own",
       first && "first",
@@ -157,6 +162,7 @@ export class MessageRow extends HTMLElement {
       this.append(el("div", { class: "change-line" }, el("span", { title: exactTime(message.at) }, ...nodes)));
       return;
     }
+    if (isFolded) return this.append(this.#foldedLine());
 
     const name = own ? t("You") : context.nameOf(message.from);
     const named = context.group && !own && first;
@@ -195,6 +201,20 @@ export class MessageRow extends HTMLElement {
     }
   }
 
+  #foldedLine() {
+    const reveal = () => {
+      this.#isRevealed = true;
+      this.#render(/** @type {Shown} */ (this.#shown));
+      this.focus({ preventScroll: true });
+    };
+    const button = el("button", { type: "button", class: "reveal", text: t("Show"), onclick: reveal });
+    return el(
+      "div",
+      { class: "change-line" },
+      el("span", {}, icon("block"), t("Message from a blocked person"), button),
+    );
+  }
+
   /**
    * @param {readonly Message[]} album
    * @param {Context} context
@@ -222,7 +242,7 @@ export class MessageRow extends HTMLElement {
    * @param {Context} context
    * @param {boolean} timed
    */
-  #content(message, { me, talk, nameOf }, timed) {
+  #content(message, { me, talk, nameOf, request }, timed) {
     const meta = metaNode(message, timed);
     if (message.erased) {
       const text = message.from === me ? t("You deleted this message") : t("This message was deleted");
@@ -234,6 +254,10 @@ export class MessageRow extends HTMLElement {
     }
     const call = callOf(message);
     if (call) return el("div", { class: "text" }, this.#call(call), meta);
+    if (request && message.from !== me && (mediaOf(message) || message.kind === "payment-request")) {
+      const lines = this.album.map((each) => el("div", { dir: "auto" }, ...previewNodes(each, nameOf, me)));
+      return el("div", { class: "text withheld" }, ...lines, el("small", { text: t("Shown after you accept") }), meta);
+    }
     if (message.kind === "payment-request") {
       const card = document.createElement("payment-card");
       card.dataset.body = message.body;
@@ -242,7 +266,12 @@ export class MessageRow extends HTMLElement {
     if (message.kind !== "text") {
       return el("div", { class: "text erased" }, icon("info"), t("This kind of message cannot be shown here"), meta);
     }
-    return el("div", { class: "text", dir: "auto" }, ...textNodes(message.body, message.mentions, nameOf), meta);
+    return el(
+      "div",
+      { class: "text", dir: "auto" },
+      ...textNodes(message.body, message.mentions, nameOf, request),
+      meta,
+    );
   }
 
   /** Line about a call, with a button that calls again. @param {NonNullable<ReturnType<typeof callOf>>} call */
@@ -265,8 +294,8 @@ export class MessageRow extends HTMLElement {
    * @param {Message | undefined} original
    * @param {Context} context
    */
-  #quote(mid, original, { talk, me, nameOf }) {
-    if (/** @type {{ story?: boolean } | undefined} */ (this.message.client)?.story === true) {
+  #quote(mid, original, { talk, me, nameOf, request }) {
+    if (!request && /** @type {{ story?: boolean } | undefined} */ (this.message.client)?.story === true) {
       const quote = document.createElement("story-quote");
       quote.dataset.mid = mid;
       quote.dataset.name = this.message.from === me ? t("Story") : t("Your story");

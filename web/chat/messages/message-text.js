@@ -305,6 +305,7 @@ export function authorOf({ conv, from, client }) {
 export function preview(message, nameOf, me) {
   if (message.change) return changeText(message.change, nameOf, me);
   if (message.erased) return t("Message deleted");
+  if (message.blocked) return t("Message from a blocked person");
   if (message.poll) return t("Poll: {question}", { question: message.poll.question });
   const media = mediaOf(message);
   if (media) {

@@ -6,6 +6,7 @@ import { emit } from "../ui/element.js";
 import { callOf } from "../messages/message-text.js";
 import { countText, LANGUAGE_SETTING, notificationText, TEXT_HIDDEN } from "./notification-text.js";
 import { toast } from "../ui/toast.js";
+import { fullName, fullTitle, isRequest } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/chat.js").Client} Client */
@@ -41,13 +42,14 @@ export function setTextShown(chat, on) {
 export function startNotifications(chat) {
   const isFocused = focusOf(chat);
   chat.on("message", async (message, talk) => {
+    if (chat.blocked.value.has(message.from)) return;
     if (message.kind === "call" && !callOf(message)?.isMissed) {
       // The user knows of a call in which they took part. Earlier messages stay unread. In a group, the call itself does this.
       const isOnly = chat.conversations.value.find(({ conv }) => conv === talk.conv)?.unread === 1;
       if (isOnly && talk.conv.startsWith("u:")) talk.read();
       return;
     }
-    if (soundIsOn()) void ring();
+    if (soundIsOn() && !isRequest(chat, talk.conv)) void ring();
     if (!(await isFocused())) await showNotification(chat, message);
   });
   chat.unread.subscribe(showUnread);
@@ -147,13 +149,13 @@ async function showNotification(chat, message) {
   if (!("Notification" in window) || Notification.permission !== "granted") return;
   const { conv, from, mid } = message;
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
-  const nameOf = (/** @type {string} */ user) => chat.person(user).value.name || user;
+  const nameOf = (/** @type {string} */ user) => fullName(chat, user);
   // The author may have deleted the message since its arrival.
   if (mid && (await /** @type {Client} */ (chat).talk(conv).storedRow(mid))?.erased) return;
   const text = textIsShown(chat) ? notificationText(message, nameOf, chat.me.value?.user ?? "") : undefined;
-  const title = conversation?.title ?? nameOf(from);
+  const title = conversation ? fullTitle(chat, conv) : nameOf(from);
   const options = {
-    body: text ?? countText(conversation?.unread ?? 1),
+    body: isRequest(chat, conv) ? t("Message request") : (text ?? countText(conversation?.unread ?? 1)),
     // A notification replaces the earlier one of its conversation. The sound is our own.
     tag: conv,
     silent: true,

@@ -9,6 +9,7 @@ import { chooseLanguage } from "../i18n/language.js";
 import { t, useLanguage } from "../i18n/translation.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { countText, LANGUAGE_SETTING, notificationText, TEXT_HIDDEN } from "./notification-text.js";
+import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
 /** @import { SessionRow } from "../../client/data.js" */
@@ -30,7 +31,7 @@ const NOTES = 10;
 export async function showPush(registration, { user, conv, unread, kind }) {
   const isCall = kind === "signal";
   const name = conv.slice(2);
-  const [session, position, isHidden, language, talk, person] =
+  const [session, position, isHidden, language, talk, person, request] =
     (await optional(
       readRows(user, [
         ["self", "session"],
@@ -39,27 +40,36 @@ export async function showPush(registration, { user, conv, unread, kind }) {
         ["self", LANGUAGE_SETTING],
         ["talks", conv],
         ["people", conv[0] === "g" ? conv : name],
+        ["requests", conv],
       ]),
       LOAD_WITHIN,
     )) ?? [];
   await optional(useLanguage(chooseLanguage(language)), LOAD_WITHIN);
-  // The caller does not wait long, so a call needs no request.
+  const nameOf = (await optional(readNames(user), LOAD_WITHIN)) ?? ((each, given = each) => given);
+  // Another device may have accepted a stored request.
+  const mayBeRequest = !!session && conv[0] === "u" && (!!request || !talk?.at);
+  const isRequest = mayBeRequest && (await optional(isStranger(session, name), LOAD_WITHIN)) !== false;
+  // The caller does not wait long, so a call does not load the conversation.
   const isLoaded = session && !isCall;
   const present = isLoaded ? await optional(conversationOf(session, conv), LOAD_WITHIN) : undefined;
   const { muted_until: mutedUntil = 0, archived = false } = talk?.state ?? {};
-  const isQuiet = !isCall && (archived || mutedUntil > Date.now() || present?.unread === 0);
+  const isQuiet = isCall ? isRequest : archived || mutedUntil > Date.now() || present?.unread === 0;
   const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
-  const content =
-    isLoaded && !isQuiet && !isHidden ? await optional(contentOf(session, conv, known), TEXT_WITHIN) : undefined;
+  const hasText = isLoaded && !isQuiet && !isHidden && !isRequest;
+  const message = hasText ? await optional(newestUnread(session, conv, known), TEXT_WITHIN) : undefined;
+  const text = isCall
+    ? t("Incoming call")
+    : ((message && notificationText(message, nameOf, user)) ?? countText(unread));
+  const title = present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name;
   // After a missed call, its message replaces the notification.
-  await registration.showNotification(present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name, {
-    body: isCall ? t("Incoming call") : (content?.text ?? countText(unread)),
-    requireInteraction: isCall,
+  await registration.showNotification(conv[0] === "g" ? title : (isRequest ? withUserName : nameOf)(name, title), {
+    body: isRequest ? t("Message request") : text,
+    requireInteraction: isCall && !isRequest,
     tag: conv,
-    data: { conv, mid: content?.mid },
+    data: { conv, mid: message?.mid },
     icon: "icon-192.png",
     badge: "badge.png",
-    silent: isQuiet,
+    silent: isQuiet || isRequest,
   });
   // Browsers end a subscription that shows nothing.
   if (isQuiet) for (const shown of await registration.getNotifications({ tag: conv })) shown.close();
@@ -114,20 +124,25 @@ async function conversationOf({ token }, conv) {
   return conversations.find((each) => each.conv === conv);
 }
 
-/** Returns the text and the id of the newest unread message. @param {Parameters<typeof newestUnread>} given */
-async function contentOf(...given) {
-  const [{ user }] = given;
-  const message = await newestUnread(...given);
-  if (!message) return undefined;
-  const users = [message.from, ...message.mentions];
-  const people = await readRows(
-    user,
-    users.map((each) => ["people", each]),
-  );
-  return {
-    mid: message.mid,
-    text: notificationText(message, (each) => people[users.indexOf(each)]?.name || each, user),
-  };
+/** Whether the user has neither accepted the sender nor written to them. @param {SessionRow} session @param {string} sender */
+async function isStranger({ token }, sender) {
+  const answer = await new Nodes(location.origin).call("GET /v1/strangers", { users: sender }, token).catch((error) => {
+    // Older nodes lack this call, and their cluster has no requests.
+    if (error.code !== "not_found") throw error;
+  });
+  return !!answer?.users.length;
+}
+
+/** Returns a function that names people as the tabs do. @param {string} me */
+async function readNames(me) {
+  const copy = await readSnapshot(databaseOf(me), [["talks"], ["people"]]);
+  const rowsOf = async (/** @type {string} */ table) =>
+    /** @type {[string, any][]} */ (await copy.read(table, { from: "", to: "\uffff" }));
+  const people = new Map(await rowsOf("people"));
+  const convs = (await rowsOf("talks")).flatMap(([conv, { at }]) => (at ? conv : []));
+  const namesakes = new Namesakes(peopleIn([`u:${me}`, ...convs], (key) => people.get(key)));
+  return (/** @type {string} */ user, /** @type {string} */ name = people.get(user)?.name || user) =>
+    namesakes.isAmbiguous(user, name) ? withUserName(user, name) : cleanName(name);
 }
 
 /**
@@ -142,8 +157,13 @@ async function newestUnread(session, conv, { n, readUpTo }) {
   const nodes = new Nodes(location.origin);
   const preview = new Preview(session, nodes, (prefixes) => readSnapshot(`${databaseOf(user)} seal`, prefixes));
   const context = { me: user, delivered: 0, read: 0, starred: [] };
+  const blocked = conv[0] === "g" ? (await nodes.call("GET /v1/blocked", {}, token)).users : [];
   const isUnread = (/** @type {Row} */ row) =>
-    row.from !== user && row.seq > readUpTo && !isSilent(row) && !project(row, [], context).erased;
+    row.from !== user &&
+    !blocked.includes(row.from) &&
+    row.seq > readUpTo &&
+    !isSilent(row) &&
+    !project(row, [], context).erased;
   /** @type {Row[]} */
   const rows = [];
   /** @type {number | undefined} */

@@ -14,8 +14,9 @@ import { largeButton, muteButton, profileHead } from "./profile-head.js";
 import { reportButton } from "./report-button.js";
 import { ask, closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
-import { toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
+import { fullName } from "../ui/names.js";
+import { toastGroupError } from "./blocking.js";
 
 /** @typedef {import("../../client/rookery.js").Group} Group */
 /** @typedef {Group["members"][number]} Member */
@@ -39,7 +40,8 @@ export class GroupSheet extends LiveElement {
   connectedCallback() {
     const { chat } = this;
     const members = () => this.#talk.group.value.members;
-    const nameOf = (/** @type {string} */ user) => members().find((member) => member.user === user)?.name || user;
+    const nameOf = (/** @type {string} */ user) =>
+      fullName(chat, user, members().find((member) => member.user === user)?.name || user);
     this.#gallery.context = { chat, talk: this.#talk, me: chat.me.value?.user ?? "", group: true, nameOf };
     this.#gallery.back = () => this.#showHome();
     Object.assign(this.#encryption, { conv: this.detail.conv, back: () => this.#showHome() });
@@ -251,7 +253,7 @@ export class GroupSheet extends LiveElement {
    * @param {boolean} admin
    */
   #openMember(row, { user, name, role }, admin) {
-    const title = name || user;
+    const title = fullName(this.chat, user, name || user);
     const info = () => {
       closeSheet(this);
       emit(document.body, "open-sheet", { name: "person", user });
@@ -440,7 +442,7 @@ export class GroupSheet extends LiveElement {
       await change();
       return true;
     } catch (error) {
-      toastError(error);
+      toastGroupError(this.chat, error);
       this.#show();
       return false;
     }

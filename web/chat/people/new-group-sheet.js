@@ -3,7 +3,7 @@
 import { el, emit } from "../ui/element.js";
 import { PeoplePicker } from "./people-picker.js";
 import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
-import { toastError } from "../ui/toast.js";
+import { toastGroupError } from "./blocking.js";
 import { t } from "../i18n/translation.js";
 
 export class NewGroupSheet extends HTMLElement {
@@ -43,7 +43,7 @@ export class NewGroupSheet extends HTMLElement {
               closeSheet(this);
               emit(document.body, "open-talk", { conv });
             } catch (error) {
-              toastError(error);
+              toastGroupError(chat, error);
             } finally {
               create.disabled = false;
             }

@@ -7,6 +7,7 @@ import { moveInList } from "../ui/sheet.js";
 import { t } from "../i18n/translation.js";
 import { PeopleSearch } from "./people-search.js";
 import { hasWords, searchWords } from "./search-words.js";
+import { fullName } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("./people-search.js").Person} Known */
@@ -200,11 +201,11 @@ export class PeoplePicker extends LiveElement {
             {
               type: "button",
               class: "chip",
-              "aria-label": t("Remove {name}", { name: one.title }),
+              "aria-label": t("Remove {name}", { name: fullName(this.chat, one.user, one.title) }),
               onclick: () => this.#toggle(one, false),
             },
             avatar({ title: one.title, id: one.user, avatar: one.avatar, size: 28 }),
-            bdi(one.title),
+            bdi(fullName(this.chat, one.user, one.title)),
             icon("close"),
           ),
         ),
@@ -258,9 +259,9 @@ export function knownPeople(chat) {
   const people = new Map();
   const me = chat.me.value?.user;
   const conversations = chat.conversations.value;
-  for (const { conv, title, avatar: image } of conversations) {
+  for (const { conv, title, avatar: image, request } of conversations) {
     const user = conv.slice(2);
-    if (conv.startsWith("u:") && user !== me) people.set(user, { user, title, avatar: image });
+    if (conv.startsWith("u:") && user !== me && !request) people.set(user, { user, title, avatar: image });
   }
   for (const { conv } of conversations) {
     if (!conv.startsWith("g:")) continue;

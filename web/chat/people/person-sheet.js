@@ -8,10 +8,11 @@ import { GalleryCard } from "../media/gallery.js";
 import { icon } from "../ui/icon.js";
 import { largeButton, muteButton, profileHead } from "./profile-head.js";
 import { reportButton } from "./report-button.js";
-import { ask, closeSheet, sheetBar } from "../ui/sheet.js";
+import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
-import { toast, toastError } from "../ui/toast.js";
 import { formatList, t, tNodes } from "../i18n/translation.js";
+import { fullName, isRequest, shortName } from "../ui/names.js";
+import { changeBlocking } from "./blocking.js";
 
 /** @typedef {`g:${string}`} GroupConv */
 
@@ -30,7 +31,7 @@ export class PersonSheet extends LiveElement {
       detail: { user },
     } = this;
     const me = chat.me.value?.user ?? "";
-    const nameOf = (/** @type {string} */ each) => chat.person(each).value.name || each;
+    const nameOf = (/** @type {string} */ each) => fullName(chat, each);
     this.#gallery.context = { chat, talk: chat.talk(`u:${user}`), me, group: false, nameOf };
     this.#gallery.back = () => this.#showHome();
     Object.assign(this.#encryption, {
@@ -67,6 +68,7 @@ export class PersonSheet extends LiveElement {
     const title = person.name || user;
     const me = user === chat.me.value?.user;
     const blocked = chat.blocked.value.has(user);
+    const request = isRequest(chat, `u:${user}`);
     const common = me
       ? []
       : this.#groups()
@@ -75,7 +77,12 @@ export class PersonSheet extends LiveElement {
     refill(
       this.#body,
       profileHead(
-        { title, id: user, avatar: person.avatar, lines: [`@${user}`, me ? t("This is you") : presence(person)] },
+        {
+          title,
+          id: user,
+          avatar: request ? undefined : person.avatar,
+          lines: [`@${user}`, me ? t("This is you") : presence(person)],
+        },
         largeButton("message", t("Message", {}, "verb"), () => this.#openTalk(`u:${user}`)),
         !me && chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && muteButton(chat, `u:${user}`),
         largeButton("search", t("Search"), () => {
@@ -86,7 +93,7 @@ export class PersonSheet extends LiveElement {
       person.about
         ? el("section", { class: "card" }, el("h4", { text: t("About") }), el("p", { text: person.about, dir: "auto" }))
         : null,
-      chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && this.#gallery,
+      chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && !request && this.#gallery,
       this.#encryption,
       common.length
         ? el(
@@ -115,7 +122,7 @@ export class PersonSheet extends LiveElement {
                       "span",
                       { class: "item-text" },
                       el("b", {}, bdi(group.title)),
-                      el("small", {}, bdi(firstNames(group.members))),
+                      el("small", {}, bdi(firstNames(chat, group.members))),
                     ),
                   ),
                 ),
@@ -134,7 +141,7 @@ export class PersonSheet extends LiveElement {
                 type: "button",
                 class: `item ${blocked ? "accent" : "danger"}`,
                 "data-for": "block",
-                onclick: () => this.#block(title, !blocked),
+                onclick: () => changeBlocking(chat, user, !blocked),
               },
               icon("block"),
               el(
@@ -159,32 +166,10 @@ export class PersonSheet extends LiveElement {
     closeSheet(this);
     emit(document.body, "open-talk", { conv });
   }
-
-  /**
-   * @param {string} title
-   * @param {boolean} on
-   */
-  async #block(title, on) {
-    if (
-      on &&
-      !(await ask({
-        title: t("Block {name}?", { name: title }),
-        text: t("Blocked people cannot send you messages or see when you are online. They are not told."),
-        choices: [{ value: "block", label: t("Block"), danger: true }],
-      }))
-    )
-      return;
-    try {
-      await this.chat.block(this.detail.user, on);
-      toast(on ? t("{name} is blocked.", { name: title }) : t("{name} is no longer blocked.", { name: title }));
-    } catch (error) {
-      toastError(error);
-    }
-  }
 }
 customElements.define("person-sheet", PersonSheet);
 
-/** @param {import("../../client/rookery.js").Group["members"]} members */
-function firstNames(members) {
-  return formatList(members.map(({ user, name }) => (name || user).split(" ")[0] ?? user));
+/** @param {PersonSheet["chat"]} chat @param {import("../../client/rookery.js").Group["members"]} members */
+function firstNames(chat, members) {
+  return formatList(members.map(({ user, name }) => shortName(chat, user, name || user)));
 }

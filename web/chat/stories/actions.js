@@ -24,9 +24,9 @@ const changeSettings = (chat, conv, changes) => chat.talk(conv).set(changes);
 
 // People
 
-/** People with stories, without blocked ones and those who have no conversation with the user. @param {Chat} chat @returns {Person[]} */
+/** People with stories, without blocked ones and those who have no accepted conversation with the user. @param {Chat} chat @returns {Person[]} */
 export function people(chat) {
-  const known = new Set(chat.conversations.value.map(({ conv }) => conv));
+  const known = new Set(chat.conversations.value.filter(({ request }) => !request).map(({ conv }) => conv));
   const isKnown = (/** @type {Story} */ { conv, from }) => known.has(conv) && !chat.blocked.value.has(from);
   return peopleOf([...stories.value.values()].filter(isKnown), {
     me: inner(chat).user,
@@ -47,8 +47,8 @@ export async function contacts(chat) {
   const me = inner(chat).user;
   const others = chat.conversations.value.filter(({ conv }) => conv.startsWith("u:") && conv !== `u:${me}`);
   const written = await Promise.all(
-    others.map(async ({ conv, last }) => {
-      if (chat.blocked.value.has(conv.slice(2))) return false;
+    others.map(async ({ conv, last, request }) => {
+      if (request || chat.blocked.value.has(conv.slice(2))) return false;
       if (last?.from === me) return true;
       const rows = await inner(chat).talk(conv).storedBefore(undefined, RECENT);
       // A device that has just signed in has only the list.
@@ -128,6 +128,7 @@ export function reportSeen(chat, { mid, conv }) {
   const next = { ...story, seen: { ...story.seen, [me]: Date.now() } };
   stories.set(new Map(stories.value).set(mid, next));
   void inner(chat).data.commit([{ table: "stories", key: mid, row: next }]);
+  if (!chat.privacy.value.readReceipts) return;
   sendOnce(chat.talk(conv), { kind: ".seen", body: mid }, newCid()).catch(() => {
     // Only the author's list of readers lacks this user. The user cannot change that.
   });

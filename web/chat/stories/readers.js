@@ -6,6 +6,7 @@ import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { reasonOf } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
+import { fullName } from "../ui/names.js";
 
 /** @typedef {import("./inbox.js").Story & { refusal?: object }} Copy */
 
@@ -32,7 +33,12 @@ export function readersPanel(chat, copies, changed, isOpen = false) {
         "li",
         { class: "item" },
         avatar({ title: name || user, id: user, avatar: picture, size: 40 }),
-        el("span", { class: "item-text" }, el("b", {}, bdi(name || user)), el("small", { text: stateOf(copy, seen) })),
+        el(
+          "span",
+          { class: "item-text" },
+          el("b", {}, bdi(fullName(chat, user))),
+          el("small", { text: stateOf(copy, seen) }),
+        ),
       );
     }),
   );

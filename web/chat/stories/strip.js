@@ -9,6 +9,7 @@ import { ownStories, people } from "./actions.js";
 import { stories, unseen } from "./inbox.js";
 import { toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
+import { fullName, shortName } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 
@@ -25,6 +26,7 @@ export class StoryStrip extends LiveElement {
     this.watch(stories, () => this.#show(chat));
     // Names, muted people, and stories that wait for a connection.
     this.watch(chat.conversations, () => this.#show(chat));
+    this.watch(chat.blocked, () => this.#show(chat));
     this.listen(document, "open-story", ({ detail }) => this.#open(detail.user, detail.mid));
     if (isPublicAccount(chat.me.value?.user ?? "")) {
       loadStories(chat).catch((error) => console.warn("cannot load the stories of the demonstration:", error));
@@ -37,7 +39,8 @@ export class StoryStrip extends LiveElement {
     const others = people(chat).map((person) => {
       const { title = person.user, avatar: picture } =
         chat.conversations.value.find(({ conv }) => conv === `u:${person.user}`) ?? {};
-      return { ...person, stories: [], title, picture };
+      const label = shortName(chat, person.user, title);
+      return { ...person, stories: [], title: fullName(chat, person.user, title), label, picture };
     });
     const shown = JSON.stringify([own, others]);
     if (shown === this.#shown) return;
@@ -59,10 +62,10 @@ export class StoryStrip extends LiveElement {
         ),
         own &&
           entry(ringedAvatar(name || me, me, picture, "seen"), t("You"), t("Your story"), me, () => this.#open(me)),
-        ...others.map(({ user, title, picture: image, isUnseen, isMuted }) =>
+        ...others.map(({ user, title, label, picture: image, isUnseen, isMuted }) =>
           entry(
             ringedAvatar(title, user, image, isMuted ? "muted" : isUnseen ? "story" : "seen"),
-            title.split(" ")[0] ?? title,
+            label,
             isMuted
               ? t("{name}, muted story", { name: title })
               : isUnseen

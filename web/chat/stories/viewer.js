@@ -14,6 +14,7 @@ import { StoryStage } from "./stage.js";
 import { loadStyle } from "./style-loader.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
+import { fullName } from "../ui/names.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Story } from "./inbox.js" */
@@ -157,7 +158,7 @@ class Viewer {
     const bars = this.#items.map((_, index) => el("i", {}, el("i", { class: index < item ? "over" : "" })));
     this.#bars.replaceChildren(...bars);
     const { name, avatar: picture } = this.#chat.person(story.from).value;
-    const title = story.from === this.#me ? t("Your story") : name || story.from;
+    const title = story.from === this.#me ? t("Your story") : fullName(this.#chat, story.from);
     this.#avatar.replaceChildren(avatar({ title: name || story.from, id: story.from, avatar: picture, size: 40 }));
     this.#name.textContent = title;
     const time = exactTime(story.at);

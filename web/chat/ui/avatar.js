@@ -95,7 +95,9 @@ export function tintOf(id) {
 
 /** @param {string} title */
 function initials(title) {
+  // `names.js` can add the user name.
   const words = title
+    .replace(/ \(@\S+\)$/, "")
     .trim()
     .split(/[\s._-]+/u)
     .filter((word) => /[\p{L}\p{N}]/u.test(word));

@@ -30,7 +30,7 @@ export function clockTime(at) {
  *
  * @param {number} at
  */
-function daysAgo(at) {
+export function daysAgo(at) {
   const midnight = new Date().setHours(0, 0, 0, 0);
   // A day of 23 or 25 hours would otherwise move the result by one.
   return Math.round((midnight - new Date(at).setHours(0, 0, 0, 0)) / DAY);

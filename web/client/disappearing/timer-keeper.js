@@ -42,7 +42,7 @@ export class TimerKeeper {
             console.warn("rookery: cannot tell the other devices of a timer:", error),
           );
       }
-      if (!owedBy || this.#planned.has(conv) || this.#failed.has(conv)) continue;
+      if (!owedBy || this.#planned.has(conv) || this.#failed.has(conv) || chat.requests.has(conv)) continue;
       // Few members draw a short wait, so that a large group gets few repetitions.
       const wait =
         conv[0] === "u" || owedBy === chat.user ? 0 : Math.max(WAIT_MIN, WAIT_MAX * (1 + Math.log(Math.random()) / 7));

@@ -284,6 +284,7 @@ export class EarlierMessages {
 
   /** Encrypts and sends a message. @param {Conv} conv @param {Content} content */
   async #post(conv, content) {
+    if (!(await this.#chat.requests.allowsAutomaticMessage(conv))) throw new Error(`${conv} is not accepted yet`);
     const sealed = await this.#outbound.close(conv, content);
     if (sealed.kind !== ".mls") throw new Error(`messages in ${conv} are not encrypted`);
     await withRetry(() =>

@@ -214,6 +214,7 @@ export class Device {
       },
       talk: () => ({ changes: node.groups.size }),
       call: this.call,
+      requests: { allowsAutomaticMessage: async () => true },
     };
     this.seal = openSeal(chat, store, options);
   }

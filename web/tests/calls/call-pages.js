@@ -1,10 +1,10 @@
 // Pages for tests of calls: they keep their connections, so that tests can see whether sound and pictures arrive.
 
 import assert from "node:assert/strict";
-import { talkTo } from "../support/browser.js";
+import { makeContacts, talkTo } from "../support/browser.js";
 
 /** @import { BrowserContext, Page } from "playwright-core" */
-/** @import { Visit } from "../support/browser.js" */
+/** @import { makeContacts, Visit } from "../support/browser.js" */
 
 /** Makes the pages of a profile keep their connections as `connections`. @param {BrowserContext} context @param {RTCConfiguration} [more] */
 export async function keepConnections(context, more) {
@@ -36,6 +36,7 @@ export async function open(visit, more) {
 export async function pair(visit, more) {
   const [ann, bob] = await Promise.all([open(visit, more), open(visit, more)]);
   await Promise.all([visit.register(ann, "Ann"), visit.register(bob, "Bob")]);
+  await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   return { ann, bob };
 }

@@ -1,6 +1,6 @@
 // Browser tests of calls, with the microphone and the camera that Chromium simulates.
 
-import { browserTest, messages, signIn, talkTo } from "../support/browser.js";
+import { browserTest, makeContacts, messages, signIn, talkTo } from "../support/browser.js";
 import { call, flows, open, pair, press } from "./call-pages.js";
 
 browserTest("in a video call, sound and picture flow both ways, also after the network changes", async (visit) => {
@@ -73,6 +73,7 @@ browserTest("declined and missed calls are told apart, and can be answered later
 browserTest("two people who call each other are connected, and a third one hears that they are busy", async (visit) => {
   const { ann, bob } = await pair(visit);
   const cem = await visit.join("Cem");
+  await makeContacts(ann, cem);
   await Promise.all([talkTo(bob, visit.user("ann")), talkTo(cem, visit.user("ann"))]);
   // The ring of the faster one can cover the button of the other.
   const buttons = await Promise.all(

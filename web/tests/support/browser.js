@@ -205,6 +205,15 @@ export async function signIn(page, user) {
   await ready(page);
 }
 
+/** Makes two users contacts of each other, so that a first message is no request. @param {Page} one @param {Page} other */
+export async function makeContacts(one, other) {
+  const lists = [one, other].map((page) => page.locator("talk-list"));
+  for (const [index, list] of lists.entries()) {
+    const user = await lists[1 - index].evaluate((/** @type {any} */ { chat }) => chat.user);
+    await list.evaluate((/** @type {any} */ { chat }, name) => chat.talk(`u:${name}`).accept(), user);
+  }
+}
+
 /** Opens the conversation with a user by the user's exact name. @param {Page} page @param {string} user */
 export async function talkTo(page, user) {
   await page.getByRole("button", { name: "New conversation" }).click();

@@ -1,0 +1,178 @@
+// Row of the conversation list.
+
+import { t, tNodes } from "../i18n/translation.js";
+import { unseen } from "../stories/inbox.js";
+import { avatar } from "../ui/avatar.js";
+import { bdi, el, LiveElement } from "../ui/element.js";
+import { shortTime } from "../ui/dates.js";
+import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
+import { authorOf } from "../messages/message-text.js";
+import { labelled, TICKS } from "../messages/message-row.js";
+import { namesakesOf, needsUserName, shortName } from "../ui/names.js";
+import { cleanName } from "../ui/namesakes.js";
+
+/** @import { Chat, Conversation } from "../../client/rookery.js" */
+
+/**
+ * One conversation in the list. While it is visible, it watches the presence of the other user, or the name of the user
+ * who wrote the last message of a group.
+ */
+export class TalkRow extends LiveElement {
+  /** @type {Conversation} */
+  conversation = /** @type {any} */ (undefined);
+  #chat;
+  #time = el("time");
+  #online = false;
+  #current = false;
+  #isVisible = false;
+  /** Shown texts that depend on the names of other people. */
+  #names = "";
+  /** The watched user. */
+  #person = "";
+  /** @type {(() => void) | undefined} */
+  #unwatch;
+  #visible = new IntersectionObserver((entries) => {
+    this.#isVisible = entries.at(-1)?.isIntersecting === true;
+    this.#watchPerson();
+  });
+
+  /** @param {Chat} chat */
+  constructor(chat) {
+    super();
+    this.#chat = chat;
+  }
+
+  connectedCallback() {
+    if (!this.#chat) return;
+    this.role = "listitem";
+    this.#visible.observe(this);
+  }
+
+  /** @override */
+  disconnectedCallback() {
+    super.disconnectedCallback();
+    this.#visible.disconnect();
+    this.#isVisible = false;
+    this.#watchPerson();
+  }
+
+  /**
+   * @param {Conversation} conversation
+   * @param {boolean} current
+   */
+  show(conversation, current) {
+    const author = conversation.conv[0] === "g" && conversation.last?.from;
+    const names = `${tagOf(this.#chat, conversation)} ${author && shortName(this.#chat, author)}`;
+    const changed = this.conversation !== conversation || this.#current !== current || this.#names !== names;
+    this.#names = names;
+    this.conversation = conversation;
+    this.#current = current;
+    if (!changed) return;
+    this.#render();
+    this.#watchPerson();
+  }
+
+  showTime() {
+    const { last } = this.conversation;
+    this.#time.textContent = last ? shortTime(last.at) : "";
+  }
+
+  /** Shows whether the person has a story that the user has not seen. */
+  showStory() {
+    const { conv } = this.conversation;
+    this.querySelector(".avatar")?.classList.toggle("story", conv.startsWith("u:") && unseen.value.has(conv.slice(2)));
+  }
+
+  #watchPerson() {
+    if (!this.#chat) return;
+    const { conv, last } = this.conversation;
+    const group = conv.startsWith("g:");
+    const user = (this.#isVisible && (group ? last?.from : conv.slice(2))) || "";
+    const person = user === this.#chat.me.value?.user ? "" : user;
+    if (person === this.#person) return;
+    this.#unwatch?.();
+    this.#unwatch = undefined;
+    this.#person = person;
+    if (!person) return;
+    let shown = this.#chat.person(person).value.name;
+    this.#unwatch = this.#chat.person(person).subscribe(({ online, name }) => {
+      this.#online = online && !group;
+      this.querySelector(".avatar")?.classList.toggle("online", this.#online);
+      if (name === shown) return;
+      shown = name;
+      if (group) this.#render();
+    });
+  }
+
+  #render() {
+    const { conv, title, avatar: picture, last, unread, typing, draft, mutedUntil, pinned } = this.conversation;
+    const me = this.#chat.me.value?.user ?? "";
+    const group = conv.startsWith("g:");
+    const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? user.slice(1) : shortName(this.#chat, user));
+    const tag = tagOf(this.#chat, this.conversation);
+    const muted = mutedUntil > Date.now();
+    const image = avatar({ title, id: conv.slice(2), avatar: picture, group });
+    image.classList.toggle("online", this.#online);
+
+    const text = el("span", { class: "last" });
+    if (typing.length) {
+      const nodes = group ? tNodes("{name} is typing", { name: bdi(nameOf(typing[0] ?? "")) }) : [t("typing")];
+      text.append(el("span", { class: "typing" }, ...nodes));
+    } else if (draft && !this.#current)
+      text.append(el("span", { class: "draft" }, t("Draft:"), " "), bdi(draft.slice(0, 200)));
+    else if (last) {
+      const author = authorOf(last);
+      if (author === me && last.state !== "received" && !last.erased) {
+        const [name, label] = TICKS[last.state];
+        const tick = labelled(name, label);
+        tick.classList.add(last.state);
+        text.append(tick);
+      } else if (group && !last.change) text.append(...authorPrefix(author === me ? t("You") : nameOf(author)));
+      text.append(el("bdi", {}, ...previewNodes(last, nameOf, me)));
+    } else text.append(t("No messages yet"));
+    this.showTime();
+    const marks = el("span", { class: "marks" });
+    if (muted) marks.append(labelled("bell-off", t("Muted")));
+    if (pinned) marks.append(labelled("pin", t("Pinned")));
+    if (unread) {
+      marks.append(
+        el(
+          "span",
+          { class: muted ? "badge quiet" : "badge" },
+          unread > 999 ? "999+" : unread,
+          el("span", { class: "unseen" }, " ", t("{count, plural, other {unread}}", { count: unread })),
+        ),
+      );
+    }
+    const focused = this.contains(document.activeElement);
+    this.classList.toggle("current", this.#current);
+    this.replaceChildren(
+      el(
+        "a",
+        { href: `#${conv}`, class: "item", draggable: false, "aria-current": this.#current ? "page" : undefined },
+        image,
+        el(
+          "span",
+          { class: "item-text" },
+          el(
+            "span",
+            { class: "top" },
+            el("b", { text: conv === `u:${me}` ? t("Notes to yourself") : cleanName(title), dir: "auto" }),
+            tag && el("bdi", { class: "tag", text: tag }),
+            this.#time,
+          ),
+          el("span", { class: "bottom" }, text, marks),
+        ),
+      ),
+    );
+    this.showStory();
+    if (focused) this.querySelector("a")?.focus();
+  }
+}
+customElements.define("talk-row", TalkRow);
+
+/** Returns the text beside a title that could be mistaken for another person's name. @param {Chat} chat @param {Conversation} conversation */
+function tagOf(chat, { conv, title }) {
+  if (conv[0] === "g") return namesakesOf(chat).isShared(conv, title) ? t("Group") : undefined;
+  return needsUserName(chat, { conv, title }) ? `@${conv.slice(2)}` : undefined;
+}

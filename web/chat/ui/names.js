@@ -1,0 +1,54 @@
+// Names of people on the screen. Display names are not unique, so strangers and namesakes also show their user names.
+
+import { cleanName, firstName, Namesakes, peopleIn, withUserName } from "./namesakes.js";
+
+/** @import { Chat, Conversation } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+
+/** Index, with the list and the stored profiles from which it was built. */
+let cached = { list: {}, rows: new Set(), index: new Namesakes([]) };
+
+/** Returns the index of the user's people. It stays the same object until a profile or a group changes. @param {Chat} chat */
+export function namesakesOf(chat) {
+  const list = chat.conversations.value;
+  if (list === cached.list) return cached.index;
+  const { tables, user } = /** @type {Client} */ (chat);
+  const convs = [`u:${user}`, ...list.map(({ conv }) => conv)];
+  const rows = new Set(convs.map((conv) => tables.people.get(conv.replace(/^u:/, "")) ?? conv));
+  const isSame = rows.size === cached.rows.size && [...rows].every((row) => cached.rows.has(row));
+  cached = {
+    list,
+    rows,
+    index: isSame ? cached.index : new Namesakes(peopleIn(convs, (key) => tables.people.get(key))),
+  };
+  return cached.index;
+}
+
+/** Whether a conversation is a message request. @param {Chat} chat @param {Conversation["conv"]} conv */
+export const isRequest = (chat, conv) => /** @type {Client} */ (chat).requests.has(conv);
+
+/** @param {Chat} chat @param {string} user */
+const displayName = (chat, user) => chat.person(user).value.name || user;
+
+/** Returns `Mum`, or `Mum (@eve)` for a namesake. @param {Chat} chat @param {string} user @param {string} [name] Default: from the profile. */
+export function fullName(chat, user, name = displayName(chat, user)) {
+  return namesakesOf(chat).isAmbiguous(user, name) ? withUserName(user, name) : cleanName(name);
+}
+
+/** Returns the first name, if no other person has it. @param {Chat} chat @param {string} user @param {string} [name] */
+export function shortName(chat, user, name = displayName(chat, user)) {
+  return namesakesOf(chat).isFirstNameEnough(user, name) ? firstName(name) : fullName(chat, user, name);
+}
+
+/** Whether the title of a conversation needs the user name beside it. @param {Chat} chat @param {Pick<Conversation, "conv" | "title">} conversation */
+export function needsUserName(chat, { conv, title }) {
+  if (conv[0] !== "u" || conv === `u:${chat.me.value?.user}`) return false;
+  return isRequest(chat, conv) || namesakesOf(chat).isAmbiguous(conv.slice(2), title);
+}
+
+/** Returns the title of a conversation as one text. @param {Chat} chat @param {Conversation["conv"]} conv */
+export function fullTitle(chat, conv) {
+  const id = conv.slice(2);
+  const title = chat.conversations.value.find((each) => each.conv === conv)?.title ?? id;
+  return needsUserName(chat, { conv, title }) ? withUserName(id, title) : cleanName(title);
+}

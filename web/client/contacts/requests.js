@@ -1,0 +1,134 @@
+// Message requests: conversations that a stranger has begun, and that the user has neither accepted nor answered.
+//
+// The nodes know the user's contacts, so all devices agree. A device asks them before a conversation enters its list, and
+// stores the requests in the table `requests`. It asks about those again when it connects, and when the contacts change.
+// `Leader.submit` withholds their read receipts. `web/chat/requests/` has the screen.
+
+import { Refusal } from "../http.js";
+import { UNSENT, isSilent } from "../kinds.js";
+
+/** @import { Conv } from "../rookery.js" */
+/** @import { Client } from "../chat.js" */
+/** @import { Change } from "../data.js" */
+/** @import { Frame } from "../rules/effects.js" */
+
+/** Maximum number of users in one call. */
+const USERS_MAX = 100;
+/** Time for which messages and calls wait for the answer of a node. All times are in milliseconds. */
+const ANSWER_WITHIN = 3_000;
+/** Time until another attempt after a failed call. */
+const RETRY_AFTER = 5_000;
+
+export class Requests {
+  #chat;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #retryTimer;
+
+  /** @param {Client} chat */
+  constructor(chat) {
+    this.#chat = chat;
+  }
+
+  /** Whether a conversation is a request. @param {Conv} conv */
+  has(conv) {
+    return !!this.#chat.options.requests && this.#chat.tables.requests.has(conv);
+  }
+
+  /** Whether a conversation is a request, or a message would make it one. @param {Conv} conv */
+  async isWithStranger(conv) {
+    return this.has(conv) || (await this.find([conv])).length > 0;
+  }
+
+  /** Whether a message may be sent without an action of the user. It shows that the user is online. @param {Conv} conv */
+  async allowsAutomaticMessage(conv) {
+    return this.#chat.privacy.value.lastSeen === "everyone" || !(await this.isWithStranger(conv));
+  }
+
+  /** Makes the other user a contact. @param {Conv} conv */
+  async accept(conv) {
+    const chat = this.#chat;
+    if (conv[0] !== "u") throw new Refusal({ code: "bad_request", message: "a group is never a message request" });
+    await chat.call("PUT /v1/contacts/{user}", { user: conv.slice(2) });
+    await this.#end(conv);
+  }
+
+  /** Returns the rows to store with conversations that may enter the list. @param {readonly Conv[]} convs @returns {Promise<Change[]>} */
+  async find(convs) {
+    const { options, data, user } = this.#chat;
+    const isNew = (/** @type {Conv} */ conv) =>
+      conv[0] === "u" && conv !== `u:${user}` && !data.talk(conv).at && !this.has(conv);
+    const unknown = options.requests ? [...new Set(convs)].filter(isNew) : [];
+    if (!unknown.length) return [];
+    /** @type {Promise<never>} */
+    const timeout = new Promise((_, reject) => {
+      AbortSignal.timeout(ANSWER_WITHIN).onabort = reject;
+    });
+    const found = await Promise.race([this.#strangersAmong(unknown), timeout]).catch(() => {
+      // A wrong request can be ended later. A read receipt cannot be taken back.
+      this.#reviewLater();
+      return unknown;
+    });
+    return found.map((conv) => ({ table: "requests", key: conv, conv, row: true }));
+  }
+
+  /** The same for decrypted events. @param {readonly Frame[]} events */
+  findIn(events) {
+    return this.find(events.flatMap(({ ev, d }) => (ev === "message" && !isSilent(d) ? d.conv : [])));
+  }
+
+  /** Ends the requests that any device has answered or accepted. @param {readonly Frame[]} events Stored events. */
+  follow(events) {
+    const { data, user } = this.#chat;
+    for (const { ev, d } of events) if (ev === "sent" && data.talk(d.conv).last?.from === user) void this.#end(d.conv);
+    const isNews = (/** @type {Frame} */ { ev, d }) =>
+      ev === "caught_up" || (ev === "changed" && d.what === "contacts") || (ev === "sent" && this.has(d.conv));
+    if (events.some(isNews)) void this.#review();
+  }
+
+  stop() {
+    clearTimeout(this.#retryTimer);
+  }
+
+  async #review() {
+    const { data } = this.#chat;
+    const convs = [...data.tables.requests.keys()];
+    const left = await this.#strangersAmong(convs).catch(() => this.#reviewLater());
+    if (!left || data !== this.#chat.data) return;
+    for (const conv of convs) if (!left.includes(conv)) void this.#end(conv);
+  }
+
+  #reviewLater() {
+    this.stop();
+    if (!this.#chat.leader) return;
+    this.#retryTimer = setTimeout(() => {
+      // Otherwise the next connection does this.
+      if (this.#chat.link.value.state === "live") void this.#review();
+    }, RETRY_AFTER);
+  }
+
+  /** @param {readonly Conv[]} convs */
+  async #strangersAmong(convs) {
+    /** @type {Set<string>} */
+    const strangers = new Set();
+    for (let from = 0; from < convs.length; from += USERS_MAX) {
+      const users = convs.slice(from, from + USERS_MAX).map((conv) => conv.slice(2));
+      const answer = await this.#chat.call("GET /v1/strangers", { users: users.join() }).catch((error) => {
+        // Older nodes lack this call, and their cluster has no requests.
+        if (error.code !== "not_found") throw error;
+      });
+      for (const user of answer?.users ?? []) strangers.add(user);
+    }
+    return convs.filter((conv) => strangers.has(conv.slice(2)));
+  }
+
+  /** Makes an ordinary conversation of a request, and sends the withheld read receipt. @param {Conv} conv */
+  async #end(conv) {
+    const chat = this.#chat;
+    if (!this.has(conv)) return;
+    const changes = [{ table: "requests", key: conv, conv }];
+    const cid = `read ${conv}`;
+    const read = Math.max(chat.data.talk(conv).readUpTo, chat.tables.outbox.get(cid)?.read ?? 0);
+    if (read) await chat.enqueue({ conv, cid, read, seq: UNSENT, at: Date.now(), from: "" }, changes);
+    else await chat.data.commit(changes);
+  }
+}
