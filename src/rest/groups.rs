@@ -399,7 +399,11 @@ async fn add_members(
             Err(Problem::new(Code::NotFound, format!("no such user: {user}")).of(field))
         }
         Err(NotAdded { user: Some(user), refusal }) => {
-            Err(Problem::new(refusal.into(), format!("{user}: {refusal}")).of(field))
+            let problem = Problem::new(refusal.into(), format!("{user}: {refusal}")).of(field);
+            Err(match refusal.limit() {
+                Some(limit) => problem.limit(limit),
+                None => problem,
+            })
         }
     }
 }

@@ -167,7 +167,9 @@ async fn groups_are_limited_for_each_account() {
     let link = post(&url, &scene.bob, &format!("groups/{}/link", &group[2..]), &json!({})).await;
     let secret = json!({"secret": link.body["secret"]});
     assert_eq!(post(&url, &scene.greedy, "groups/join", &secret).await.body["limit"], "groups");
-    assert_eq!((scene.refusals("groups").await, scene.refusals("memberships").await), (2, 1));
+    let refused = post(&url, &scene.greedy, "groups", &new_group(&[&scene.ann])).await;
+    assert_eq!(refused.body["limit"], "memberships");
+    assert_eq!((scene.refusals("groups").await, scene.refusals("memberships").await), (2, 2));
 }
 
 #[tokio::test]

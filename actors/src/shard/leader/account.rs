@@ -47,7 +47,6 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
             Answer::DirectoryEntry(Box::new(entry.clone()))
         }
         Question::Settings => mailbox.answer_settings(),
-        Question::MayAdd { by } => mailbox.admit_adding(by).map(|()| Answer::Done)?,
         Question::Profile { by } => Answer::Profile(Box::new(mailbox.profile_for(by))),
         Question::DeviceChain => Answer::DeviceChain(directory.chain().to_vec()),
         Question::KeysLeft(device) if knows_long => {

@@ -91,6 +91,7 @@ impl ShardLeader {
             Question::Copied(cid) => done_if(self.pending_cids.has_copy(state, user, cid)),
             Question::IsErased(mid) => done_if(mailbox.is_some_and(|it| it.has_erased(mid))),
             Question::GroupInfo { by } => group_info(user, mailbox, &by, state.level()),
+            Question::MayAdd { by } => may_add(mailbox, &by, self.quota.groups_max),
             Question::Progress { by } => progress(mailbox, &by),
             Question::Access
             | Question::Credentials
@@ -99,7 +100,6 @@ impl ShardLeader {
             | Question::SignIn(_)
             | Question::Blocked
             | Question::Strangers(_)
-            | Question::MayAdd { .. }
             | Question::Settings
             | Question::DeviceChain
             | Question::KeysLeft(_)
@@ -335,6 +335,13 @@ fn group_info(
         ..2 => Answer::Group(id, info),
         2.. => Answer::GroupAccess(id, info, group.access()),
     })
+}
+
+fn may_add(mailbox: Option<&Mailbox>, by: &UserId, groups_max: u64) -> Result<Answer, Refusal> {
+    let mailbox = mailbox.ok_or(Refusal::NotFound)?;
+    mailbox.admit_adding(by)?;
+    mailbox.admit_membership(by, groups_max)?;
+    Ok(Answer::Done)
 }
 
 fn progress(mailbox: Option<&Mailbox>, by: &UserId) -> Result<Answer, Refusal> {
