@@ -1,6 +1,8 @@
-//! Middleware: request ids, header limits, cache headers, problem documents and CORS.
+//! Middleware: request ids, metrics, header limits, cache headers, problem documents and CORS.
 
+use actors::clock;
 use axum::body::{Body, Bytes};
+use axum::extract::MatchedPath;
 use axum::http::header::{AUTHORIZATION, ETAG, IF_NONE_MATCH, LOCATION, WWW_AUTHENTICATE};
 use axum::http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode};
@@ -161,4 +163,22 @@ pub(super) fn cors(
         .expose_headers([&EXPOSED[..], exposed].concat())
         .max_age(std::time::Duration::from_secs(PREFLIGHT_SECONDS));
     Some(layer)
+}
+
+/// Counts requests and measures their duration by route. The path itself never becomes a label.
+pub(super) async fn count(
+    path: Option<MatchedPath>,
+    request: Request<Body>,
+    next: Next,
+) -> Response {
+    let route = path.map_or_else(|| "other".to_owned(), |path| path.as_str().to_owned());
+    let start = clock::monotonic();
+    let response = next.run(request).await;
+    tracing::debug!(route, status = response.status().as_u16(), "request answered");
+    let status = response.status().as_u16().to_string();
+    metrics::counter!("rookery_http_requests_total", "route" => route.clone(), "status" => status)
+        .increment(1);
+    metrics::histogram!("rookery_http_request_seconds", "route" => route)
+        .record(start.elapsed().as_secs_f64());
+    response
 }

@@ -50,7 +50,6 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use actors::clock;
 use actors::directory::{Matches, Search};
 use actors::ids::{Conversation, MessageId, Timestamp, UserId};
 use actors::message::moderation::OwnerKind;
@@ -60,10 +59,10 @@ use actors::packet::{Answer, Question};
 use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{MatchedPath, State};
+use axum::extract::State;
 use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode};
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -458,22 +457,8 @@ pub(crate) fn finish(routes: Router) -> Router {
             let problem = Problem::new(Code::BadRequest, detail);
             problem.status(StatusCode::METHOD_NOT_ALLOWED)
         })
-        .layer(from_fn(count))
+        .layer(from_fn(self::middleware::count))
         .layer(from_fn(self::middleware::request_context))
-}
-
-/// Counts requests and measures their duration by route. The path itself never becomes a label.
-async fn count(path: Option<MatchedPath>, request: Request<Body>, next: Next) -> Response {
-    let route = path.map_or_else(|| "other".to_owned(), |path| path.as_str().to_owned());
-    let start = clock::monotonic();
-    let response = next.run(request).await;
-    tracing::debug!(route, status = response.status().as_u16(), "request answered");
-    let status = response.status().as_u16().to_string();
-    metrics::counter!("rookery_http_requests_total", "route" => route.clone(), "status" => status)
-        .increment(1);
-    metrics::histogram!("rookery_http_request_seconds", "route" => route)
-        .record(start.elapsed().as_secs_f64());
-    response
 }
 
 /// Address of the client, for the rate limiters.
