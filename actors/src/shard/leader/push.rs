@@ -4,7 +4,8 @@
 //! Promises  a device that has not acknowledged a message within the configured time causes a
 //!           notification. While the conversation stays unread, more notifications follow after
 //!           growing pauses. Notifications are never early, and late by at most an eighth of that
-//!           time plus one tick. Urgent messages do not wait (`urgent`).
+//!           time plus one tick, unless `block_filter` must fetch messages. Urgent messages do not
+//!           wait (`urgent`).
 //! Never     names a sender, contains message text, or reports a blocked user (`block_filter`).
 //! Fails by  forgetting. The next leader checks the users with unacknowledged messages. A repeated
 //!           notification has the same entry number.
@@ -16,11 +17,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::pending_cursors::PendingCursors;
-use super::{Output, ShardLeader};
+use super::{Output, ShardLeader, Source};
 use crate::ids::{Conversation, DeviceId, Epoch, Kind, Number, Timestamp, UserId, millis};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
+use crate::packet::Fetch;
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::shard::state::{PUSH_LOOK_BACK as LOOK_BACK, State};
 
@@ -142,6 +144,7 @@ pub(super) struct PushScheduler {
     scan_due: Duration,
     forget_due: Duration,
     urgent: urgent::UrgentLimiter,
+    waits: block_filter::Waits,
 }
 
 impl PushScheduler {
@@ -200,8 +203,18 @@ impl PushScheduler {
         for _ in 0..AT_ONCE {
             let Some((user, check)) = self.take_due(now) else { return };
             if let Some(mailbox) = state.mailbox(&user) {
-                let notices = self.look(&user, mailbox, cursors, cache, check, now);
-                send(mailbox, cache, notices, out);
+                let missing = self.waits.missing(&user, mailbox, cache, check.span, now);
+                if missing.is_empty() {
+                    let notices = self.look(&user, mailbox, cursors, cache, check, now);
+                    send(mailbox, cache, notices, out);
+                    continue;
+                }
+                for (group, first, last) in missing {
+                    // No reader has this ticket, so the reply only fills the cache.
+                    let fetch = Fetch { from: state.shard(), ticket: 0, group, first, last };
+                    out.push(Output::Fetch(fetch, Source::Leader));
+                }
+                self.mark(user, check, now + self.step());
             } else if let Some(chunks) = state.cold(&user) {
                 out.push(Output::Load(user.clone(), chunks));
                 self.mark(user, check, now + self.step());
@@ -359,6 +372,7 @@ impl PushScheduler {
             self.forget_due = now + FORGOTTEN_AFTER / 20;
             self.last_notices.retain(|_, last| now < last.at + FORGOTTEN_AFTER);
             self.urgent.forget(now);
+            self.waits.forget(now.saturating_sub(FORGOTTEN_AFTER));
         }
     }
 }

@@ -1,19 +1,61 @@
 //! Block filter: keeps the messages of blocked users from causing notifications.
 //!
 //! The conversation index excludes most of them. It still has messages from before the block, and
-//! references to messages of large groups, which name no sender. A message that is not in memory
-//! passes the filter, because a missing notification is worse than a surplus one.
+//! references to messages of large groups, which name no sender. A check waits briefly while such
+//! messages are fetched. A message that is still not in memory passes the filter, because a missing
+//! notification is worse than a surplus one.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use crate::ids::{Conversation, GroupId, Number};
+use super::Span;
+use crate::ids::{Conversation, GroupId, Number, UserId};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{Entry, EntryKind};
-use crate::router::group_message_cache::GroupMessageCache;
+use crate::router::group_message_cache::{GroupMessageCache, MessageRange, missing_ranges};
 
 /// Maximum number of entries examined for one check.
 const EXAMINED_MAX: u64 = 4_096;
+/// Time after which a check goes on without the missing messages.
+const FETCH_WITHIN: Duration = Duration::from_secs(2);
+/// Maximum number of ranges that a check fetches at once.
+const RANGES_MAX: usize = 8;
+/// Maximum number of remembered waits. Further checks do not wait.
+const WAITS_MAX: usize = 10_000;
+
+/// Deadlines of the checks that wait for group messages, by user and start of the span.
+#[derive(Default)]
+pub(super) struct Waits(BTreeMap<(UserId, Number), Duration>);
+
+impl Waits {
+    /// Returns the messages to fetch before a span is checked. Empty if the check must not wait.
+    pub(super) fn missing(
+        &mut self,
+        user: &UserId,
+        mailbox: &Mailbox,
+        cache: &GroupMessageCache,
+        span: Span,
+        now: Duration,
+    ) -> Vec<MessageRange> {
+        if !mailbox.blocks_anybody() || span.after >= span.last || self.0.len() >= WAITS_MAX {
+            return Vec::new();
+        }
+        let entries = read(mailbox, cache, span.after, span.last).unwrap_or_default();
+        let mut ranges = missing_ranges(&entries);
+        let key = (user.clone(), span.after);
+        if ranges.is_empty() || now >= *self.0.entry(key).or_insert(now + FETCH_WITHIN) {
+            return Vec::new();
+        }
+        ranges.truncate(RANGES_MAX);
+        ranges
+    }
+
+    /// Forgets the waits that have ended before `time`.
+    pub(super) fn forget(&mut self, time: Duration) {
+        self.0.retain(|_, deadline| time <= *deadline);
+    }
+}
 
 /// Returns the result of `Mailbox::theirs` without the messages of blocked users.
 pub(super) fn theirs<'a>(

@@ -204,6 +204,25 @@ fn a_blocked_member_of_a_group_causes_no_notification() {
 }
 
 #[test]
+fn a_check_waits_briefly_for_the_senders_of_uncached_messages() {
+    let mut bench = Bench::new(&["phone"]);
+    let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("bob")] });
+    let (group, by) = (club(), user("ann"));
+    bench.hear(&EntryKind::Group { group, seq: Seq(1), at: CREATED_AT, by, news });
+    bench.post("eve", Seq(2), true);
+    let (mut waits, empty) = (block_filter::Waits::default(), GroupMessageCache::default());
+    let span = Span { after: Number(1), last: Number(2) };
+    let mut missing = |bench: &Bench, cache: &GroupMessageCache, now| {
+        waits.missing(&user("bob"), &bench.mailbox, cache, span, now)
+    };
+    assert_eq!(missing(&bench, &empty, TICK), [], "nobody is blocked");
+    bench.block("eve");
+    assert_eq!(missing(&bench, &empty, TICK), [(club(), Seq(2), Seq(2))]);
+    assert_eq!(missing(&bench, &bench.cache, 2 * TICK), [], "the message has come");
+    assert_eq!(missing(&bench, &empty, AFTER), [], "the wait is over");
+}
+
+#[test]
 fn each_conversation_causes_one_notification_after_the_delay() {
     let mut bench = Bench::new(&["laptop", "phone"]);
     bench.pass(TICK * 3);
