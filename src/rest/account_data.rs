@@ -26,7 +26,7 @@ use super::moderation::{ReportDetails, reports};
 use super::offboarding::files::delete_picture;
 use super::passkeys::PasskeySummary;
 use super::problem::{Code, Problem};
-use super::{InvitationSummary, Rest, directory, history, invitations, sign_in};
+use super::{InvitationSummary, Rest, contacts, directory, history, invitations, sign_in};
 use crate::auth::VerifiedToken;
 use crate::protocol::schemas::{AddedBy, Device, DeviceLabel, Group, Role, SeenBy, User};
 
@@ -114,6 +114,12 @@ pub(super) enum Line<'a> {
     /// User blocked by the exported user.
     Blocked {
         /// Name of the blocked user.
+        #[schema(value_type = User)]
+        user: &'a str,
+    },
+    /// Contact of the exported user.
+    Contact {
+        /// Name of the contact.
         #[schema(value_type = User)]
         user: &'a str,
     },
@@ -265,9 +271,9 @@ enum Stage {
 /// Downloads the caller's account data and messages.
 ///
 /// The answer has one JSON object per line, each an `ExportLine`: account, devices, profile,
-/// settings, directory entry, blocked users, passkeys, invitations, reports, groups and messages, in this
-/// order. Each user can run one export at a time on a node; another is refused with 429
-/// `rate_limited`. If the connection breaks, start again from the beginning.
+/// settings, directory entry, blocked users, contacts, passkeys, invitations, reports, groups and
+/// messages, in this order. Each user can run one export at a time on a node; another is refused
+/// with 429 `rate_limited`. If the connection breaks, start again from the beginning.
 #[utoipa::path(
     get,
     path = "/v1/export",
@@ -373,6 +379,9 @@ async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
         part.extend(line(&Line::Device { device, label, last_seen_ms, acked_n }));
     }
     part.extend(people(rest, user).await?);
+    for contact in contacts::of_user(rest, user).await? {
+        part.extend(line(&Line::Contact { user: contact.as_str() }));
+    }
     part.extend(passkeys_and_invitations(rest, user).await?);
     for report in reports::of_user(rest, user).await? {
         part.extend(line(&Line::Report(report)));

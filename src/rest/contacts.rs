@@ -105,7 +105,7 @@ pub(super) async fn strangers(
     tag = "users",
     params(("user" = User, Path, description = "Name of the user to accept.", example = "bob")),
     responses((status = 204, description = "The user is a contact of the caller.")),
-    extensions(("x-codes" = json!(["not_found"]))),
+    extensions(("x-codes" = json!(["not_found", "too_large"]))),
 )]
 pub(super) async fn add(
     State(rest): State<Arc<Rest>>,
@@ -154,6 +154,19 @@ pub(super) async fn introduction(
     let created_at = directory::entry(&rest, &user).await?.and_then(|entry| entry.created_at);
     let created_at = created_at.map(|at| at.0 - at.0 % HOUR_MS);
     Ok(Json(IntroductionResponse { created_at, groups }).into_response())
+}
+
+/// Returns all contacts of a user.
+pub(super) async fn of_user(rest: &Rest, user: &UserId) -> Result<Vec<UserId>, Refusal> {
+    let mut all = Vec::new();
+    loop {
+        match rest.backend.ask(user, Question::Contacts(all.last().cloned()), rest.timeout).await {
+            Ok(Answer::Contacts(page)) if !page.is_empty() => all.extend(page),
+            // An older leader cannot list them.
+            Ok(_) | Err(Refusal::Upgrading) => return Ok(all),
+            Err(refusal) => return Err(refusal),
+        }
+    }
 }
 
 /// Returns the id and the title of each group of a user.

@@ -973,6 +973,10 @@ export type ExportLine = {
   type: "blocked";
   /** Name of the blocked user. */
   user: UserId;
+} | {
+  type: "contact";
+  /** Name of the contact. */
+  user: UserId;
 } | PasskeySummary & {
   type: "passkey";
 } | InvitationSummary & {

@@ -1,6 +1,7 @@
 //! Peer counters: the message counters of the owner's conversations with single users.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
@@ -8,8 +9,11 @@ use super::checkpoint::TrackedQueue;
 use super::receipts::Marks;
 use crate::group::Watermarks;
 use crate::ids::{Kind, Seq, UserId};
-use crate::message::privacy;
+use crate::message::{Limit, privacy};
 use crate::mutant::{Mutant, is_planted};
+
+/// Number of peers from which on only messages add more. Those count as storage of their authors.
+pub(super) const FREE_PEERS_MAX: usize = 10_000;
 
 /// Message counters between the owner and another user.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,8 +163,19 @@ impl Peers {
     }
 
     /// Makes a user a contact without a message.
-    pub(super) fn add_contact(&mut self, user: &UserId) {
+    pub(super) fn add_contact(&mut self, user: &UserId) -> Result<(), Limit> {
+        if self.counters.len() >= FREE_PEERS_MAX && self.get(user).is_none() {
+            return Err(Limit::Contacts);
+        }
         self.change(user).standing.is_contact = Some(true);
+        Ok(())
+    }
+
+    /// Returns the contacts after a name, in alphabetical order.
+    pub(super) fn contacts(&self, after: Option<&UserId>) -> impl Iterator<Item = &UserId> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let peers = self.counters.range::<UserId, _>((start, Bound::Unbounded));
+        peers.filter(|(_, peer)| peer.is_contact()).map(|(user, _)| user)
     }
 
     /// Marks the messages of a user up to `seq` as delivered. Returns the watermarks for a receipt

@@ -166,7 +166,8 @@ impl Mailbox {
         if let Call::Accept(user) = &call
             && !self.is_contact(user)
         {
-            self.add_contact(user, effects);
+            self.peers.add_contact(user)?;
+            self.first_wrote_to(user, effects);
             effects.push(Effect::Changed(AccountPart::Contacts));
         }
         // The change works on a copy, so that unchanged or default settings take no memory.
@@ -262,12 +263,11 @@ impl Mailbox {
         *user == self.owner || self.peer(user).is_known()
     }
 
-    /// Makes a user a contact without a message. Only from level 3 on.
-    pub fn add_contact(&mut self, user: &UserId, effects: &mut Vec<Effect>) {
-        if !self.is_contact(user) {
-            self.peers.add_contact(user);
-            self.first_wrote_to(user, effects);
-        }
+    /// Returns a page of the contacts after a name, in alphabetical order. Empty after the last one.
+    #[must_use]
+    pub fn contacts(&self, after: Option<&UserId>) -> Vec<UserId> {
+        const PAGE: usize = 1_000;
+        self.peers.contacts(after).filter(|user| **user != self.owner).take(PAGE).cloned().collect()
     }
 
     /// Returns whether a user may see the owner's presence and last-seen time.

@@ -32,6 +32,9 @@ pub enum Limit {
     /// Open reports to the operator.
     #[error("you have too many open reports; wait until the operator has closed some")]
     Reports,
+    /// Contacts without a message.
+    #[error("you have too many contacts and conversations; send this user a message instead")]
+    Contacts,
 }
 
 impl Limit {
@@ -45,6 +48,7 @@ impl Limit {
             Self::Memberships => "memberships",
             Self::DiskSpace => "disk_space",
             Self::Reports => "reports",
+            Self::Contacts => "contacts",
         }
     }
 

@@ -196,6 +196,8 @@ pub enum Question {
     Report(Box<moderation::Call>),
     /// Select the users whose messages to this user are message requests. Since level 3.
     Strangers(Vec<UserId>),
+    /// List a page of the user's contacts after this name. Since level 3.
+    Contacts(Option<UserId>),
 }
 
 impl From<directory::Change> for Question {
@@ -318,6 +320,8 @@ pub enum Answer {
     Moderation(Box<moderation::Reply>),
     /// Users whose messages are message requests. Since level 3.
     Strangers(Vec<UserId>),
+    /// Page of contacts, in alphabetical order. Empty after the last one. Since level 3.
+    Contacts(Vec<UserId>),
 }
 
 impl Answer {

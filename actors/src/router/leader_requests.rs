@@ -220,7 +220,9 @@ impl Router {
                     Question::Moderation(_) | Question::Report(_) => moderation::LEVEL,
                     Question::ChangeMap(map) => map.level(),
                     Question::People(call) => call.level(),
-                    Question::MayAdd { .. } | Question::Strangers(_) => privacy::LEVEL,
+                    Question::MayAdd { .. } | Question::Strangers(_) | Question::Contacts(_) => {
+                        privacy::LEVEL
+                    }
                     Question::GetRegister(_) | Question::SetRegister(_) => register::LEVEL,
                     Question::Keys(call) => call.level(),
                     Question::Group { call, .. } if call.level() > 2 => call.level(),

@@ -151,6 +151,7 @@ impl From<Answer> for Body {
             | Answer::Moderation(_)
             | Answer::Title(_)
             | Answer::Strangers(_)
+            | Answer::Contacts(_)
             | Answer::Register(_)
             | Answer::Backup(_) => Self::Done,
         }

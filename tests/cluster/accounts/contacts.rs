@@ -92,6 +92,10 @@ async fn an_acceptance_an_answer_or_an_invitation_makes_a_contact_for_good() {
     cluster.terminate("a").await;
     start(&cluster, "auth.directory = true").await;
     assert_eq!(ann.strangers("bob,cem,dora,eve").await, json!(["eve"]));
+    let export = ann.get("export").await.text;
+    let lines = export.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let contacts: Vec<Value> = lines.filter(|line| line["type"] == "contact").collect();
+    assert_eq!(contacts, ["bob", "cem", "dora"].map(|it| json!({"type": "contact", "user": it})));
     assert!(ann.get("users/eve/introduction").await.body["created_at"].is_u64());
     cluster.terminate("a").await;
     start(&cluster, "auth.all_known = true").await;

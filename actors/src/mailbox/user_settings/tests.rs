@@ -9,9 +9,10 @@ use crate::ids::{
 };
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use crate::mailbox::peer_counters::FREE_PEERS_MAX;
 use crate::mailbox::rules::Now;
 use crate::message::group::News;
-use crate::message::{Content, Extra, Send};
+use crate::message::{Content, Extra, Limit, Send};
 use crate::packet::EnvelopeKind;
 use crate::shard::state::{Batch, Command, ShardEffect, State};
 
@@ -150,6 +151,22 @@ fn a_blocked_sender_is_refused_except_for_retries() {
     );
     assert_eq!(bench.wants(Call::Unblock(user("ann"))), Outcome::Done);
     assert_eq!(bench.effects, []);
+}
+
+#[test]
+fn contacts_without_a_message_are_limited_but_requests_can_be_accepted() {
+    let mut bob = Mailbox::new(user("bob"), Epoch(1));
+    bob.peers.count_received(&user("ann"), &Kind::parse("text").unwrap(), privacy::LEVEL);
+    let mut accept = |name: &str| bob.change_settings(Call::Accept(user(name)), &mut Vec::new());
+    for at in 1..FREE_PEERS_MAX {
+        assert_eq!(accept(&format!("u{at}")), Ok(()));
+    }
+    assert_eq!(accept("one-more"), Err(Refusal::Limit(Limit::Contacts)));
+    assert_eq!((accept("u7"), accept("ann")), (Ok(()), Ok(())));
+    let pages = std::iter::successors(Some(bob.contacts(None)), |page| {
+        page.last().map(|last| bob.contacts(Some(last)))
+    });
+    assert_eq!(pages.flatten().count(), FREE_PEERS_MAX);
 }
 
 #[test]

@@ -39,6 +39,7 @@ pub(super) fn answer(state: &State, user: &UserId, question: &Question) -> Resul
         Question::Strangers(users) => {
             Answer::Strangers(users.iter().filter(|it| !mailbox.is_known(it)).cloned().collect())
         }
+        Question::Contacts(after) => Answer::Contacts(mailbox.contacts(after.as_ref())),
         Question::Access => Answer::Access(Box::new(mailbox.access().clone())),
         Question::Uploaders(request) => Answer::Uploaders(mailbox.uploaders(request)),
         Question::Credentials => Answer::Credentials(mailbox.password().map(Into::into)),

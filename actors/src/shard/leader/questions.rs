@@ -100,6 +100,7 @@ impl ShardLeader {
             | Question::SignIn(_)
             | Question::Blocked
             | Question::Strangers(_)
+            | Question::Contacts(_)
             | Question::Settings
             | Question::DeviceChain
             | Question::KeysLeft(_)
@@ -211,6 +212,7 @@ const fn asks_of_the_owner(question: &Question) -> bool {
             | Question::Access
             | Question::Blocked
             | Question::Strangers(_)
+            | Question::Contacts(_)
             | Question::MayAdd { .. }
             | Question::Settings
             | Question::Profile { .. }
@@ -302,6 +304,7 @@ pub(super) const fn is_refused_to_unknown(ask: &ShardRequest) -> bool {
                 | Question::Presence { .. }
                 | Question::Blocked
                 | Question::Strangers(_)
+                | Question::Contacts(_)
                 | Question::MayAdd { .. }
                 | Question::Settings
                 | Question::Profile { .. }
