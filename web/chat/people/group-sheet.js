@@ -16,7 +16,7 @@ import { ask, closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { t } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
-import { toastGroupError } from "./blocking.js";
+import { toastGroupError } from "./blocks.js";
 
 /** @typedef {import("../../client/rookery.js").Group} Group */
 /** @typedef {Group["members"][number]} Member */

@@ -3,7 +3,7 @@
 import { el, emit } from "../ui/element.js";
 import { PeoplePicker } from "./people-picker.js";
 import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
-import { toastGroupError } from "./blocking.js";
+import { toastGroupError } from "./blocks.js";
 import { t } from "../i18n/translation.js";
 
 export class NewGroupSheet extends HTMLElement {

@@ -12,7 +12,7 @@ import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { formatList, t, tNodes } from "../i18n/translation.js";
 import { fullName, isRequest, shortName } from "../ui/names.js";
-import { changeBlocking } from "./blocking.js";
+import { changeBlocking } from "./blocks.js";
 
 /** @typedef {`g:${string}`} GroupConv */
 

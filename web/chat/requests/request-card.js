@@ -1,7 +1,7 @@
 // Card of a message request, above the input: facts about the sender, and the choice to accept, block, delete or report.
 
 import { listNodes, t, tNodes } from "../i18n/translation.js";
-import { changeBlocking } from "../people/blocking.js";
+import { changeBlocking } from "../people/blocks.js";
 import { daysAgo, fullDate } from "../ui/dates.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";

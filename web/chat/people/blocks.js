@@ -1,4 +1,4 @@
-// Blocking: the question before a block, and the notice for a user whom a block or a setting has stopped.
+// Blocks: the question before a block, and the notice for a user whom a block or a setting has stopped.
 
 import { t } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
