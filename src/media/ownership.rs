@@ -8,7 +8,7 @@
 //!    uploader (`actors/src/mailbox/uploaders`). Uploaders are thus replicated and saved like
 //!    messages, wherever the file is. A file that exists without a record has an unknown uploader.
 //! 2. **Release.** The same shard decides whether the account is the only uploader, and marks the
-//!    deletion as begun (`rest::offboarding::files`). A repeated command finds this mark.
+//!    deletion as begun (`rest::departure::files`). A repeated command finds this mark.
 //! 3. **Deletion.** Each node replaces its copy by a tombstone, which the repair brings to absent
 //!    nodes. A tombstone covers the expiry dates up to its own. A new upload gets a later date.
 

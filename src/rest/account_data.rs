@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Caller, TimedBackend};
+use super::departure::files::delete_picture;
 use super::moderation::{ReportDetails, reports};
-use super::offboarding::files::delete_picture;
 use super::passkeys::PasskeySummary;
 use super::problem::{Code, Problem};
 use super::{InvitationSummary, Rest, contacts, directory, history, invitations, sign_in};

@@ -14,6 +14,7 @@ mod accounts;
 mod audit_events;
 mod authentication;
 mod contacts;
+mod departure;
 mod devices;
 mod directory;
 mod documents;
@@ -29,7 +30,6 @@ mod links;
 mod messages;
 mod middleware;
 mod moderation;
-mod offboarding;
 mod one_message;
 mod operators;
 mod passkeys;
@@ -81,6 +81,8 @@ pub use crate::http::{
     ConnectionLimit, ConnectionPermit, ListenerStage as Listening, Peer, ServerSettings,
     TrustedProxies, bind, bind_for_files, serve,
 };
+pub use departure::files::{FileState, UserFile, UserFiles};
+pub use departure::{LeftGroup, Offboarded};
 pub use documents::openapi;
 pub use explain::{Explanation, Reached, SenderKnows};
 pub use health::{Ready, while_starting};
@@ -90,17 +92,15 @@ pub use moderation::{
     GroupDetails, GroupMember, GroupOverview, ListPage, ReportDetails, ReportSummary,
     ReportedMessage,
 };
-pub use offboarding::files::{FileState, UserFile, UserFiles};
-pub use offboarding::{LeftGroup, Offboarded};
 pub use operators::{Account, AccountDevice, AccountList, AccountState, LoginBy};
 pub use problem::{Code, Problem};
 
 pub(crate) use accounts::registration::RegistrationStep;
 pub(crate) use audit_events::audited;
+pub(crate) use departure::files::FileStorage;
 pub(crate) use documents::openapi_with;
 pub(crate) use health::routes as health_routes;
 pub(crate) use input::bearer;
-pub(crate) use offboarding::files::FileStorage;
 pub(crate) use operators::routes as operator_routes;
 pub(crate) use request_shares::within_shares;
 

@@ -22,7 +22,7 @@ use serde_json::value::RawValue;
 use super::people::of_user;
 use super::problem::{Code, Problem};
 use super::{
-    Rest, account_data, accounts, directory, explain, input, invitations, moderation, offboarding,
+    Rest, account_data, accounts, departure, directory, explain, input, invitations, moderation,
     sign_in,
 };
 use crate::audit;
@@ -151,7 +151,7 @@ pub(crate) fn routes(rest: Arc<Rest>) -> Router {
         .route("/admin/users/{user}/lock", revoking(Revocation::Lock))
         .route("/admin/users/{user}/unlock", revoking(Revocation::Unlock))
         .route("/admin/users/{user}/logout", revoking(Revocation::All { except: None }))
-        .merge(offboarding::routes())
+        .merge(departure::routes())
         .route("/admin/users/{user}/mail", put(mail))
         .route("/admin/users/{user}/devices/{device}", delete(remove_device))
         .route("/admin/users/{user}/messages/{mid}", get(explain::explain))

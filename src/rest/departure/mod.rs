@@ -1,4 +1,4 @@
-//! Offboarding: calls of operators for a person who leaves. Each can be repeated.
+//! Departure: calls of operators for a person who leaves. Each can be repeated.
 
 pub(super) mod files;
 
