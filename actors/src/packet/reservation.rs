@@ -61,6 +61,19 @@ pub struct MessageClaim {
     pub cid: CidUse,
     /// Cost of the message.
     pub cost: Cost,
+    /// Whether the message may use the storage that is kept for deletions and removals.
+    pub is_cleanup: bool,
+}
+
+impl MessageClaim {
+    /// Returns the claim of a message with these hashes.
+    #[must_use]
+    pub fn new(cid: CidUse, send: &Send) -> Self {
+        // Encryption hides the kind of a deletion, so each silent message to oneself may be one.
+        let is_to_self = matches!(&send.to, Conversation::User(to) if *to == send.from);
+        let is_cleanup = is_to_self && send.content.kind.is_silent();
+        Self { cid, cost: Cost::of_message(send), is_cleanup }
+    }
 }
 
 /// Request for the storage of a command to a group.
@@ -81,8 +94,10 @@ pub enum GroupClaimKind {
     Create,
     /// The caller joins the group.
     Join,
-    /// The caller changes members, roles or the description.
+    /// The caller adds members, or changes roles or the description.
     Change,
+    /// The caller removes members.
+    Remove,
     /// The command is never refused.
     Free,
 }
@@ -97,9 +112,8 @@ impl GroupClaim {
                 (GroupClaimKind::Create, members.len() + 1, members.len() + 1)
             }
             Call::Join(_) => (GroupClaimKind::Join, 1, 2 * MEMBERS_MAX),
-            Call::Add(users) | Call::Remove(users) => {
-                (GroupClaimKind::Change, users.len(), MEMBERS_MAX)
-            }
+            Call::Remove(users) => (GroupClaimKind::Remove, users.len(), MEMBERS_MAX),
+            Call::Add(users) => (GroupClaimKind::Change, users.len(), MEMBERS_MAX),
             Call::Leave | Call::Link(_) => (GroupClaimKind::Free, 0, 0),
             _ => (GroupClaimKind::Change, 1, MEMBERS_MAX),
         };

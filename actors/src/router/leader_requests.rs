@@ -14,8 +14,8 @@ use crate::message::{
     Accepted, CidUse, Limit, Refusal, Send, moderation, privacy, sign_in, uploaders,
 };
 use crate::packet::{
-    Answer, Cost, LeaderRequest, MessageClaim, PresenceRequest, Question, SessionPacket,
-    ShardEvent, ShardRequest, StreamPosition, Verdict,
+    Answer, LeaderRequest, MessageClaim, PresenceRequest, Question, SessionPacket, ShardEvent,
+    ShardRequest, StreamPosition, Verdict,
 };
 use crate::register;
 
@@ -81,7 +81,7 @@ impl Router {
     pub async fn send_once(&self, send: Send, within: Duration) -> Result<Accepted, Refusal> {
         let deadline = clock::monotonic() + within;
         let (from, cid) = (send.from.clone(), send.cid_use());
-        let claims = vec![MessageClaim { cid, cost: Cost::of_message(&send) }];
+        let claims = vec![MessageClaim::new(cid, &send)];
         let answer = self.ask(&from, Question::Reserve { claims, all: false }, within).await?;
         match answer.into_reserved().unwrap_or_default().verdicts.first() {
             Some(Verdict::Granted) => {}

@@ -55,7 +55,7 @@ pub(super) struct HeldSend {
 
 impl HeldSend {
     pub(super) fn claim(&self) -> MessageClaim {
-        MessageClaim { cid: self.cid, cost: Cost::of_message(&self.send) }
+        MessageClaim::new(self.cid, &self.send)
     }
 }
 

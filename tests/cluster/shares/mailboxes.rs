@@ -117,6 +117,20 @@ async fn storage_is_limited_over_all_nodes_devices_and_recipients() {
 }
 
 #[tokio::test]
+async fn a_full_account_can_delete_messages_and_remove_members() {
+    let Scene { cluster, greedy, ann, bob, .. } =
+        &Scene::start(1, "[mailbox]\nstored_max_mib = 4").await;
+    let url = cluster.first_url();
+    let mut socket = Socket::login(&url, &greedy.token, "phone").await;
+    let group = create_group(&mut socket, &[ann]).await;
+    flood_by_http(&url, greedy, &bob.conv()).await;
+    socket.request("send", silent(&greedy.conv(), 100)).await.unwrap();
+    let change = json!({"group": &group[2..], "users": [ann.name]});
+    socket.request("group.remove", change.clone()).await.unwrap();
+    assert_eq!(socket.refused("group.add", change).await, "too_large");
+}
+
+#[tokio::test]
 async fn strangers_leave_half_of_a_mailbox_to_contacts() {
     let scene = Scene::start(1, "[mailbox]\nbytes_max_mib = 1\nentries_max = 160").await;
     let absent = scene.cluster.user("absent").await;

@@ -20,8 +20,8 @@ struct CidQuestion {
     user: UserId,
     requester: Requester,
     uses: Vec<CidUse>,
-    /// Cost of each message. `None` from a node below level 3, which reserves no storage.
-    costs: Option<Vec<Cost>>,
+    /// Claim of each message. `None` from a node below level 3, which reserves no storage.
+    claims: Option<Vec<MessageClaim>>,
     /// Whether the answer also lists all ids in use.
     all: bool,
 }
@@ -52,15 +52,14 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         let MailboxQuestion { user, requester, question } = asked;
-        let (uses, costs, all) = match question {
+        let (uses, claims, all) = match question {
             Question::Cids { uses, all } => (uses, None, all),
             Question::Reserve { claims, all } => {
-                let (uses, costs) = claims.iter().map(|claim| (claim.cid, claim.cost)).unzip();
-                (uses, Some(costs), all)
+                (claims.iter().map(|claim| claim.cid).collect(), Some(claims), all)
             }
             _ => return,
         };
-        let asked = CidQuestion { user, requester, uses, costs, all };
+        let asked = CidQuestion { user, requester, uses, claims, all };
         if !self.decide_cids(state, &asked, out) {
             self.cid_questions.keep(asked);
         }
@@ -83,7 +82,7 @@ impl ShardLeader {
     /// Answers a question, unless the use of an id is undecided or the first message must wait.
     /// Returns whether it did.
     fn decide_cids(&mut self, state: &State, asked: &CidQuestion, out: &mut Vec<Output>) -> bool {
-        let CidQuestion { ref user, requester, ref uses, ref costs, all } = *asked;
+        let CidQuestion { ref user, requester, ref uses, ref claims, all } = *asked;
         let (session, now) = (requester.session, state.now());
         let none = Cids::default();
         let cids = state.mailbox(user).map_or(&none, Mailbox::cids);
@@ -95,11 +94,11 @@ impl ShardLeader {
             return false;
         }
         let mut allowance = self.allowance(state, user);
-        let decide = |(at, &cid): (usize, &CidUse)| match costs {
+        let decide = |(at, &cid): (usize, &CidUse)| match claims {
             _ if taken[at] => Some(Verdict::CidTaken),
             // A retry of a stored message needs no storage.
-            Some(costs) if !cids.is_stored(cid, now) && !pending.contains(&cid) => {
-                allowance.message(MessageClaim { cid, cost: costs[at] })
+            Some(claims) if !cids.is_stored(cid, now) && !pending.contains(&cid) => {
+                allowance.message(claims[at])
             }
             _ => Some(Verdict::Granted),
         };
@@ -116,7 +115,7 @@ impl ShardLeader {
             out.push(Output::Used(user.clone(), session, cid.short()));
             self.pending_cids.reserve(user.clone(), session, *cid);
         }
-        let answer = match costs {
+        let answer = match claims {
             Some(_) => Answer::Reserved(Box::new(Reserved { verdicts, all, credit })),
             None => Answer::Cids { taken, all },
         };

@@ -26,6 +26,8 @@ const TRANSIT_BYTES_MAX: u64 = 2 << 20;
 const RESERVATIONS_MAX: usize = 2_048;
 /// Divisor of the storage limit for a margin, which covers a credit and the last request.
 const MARGIN: u64 = 32;
+/// Divisor of the storage limit for the part that only deletions and removals can use.
+const CLEANUP: u64 = 32;
 /// Divisor of the storage limit for a credit.
 const CREDIT: u64 = 128;
 
@@ -111,10 +113,11 @@ impl Allowance<'_> {
         if self.renew(key, claim.cost) {
             return Some(Verdict::Granted);
         }
-        if self.is_full(self.counted) {
+        let bytes_max = self.bytes_max(claim.is_cleanup);
+        if self.counted.bytes >= bytes_max {
             return Some(Verdict::StorageFull);
         }
-        self.reserve(key, claim.cost, 0).then_some(Verdict::Granted)
+        self.reserve(key, claim.cost, 0, bytes_max).then_some(Verdict::Granted)
     }
 
     /// Reserves storage for a command to a group.
@@ -127,15 +130,17 @@ impl Allowance<'_> {
         if claim.kind == GroupClaimKind::Free || self.renew(key, claim.cost) {
             return Ok(());
         }
-        if self.is_full(self.counted) {
+        let bytes_max = self.bytes_max(claim.kind == GroupClaimKind::Remove);
+        if self.counted.bytes >= bytes_max {
             return Err(Limit::StoredChanges.into());
         }
-        let (is_new, max) = (claim.kind != GroupClaimKind::Change, self.quota.groups_max);
+        let is_new = matches!(claim.kind, GroupClaimKind::Create | GroupClaimKind::Join);
+        let max = self.quota.groups_max;
         if is_new && self.counted.groups >= max {
             return Err(Limit::Groups.into());
         }
         let has_place = !is_new || self.promised.groups < max;
-        let is_reserved = has_place && self.reserve(key, claim.cost, is_new.into());
+        let is_reserved = has_place && self.reserve(key, claim.cost, is_new.into(), bytes_max);
         if is_reserved { Ok(()) } else { Err(Refusal::Overloaded) }
     }
 
@@ -148,8 +153,10 @@ impl Allowance<'_> {
         Cost { stored, ..Cost::CREDIT_MAX }
     }
 
-    const fn is_full(&self, usage: Usage) -> bool {
-        usage.bytes >= self.quota.stored_max - self.quota.stored_max / MARGIN
+    /// Returns the usage from which a request is refused.
+    const fn bytes_max(&self, is_cleanup: bool) -> u64 {
+        let max = self.quota.stored_max;
+        max - max / MARGIN - if is_cleanup { 0 } else { max / CLEANUP }
     }
 
     /// Extends the reservation of a repeated request. Returns whether there is one.
@@ -164,8 +171,8 @@ impl Allowance<'_> {
     }
 
     /// Adds a reservation, unless the request must wait. Returns whether it did.
-    fn reserve(&mut self, key: Key, cost: Cost, groups: u64) -> bool {
-        if self.is_full(self.promised)
+    fn reserve(&mut self, key: Key, cost: Cost, groups: u64, bytes_max: u64) -> bool {
+        if self.promised.bytes >= bytes_max
             || self.transit >= TRANSIT_BYTES_MAX
             || self.reservations.len() >= RESERVATIONS_MAX
         {

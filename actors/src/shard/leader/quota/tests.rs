@@ -23,7 +23,7 @@ fn of<'a>(reservations: &'a mut Reservations, name: &str, mib: u64) -> Allowance
 }
 
 const fn claim(cid: u64, cost: Cost) -> MessageClaim {
-    MessageClaim { cid: CidUse { cid, meaning: 1 }, cost }
+    MessageClaim { cid: CidUse { cid, meaning: 1 }, cost, is_cleanup: false }
 }
 
 /// Returns the number of messages that need not wait, with `cid`s from `first` on.
@@ -34,20 +34,31 @@ fn granted(mut allowance: Allowance<'_>, first: u64, cost: Cost) -> usize {
 #[test]
 fn messages_wait_while_reservations_fill_the_storage() {
     let mut all = Reservations::default();
-    assert_eq!(granted(of(&mut all, "eve", 21), 0, STORED), 10);
-    assert_eq!(granted(of(&mut all, "eve", 21), 100, STORED), 0);
-    assert_eq!(granted(of(&mut all, "ann", 0), 0, STORED), 31);
+    assert_eq!(granted(of(&mut all, "eve", 20), 0, STORED), 10);
+    assert_eq!(granted(of(&mut all, "eve", 20), 100, STORED), 0);
+    assert_eq!(granted(of(&mut all, "ann", 0), 0, STORED), 30);
     all.tick(Duration::from_secs(5));
-    assert_eq!(granted(of(&mut all, "eve", 21), 100, STORED), 10, "refused messages cost nothing");
+    assert_eq!(granted(of(&mut all, "eve", 20), 100, STORED), 10, "refused messages cost nothing");
 }
 
 #[test]
 fn a_full_account_can_repeat_only_its_messages_in_flight() {
     let mut all = Reservations::default();
-    assert_eq!(granted(of(&mut all, "eve", 30), 0, STORED), 1);
+    assert_eq!(granted(of(&mut all, "eve", 29), 0, STORED), 1);
     let mut full = of(&mut all, "eve", 31);
     assert_eq!(full.message(claim(0, STORED)), Some(Verdict::Granted));
     assert_eq!(full.message(claim(1, STORED)), Some(Verdict::StorageFull));
+}
+
+#[test]
+fn deletions_have_a_limited_part_of_their_own() {
+    for (mib, verdict) in [(30, Verdict::Granted), (31, Verdict::StorageFull)] {
+        let mut all = Reservations::default();
+        let mut full = of(&mut all, "eve", mib);
+        assert_eq!(full.message(claim(0, STORED)), Some(Verdict::StorageFull));
+        let deletion = MessageClaim { is_cleanup: true, ..claim(1, STORED) };
+        assert_eq!(full.message(deletion), Some(verdict));
+    }
 }
 
 #[test]

@@ -75,7 +75,11 @@ impl Nemesis {
         span: Duration,
     ) -> Result<(), String> {
         let settings = HARMLESS[self.rng.below(HARMLESS.len())];
-        let file = cluster.edited(index, "[auth]", settings)?;
+        // Storage follows `bytes_max_mib`, and a long run would meet final refusals of group changes.
+        // The previous version knows neither this limit nor its setting.
+        let storage = if cluster.is_upgraded() { "stored_max_mib = 2048\n" } else { "" };
+        let settings = settings.replace("[mailbox]\n", &format!("[mailbox]\n{storage}"));
+        let file = cluster.edited(index, "[auth]", &settings)?;
         cluster.kill(&[index]);
         cluster.launch_by(cluster.command(), index, &file)?;
         cluster.whole().await.map_err(|why| format!("with {settings:?}: {why}"))?;
