@@ -55,6 +55,11 @@ impl DiskSpace {
 }
 
 impl ShortDisks {
+    /// Returns whether changes of groups must wait. Any node can store a member's copy.
+    pub(crate) fn refuse_group_changes(&self) -> bool {
+        self.nodes.iter().any(|(_, space)| *space == DiskSpace::Critical)
+    }
+
     /// Returns whether a new message must wait.
     ///
     /// Two kinds may use half of the reserve: the members' copies of group messages, and silent

@@ -43,12 +43,22 @@ impl RateLimiter {
 
     /// Takes one attempt. If none is left, returns the time until the next one.
     pub fn take<K: Hash>(&self, key: &K, now: Timestamp) -> Result<(), Duration> {
-        let now = Duration::from_millis(now.0);
+        self.take_many(key, 1, now)
+    }
+
+    /// Takes all of `count` attempts, or returns the time until that many are left.
+    pub(crate) fn take_many<K: Hash>(
+        &self,
+        key: &K,
+        count: u32,
+        now: Timestamp,
+    ) -> Result<(), Duration> {
+        let (now, cost) = (Duration::from_millis(now.0), self.interval.saturating_mul(count));
         self.with_cell(key, |cell| {
             // Limits the effect of a clock that is set back: a key waits at most for the time of
             // one burst.
             let free_at = Duration::from_micros(*cell).min(now.saturating_add(self.burst));
-            let (free_at, wait) = charge(free_at, now, self.interval, self.burst);
+            let (free_at, wait) = charge(free_at, now, cost, self.burst);
             if !wait.is_zero() {
                 return Err(wait);
             }

@@ -133,6 +133,7 @@ async fn answer(rest: &Rest, from: UserId, request: Request<Body>) -> Result<Res
     rest.rate_limits.message(&from)?;
     let key = input::idempotency_key(request.headers())?;
     let (bytes, _permit) = rest.body(request).await?;
+    rest.rate_limits.message_bytes(&from, bytes.len())?;
     let send = compose(rest.message_body_max, from, key, &bytes)?;
     let to = send.to.clone();
     let sent = rest.backend.send_once(send, rest.timeout).await;

@@ -21,6 +21,8 @@ use crate::http::limited_address;
 /// Calls of one single sign-on.
 const SIGN_ON_CALLS: u32 = 3;
 
+/// Seconds for which a user can save up the rate of message bytes, the same as on a WebSocket.
+const BYTES_BURST_SECONDS: u32 = 128;
 /// Groups that a user can create at once, the same as on a WebSocket.
 const GROUPS_AT_ONCE: u32 = 100;
 /// Groups that a user can create per second after the first `GROUPS_AT_ONCE`.
@@ -90,6 +92,7 @@ pub(super) struct RateLimits {
     /// Challenges for registrations without an invitation, for each address.
     name_checks: RateLimiter,
     messages: RateLimiter,
+    message_kib: RateLimiter,
     groups: RateLimiter,
     searches: RateLimiter,
     settings: RateLimiter,
@@ -171,6 +174,10 @@ impl RateLimits {
             invited: RateLimiter::new(INVITED_EVERY, INVITED_AT_ONCE),
             name_checks: per_minute(limits.logins_per_address_per_minute),
             messages: per_second(limits.http_messages_per_second),
+            message_kib: RateLimiter::new(
+                Duration::from_secs(1) / limits.user_kib_per_second,
+                limits.user_kib_per_second * BYTES_BURST_SECONDS,
+            ),
             groups: RateLimiter::new(Duration::from_secs(1) / GROUPS_PER_SECOND, GROUPS_AT_ONCE),
             searches: RateLimiter::new(SEARCHES_EVERY, SEARCHES_AT_ONCE),
             settings: RateLimiter::new(SETTINGS_EVERY, SETTINGS_AT_ONCE),
@@ -339,8 +346,17 @@ impl RateLimits {
 
     /// Counts a message that a user sends.
     pub(super) fn message(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many messages; try again later", wait);
+        let slowed =
+            |wait| limited("too many messages; try again later", wait).limit("message_rate");
         self.messages.take(user, clock::wall()).map_err(slowed)
+    }
+
+    /// Counts the size of such a message.
+    pub(super) fn message_bytes(&self, user: &UserId, bytes: usize) -> Result<(), Problem> {
+        let slowed =
+            |wait| limited("too many large messages; try again later", wait).limit("message_bytes");
+        let kib = u32::try_from(bytes >> 10).unwrap_or(u32::MAX);
+        self.message_kib.take_many(user, kib, clock::wall()).map_err(slowed)
     }
 }
 

@@ -29,6 +29,9 @@ pub enum Limit {
     /// Free space on the disk of a node.
     #[error("a disk of the server is nearly full; try again later, and tell the operator")]
     DiskSpace,
+    /// The same, for a change of a group.
+    #[error("{}", Self::DiskSpace)]
+    DiskSpaceForChanges,
     /// Open reports to the operator.
     #[error("you have too many open reports; wait until the operator has closed some")]
     Reports,
@@ -46,7 +49,7 @@ impl Limit {
             Self::StrangerShare => "stranger_share",
             Self::Groups => "groups",
             Self::Memberships => "memberships",
-            Self::DiskSpace => "disk_space",
+            Self::DiskSpace | Self::DiskSpaceForChanges => "disk_space",
             Self::Reports => "reports",
             Self::Contacts => "contacts",
         }
@@ -55,6 +58,12 @@ impl Limit {
     /// Returns whether clients should repeat the request.
     #[must_use]
     pub const fn retry(self) -> bool {
-        matches!(self, Self::StoredMessages | Self::StrangerShare | Self::DiskSpace)
+        matches!(
+            self,
+            Self::StoredMessages
+                | Self::StrangerShare
+                | Self::DiskSpace
+                | Self::DiskSpaceForChanges
+        )
     }
 }

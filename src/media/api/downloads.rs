@@ -227,16 +227,18 @@ pub(crate) async fn keep(
     Path(id): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<ExpiryResponse>, Problem> {
-    media.rest.user(&headers).await?;
+    let user = media.rest.user(&headers).await?;
     let id = id_of(&id)?;
     let found = media.find(&id).await?.ok_or_else(not_found)?;
     let until = media.until();
-    media.keep_uploaders(&id, until).await?;
-    let kept = join_all(found.stores.iter().map(|store| store.keep(&id, until))).await;
-    // Nodes that did not answer learn the later date from the others.
-    let latest = kept.into_iter().flatten().map(|stored| stored.until).max();
-    let latest =
-        latest.ok_or_else(|| Problem::from(StoreError::Node("file not kept".to_owned())))?;
+    let extend = async {
+        media.keep_uploaders(&id, until).await?;
+        let kept = join_all(found.stores.iter().map(|store| store.keep(&id, until))).await;
+        // Nodes that did not answer learn the later date from the others.
+        let latest = kept.into_iter().flatten().map(|stored| stored.until).max();
+        latest.ok_or_else(|| Problem::from(StoreError::Node("file not kept".to_owned())))
+    };
+    let latest = media.extend_within_quota(&user, &found.stored, extend).await?;
     Ok(Json(ExpiryResponse { until_ms: latest.0 }))
 }
 

@@ -70,7 +70,8 @@ impl Media {
             rest = after;
         }
         metrics::counter!("rookery_media_saved_bytes_total").increment(from);
-        self.grant(user, upload, found).await
+        self.extend_within_quota(user, &found.stored, Box::pin(self.grant(user, upload, found)))
+            .await
     }
 
     /// Completes the upload of a stored file: extends its expiry date, and copies it to storage nodes

@@ -219,6 +219,17 @@ async fn the_message_rate_of_a_user_is_limited() {
 }
 
 #[tokio::test]
+async fn the_message_bytes_of_a_user_are_limited() {
+    let stage = stage_with(FakeBackend::default(), |c| c.limits.user_kib_per_second = 1);
+    let mut large = message();
+    large["body"] = json!("x".repeat(32 << 10));
+    for _ in 0..4 {
+        assert_eq!(stage.send(large.clone()).await.status, 201);
+    }
+    stage.send(large).await.refuses(429, "rate_limited", "too many large messages");
+}
+
+#[tokio::test]
 async fn requests_without_a_free_slot_are_refused() {
     let stage = stage_with(FakeBackend::default(), |c| c.limits.http_requests_in_flight_max = 0);
     stage.send(message()).await.refuses(503, "unavailable", "maximum number of requests");

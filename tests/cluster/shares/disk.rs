@@ -77,6 +77,10 @@ async fn a_full_follower_stops_new_messages_until_it_is_stopped() {
     cluster.start_node_with("c", &edited_copy(&cluster, "storage.free_min_mib = 1073741824"));
     cluster.node_ready("c").await;
     notes_meet(Some("disk_space"), &cluster, &ann).await;
+    let mut socket = Socket::login(&cluster.first_url(), &ann.token, "phone").await;
+    let refused =
+        socket.request("group.create", json!({"cid": "g", "title": "Club"})).await.unwrap_err();
+    assert_eq!((&refused["code"], &refused["retry"]), (&json!("unavailable"), &json!(true)));
     eventually("the status should name the node", || async {
         let (code, text) = cluster.run(&["status"]);
         (code == Some(1) && text.contains("the disk of node c is nearly full")).then_some(())

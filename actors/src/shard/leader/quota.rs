@@ -10,10 +10,11 @@ use reservations::Allowance;
 pub(super) use reservations::Reservations;
 
 use super::ShardLeader;
+use crate::disk_space::ShortDisks;
 use crate::ids::{Conversation, UserId};
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{self, Room, Size};
-use crate::message::{Refusal, Send};
+use crate::message::{Limit, Refusal, Send};
 use crate::packet::{Answer, GroupClaim, GroupClaimKind, Requester};
 use crate::shard::state::State;
 
@@ -81,7 +82,10 @@ impl ShardLeader {
     ) -> Result<Answer, Refusal> {
         let is_repeated = claim.kind == GroupClaimKind::Create
             && state.mailbox(user).is_some_and(|mailbox| mailbox.is_member_of(&claim.group));
-        if !is_repeated {
+        if !is_repeated && claim.kind != GroupClaimKind::Free {
+            if self.short_disks.as_ref().is_some_and(ShortDisks::refuse_group_changes) {
+                return Err(Limit::DiskSpaceForChanges.into());
+            }
             self.allowance(state, user).group(claim, requester)?;
         }
         Ok(Answer::Reserved(Box::default()))

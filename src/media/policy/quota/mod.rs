@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use actors::clock;
-use actors::files::{Plan, UploadName};
+use actors::files::{Plan, Stored, UploadName};
 use actors::ids::UserId;
 use futures_util::future::join_all;
 
@@ -79,6 +79,20 @@ impl Media {
             Err(_) => self.quota.end(user, &name, End::NotBegun),
         }
         begun
+    }
+
+    /// Charges for restarting the retention time of a file, and then lets `extend` do so.
+    pub(in crate::media) async fn extend_within_quota<T>(
+        &self,
+        user: &UserId,
+        file: &Stored,
+        extend: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<T, Problem> {
+        let added = Duration::from_millis(self.until().0.saturating_sub(file.until.0));
+        let now = self.quota.started.elapsed();
+        let cost = self.quota.rules().extend(user, file.size, added, self.retention, now);
+        let cost = cost.map_err(problem_of)?;
+        extend.await.inspect_err(|_| self.quota.rules().refund(user, cost))
     }
 
     /// Reserves the missing bytes of an upload.

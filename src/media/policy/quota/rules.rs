@@ -80,14 +80,35 @@ impl Rules {
         }
         let upload = known.unwrap_or_default();
         let charged = (upload.received + missing).max(FILE_COST_MIN).max(upload.charged);
-        let bytes = usage.bytes + charged - upload.charged;
-        if charged > upload.charged && bytes > self.bytes_per_day {
-            let days = (bytes - self.bytes_per_day) as f64 / self.bytes_per_day as f64;
-            return Err(Refusal::DailyBytes(DAY.mul_f64(days.min(1.0))));
-        }
-        usage.bytes = bytes;
+        usage.charge(charged - upload.charged, self.bytes_per_day)?;
         usage.open.insert(name.clone(), OpenUpload { charged, used: now, ..upload });
         Ok(())
+    }
+
+    /// Charges for keeping a file longer: its size for a whole `retention`. Returns the cost.
+    pub(super) fn extend(
+        &mut self,
+        user: &UserId,
+        size: u64,
+        added: Duration,
+        retention: Duration,
+        now: Duration,
+    ) -> Result<u64, Refusal> {
+        self.sweep(now);
+        // A file above a lowered limit can still be kept.
+        let size = size.max(FILE_COST_MIN).min(self.bytes_per_day);
+        let cost = (u128::from(size) * added.as_millis()).div_ceil(retention.as_millis());
+        let cost = u64::try_from(cost).unwrap_or(size).min(size);
+        let usage = self.users.entry(user.clone()).or_default();
+        usage.advance(now, self.bytes_per_day);
+        usage.charge(cost, self.bytes_per_day).map(|()| cost)
+    }
+
+    /// Returns the cost of a failed extension to the user.
+    pub(super) fn refund(&mut self, user: &UserId, cost: u64) {
+        if let Some(usage) = self.users.get_mut(user) {
+            usage.bytes = usage.bytes.saturating_sub(cost);
+        }
     }
 
     /// Records that the stores have an upload, and counts further received bytes.
@@ -141,6 +162,16 @@ impl Rules {
 }
 
 impl Usage {
+    fn charge(&mut self, cost: u64, bytes_per_day: u64) -> Result<(), Refusal> {
+        let bytes = self.bytes + cost;
+        if cost > 0 && bytes > bytes_per_day {
+            let days = (bytes - bytes_per_day) as f64 / bytes_per_day as f64;
+            return Err(Refusal::DailyBytes(DAY.mul_f64(days.min(1.0))));
+        }
+        self.bytes = bytes;
+        Ok(())
+    }
+
     /// Forgets old bytes and abandoned uploads.
     fn advance(&mut self, now: Duration, bytes_per_day: u64) {
         self.open.retain(|_, upload| now < upload.used + DAY);
@@ -195,6 +226,18 @@ mod tests {
         assert_ne!(rules.next_checks(&ann, 1, DAY / 2), rules.next_checks(&ann, 1, DAY / 2));
         rules.reserve(&UserId::parse("bob").unwrap(), &third, 1, DAY).unwrap();
         assert!(!rules.users.contains_key(&ann));
+    }
+
+    #[test]
+    fn keeping_a_file_costs_the_added_part_of_its_retention() {
+        let (mut rules, ann, [name, ..]) = setup();
+        let mut keep =
+            |mib: u64, days: u32| rules.extend(&ann, mib * MIB, DAY * days, DAY * 60, START);
+        assert_eq!([keep(2, 30), keep(3, 60), keep(3, 0)], [Ok(MIB), Ok(3 * MIB), Ok(0)]);
+        assert_eq!(keep(100, 60), Err(Refusal::DailyBytes(DAY)));
+        assert!(rules.reserve(&ann, &name, MIB, START).is_err());
+        rules.refund(&ann, MIB);
+        rules.reserve(&ann, &name, MIB, START).unwrap();
     }
 
     #[test]

@@ -127,7 +127,7 @@ impl Allowance<'_> {
         Requester { session, request }: Requester,
     ) -> Result<(), Refusal> {
         let key = (hash_of(&claim.group), xxh3_64(&codec::encode(&(session, request))));
-        if claim.kind == GroupClaimKind::Free || self.renew(key, claim.cost) {
+        if self.renew(key, claim.cost) {
             return Ok(());
         }
         let bytes_max = self.bytes_max(claim.kind == GroupClaimKind::Remove);

@@ -90,5 +90,4 @@ fn a_new_group_is_reserved_until_the_mailbox_has_counted_it() {
     all.logged(&user("eve"), &EntryKind::Group { group: group.clone(), seq, at, by, news });
     assert_eq!(ask(&mut all, 0, GroupClaimKind::Join, 2), Ok(()));
     assert_eq!(ask(&mut all, 31, GroupClaimKind::Change, 3), Err(Limit::StoredChanges.into()));
-    assert_eq!(ask(&mut all, 31, GroupClaimKind::Free, 4), Ok(()));
 }
