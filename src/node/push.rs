@@ -39,7 +39,8 @@ impl Senders {
             })),
             (service, browsers) => service.or(browsers),
         };
-        let push = tell.map(|tell| worker::Push { after: config.push.after, tell });
+        let refused = || crate::traffic_metrics::limit_reached("urgent_notifications");
+        let push = tell.map(|tell| worker::Push { after: config.push.after, tell, refused });
         Ok(Self { push, web, ended })
     }
 

@@ -74,6 +74,8 @@ pub enum Output {
     Urgent(UserId, Number),
     /// Push notification for the operator's service: a device has not fetched its messages.
     Wake(Box<Notice>),
+    /// Count an urgent notification that is above its limit.
+    UrgentRefused,
     /// Change of a part of the user's account. The user's sessions are told, except on this device.
     Changed(UserId, AccountPart, Option<DeviceId>),
     /// Revoked tokens of the user. The user's sessions are told.

@@ -58,6 +58,8 @@ pub struct Push {
     pub after: Duration,
     /// Sends a notification. Runs on the worker's thread and must not block.
     pub tell: Arc<dyn Fn(Notice) + Send + Sync>,
+    /// Counts an urgent notification that is above its limit.
+    pub refused: fn(),
 }
 
 /// Messages to a shard worker.

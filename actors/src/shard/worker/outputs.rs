@@ -76,6 +76,7 @@ impl WorkerCore {
                 Output::LoadRows(user, runs) => self.load_rows(shard, user, runs),
                 Output::LoadRun(user, run, read) => self.load_run(shard, user, run, read),
                 Output::Visibility(user, whom) => self.visibility(shard, &user, whom.as_ref()),
+                Output::UrgentRefused => self.settings.push.iter().for_each(|it| (it.refused)()),
                 Output::Wake(notice) => {
                     if let Some(push) = &self.settings.push {
                         (push.tell)(*notice);

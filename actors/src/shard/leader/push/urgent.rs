@@ -47,6 +47,7 @@ impl UrgentLimiter {
 
 impl PushScheduler {
     /// Returns the notifications about the urgent message in entry `n`, for these devices.
+    /// `None` above the limit.
     fn hurry(
         &mut self,
         user: &UserId,
@@ -54,18 +55,18 @@ impl PushScheduler {
         n: Number,
         devices: &[DeviceInfo],
         now: Duration,
-    ) -> Vec<Notice> {
+    ) -> Option<Vec<Notice>> {
         let mut notices = Vec::new();
         let found = mailbox.theirs(Number(n.0.saturating_sub(1)), n);
         let Some(conv) = found.into_keys().next().filter(|_| !devices.is_empty()) else {
-            return notices;
+            return Some(notices);
         };
         let sender = match mailbox.log().read(Number(n.0.saturating_sub(1)), 1, 0) {
             ReadResult::Entries(entries) => sender_of(&entries),
             _ => None,
         };
         if !self.urgent.admit(user, &sender.unwrap_or_else(|| conv.owner()), now) {
-            return notices;
+            return None;
         }
         for device in devices {
             let key = (user.clone(), device.device.clone(), conv.clone());
@@ -74,10 +75,10 @@ impl PushScheduler {
             self.note(key, LastNotice { n, upto: n, at: now, count, reminders: 0 });
             notices.push(notice(user, mailbox, device, conv, n));
         }
-        notices
+        Some(notices)
     }
 
-    /// Returns the notifications about an urgent signal, for these devices.
+    /// Returns the notifications about an urgent signal, for these devices. `None` above the limit.
     fn ring(
         &mut self,
         user: &UserId,
@@ -86,10 +87,12 @@ impl PushScheduler {
         devices: &[DeviceInfo],
         now: Duration,
         wall: Timestamp,
-    ) -> Vec<Notice> {
-        if self.after.is_none() || devices.is_empty() || !self.urgent.admit(user, &signal.from, now)
-        {
-            return Vec::new();
+    ) -> Option<Vec<Notice>> {
+        if self.after.is_none() || devices.is_empty() {
+            return Some(Vec::new());
+        }
+        if !self.urgent.admit(user, &signal.from, now) {
+            return None;
         }
         let notice = |device: &DeviceInfo| {
             let head = mailbox.log().head();
@@ -97,7 +100,7 @@ impl PushScheduler {
             let sender = signal.from.clone();
             Notice { sender, urgent: true, signal: Some(signal.id), since: wall, ..notice }
         };
-        devices.iter().map(notice).collect()
+        Some(devices.iter().map(notice).collect())
     }
 }
 
@@ -126,7 +129,9 @@ impl ShardLeader {
     ) -> Vec<Output> {
         let Some(mailbox) = replica.state().mailbox(user) else { return Vec::new() };
         let devices = self.unconnected_devices(user, mailbox, connected);
-        let notices = self.push.ring(user, mailbox, signal, &devices, now, wall);
+        let Some(notices) = self.push.ring(user, mailbox, signal, &devices, now, wall) else {
+            return vec![Output::UrgentRefused];
+        };
         notices.into_iter().map(|notice| Output::Wake(Box::new(notice))).collect()
     }
 
@@ -142,7 +147,9 @@ impl ShardLeader {
     ) {
         if let Some(mailbox) = replica.state().mailbox(user) {
             let devices = self.unconnected_devices(user, mailbox, connected);
-            let notices = self.push.hurry(user, mailbox, n, &devices, now);
+            let Some(notices) = self.push.hurry(user, mailbox, n, &devices, now) else {
+                return out.push(Output::UrgentRefused);
+            };
             send(mailbox, &self.group_messages, notices, out);
         }
     }
