@@ -38,6 +38,9 @@ export const isWeak = (key, signature) =>
     SMALL_ORDER.includes(BigInt.asUintN(255, numberOf(bytes.slice(0, 32).reverse())) % PRIME),
   );
 
+/** Whether a name in a chain is that of a spare key, which reads and writes no messages. @param {string} device */
+export const isSpare = (device) => device.startsWith(".spare-");
+
 /** Reads an entry, without a check of its signatures. @param {string} text @returns {Entry} */
 export function readEntry(text) {
   const [signed = "", user, n, before, verb, device, key = ""] = SIGNED.exec(text) ?? [];
@@ -56,7 +59,7 @@ export function readEntry(text) {
 }
 
 /** @param {string} key @param {string} signature @param {string} text */
-async function isSigned(key, signature, text) {
+export async function isSigned(key, signature, text) {
   if (isWeak(fromBase64(key), fromBase64(signature))) return false;
   const imported = await crypto.subtle.importKey("raw", fromBase64(key), "Ed25519", false, ["verify"]);
   return crypto.subtle.verify("Ed25519", imported, fromBase64(signature), utf8(text));
