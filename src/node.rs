@@ -90,9 +90,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
             return Ok(());
         }
     };
-    // With the clock of this machine, a wrong one would end the sessions of all clients.
-    let cluster_clock = node.router().clone();
-    let tokens = Arc::new(tokens.with_clock(move || cluster_clock.agreed()));
+    let tokens = with_cluster_clock(tokens, node.router().clone());
     let started = clock::monotonic();
     let registry = ConnectionRegistry::new(started);
     let sessions_supervisor = SessionsSupervisor::start(&node, &registry).await?;
@@ -141,6 +139,11 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     node.stop().await;
     tracing::info!(node = name, "node stopped");
     ended
+}
+
+/// With the clock of this machine, a wrong one would end the sessions of all clients.
+fn with_cluster_clock(tokens: Tokens, router: Router) -> Arc<Tokens> {
+    Arc::new(tokens.with_clock(move || router.agreed()))
 }
 
 /// Starts the node on a thread of its own, because reading the disk blocks.
