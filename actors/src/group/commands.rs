@@ -38,6 +38,7 @@ impl Group {
             referred: Seq(0),
             access: AccessRules::default(),
             removals: VecDeque::new(),
+            blocks: BTreeMap::new(),
             index: Index::default(),
         };
         Ok((group, News::Created { title: title.into(), users }))
@@ -244,6 +245,7 @@ impl Group {
 
     fn dismiss(&mut self, user: &UserId) {
         self.joined.remove(user);
+        self.blocks.remove(user);
         if let Some(gone) = self.members.remove(user) {
             self.index.leave(user, gone.at);
         }

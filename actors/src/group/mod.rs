@@ -20,6 +20,7 @@
 //! `shard::leader::group_fetch` describes the whole feature.
 
 mod access;
+mod blocks;
 mod commands;
 mod former_members;
 mod receipts;
@@ -31,6 +32,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use self::access::AccessRules;
+pub use self::blocks::Blocks;
 pub use self::former_members::FormerMembers;
 use self::receipts::Index;
 pub use self::receipts::SenderLookup;
@@ -38,6 +40,7 @@ pub use self::removals::Removals;
 use crate::ids::{Seq, ShardId, Timestamp, UserId, shard_of};
 use crate::message::Refusal;
 use crate::message::group::{Info, Progress};
+use crate::message::privacy::BlockList;
 use crate::mutant::{Mutant, is_planted};
 
 /// Maximum number of refused messages that a group remembers. More than a session can have in
@@ -104,6 +107,9 @@ pub struct Group {
     /// Removed members. Also stored separately.
     #[serde(skip)]
     removals: Removals,
+    /// Block lists of the members. Also stored separately.
+    #[serde(skip)]
+    blocks: Blocks,
     #[serde(skip)]
     index: Index,
 }
@@ -230,15 +236,15 @@ impl Group {
         }
     }
 
-    /// Returns the progress of each member. Only members may see it.
+    /// Returns the progress of each member, 0 for those who block `by`. Only members may see it.
     pub fn progress(&self, by: &UserId) -> Result<Vec<Progress>, Refusal> {
         if !self.has(by) {
             return Err(Refusal::NotAMember);
         }
-        let progress = |(user, member): (&UserId, &Member)| Progress {
-            user: user.clone(),
-            delivered: member.at.delivered,
-            read: member.at.read,
+        let progress = |(user, member): (&UserId, &Member)| {
+            let is_hidden = self.blocks.get(user).is_some_and(|list| list.contains(by));
+            let at = if is_hidden { Watermarks::default() } else { member.at };
+            Progress { user: user.clone(), delivered: at.delivered, read: at.read }
         };
         Ok(self.members.iter().map(progress).collect())
     }
@@ -247,7 +253,7 @@ impl Group {
     #[must_use]
     pub fn weight(&self) -> usize {
         const MEMBER: usize = 320;
-        self.members.len() * MEMBER
+        self.members.len() * MEMBER + self.blocks.values().map(BlockList::weight).sum::<usize>()
     }
 
     /// Returns whether all counters are below `end`. Otherwise the stored data is damaged.

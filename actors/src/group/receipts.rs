@@ -78,7 +78,7 @@ impl Group {
     }
 
     /// Returns the senders that must get a receipt after a change, with the progress of all other
-    /// members. Each progress is reported once.
+    /// members. Each progress is reported once. A blocked sender gets none.
     pub fn due_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<(UserId, Watermarks)> {
         let mut senders = BTreeSet::new();
         for kind in KINDS {
@@ -87,7 +87,8 @@ impl Group {
         let receipts = senders.into_iter().filter_map(|user| {
             let delivered = lowest_except(&self.index.delivered, &user)?;
             let read = lowest_except(&self.index.read, &user)?;
-            self.members.contains_key(&user).then_some((user, Watermarks { delivered, read }))
+            let is_told = self.has(&user) && !self.is_blocked(&user);
+            is_told.then_some((user, Watermarks { delivered, read }))
         });
         receipts.collect()
     }

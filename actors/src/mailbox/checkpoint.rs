@@ -269,7 +269,9 @@ fn save_head(
         codec::append(&mut bytes, &group_access(mailbox));
         codec::append(&mut bytes, &ErasurePart::of(mailbox, erasures));
         if level >= LISTS_LEVEL {
-            mailbox.group.iter().for_each(|group| codec::append(&mut bytes, group.removals()));
+            if let Some(group) = &mailbox.group {
+                codec::append(&mut bytes, &(group.removals(), group.blocks()));
+            }
             codec::append(&mut bytes, &lists);
             codec::append(&mut bytes, &mailbox.user_settings.options);
         }
@@ -445,6 +447,8 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     former.for_each(|former| codec::append(&mut bytes, &former));
     let removals = mailbox.group.iter().flat_map(|group| group.removals());
     removals.for_each(|removal| codec::append(&mut bytes, removal));
+    let blocks = mailbox.group.iter().flat_map(|group| group.blocks());
+    blocks.for_each(|list| codec::append(&mut bytes, &list));
     xxhash_rust::xxh3::xxh3_64(&bytes)
 }
 

@@ -19,7 +19,7 @@ impl Mailbox {
                 return self.append(*send, mid, now, effects).map(Outcome::Accepted);
             }
             Change::Acknowledge { device, n } => self.acknowledge(&device, n, now, effects),
-            Change::Read { conv, seq } => drop(self.read(&conv, seq, effects)),
+            Change::Read { conv, seq } => drop(self.read(&conv, seq, now.level, effects)),
             Change::ReadOn { device, conv, seq } => self.read_on(device, conv, seq, now, effects),
             Change::Expire => self.expire(now, effects),
             Change::Group { by, call, .. } => {

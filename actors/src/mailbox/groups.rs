@@ -39,7 +39,7 @@ impl Mailbox {
         match what {
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
                 let has_no_receipt =
-                    now.level >= privacy::LEVEL && what.is_silent() && !self.shows_itself_to(from);
+                    now.level >= privacy::LEVEL && self.hides_delivery(from, what.is_silent());
                 let Some(known) = self.memberships.get_mut(group) else { return };
                 match cid.filter(|_| *from == self.owner) {
                     Some(cid) => {
@@ -62,8 +62,13 @@ impl Mailbox {
                 }
             }
             EntryKind::Referred { group, seq, count } => {
+                // A reference names no sender, so it can be from a stranger.
+                let has_no_receipt = now.level >= privacy::LEVEL && self.hides_from_strangers();
                 let Some(known) = self.memberships.get_mut(group) else { return };
                 let (seq, count) = (*seq, (*count).clamp(1, REFERENCES_MAX));
+                if has_no_receipt {
+                    known.withhold_receipt(Seq(seq.0.saturating_add(u64::from(count - 1))));
+                }
                 known.receive(self.log.head().next(), seq, count);
                 let group = group.clone();
                 self.record(EntryKind::Referred { group, seq, count }, now, effects);
@@ -231,10 +236,13 @@ impl Mailbox {
         &mut self,
         by: &UserId,
         had: Watermarks,
+        blocked: Option<privacy::BlockList>,
         effects: &mut Vec<Effect>,
     ) {
         let head = Seq(self.log.head().0);
-        if self.group.as_mut().is_some_and(|group| group.advance_member(by, had, head)) {
+        let Some(group) = &mut self.group else { return };
+        group.set_block_list(by, blocked);
+        if group.advance_member(by, had, head) {
             self.send_group_receipts(effects);
         }
     }

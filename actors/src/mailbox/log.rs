@@ -130,7 +130,7 @@ impl Log {
     }
 
     /// Returns the oldest entry in memory, or the number of the next entry if memory is empty.
-    pub(super) fn warm_from(&self) -> Number {
+    pub(crate) fn warm_from(&self) -> Number {
         self.warm.front().map_or(self.head.next(), |entry| entry.n)
     }
 

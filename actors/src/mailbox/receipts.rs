@@ -3,9 +3,12 @@
 //! An acknowledgement or a read report of the owner sends an envelope to the sender, or to the
 //! group. The receipts for the owner's own messages become entries of the owner's log.
 //!
-//! Two kinds of receipts are withheld. Read receipts go to nobody if the owner has turned them off.
-//! Silent messages get no receipt of their own if their sender may not see the owner's presence:
-//! such messages could test, unnoticed, whether the owner is online.
+//! From level 3 on, these receipts are withheld:
+//!
+//! - Read receipts, if the owner has turned them off.
+//! - All receipts to blocked users. A group gets the block list, and applies it (`group::blocks`).
+//! - Delivery receipts that would reveal a hidden presence. Contacts still get them for messages
+//!   that are not silent.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +17,8 @@ use super::peer_counters::Peer;
 use super::rules::{Effect, Mailbox, Now};
 use crate::group::Watermarks;
 use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
-use crate::message::{EntryKind, privacy};
+use crate::message::EntryKind;
+use crate::message::privacy::{self, BlockList};
 use crate::packet::EnvelopeKind;
 
 /// Progress of the messages in one conversation.
@@ -47,7 +51,7 @@ impl Mailbox {
     ) {
         let n = n.min(self.log.head());
         if self.devices.acknowledge(device, n, now) {
-            self.deliver(n, effects);
+            self.deliver(n, now.level, effects);
             self.settle(now);
         }
     }
@@ -61,7 +65,7 @@ impl Mailbox {
         now: Now,
         effects: &mut Vec<Effect>,
     ) {
-        let read = self.read(&conv, seq, effects);
+        let read = self.read(&conv, seq, now.level, effects);
         let others = self.devices.iter().any(|other| other.id != device);
         if let Some(seq) = read.filter(|_| others) {
             self.record(EntryKind::Read { conv, seq, device }, now, effects);
@@ -74,6 +78,7 @@ impl Mailbox {
         &mut self,
         conv: &Conversation,
         seq: Seq,
+        level: u8,
         effects: &mut Vec<Effect>,
     ) -> Option<Seq> {
         let before = self.marks(conv).had;
@@ -81,12 +86,11 @@ impl Mailbox {
             Conversation::User(from) => self.peers.read(from, seq)?,
             Conversation::Group(group) => self.memberships.get_mut(group)?.read(seq)?,
         };
-        if !self.user_settings.options.hides_reading || had.delivered > before.delivered {
-            effects.push(receipt(
-                conv.owner(),
-                &self.owner,
-                shown(had, self.user_settings.options),
-            ));
+        let is_hidden =
+            matches!(conv, Conversation::User(from) if self.hides_delivery(from, false));
+        let tells_delivery = had.delivered > before.delivered && !is_hidden;
+        if !self.user_settings.options.hides_reading || tells_delivery {
+            effects.extend(self.receipt_for(conv.owner(), had, level));
         }
         Some(had.read)
     }
@@ -121,7 +125,7 @@ impl Mailbox {
     }
 
     /// Sends delivery receipts to the senders of all entries up to `n`.
-    fn deliver(&mut self, n: Number, effects: &mut Vec<Effect>) {
+    fn deliver(&mut self, n: Number, level: u8, effects: &mut Vec<Effect>) {
         if n <= self.delivered {
             return;
         }
@@ -129,18 +133,36 @@ impl Mailbox {
         for row in self.ledger.between(self.delivered, n) {
             newest.insert(&row.from, row.seq);
         }
-        let options = self.user_settings.options;
         for (from, seq) in newest {
-            let is_told = self.shows_itself_to(from) || !self.peer(from).has_only_silent_waiting();
+            let is_silent = self.peer(from).has_only_silent_waiting();
+            let is_told = level < privacy::LEVEL || !self.hides_delivery(from, is_silent);
             if let Some(had) = self.peers.deliver(from, seq).filter(|_| is_told) {
-                effects.push(receipt(from.clone(), &self.owner, shown(had, options)));
+                effects.extend(self.receipt_for(from.clone(), had, level));
             }
         }
-        self.memberships.deliver(n, |group, had| {
-            effects.push(receipt(UserId::of_group(group), &self.owner, shown(had, options)));
-        });
+        let mut groups = Vec::new();
+        self.memberships.deliver(n, |group, had| groups.push((UserId::of_group(group), had)));
+        effects.extend(groups.into_iter().filter_map(|(to, had)| self.receipt_for(to, had, level)));
         self.delivered = n;
         self.free_room(n);
+    }
+
+    /// Returns the receipt that a sender or a group may get.
+    fn receipt_for(&self, to: UserId, had: Watermarks, level: u8) -> Option<Effect> {
+        let had = shown(had, self.user_settings.options);
+        if level >= privacy::LEVEL {
+            if self.blocks(&to) {
+                return None;
+            }
+            if !to.is_user()
+                && let Some(blocked) = BlockList::new(&self.user_settings.blocked)
+            {
+                let (by, Watermarks { delivered, read }) = (self.owner.clone(), had);
+                let what = EnvelopeKind::RestrictedReceipt { by, delivered, read, blocked };
+                return Some(Effect::envelope(to, what));
+            }
+        }
+        Some(receipt(to, &self.owner, had))
     }
 }
 

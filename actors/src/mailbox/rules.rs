@@ -305,7 +305,11 @@ impl Mailbox {
                 self.record_own(copy, cid_use, now, effects);
             }
             EnvelopeKind::Receipt { by, delivered, read } if self.group.is_some() => {
-                self.apply_member_receipt(&by, Watermarks { delivered, read }, effects);
+                self.apply_member_receipt(&by, Watermarks { delivered, read }, None, effects);
+            }
+            EnvelopeKind::RestrictedReceipt { by, delivered, read, blocked } => {
+                let had = Watermarks { delivered, read };
+                self.apply_member_receipt(&by, had, Some(blocked), effects);
             }
             EnvelopeKind::Receipt { by, delivered, read } => {
                 let conv = Conversation::User(by);

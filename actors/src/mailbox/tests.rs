@@ -189,7 +189,7 @@ fn receipts_follow_the_first_device_and_never_go_back() {
     let mut effects = Vec::new();
     let conv = Conversation::User(user("alice"));
     for seq in [1, 1, 99] {
-        bench.mailbox.read(&conv, Seq(seq), &mut effects);
+        bench.mailbox.read(&conv, Seq(seq), crate::level::NEWEST, &mut effects);
     }
     assert_eq!(effects, [receipt("alice", 2, 1), receipt("alice", 2, 2)]);
 }

@@ -13,7 +13,7 @@
 //! | new members of groups | `Mailbox::admit_adding`, `router::new_members` |
 //! | messages in common groups | `Mailbox::mutes`, `shard::leader::push` |
 //! | presence, typing | `shard::worker::presence` |
-//! | receipts | `mailbox::receipts` |
+//! | receipts | `mailbox::receipts`, `group::blocks` |
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,7 @@ use crate::packet::{Answer, Signal};
 /// Settings of a mailbox owner. Most owners never change them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UserSettings {
-    blocked: BTreeSet<UserId>,
+    pub(super) blocked: BTreeSet<UserId>,
     last_seen: LastSeen,
     profile: Profile,
     /// Stored separately from the other fields.
@@ -279,6 +279,16 @@ impl Mailbox {
             LastSeen::Nobody => false,
         };
         *user == self.owner || shown && !self.blocks(user)
+    }
+
+    /// Returns whether the owner hides their presence at least from strangers.
+    pub(super) fn hides_from_strangers(&self) -> bool {
+        self.user_settings.last_seen != LastSeen::Everyone
+    }
+
+    /// Returns whether the delivery of a user's message must cause no receipt.
+    pub(super) fn hides_delivery(&self, from: &UserId, is_silent: bool) -> bool {
+        !self.shows_itself_to(from) && (is_silent || !self.is_contact(from))
     }
 
     /// Handles the owner's first message to a user: the user becomes a contact, and may thereby see

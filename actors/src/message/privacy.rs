@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::people::{Call, LastSeen};
+use crate::ids::UserId;
 
 /// First level that knows `Options`, and at which silent messages make no contact.
 pub const LEVEL: u8 = 3;
@@ -79,5 +80,38 @@ impl Update {
             (None, None) => self.last_seen.map(Call::LastSeen),
             _ => Some(Call::Privacy(self)),
         }
+    }
+}
+
+/// Compact block list: the sorted hashes of the names (XXH3, low 32 bits).
+///
+/// A collision only withholds receipts from one more user.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlockList(Box<[u32]>);
+
+impl BlockList {
+    /// Creates the list of these users. `None` if there are none.
+    pub fn new<'a>(users: impl IntoIterator<Item = &'a UserId>) -> Option<Self> {
+        let mut hashes: Box<[u32]> = users.into_iter().map(Self::hash).collect();
+        hashes.sort_unstable();
+        (!hashes.is_empty()).then_some(Self(hashes))
+    }
+
+    /// Returns whether a user is on the list.
+    #[must_use]
+    pub fn contains(&self, user: &UserId) -> bool {
+        self.0.binary_search(&Self::hash(user)).is_ok()
+    }
+
+    /// Returns the approximate memory size in bytes.
+    #[must_use]
+    pub fn weight(&self) -> usize {
+        size_of_val(&*self.0)
+    }
+
+    fn hash(user: &UserId) -> u32 {
+        let [low @ .., _, _, _, _] =
+            xxhash_rust::xxh3::xxh3_64(user.as_str().as_bytes()).to_le_bytes();
+        u32::from_le_bytes(low)
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Seq, Timestamp, UserId};
+use crate::message::privacy::{self, BlockList};
 use crate::message::{Content, EntryKind, ErasureTarget, REFERENCES_MAX};
 use crate::mutant::{Mutant, is_planted};
 
@@ -93,6 +94,17 @@ pub enum EnvelopeKind {
         /// Whether the author creates or joins the group.
         joins: bool,
     },
+    /// Receipt to a group from a member who has blocked users. Since level 3.
+    RestrictedReceipt {
+        /// The member.
+        by: UserId,
+        /// Newest delivered message.
+        delivered: Seq,
+        /// Newest read message.
+        read: Seq,
+        /// Users who must not see the receipt.
+        blocked: BlockList,
+    },
 }
 
 impl Envelope {
@@ -102,13 +114,14 @@ impl Envelope {
         matches!(self.what, EnvelopeKind::Spread { .. })
     }
 
-    /// Returns whether only shards of level 2 can apply the envelope correctly.
-    pub(crate) fn needs_level_2(&self) -> bool {
+    /// Returns the lowest level at which a shard applies the envelope correctly.
+    pub(crate) fn level(&self) -> u8 {
         match &self.what {
-            EnvelopeKind::Erased(_) => true,
-            EnvelopeKind::Sent { content, .. } => content.needs_level_2(),
-            EnvelopeKind::Spread { what, .. } => what.needs_level_2(),
-            _ => false,
+            EnvelopeKind::RestrictedReceipt { .. } => privacy::LEVEL,
+            EnvelopeKind::Erased(_) => 2,
+            EnvelopeKind::Sent { content, .. } if content.needs_level_2() => 2,
+            EnvelopeKind::Spread { what, .. } if what.needs_level_2() => 2,
+            _ => 1,
         }
     }
 

@@ -228,6 +228,7 @@ pub(super) fn weight(envelope: &Envelope) -> usize {
             const MEMBER: usize = 24;
             what.weight() + members.len() * MEMBER
         }
+        EnvelopeKind::RestrictedReceipt { blocked, .. } => FIXED + blocked.weight(),
         EnvelopeKind::Receipt { .. }
         | EnvelopeKind::Expired { .. }
         | EnvelopeKind::Ticks { .. }

@@ -90,10 +90,20 @@ async fn a_blocked_member_draws_no_attention_in_a_common_group() {
     let list = ok(call(&cluster.url("a"), Method::GET, "/v1/conversations", &ann, None).await);
     let row = &list["conversations"][0];
     assert_eq!((&row["unread"], &row["last"]["body"]), (&json!(1), &json!("welcome")));
+
+    for socket in [&mut a, &mut m] {
+        socket.request("read", json!({"conv": club, "seq": 2})).await.unwrap();
+    }
+    b.receipt("read", 2).await;
+    for (socket, read) in [(&mut b, 2), (&mut m, 0)] {
+        let all = socket.request("receipts", json!({"conv": club})).await.unwrap();
+        let mut rows = all["receipts"].as_array().unwrap().iter();
+        assert_eq!(rows.find(|row| row["user"] == ann.name).unwrap()["read"], read);
+    }
 }
 
 #[tokio::test]
-async fn signals_and_silent_messages_do_not_reveal_a_hidden_user() {
+async fn signals_and_delivery_receipts_do_not_reveal_a_hidden_user() {
     let cluster = shared().await;
     let (ann, mut a) = connect(&cluster, "ann", "a").await;
     let (_, mut m) = connect(&cluster, "max", "b").await;
@@ -109,7 +119,8 @@ async fn signals_and_silent_messages_do_not_reveal_a_hidden_user() {
         let sent = m.send(&conv, &conv[..1], "hello").await;
         let visible = a.event("message").await;
         a.request("ack", json!({"n": visible["n"]})).await.unwrap();
-        assert_eq!(m.event("receipt").await["d"]["delivered"], sent["seq"]);
+        a.request("read", json!({"conv": visible["d"]["conv"], "seq": sent["seq"]})).await.unwrap();
+        assert_eq!(m.event("receipt").await["d"]["read"], sent["seq"]);
     }
 }
 

@@ -103,13 +103,14 @@ fn take_optional<T: DeserializeOwned + Default>(bytes: &mut &[u8]) -> Result<T, 
 }
 
 /// Decodes the part that only the head of a group has, from level 3 on. Returns the other bytes.
-fn read_removals<'a>(
+fn read_group_part<'a>(
     level: u8,
     groups: &mut Groups,
     mut bytes: &'a [u8],
 ) -> Result<&'a [u8], BadBytes> {
     if let Some(group) = groups.group.as_mut().filter(|_| level >= LISTS_LEVEL) {
         group.restore_removals(take_optional(&mut bytes)?);
+        group.restore_blocks(take_optional(&mut bytes)?);
     }
     Ok(bytes)
 }
@@ -125,7 +126,7 @@ pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
     if level >= 2 {
         let (parts, rest) = codec::decode_start(bytes)?;
         let (head, tail, mut groups, index, referred, settings, newer) = parts;
-        let rest = read_removals(level, &mut groups, rest)?;
+        let rest = read_group_part(level, &mut groups, rest)?;
         let optional = OptionalParts::read(level, rest)?;
         let index = Some(index);
         return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });

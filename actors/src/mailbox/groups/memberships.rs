@@ -146,7 +146,7 @@ impl Membership {
         self.received = seq;
     }
 
-    /// Keeps the next message from causing a delivery receipt, unless an earlier one needs it.
+    /// Keeps the next messages, up to `seq`, from causing a receipt, unless an earlier one needs it.
     pub(super) fn withhold_receipt(&mut self, seq: Seq) {
         if self.waiting.back().is_none_or(|(_, newest)| *newest <= self.had.delivered) {
             self.had.delivered = seq;
@@ -168,7 +168,9 @@ impl Membership {
         }
         let read = seq.min(self.received);
         self.had = Watermarks { delivered: self.had.delivered.max(read), read };
-        Some(self.had)
+        // `withhold_receipt` can have moved the watermark beyond the messages that a device has.
+        let fetched = self.waiting.front().map_or(u64::MAX, |(_, next)| next.0.saturating_sub(1));
+        Some(Watermarks { delivered: self.had.delivered.min(Seq(fetched)).max(read), read })
     }
 
     /// Applies the group's receipt for the owner's messages. Returns the watermarks if they have

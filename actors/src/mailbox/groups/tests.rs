@@ -13,6 +13,7 @@ use crate::message::{Content, Extra};
 use crate::packet::Envelope;
 
 mod access;
+mod privacy;
 mod references;
 
 const AT: Now = Now {
@@ -134,7 +135,7 @@ impl Bench {
     fn read(&mut self, who: &str, seq: u64) {
         let mut effects = Vec::new();
         let mailbox = self.people.get_mut(&user(who)).unwrap();
-        mailbox.read(&Conversation::Group(id()), Seq(seq), &mut effects);
+        mailbox.read(&Conversation::Group(id()), Seq(seq), NEWEST, &mut effects);
         self.settle(effects);
     }
 

@@ -121,9 +121,14 @@ impl Bench {
             6 => {
                 let seq = Seq(u64::from(pick) % (self.club + 1));
                 let group = Conversation::Group(GroupId::parse("club").unwrap());
-                self.mailbox.read(&group, seq, &mut effects);
+                self.mailbox.read(&group, seq, crate::level::NEWEST, &mut effects);
                 let seq = Seq(u64::from(pick % 16));
-                self.mailbox.read(&Conversation::User(user(who)), seq, &mut effects);
+                self.mailbox.read(
+                    &Conversation::User(user(who)),
+                    seq,
+                    crate::level::NEWEST,
+                    &mut effects,
+                );
             }
             7 => {
                 let n = Number(self.log.len() as u64 * u64::from(pick) / 255);

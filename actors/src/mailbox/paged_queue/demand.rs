@@ -77,7 +77,8 @@ impl Mailbox {
                 cid: Some(cid),
                 ..
             } if *from == self.owner => self.runs_with_cid(cid),
-            EnvelopeKind::Receipt { by, delivered, read } => {
+            EnvelopeKind::Receipt { by, delivered, read }
+            | EnvelopeKind::RestrictedReceipt { by, delivered, read, .. } => {
                 let had = Watermarks { delivered: *delivered, read: *read };
                 let ranges =
                     self.group.iter().flat_map(|group| group.lookups_after_receipt(by, had));

@@ -184,7 +184,7 @@ impl World {
     fn read(&mut self, who: u8, seq: u64) {
         let name = SENDERS[usize::from(who)];
         let conv = Conversation::User(user(name));
-        self.both(|m, _, out| m.read(&conv, Seq(seq), out));
+        self.both(|m, _, out| m.read(&conv, Seq(seq), crate::level::NEWEST, out));
         for entry in &self.entries {
             if let EntryKind::Message { mid, from, seq: place, .. } = &entry.what
                 && from.as_str() == name

@@ -87,8 +87,8 @@ impl Bench {
         let value =
             |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
         let chunks: Vec<_> =
-            checkpoint::head_keys(&user("bob"), stored.chunks()).iter().map(value).collect();
-        let loader = Loader::new(user("bob"), &chunks).unwrap();
+            checkpoint::head_keys(&mailbox.owner, stored.chunks()).iter().map(value).collect();
+        let loader = Loader::new(mailbox.owner.clone(), &chunks).unwrap();
         let values: Vec<_> = loader.keys().iter().map(value).collect();
         (loader.finish(&values).unwrap().0, chunks)
     }
@@ -350,12 +350,14 @@ fn silent_messages_neither_make_nor_end_a_contact_from_level_3_on() {
 }
 
 /// Sends messages of these kinds from ann, and returns whether their acknowledgement causes a receipt.
-fn causes_receipt(last_seen: LastSeen, level: u8, is_group: bool, kinds: &[&str]) -> bool {
+fn causes_receipt(calls: &[Call], level: u8, is_group: bool, kinds: &[&str]) -> bool {
     let (mut bob, now) = (Mailbox::new(user("bob"), Epoch(1)), at_level(level));
     let (club, at, mut effects) = (GroupId::parse("club").unwrap(), now.wall, Vec::new());
     let phone = DeviceId::parse("phone").unwrap();
     bob.ensure_device(&phone, now).unwrap();
-    bob.change_settings(Call::LastSeen(last_seen), &mut effects).unwrap();
+    for call in calls {
+        bob.change_settings(call.clone(), &mut effects).unwrap();
+    }
     let news = News::Created { title: "Club".into(), users: vec![user("bob")] }.into();
     let created = EntryKind::Group { group: club.clone(), seq: Seq(1), at, by: user("ann"), news };
     bob.hear(&created, None, now, &mut effects);
@@ -375,14 +377,46 @@ fn causes_receipt(last_seen: LastSeen, level: u8, is_group: bool, kinds: &[&str]
 }
 
 #[test]
-fn only_silent_messages_to_a_hidden_user_get_no_receipt() {
+fn a_hidden_user_confirms_only_visible_messages_of_contacts() {
+    let stranger = [Call::LastSeen(LastSeen::Contacts)];
+    let contact = [Call::LastSeen(LastSeen::Nobody), Call::Accept(user("ann"))];
     for is_group in [false, true] {
-        assert!(!causes_receipt(LastSeen::Contacts, 3, is_group, &[".x", ".x"]));
-        assert!(causes_receipt(LastSeen::Contacts, 3, is_group, &["text", ".x"]));
-        assert!(causes_receipt(LastSeen::Contacts, 3, is_group, &[".x", "text"]));
-        assert!(causes_receipt(LastSeen::Contacts, 2, is_group, &[".x"]));
-        assert!(causes_receipt(LastSeen::Everyone, 3, is_group, &[".x"]));
+        assert!(!causes_receipt(&stranger, 3, is_group, &["text", ".x"]));
+        assert!(!causes_receipt(&contact, 3, is_group, &[".x", ".x"]));
+        assert!(causes_receipt(&contact, 3, is_group, &["text", ".x"]));
+        assert!(causes_receipt(&contact, 3, is_group, &[".x", "text"]));
+        assert!(causes_receipt(&stranger, 2, is_group, &[".x"]));
+        assert!(causes_receipt(&[], 3, is_group, &[".x"]));
     }
+}
+
+#[test]
+fn messages_from_before_a_block_get_no_receipts_from_level_3_on() {
+    for (level, receipts) in [(2, 2), (3, 0)] {
+        let (mut bob, now) = (Mailbox::new(user("bob"), Epoch(1)), at_level(level));
+        let (phone, mut effects) = (DeviceId::parse("phone").unwrap(), Vec::new());
+        bob.ensure_device(&phone, now).unwrap();
+        bob.append(letter(1, "text"), MessageId(1), now, &mut Vec::new()).unwrap();
+        for call in [Call::Accept(user("ann")), Call::Block(user("ann"))] {
+            bob.change_settings(call, &mut Vec::new()).unwrap();
+        }
+        bob.acknowledge(&phone, bob.log().head(), now, &mut effects);
+        bob.read(&Conversation::User(user("ann")), Seq(1), level, &mut effects);
+        assert_eq!(effects.len(), receipts);
+    }
+}
+
+#[test]
+fn a_group_stores_the_block_lists_of_its_members() {
+    let mut club = Mailbox::new(UserId::of_group(&GroupId::parse("club").unwrap()), Epoch(1));
+    let (by, now) = (user("bob"), at_level(3));
+    let create = crate::message::group::Call::Create { title: "Club".into(), members: Vec::new() };
+    club.apply_group_call(&by, &create, 1, now, &mut Vec::new()).unwrap();
+    let blocked = privacy::BlockList::new([&user("eve")]).unwrap();
+    let receipt = EnvelopeKind::RestrictedReceipt { by, delivered: Seq(1), read: Seq(1), blocked };
+    club.receive(receipt, now, &mut Vec::new());
+    let club = Bench::restored(club).0;
+    assert!(club.group().unwrap().blocks()[&user("bob")].contains(&user("eve")));
 }
 
 #[test]

@@ -415,6 +415,7 @@ impl ShardLeader {
             }
         }
         for (user, entries) in logged {
+            self.push.note_senders(replica.state(), &user, &entries, &self.group_messages, now);
             out.push(Output::Logged(user, entries));
         }
         for (from, upto) in received {
@@ -446,10 +447,11 @@ impl ShardLeader {
             out.push(Output::Taken(from, applied));
         } else if self.outbox_sender.admit(from, first, count, applied) {
             self.pending_cids.arrived(from, first, &envelopes);
-            if replica.state().level() < 2 && envelopes.iter().any(Envelope::needs_level_2) {
+            let level = envelopes.iter().map(Envelope::level).max().unwrap_or_default();
+            if replica.state().level() < level {
                 // The other shard has risen, so all nodes know the level. If this proposal is lost,
                 // so is the next one.
-                let _before_the_envelopes = replica.propose(Command::level(2), Origin::Shard);
+                let _before_the_envelopes = replica.propose(Command::level(level), Origin::Shard);
             }
             let command = Command::Receive { from, first, envelopes };
             if replica.propose(command, Origin::Shard).is_err() {

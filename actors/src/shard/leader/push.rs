@@ -145,6 +145,7 @@ pub(super) struct PushScheduler {
     forget_due: Duration,
     urgent: urgent::UrgentLimiter,
     waits: block_filter::Waits,
+    senders: block_filter::Senders,
 }
 
 impl PushScheduler {
@@ -184,6 +185,24 @@ impl PushScheduler {
             self.mark(user.clone(), Check { scope: None, span }, at);
         }
         wakes
+    }
+
+    /// Shows new entries to the block filter while they are in memory.
+    pub(super) fn note_senders(
+        &mut self,
+        state: &State,
+        user: &UserId,
+        entries: &[Entry],
+        cache: &GroupMessageCache,
+        now: Duration,
+    ) {
+        if self.after.is_some()
+            && let (Some(first), Some(last)) = (entries.first(), entries.last())
+            && let Some(mailbox) = state.mailbox(user)
+        {
+            let span = Span { after: Number(first.n.0 - 1), last: last.last() };
+            self.senders.note(user, mailbox, cache, span, now);
+        }
     }
 
     /// Sends the notifications that are due.
@@ -284,9 +303,11 @@ impl PushScheduler {
         now: Duration,
     ) -> Vec<Notice> {
         let mut notices = Vec::new();
+        self.senders.note(user, mailbox, cache, span, now);
         for device in cursors.devices(user, mailbox) {
             let acked = device.acked;
-            let mut found = block_filter::theirs(mailbox, cache, span.after.max(acked), span.last);
+            let open = Span { after: span.after.max(acked), ..span };
+            let mut found = self.senders.theirs(user, mailbox, cache, open);
             if let Some((of, only)) = &scope {
                 if *of != device.device {
                     continue;
@@ -348,8 +369,8 @@ impl PushScheduler {
             return None;
         }
         // The device may have acknowledged some of the messages.
-        let (first, _) =
-            *block_filter::theirs(mailbox, cache, device.acked, last.upto).get(conv)?;
+        let open = Span { after: device.acked, last: last.upto };
+        let (first, _) = *self.senders.theirs(user, mailbox, cache, open).get(conv)?;
         last.n = last.n.max(first);
         (last.at, last.count, last.reminders) = (now, last.count + 1, last.reminders + 1);
         self.note(key, last);
@@ -372,6 +393,8 @@ impl PushScheduler {
             self.forget_due = now + FORGOTTEN_AFTER / 20;
             self.last_notices.retain(|_, last| now < last.at + FORGOTTEN_AFTER);
             self.urgent.forget(now);
+            let kept_for = self.after.unwrap_or_default() + LONGEST_PAUSE * (REMINDERS_MAX + 2);
+            self.senders.forget(now.saturating_sub(kept_for));
             self.waits.forget(now.saturating_sub(FORGOTTEN_AFTER));
         }
     }

@@ -122,6 +122,7 @@ fn sender(envelope: &Envelope) -> UserId {
         EnvelopeKind::Sent { conv, .. } => conv.owner(),
         EnvelopeKind::Erased(message) => message.conv.owner(),
         EnvelopeKind::Receipt { by, .. }
+        | EnvelopeKind::RestrictedReceipt { by, .. }
         | EnvelopeKind::Expired { by, .. }
         | EnvelopeKind::Left { by } => by.clone(),
         EnvelopeKind::Spread { .. } => envelope.to.clone(),

@@ -107,6 +107,8 @@ impl Bench {
         for effect in effects {
             let Effect::Logged(entry) = effect else { continue };
             self.push.logged(&user("bob"), &entry, self.now);
+            let span = Span { after: Number(entry.n.0 - 1), last: entry.last() };
+            self.push.senders.note(&user("bob"), &self.mailbox, &self.cache, span, self.now);
         }
     }
 
@@ -204,6 +206,30 @@ fn a_blocked_member_of_a_group_causes_no_notification() {
 }
 
 #[test]
+fn a_block_holds_for_messages_that_have_left_the_memory() {
+    let losses: [fn(&mut Bench); 2] = [
+        |bench| bench.cache = GroupMessageCache::default(),
+        |bench| crate::mailbox::checkpoint::evict(&mut bench.mailbox, Number(9)),
+    ];
+    for lose in losses {
+        let mut bench = Bench::new(&["phone"]);
+        let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("bob")] });
+        let (group, by) = (club(), user("ann"));
+        bench.hear(&EntryKind::Group { group, seq: Seq(1), at: CREATED_AT, by, news });
+        bench.block("eve");
+        for (from, seq) in [("eve", 2), ("ann", 3), ("eve", 4)] {
+            bench.post(from, Seq(seq), true);
+            lose(&mut bench);
+            bench.pass(3 * AFTER);
+        }
+        bench.check(&[("phone", "g:club", 3), ("phone", "g:club", 3)]);
+        bench.block("ann");
+        bench.pass(LONGEST_PAUSE);
+        bench.check(&[]);
+    }
+}
+
+#[test]
 fn a_check_waits_briefly_for_the_senders_of_uncached_messages() {
     let mut bench = Bench::new(&["phone"]);
     let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("bob")] });
@@ -282,7 +308,12 @@ fn an_unread_conversation_is_reported_a_few_times() {
         bench.pass(AFTER * 2);
         assert_eq!(bench.notices.len(), 1);
         if reads {
-            bench.mailbox.read(&conv("cat"), crate::ids::Seq(9), &mut Vec::new());
+            bench.mailbox.read(
+                &conv("cat"),
+                crate::ids::Seq(9),
+                crate::level::NEWEST,
+                &mut Vec::new(),
+            );
         } else {
             bench.acknowledge("phone", 99);
         }
