@@ -1,6 +1,7 @@
 // Inbound messages: decrypts them, and checks which device has sent them.
 
 import { contentRows, storedContent } from "./content-copies.js";
+import { isSpare } from "./device-chain.js";
 import { taskRows } from "./earlier-messages/exchange.js";
 import { isInternal } from "./earlier-messages/rules.js";
 import { decrypt, joinGroup, readBody, refsOf } from "./mls.js";
@@ -89,6 +90,8 @@ export class Inbound {
       if (from === this.#device.user && !this.#device.isIn(sender)) return;
       // A removed device is accepted: its messages can arrive after its removal.
       if (device.id !== `${from}/${sender?.all.get(device.key)}`) return;
+      // The holder of a spare key must add a device, which the user sees.
+      if (isSpare(device.id.slice(from.length + 1))) return;
       const content = unpack(plain);
       if (senders) {
         changes.push(...groupRows(withGroup(rows, { stream, group, since: Math.min(at, now), seen: Date.now() }, now)));

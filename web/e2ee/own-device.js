@@ -1,7 +1,7 @@
 // Own device: its keys, its place in the device chain, and the approval of other devices.
 
 import { live } from "../client/live.js";
-import { createKeys, devicesOf, digitsOf, nextEntry, readEntry, sign } from "./device-chain.js";
+import { createKeys, devicesOf, digitsOf, isSpare, nextEntry, readEntry, sign } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
 import { SealError } from "./error.js";
@@ -188,7 +188,7 @@ export class OwnDevice {
   async #join() {
     const { user, device, keys } = this;
     const own = await this.#directory.devices(user, 0);
-    for (const entry of own?.chain.slice(own.served ?? own.chain.length) ?? []) await this.#append(entry);
+    for (const entry of own?.chain.slice(own.served ?? own.chain.length) ?? []) await this.append(entry);
     if (this.isIn(own)) {
       // The nodes accept no chain that follows one which they never had. Only a restore explains that.
       const isLost = own?.served === 0 && !(await this.#directory.served(user)).length;
@@ -232,7 +232,7 @@ export class OwnDevice {
     for (let attempt = 0; attempt < VISITOR_ATTEMPTS; attempt++) {
       const { entry, displaced } = await visitorEntry(user, own, device, keys);
       // The earliest visitor is signed out, or that device would take the place of the next one.
-      if ((await this.#append(entry)) && displaced && (await this.#listed()).has(displaced)) {
+      if ((await this.append(entry)) && displaced && (await this.listed()).has(displaced)) {
         await this.#directory.call("DELETE /v1/devices/{device}", { device: displaced });
       }
       own = await this.#directory.devices(user, 0);
@@ -250,7 +250,9 @@ export class OwnDevice {
     // The name of this device with another key counts, too: its keys may only be out of reach.
     const active = [...(own?.active.keys() ?? [])];
     if (!active.length) return "none";
-    const listed = await this.#listed();
+    // A new chain would end the spare keys, so only the user can decide on it.
+    if (active.some(isSpare)) return "some";
+    const listed = await this.listed();
     const isAlone = !active.some((device) => listed.has(device));
     // A device is in the list once it has connected: this one, too.
     this.#aloneSince = isAlone && listed.has(this.device) ? this.#aloneSince || Date.now() : 0;
@@ -259,15 +261,21 @@ export class OwnDevice {
   }
 
   /** Devices of the user that the cluster knows. @returns {Promise<Set<string>>} */
-  async #listed() {
+  async listed() {
     const { devices } = await withRetry(() => this.#directory.call("GET /v1/devices", {}));
     return new Set(devices.map(({ device }) => device));
   }
 
-  /** Adds an entry to the own chain. Returns false if another device was faster. @param {string} entry */
-  async #append(entry) {
+  /**
+   * Adds an entry to the own chain. Returns false if another device was faster.
+   *
+   * @param {string} entry @param {{ spare?: string, spares?: boolean }} [fields] Further fields of the request.
+   */
+  async append(entry, fields) {
+    // Older nodes do not know the field.
+    const spares = isSpare(readEntry(entry).device) || undefined;
     try {
-      await this.#directory.call("POST /v1/devices", { entry });
+      await this.#directory.call("POST /v1/devices", { entry, spares, ...fields });
       return true;
     } catch (error) {
       if (/** @type {Refusal} */ (error).code !== "conflict") throw error;
@@ -275,11 +283,16 @@ export class OwnDevice {
     }
   }
 
-  /** Begins a chain with this device. Returns false if another device was faster. @param {readonly string[]} before Chain that it replaces. */
-  async #begin(before) {
+  /**
+   * Begins a chain with this device. Returns false if another device was faster.
+   *
+   * @param {readonly string[]} before Chain that it replaces. @param {boolean} [endsSpares] Whether the user gives up its spare keys.
+   */
+  async #begin(before, endsSpares) {
     const { user, device, keys } = this;
-    return this.#append(
+    return this.append(
       await sign(await nextEntry(user, before, { add: device, key: keys.publicKey }, true), device, keys),
+      endsSpares ? { spares: true } : {},
     );
   }
 
@@ -297,7 +310,7 @@ export class OwnDevice {
     const entry = readEntry(body);
     const { user, verb, device, key } = entry;
     const isOwn = from === this.user && conv === `u:${from}` && user === from && verb === "add";
-    if (!isOwn || device === this.device) return;
+    if (!isOwn || device === this.device || isSpare(device)) return;
     const isOld = () => at < this.#directory.clock.now() - REQUEST_FOR;
     // The clock of this device may have been changed since the last reading.
     if (isOld()) await withRetry(() => this.supply.read());
@@ -347,7 +360,7 @@ export class OwnDevice {
         const entry = await sign(request.text, this.device, keys);
         // A wrong entry would spoil the whole chain.
         await devicesOf(user, [...own.chain, entry]);
-        await this.#append(entry);
+        await this.append(entry);
       } else if (own.active.has(device)) await this.remove(device);
       else
         await new Promise((resolve) => {
@@ -366,19 +379,19 @@ export class OwnDevice {
     for (let attempt = 0; attempt < 5; attempt++) {
       const own = await this.#directory.devices(this.user, 0);
       if (!own?.active.has(device)) return;
-      await this.#append(await sign(await nextEntry(this.user, own.chain, { remove: device }), this.device, this.keys));
+      await this.append(await sign(await nextEntry(this.user, own.chain, { remove: device }), this.device, this.keys));
     }
   }
 
   /** Removes devices that the user has removed from the cluster, or signed out. */
   async #removeUnlisted() {
     const own = await this.#directory.known(this.user);
-    const listed = await this.#listed();
+    const listed = await this.listed();
     const awaited = await awaitedDevices(this.#vault, listed, this.#directory.clock.now());
     const unlisted = [...(own?.active ?? [])]
       .filter(([device, key]) => !listed.has(device) && device !== this.device && !isShared(key))
       .map(([device]) => device)
-      .filter((device) => !awaited.includes(device));
+      .filter((device) => !awaited.includes(device) && !isSpare(device));
     // A new device can be in the chain before it is in the list, but not for an hour.
     for (const device of unlisted) if (this.#unlisted.has(device)) await this.remove(device);
     this.#unlisted = new Set(unlisted);
@@ -387,7 +400,8 @@ export class OwnDevice {
   /** Begins a new device chain with this device alone. */
   async beginAnew() {
     const served = await this.#directory.served(this.user);
-    if (!(await this.#begin(served)))
+    const hasSpares = served.some((entry) => entry.includes("\nadd .spare-"));
+    if (!(await this.#begin(served, hasSpares)))
       throw new SealError("seal_devices_changed", "another device has changed the list of devices. Try again");
     await this.lookAgain();
   }

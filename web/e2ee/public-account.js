@@ -3,7 +3,7 @@
 // The chain of such an account begins with the *shared device*. Everybody knows its private key, so each visitor can sign
 // in its name. All entries follow the usual rules: other clients need no exception, and other chains have none.
 
-import { nextEntry, sign } from "./device-chain.js";
+import { isSpare, nextEntry, sign } from "./device-chain.js";
 
 /** @import { Keys } from "./device-chain.js" */
 /** @import { Devices } from "./device-directory.js" */
@@ -15,7 +15,7 @@ const SHARED_KEYS = {
   privateKey: `MC4CAQAwBQYDK2VwBCIEI${"A".repeat(43)}`,
 };
 /** Limits of the nodes: active devices and entries of a chain. */
-const DEVICES_MAX = 8;
+export const DEVICES_MAX = 8;
 const ENTRIES_MAX = 256;
 
 /** Whether a key is the one of the shared device, which reads and writes no messages. @param {string | undefined} key */
@@ -24,8 +24,9 @@ export const isShared = (key) => key === SHARED_KEYS.publicKey;
 /** Whether a chain lets visitors add their devices. @param {Devices} [own] */
 export const admitsVisitors = (own) => isShared(own?.active.get(SHARED_DEVICE));
 
-/** Returns the number of active devices without the shared one. @param {Devices} [own] */
-export const countDevices = (own) => [...(own?.active.values() ?? [])].filter((key) => !isShared(key)).length;
+/** Returns the number of active devices without the shared one and without spare keys. @param {Devices} [own] */
+export const countDevices = (own) =>
+  [...(own?.active ?? [])].filter(([device, key]) => !isShared(key) && !isSpare(device)).length;
 
 /**
  * Returns the next entry on the way of a visitor's device into the chain, and the device that loses its place by it.

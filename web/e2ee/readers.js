@@ -1,5 +1,6 @@
 // Readers of a conversation: the devices for which messages are encrypted.
 
+import { isSpare } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
 import { SealError } from "./error.js";
 import { step } from "./event-loop-yield.js";
@@ -150,7 +151,7 @@ export class Readers {
           return void errors.push(error);
         }
         for (const [device, key] of chain?.active ?? [])
-          if (!isShared(key)) audience.devices.set(`${user}/${device}`, key);
+          if (!isShared(key) && !isSpare(device)) audience.devices.set(`${user}/${device}`, key);
         if (!chain?.active.size) without.push(user);
         if (chain?.isNew && user !== me) audience.newKeys.push(user);
         if (chain?.isHeld && user !== me) audience.held.push(user);

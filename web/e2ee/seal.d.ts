@@ -4,7 +4,7 @@
  * `openChat` needs the encryption before there is a chat. The README of the client has an example.
  */
 
-import type { Chat, Conv, Live, ReasonCode, Seal, Store } from "../client/rookery.js";
+import type { Chat, Conv, Live, Login, ReasonCode, Seal, Store } from "../client/rookery.js";
 
 /**
  * Starts the encryption for the signed-in user, also after a later login. Keys are kept in `store`. Default: a database
@@ -12,6 +12,42 @@ import type { Chat, Conv, Live, ReasonCode, Seal, Store } from "../client/rooker
  * its data only in memory has its keys there, too.
  */
 export function openSeal(chat: Chat, store?: Store, options?: SealOptions): Encryption;
+
+/** Returns a new recovery code: 28 characters in blocks of four. It works after `addSpare`. */
+export function createCode(): Promise<string>;
+/** Returns a login by a recovery code. Rejects a mistyped code without a request. Call `recover` after the sign-in. */
+export function codeLogin(url: string | readonly string[], user: string, code: string): Promise<Login>;
+/** Returns the `extensions` for `navigator.credentials`, with which a passkey derives its seed. */
+export function prfExtension(): AuthenticationExtensionsClientInputs;
+/** Returns that seed, if the passkey has one. Never send `credential.toJSON()` to a node: it contains the seed. */
+export function prfOf(credential: Credential | null): Uint8Array | undefined;
+
+/** Secret of a spare key. In a code, blanks, punctuation, letter case and look-alikes such as O and 0 do not matter. */
+export type Seed = { readonly code: string } | { readonly prf: Uint8Array };
+
+export interface SparesState {
+  /** Whether the cluster stores spare keys, this device is approved, and the user has fewer than four. */
+  readonly canAdd: boolean;
+  readonly list: readonly Spare[];
+  /** Uses and changes by other devices, oldest first. Show them until the user has agreed. */
+  readonly notices: readonly SpareNotice[];
+}
+
+export interface Spare {
+  readonly name: string;
+  /** `code` or `passkey`. Missing without a valid record: the key then approves a device, but opens no new backup. */
+  readonly kind?: string;
+  readonly addedAt?: number;
+}
+
+export interface SpareNotice {
+  /** `lost`: a new device chain has ended all spare keys. */
+  readonly event: "added" | "removed" | "used" | "lost";
+  /** Name of the spare key. */
+  readonly name?: string;
+  /** Device that has made the change, or for which the key was used. */
+  readonly device?: string;
+}
 
 export interface SealOptions {
   /**
@@ -34,7 +70,19 @@ export interface Encryption extends Seal {
    * Without it, the next look at the list of devices does the same, within two hours.
    */
   remove(device: string): Promise<void>;
-  /** Begins a new device chain with this device, after the loss of all others. All contacts see that the keys are new. */
+  /** Spare keys, which approve a device after the loss of all others. `remove` takes their names, too. */
+  readonly spares: Live<SparesState>;
+  /** Adds a spare key, and returns its name. No device stores the seed. */
+  addSpare(seed: Seed): Promise<string>;
+  /** Approves this device by a spare key, and starts to load the backup. The safety number stays. */
+  recover(seed: Seed): Promise<void>;
+  /** Loads the spare keys again. After a new password or `logoutOthers`, codes sign in again only after this, or in an hour. */
+  checkSpares(): Promise<void>;
+  dismissSpareNotices(): Promise<void>;
+  /**
+   * Begins a new device chain with this device, after the loss of all others. All contacts see that the keys are new.
+   * It ends the spare keys and the backup: ask the user first.
+   */
   beginAnew(): Promise<void>;
   /** State of a conversation. The same object each time. */
   state(conv: Conv): Live<ConversationState>;
@@ -79,11 +127,17 @@ export type SealReasonCode =
   | "seal_invitation_not_uploaded"
   | "seal_no_approval_request"
   | "seal_wrong_digits"
+  | "seal_code_length"
+  | "seal_code_mistyped"
+  | "seal_spare_unknown" // of another account, or of an earlier device chain
+  | "seal_spare_removed"
+  | "seal_spares_off"
+  | "seal_too_many_spares"
   | "seal_device_offline" // the device to approve
   | "seal_devices_changed";
 
 export interface DeviceState {
-  /** `waiting`: another device of the user must approve this one. */
+  /** `waiting`: another device of the user, or a spare key, must approve this one. */
   readonly state: "starting" | "active" | "waiting" | "failed";
   /**
    * The 24 digits to enter on the other device, in six blocks. Missing while `waiting`: another device has begun anew.

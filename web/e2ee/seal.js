@@ -2,7 +2,7 @@
 //
 // Each device has its own keys in `vault.js`. A user's devices sign a list of each other (`device-chain.js`): `own-device.js`
 // keeps this device in it, and `device-directory.js` checks the lists of other users. `link-proofs.js` compares two
-// lists by an invitation link.
+// lists by an invitation link. `recovery/` adds spare keys to the list, which approve a device after the loss of all others.
 //
 // `outbound.js` encrypts a message for the devices that `readers.js` names. Each direction of a conversation has its own MLS
 // group (`streams.js`, `mls.js`). Other readers mean a new group, whose invitations use `foreign-key-packages.js`.
@@ -17,10 +17,11 @@ import { live } from "../client/live.js";
 import { memoryStore } from "../client/memory-store.js";
 import { Marks } from "./clear-text-marks.js";
 import { forgetContent, forgetUnsent, newestMid } from "./content-copies.js";
-import { safetyNumber } from "./device-chain.js";
+import { isSpare, safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
 import { EncryptedConversations } from "./encrypted-conversations.js";
+import { SealError } from "./error.js";
 import { Expiry } from "./expiry.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
@@ -29,6 +30,7 @@ import { ANSWER, LinkProofs } from "./link-proofs.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
 import { Readers, withoutKeys } from "./readers.js";
+import { SPARE_HINT, Spares } from "./recovery/spares.js";
 import { Restores } from "./restores.js";
 import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
@@ -37,6 +39,10 @@ import { Vault } from "./vault.js";
 /** @import { Client } from "../client/chat.js" */
 /** @import { Live } from "../client/live.js" */
 /** @import * as seal from "./seal.js" */
+
+export { codeLogin } from "./recovery/code-login.js";
+export { prfExtension, prfOf } from "./recovery/prf.js";
+export { createCode } from "./recovery/spare-code.js";
 
 /** Age from which the keys of a conversation are loaded again when it is opened, in milliseconds. */
 const OPENED = 60_000;
@@ -81,6 +87,7 @@ class Session {
       (chain) => chain.user === user && !!this.device.keys && this.device.isIn(chain),
     );
     this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
+    this.spares = new Spares(this.device, this.vault, this.directory);
     this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
     this.invitations = new Invitations(chat, this.vault);
     this.outbound = new Outbound(
@@ -103,6 +110,7 @@ class Session {
 
   /** The chat has received all events. */
   connected() {
+    this.spares.connected();
     this.restores.follow().then(
       () => this.earlier.schedule(),
       (error) => {
@@ -124,6 +132,7 @@ class Session {
 class Encryption {
   device = live(/** @type {seal.DeviceState} */ ({ state: "starting" }));
   requests = live(/** @type {readonly { device: string }[]} */ ([]));
+  spares = live(/** @type {seal.SparesState} */ ({ canAdd: false, list: [], notices: [] }));
   earlier = live(/** @type {seal.EarlierState} */ ({ state: "none" }));
   #chat;
   #store;
@@ -194,6 +203,7 @@ class Encryption {
       this.#options,
     );
     session.device.state.subscribe(this.device.set);
+    session.spares.state.subscribe(this.spares.set);
     session.device.requests.subscribe(this.requests.set);
     session.earlier.state.subscribe(this.earlier.set);
     this.#last = session;
@@ -238,6 +248,10 @@ class Encryption {
     const { kind = "" } = message;
     const { conversations, device, earlier, marks, inbound, proofs } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
+    if (kind === SPARE_HINT) {
+      if (message.from === device.user) void (await this.#ready()).spares.check();
+      return;
+    }
     // A node, or somebody with the password, can write clear text in the name of the user.
     if (kind === DELETE && device.keys) return;
     if (!isEncrypted(message)) return marks.open(message);
@@ -255,7 +269,40 @@ class Encryption {
 
   /** @param {string} device */
   async remove(device) {
-    await (await this.#ready()).device.remove(device);
+    const session = await this.#ready();
+    await session.device.remove(device);
+    if (isSpare(device)) await session.spares.announce();
+  }
+
+  /** @param {seal.Seed} seed */
+  async addSpare(seed) {
+    return (await this.#withKeys()).spares.add(seed);
+  }
+
+  /** @param {seal.Seed} seed */
+  async recover(seed) {
+    const { device, spares } = await this.#withKeys();
+    const secret = await spares.secretOf(seed);
+    await spares.approveThisDevice(secret);
+    await device.lookAgain();
+    await spares.announce();
+  }
+
+  async checkSpares() {
+    await (await this.#ready()).spares.check();
+  }
+
+  async dismissSpareNotices() {
+    await (await this.#ready()).spares.dismissNotices();
+  }
+
+  /** Returns the session when its device knows its place in the chain. */
+  async #withKeys() {
+    const session = await this.#ready();
+    await session.device.ready();
+    const { reason, reasonCode } = session.device.state.peek();
+    if (reason) throw new SealError(reasonCode, reason);
+    return session;
   }
 
   async beginAnew() {
@@ -304,10 +351,11 @@ class Encryption {
   #changed() {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
-      const { device, earlier } = this.#session.peek() ?? {};
+      const { device, earlier, spares } = this.#session.peek() ?? {};
       device
         ?.show()
         .then(() => earlier?.show())
+        .then(() => spares?.show())
         .catch((error) => {
           if (!device.isOver) console.warn("rookery: cannot show the state of the encryption:", error);
         });
@@ -322,7 +370,8 @@ class Encryption {
     const [own, other] = await Promise.all([directory.devices(device.user), directory.devices(user, OPENED)]);
     if (!own || !other) return;
     const number = await safetyNumber([own, other].map(({ user: name, chain }) => ({ user: name, first: chain[0] })));
-    return { number, verified: !!other.compared, devices: [...other.active.keys()] };
+    const devices = [...other.active.keys()].filter((name) => !isSpare(name));
+    return { number, verified: !!other.compared, devices };
   }
 
   /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */

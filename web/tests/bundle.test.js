@@ -59,7 +59,7 @@ test("the encryption is one file at its documented address, with its licences", 
   const code = await read("chat/parts/seal.js");
   // This kind of address allows no relative import.
   const part = await import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`);
-  assert.deepEqual(Object.keys(part), ["openSeal"]);
+  assert.deepEqual(Object.keys(part), ["codeLogin", "createCode", "openSeal", "prfExtension", "prfOf"]);
   assert.match(code, /^ts-mls [\d.]+\n\nMIT License/m);
 });
 

@@ -1,6 +1,7 @@
 // Answer writer: sends messages to devices that cannot read them.
 
 import { DELETE, Deletions } from "../../client/deletion/rules.js";
+import { isSpare } from "../device-chain.js";
 import { readable } from "../chat-rows.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
 import { storeText } from "./answer-files.js";
@@ -57,7 +58,7 @@ export class AnswerWriter {
   async answer({ from, conv, device, body, at }) {
     const { user: me, device: own } = this.#device;
     const question = readQuestion(body);
-    const devices = [...((await this.#directory.known(me))?.active.keys() ?? [])];
+    const devices = [...((await this.#directory.known(me))?.active.keys() ?? [])].filter((name) => !isSpare(name));
     const due = at + turnOf(devices, own, from === me ? device : undefined);
     if (due > Date.now()) return due;
     if (question.all) return from === me ? this.#answerAll(device, at) : undefined;
