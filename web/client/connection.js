@@ -11,6 +11,8 @@ import { signIn, withLabel } from "./sign-in.js";
 
 /** Time after which an attempt to open a socket has failed, in milliseconds. */
 const DIAL_TIMEOUT = 10_000;
+/** Value of `readyState`. */
+const CLOSING = 2;
 /** Age from which a token of the cluster is renewed, in seconds. The user can then stay away for nearly its whole life. */
 const RENEW_AFTER = 86_400;
 
@@ -221,7 +223,8 @@ export class Wire {
     else if (effect.do === "write") {
       const { frame } = effect;
       this.#options.trace?.("out", frame.op === "auth" ? { ...frame, d: "…" } : frame);
-      this.#socket.send(JSON.stringify(frame));
+      // A closing socket would log an error. Its event `close` follows, and the rules then repeat the frame.
+      if (this.#socket.readyState !== CLOSING) this.#socket.send(JSON.stringify(frame));
     } else if (effect.do === "reply") this.#answers.settle(effect.ticket, effect);
     else if (effect.do === "answer") this.#answers.settle(effect.cid, effect);
     else if (effect.do === "hangUp") {
