@@ -119,6 +119,13 @@ groups:
         annotations:
           summary: "{{ $value }} files have no copy on any node"
 
+      - alert: UserBackupsNotRenewed
+        expr: max(rookery_user_backups_not_renewed) > 0
+        for: 1d
+        labels: {severity: ticket}
+        annotations:
+          summary: "the files in the backups of {{ $value }} users will expire"
+
       - alert: DrainForgotten
         expr: rookery_draining > 0
         for: 2h

@@ -9,6 +9,7 @@
 mod acme;
 mod admin;
 mod auth;
+mod backup;
 mod check;
 mod dev;
 mod http;
@@ -41,6 +42,7 @@ use paths::Bases;
 pub use acme::Acme;
 pub use admin::Admin;
 pub use auth::{Auth, Inviters, Issuer};
+pub use backup::Backup;
 pub use check::is_log_filter;
 pub(crate) use check::{is_name, not_a_name};
 pub(crate) use http::origin_of;
@@ -93,6 +95,9 @@ pub struct Config {
     /// Files of messages: limits, copies and caches.
     #[serde(default)]
     pub media: Media,
+    /// Encrypted backups of users.
+    #[serde(default)]
+    pub backup: Backup,
     /// Certificate for the connections of clients; `None` if they are not encrypted here.
     pub tls: Option<Tls>,
     /// Authority that issues the certificates, instead of `tls`.

@@ -75,6 +75,7 @@
 //! The head of a shard has registers (`register.rs`).
 //! Mailboxes store reports to the operator (`mailbox/reports/mod.rs`).
 //! Mailboxes store attachments instead of signs of life (`mailbox/devices/last_seen.rs`).
+//! Key directories store spare keys and backups (`mailbox/key_directory/recovery/mod.rs`).
 //! Checkpoints store when each mailbox is due (`shard/state/schedule.rs`).
 //!
 //! # Adding a level

@@ -13,6 +13,7 @@ mod limit;
 pub mod moderation;
 pub mod people;
 pub mod privacy;
+pub mod recovery;
 mod refusal;
 pub mod sign_in;
 pub mod uploaders;

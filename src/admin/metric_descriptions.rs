@@ -77,7 +77,11 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_sockets_crashed_total", "The same as rookery_sessions_crashed_total."),
     ("rookery_sockets_opened_total", "Opened client sockets."),
     ("rookery_sockets_refused_total", "Client sockets refused because of a limit."),
+    ("rookery_spare_key_logins_total", "Logins with a spare key."),
     ("rookery_state_bytes", "Approximate memory of the mailboxes."),
+    ("rookery_user_backup_renewals_total", "Renewals of the files in users' backups, by result."),
+    ("rookery_user_backup_writes_total", "Stored heads of users' backups."),
+    ("rookery_user_backups_not_renewed", "Backups of users whose renewal failed in the last pass."),
     ("rookery_web_push_total", "Notifications passed to the push services of browsers."),
     ("rookery_web_push_waiting", "Notifications that wait for the push services of browsers."),
 ];

@@ -1,7 +1,8 @@
 //! Claims: content of the tokens that the cluster signs, with the login from which a token comes.
 
-use actors::ids::{DeviceId, Timestamp, UserId};
+use actors::ids::{Timestamp, UserId};
 use actors::message::access::{Grant, LoginId};
+use actors::message::recovery::ordinary_device;
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
@@ -86,7 +87,7 @@ impl Claims {
             Some(sid) => LoginId(u64::from_str_radix(&sid, 16).ok()?),
             None => login_of(token),
         };
-        let device = self.device.map(|device| DeviceId::parse(&device)).transpose().ok()?;
+        let device = self.device.map(|device| ordinary_device(&device)).transpose().ok()?;
         let since = Timestamp(self.auth_time.unwrap_or(self.iat).saturating_mul(1_000));
         Some(Grant { login, revocations: self.revocations, since, device, label: self.label })
     }

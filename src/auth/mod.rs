@@ -27,6 +27,7 @@ mod passwords;
 mod provider;
 mod rate_limiter;
 mod readable_names;
+pub(crate) mod recovery;
 mod refusals;
 #[cfg(test)]
 mod tests;

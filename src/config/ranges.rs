@@ -52,6 +52,7 @@ pub(super) const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("link.probe_ms", 10..=10_000),
     ("link.suspect_ms", 20..=60_000),
     ("http.idle_timeout_s", 1..=86_400),
+    ("backup.mib_per_user", 1..=1_048_576),
     ("media.size_max_mib", 1..=1_048_576),
     ("media.copies", 1..=7),
     ("media.user_mib_per_day", 1..=1_073_741_824),

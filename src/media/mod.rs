@@ -37,6 +37,7 @@
 //!    `rookery status`, and `api::losses` lists the files without any copy.
 //! 7. **Deletion.** A file expires one day after the longest life of a message (`retention`). A
 //!    client that forwards the file moves this date, and the latest date of all copies counts.
+//!    `user_backups` moves the date for as long as a user's backup lists the file.
 //!    Files and messages expire by the same clock (`Media::set_expiry_clock`). With
 //!    `api::takedown`, an operator deletes a file at once, and blocks its id. `ownership` deletes
 //!    the files of a deleted account.
@@ -70,6 +71,7 @@ mod ownership;
 mod policy;
 mod replication;
 mod server;
+mod user_backups;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -139,6 +141,7 @@ pub struct Media {
     repair: Arc<RepairCounts>,
     counter: CensusRunner,
     expiry_clock: Arc<AtomicU64>,
+    faults: TestFaults,
     rest: Arc<Rest>,
 }
 
@@ -177,6 +180,8 @@ pub struct TestFaults {
     pub fault: Option<Fault>,
     /// Time between two repairs, and time without an answer after which a node counts as lost.
     pub repair: Option<(Duration, Duration)>,
+    /// Whether files expire by the cluster clock, which a test can advance.
+    pub expires_by_clock: bool,
 }
 
 /// Returns the calls of operators. They check no token, and record nothing: the caller adds both.
@@ -241,6 +246,7 @@ impl Media {
             repair: repair.counts(),
             counter: CensusRunner::new(census, repair.trigger()),
             expiry_clock,
+            faults,
             key,
             clock,
             rest,
@@ -287,6 +293,7 @@ impl Media {
     /// Sets the time that decides about deletions. Messages follow the same clock, so no file is
     /// deleted before the messages that refer to it.
     pub fn set_expiry_clock(&self, now: Timestamp) {
+        let now = if self.faults.expires_by_clock { (self.clock)() } else { now };
         self.expiry_clock.store(now.0, Ordering::Relaxed);
     }
 

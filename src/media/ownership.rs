@@ -78,7 +78,7 @@ impl Media {
     }
 
     /// Returns the description of a file from all stores, and whether enough of them have answered.
-    async fn survey(&self, id: &FileId) -> (Option<Stored>, bool) {
+    pub(super) async fn survey(&self, id: &FileId) -> (Option<Stored>, bool) {
         self.refresh().await;
         let mut stores = self.others(id.prefix());
         stores.extend(self.bucket().into_iter().chain([self.here()]));

@@ -13,7 +13,8 @@ use tokio::sync::watch;
 
 use super::replication::peer_client::BUFFER;
 use super::replication::peer_server;
-use super::{Media, RemoteNodes};
+use super::{Media, RemoteNodes, user_backups};
+use crate::config;
 use crate::http::{self, FileService, ListenerStage, ServerSettings};
 use crate::rest::{Code, Problem};
 
@@ -107,6 +108,17 @@ impl Server {
         runtime.spawn(Arc::clone(media).clean_bucket());
         runtime.spawn(Arc::clone(media).count_regularly());
         runtime.spawn(repair.run());
+    }
+
+    /// Checks and keeps the files in the backups of users.
+    pub fn keep_backups(
+        &self,
+        media: &Arc<Media>,
+        router: actors::router::Router,
+        settings: config::Backup,
+    ) {
+        let Some(runtime) = &self.runtime else { return };
+        user_backups::start(media, runtime.handle(), router, settings);
     }
 
     /// Accepts no more connections. Requests in progress have a few seconds to end.

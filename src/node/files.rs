@@ -76,6 +76,7 @@ impl Files {
         };
         let server = Server::start().map_err(other)?;
         server.serve(&media, repair, listener, clients);
+        server.keep_backups(&media, router.clone(), config.backup);
         Ok(Self { running: Some((server, media)), information: Some(information) })
     }
 

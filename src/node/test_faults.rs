@@ -25,6 +25,8 @@ const FILES_FAULT: &str = "ROOKERY_FILES_FAULT";
 /// Variable for tests of lost nodes: time between two repairs of the stored files, in milliseconds. A
 /// node counts as lost after five times this time.
 const FILES_REPAIR: &str = "ROOKERY_FILES_REPAIR_MS";
+/// Variable of debug builds: with it, files expire as soon as a test advances the wall clock.
+const FILES_BY_CLOCK: &str = "ROOKERY_FILES_EXPIRE_BY_CLOCK";
 
 /// Variable for tests of invitations: step of a registration after which the process ends.
 const REGISTRATION_FAULT: &str = "ROOKERY_REGISTRATION_FAULT";
@@ -43,7 +45,8 @@ pub(super) fn files() -> TestFaults {
     let text = |name| std::env::var(name).ok();
     let fault = text(FILES_FAULT).and_then(|step| step.parse().ok()).map(Fault::Abort);
     let pause = text(FILES_REPAIR).and_then(|time| time.parse().ok()).map(Duration::from_millis);
-    TestFaults { fault, repair: pause.map(|pause| (pause, pause * 5)) }
+    let expires_by_clock = cfg!(debug_assertions) && text(FILES_BY_CLOCK).is_some();
+    TestFaults { fault, expires_by_clock, repair: pause.map(|pause| (pause, pause * 5)) }
 }
 
 /// Crashes actors at each SIGUSR1, if enabled.

@@ -23,6 +23,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Caller, TimedBackend};
 use super::departure::files::delete_picture;
+use super::keys::recovery::{self, BackupSummary, SpareKey};
 use super::moderation::{ReportDetails, reports};
 use super::passkeys::PasskeySummary;
 use super::problem::{Code, Problem};
@@ -129,6 +130,10 @@ pub(super) enum Line<'a> {
     Invitation(InvitationSummary),
     /// Open report that the user has sent to the operator.
     Report(ReportDetails),
+    /// Spare key of the user.
+    SpareKey(SpareKey),
+    /// Head of the user's encrypted backup.
+    Backup(BackupSummary),
     /// Group that the user is a member of.
     Group {
         /// Id of the group.
@@ -271,9 +276,10 @@ enum Stage {
 /// Downloads the caller's account data and messages.
 ///
 /// The answer has one JSON object per line, each an `ExportLine`: account, devices, profile,
-/// settings, directory entry, blocked users, contacts, passkeys, invitations, reports, groups and
-/// messages, in this order. Each user can run one export at a time on a node; another is refused
-/// with 429 `rate_limited`. If the connection breaks, start again from the beginning.
+/// settings, directory entry, blocked users, contacts, passkeys, invitations, reports, spare keys,
+/// backup, groups and messages, in this order. Each user can run one export at a time on a node;
+/// another is refused with 429 `rate_limited`. If the connection breaks, start again from the
+/// beginning.
 #[utoipa::path(
     get,
     path = "/v1/export",
@@ -386,6 +392,9 @@ async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
     for report in reports::of_user(rest, user).await? {
         part.extend(line(&Line::Report(report)));
     }
+    let (spares, backup) = recovery::of_user(rest, user).await?;
+    let rows = spares.into_iter().map(Line::SpareKey).chain(backup.map(Line::Backup));
+    part.extend(rows.flat_map(|row| line(&row)));
     Ok(part)
 }
 

@@ -30,6 +30,8 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::POST, "/v1/invitations", "invite"),
     (Method::DELETE, "/v1/invitations/{id}", "revoke_invitation"),
     (Method::POST, "/v1/invitations/accept", "accept_invitation"),
+    (Method::POST, "/v1/recover", "recover"),
+    (Method::DELETE, "/v1/backup", "delete_backup"),
     (Method::POST, "/v1/reset", "reset"),
     (Method::POST, "/v1/reports", "report"),
     (Method::GET, "/admin/reports", "list_reports"),

@@ -77,6 +77,7 @@ impl Documents {
         (name = "accounts", description = "Registration, login, access tokens, data export and account deletion."),
         (name = "invitations", description = "Links that create an account, and links that replace a forgotten password."),
         (name = "passkeys", description = "Login without a password (WebAuthn)."),
+        (name = "recovery", description = "Spare keys and encrypted backups, for users who lose all their devices."),
         (name = "messages", description = "Sending messages, and reading conversations and stored messages."),
         (name = "files", description = "Photos, videos and other files. Except for `GET /v1/media`, these calls are sent to the address that this call returns."),
         (name = "groups", description = "Groups, their members, roles and messages."),

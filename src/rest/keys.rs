@@ -3,12 +3,14 @@
 //! The node stores them and gives them out. Clients verify everything that they get.
 
 mod chain_check;
+pub(super) mod recovery;
 
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
 use actors::message::keys::{Call, PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
+use actors::message::recovery::{is_spare, ordinary_device};
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::body::Body;
@@ -22,10 +24,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
-use super::authentication::{Authenticated, Caller};
+use super::authentication::Caller;
 use super::problem::{Code, Problem};
 use super::{Rest, input};
 use crate::protocol::schemas::{Device, User};
+use recovery::spares;
 
 /// Device chain of a user.
 #[derive(Serialize, ToSchema)]
@@ -42,6 +45,14 @@ struct AppendToChainRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = String, max_length = 1024)]
     entry: Option<&'a RawValue>,
+    /// Record of the spare key that the entry adds. Both are stored in one step.
+    #[serde(borrow)]
+    #[schema(value_type = Option<String>, max_length = 1024)]
+    spare: Option<&'a RawValue>,
+    /// `true` confirms that the entry may remove a spare key, or replace a chain that has one.
+    #[serde(borrow)]
+    #[schema(value_type = Option<bool>)]
+    spares: Option<&'a RawValue>,
 }
 
 /// Key packages of a device (MLS, RFC 9420).
@@ -136,7 +147,8 @@ pub(super) async fn chain(
 ///
 /// The entry adds or removes a device. Fails with 409 `conflict` if another device has changed the
 /// chain: load it, and create the entry again. Fails with 400 `bad_request` if a signature is
-/// missing or wrong.
+/// missing or wrong. Without `spares: true`, an entry that ends a spare key is refused with the
+/// reason `spares`.
 #[utoipa::path(
     post,
     path = "/v1/devices",
@@ -150,17 +162,32 @@ pub(super) async fn chain(
 )]
 pub(super) async fn append(
     State(rest): State<Arc<Rest>>,
-    Authenticated(user): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
+    let caller = rest.caller(request.headers()).await?;
     let (bytes, _permit) = rest.body(request).await?;
-    let entry = input::text("entry", input::object::<AppendToChainRequest<'_>>(&bytes)?.entry)?;
-    rest.rate_limits.chain_entry(&user)?;
-    match chain_check::check(&user, &entries_of(&rest, &user).await?, &entry) {
-        Ok(()) => change(&rest, &user, Call::Append(entry.into())).await,
-        Err(chain_check::Refused::Moved) => Err(Refusal::ChainMoved.into()),
-        Err(chain_check::Refused::Invalid(must)) => Err(Problem::field("entry", must)),
+    let form: AppendToChainRequest<'_> = input::object(&bytes)?;
+    let (user, text) = (&caller.user, input::text("entry", form.entry)?);
+    let record = input::optional_text("spare", form.spare)?;
+    let may_end_spares = input::optional_flag("spares", form.spares)?.unwrap_or_default();
+    rest.rate_limits.chain_entry(user)?;
+    let chain = entries_of(&rest, user).await?;
+    let entry = chain_check::check(user, &chain, &text).map_err(|refused| match refused {
+        chain_check::Refused::Moved => Refusal::ChainMoved.into(),
+        chain_check::Refused::Invalid(must) => Problem::field("entry", must),
+    })?;
+    if !may_end_spares {
+        spares::protect(&chain, &entry)?;
     }
+    if entry.adds && is_spare(entry.device.as_str()) {
+        spares::save(&rest, &caller, chain, Some(text.as_str().into()), entry.device, record)
+            .await?;
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    if record.is_some() {
+        return Err(Problem::field("spare", "needs an entry that adds a spare key"));
+    }
+    change(&rest, user, Call::Append(text.as_str().into())).await
 }
 
 /// Replaces the key packages of one of the caller's devices.
@@ -186,7 +213,7 @@ pub(super) async fn replace(
     request: Request<Body>,
 ) -> Result<Response, Problem> {
     let caller = rest.caller(request.headers()).await?;
-    let device = input::name("device", DeviceId::parse(&device))?;
+    let device = input::name("device", ordinary_device(&device))?;
     if caller.grant.device.as_ref().is_some_and(|own| *own != device) {
         let detail = "the token belongs to another device; each device uploads its own keys";
         return Err(Problem::new(Code::Forbidden, detail).of("device"));

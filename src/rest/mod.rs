@@ -101,6 +101,7 @@ pub(crate) use departure::files::FileStorage;
 pub(crate) use documents::openapi_with;
 pub(crate) use health::routes as health_routes;
 pub(crate) use input::bearer;
+pub(crate) use keys::recovery::{BACKUP_LINES_MAX, BackupFiles, CheckedFiles};
 pub(crate) use operators::routes as operator_routes;
 pub(crate) use request_shares::within_shares;
 
@@ -226,6 +227,7 @@ pub struct Rest {
     /// Media service of this node, if it runs.
     file_storage: OnceLock<Weak<dyn FileStorage>>,
     links: GroupLinks,
+    recovery: keys::recovery::Recovery,
     turn: Option<turn::Turn>,
 }
 
@@ -265,6 +267,7 @@ impl Rest {
             copies: account_data::Copies::default(),
             file_storage: OnceLock::new(),
             links: GroupLinks::new(config.http.group_link_url.as_deref()),
+            recovery: keys::recovery::Recovery::new(config),
             turn: turn::Turn::new(config, None),
         }
     }
@@ -394,6 +397,7 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(keys::chain))
         .routes(routes!(keys::replace, keys::left))
         .routes(routes!(keys::take))
+        .merge(keys::recovery::calls())
         .routes(routes!(turn::get))
 }
 

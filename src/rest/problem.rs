@@ -50,14 +50,26 @@ pub struct Problem {
     challenge: Option<&'static str>,
 }
 
-/// Reason for which a link or a passkey was refused. The answer carries it as an extension, too.
+/// Reason that is more precise than the code. The answer carries it as an extension, too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Reason(pub(super) &'static str);
 
+impl Reason {
+    /// Returns whether the request may have tried to guess a secret.
+    pub(super) fn is_guess(&self) -> bool {
+        !matches!(self.0, "spares" | "sign_in" | "disabled" | "missing")
+    }
+}
+
 impl Problem {
     /// Returns the error code.
-    pub(super) const fn code(&self) -> Code {
+    pub(crate) const fn code(&self) -> Code {
         self.code
+    }
+
+    /// Returns cause and remedy.
+    pub(crate) fn detail(&self) -> &str {
+        &self.detail
     }
 
     /// Creates a problem with the usual status of its code.
@@ -93,8 +105,8 @@ impl Problem {
         Self { field: Some(field), ..self }
     }
 
-    /// Adds the reason for which a link or a passkey was refused.
-    pub(super) fn because(self, reason: &'static str) -> Self {
+    /// Adds a reason that is more precise than the code.
+    pub(crate) fn because(self, reason: &'static str) -> Self {
         Self { reason: Some(Reason(reason)), ..self }
     }
 
@@ -146,7 +158,8 @@ pub(super) struct Body<'a> {
     #[schema(nullable = false)]
     field: Option<&'static str>,
     /// Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or
-    /// `invalid`. Missing in other errors.
+    /// `invalid`. Spare keys and backups also have `spares`, `sign_in`, `disabled` and `missing`.
+    /// Missing in other errors.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     reason: Option<&'static str>,

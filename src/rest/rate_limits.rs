@@ -44,6 +44,8 @@ const KEYS_EVERY: Duration = Duration::from_millis(100);
 const KEY_UPLOADS_AT_ONCE: u32 = 60;
 /// Chain entries that a user can append at once: a whole chain, after a restore.
 const CHAIN_ENTRIES_AT_ONCE: u32 = 300;
+/// Burst of backup writes of a user.
+const BACKUPS_AT_ONCE: u32 = 120;
 /// Time between two further uploads of key packages, and between two further chain entries.
 const KEY_CHANGES_EVERY: Duration = Duration::from_secs(1);
 
@@ -99,6 +101,8 @@ pub(super) struct RateLimits {
     keys: RateLimiter,
     key_uploads: RateLimiter,
     chain_entries: RateLimiter,
+    /// Writes of a backup and reads of its replaced heads, by user.
+    backups: RateLimiter,
     requests: RateLimiter,
     requests_of_address: RateLimiter,
 }
@@ -184,6 +188,7 @@ impl RateLimits {
             keys: RateLimiter::new(KEYS_EVERY, KEYS_AT_ONCE),
             key_uploads: RateLimiter::new(KEY_CHANGES_EVERY, KEY_UPLOADS_AT_ONCE),
             chain_entries: RateLimiter::new(KEY_CHANGES_EVERY, CHAIN_ENTRIES_AT_ONCE),
+            backups: RateLimiter::new(KEY_CHANGES_EVERY, BACKUPS_AT_ONCE),
             requests: per_second(limits.http_requests_per_second),
             requests_of_address: per_second(limits.http_requests_per_address_per_second),
         }
@@ -344,6 +349,12 @@ impl RateLimits {
             .map_err(|wait| slowed(wait).limit("chain_entries"))
     }
 
+    /// Counts a write of a backup, or a read of its replaced heads.
+    pub(super) fn backup(&self, user: &UserId) -> Result<(), Problem> {
+        let slowed = |wait| limited("too many requests about the backup; try again later", wait);
+        self.backups.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("backup_rate"))
+    }
+
     /// Counts a message that a user sends.
     pub(super) fn message(&self, user: &UserId) -> Result<(), Problem> {
         let slowed =
@@ -407,7 +418,7 @@ pub(super) async fn slow_guesses(
         return problem.into_response();
     }
     let response = next.run(request).await;
-    if response.extensions().get::<Reason>().is_some()
+    if response.extensions().get::<Reason>().is_some_and(Reason::is_guess)
         && let Err(problem) = limits.refusal(from)
     {
         return problem.into_response();

@@ -25,6 +25,8 @@ pub(super) struct SignInOptions {
     /// Settings of passkeys, or `null` if they are disabled.
     #[schema(required = true)]
     passkeys: Option<PasskeyOptions>,
+    /// Whether users can log in with a spare key.
+    recover: bool,
     /// People who can create invitations: only `operators`, or also `users`.
     invite: &'static str,
     /// Whether users can search the directory of people.
@@ -62,6 +64,7 @@ pub(super) async fn options(State(rest): State<Arc<Rest>>) -> Json<SignInOptions
     Json(SignInOptions {
         registration: rest.open_registration,
         password: rest.login,
+        recover: rest.recovery.has_login(),
         directory: rest.directory,
         sso: SignOn::of(&rest.tokens).ok().map(|it| SsoOptions { label: it.label().to_owned() }),
         passkeys: domain.map(|domain| PasskeyOptions { domain }),

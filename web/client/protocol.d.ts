@@ -756,6 +756,38 @@ export type AddPasskeyRequest = {
 export type AppendToChainRequest = {
   /** Signed text of at most 1 KiB. The page about encryption describes the form. */
   entry: string;
+  /** Record of the spare key that the entry adds. Both are stored in one step. */
+  spare?: string | null;
+  /** `true` confirms that the entry may remove a spare key, or replace a chain that has one. */
+  spares?: boolean | null;
+};
+
+/** Backup of the caller, and its limits. */
+export type BackupResponse = {
+  /** Size of the listed files, in bytes. */
+  bytes: number;
+  /** Maximum size of the listed files, in bytes. */
+  bytes_max: number;
+  /** Whether the cluster accepts new heads. */
+  enabled: boolean;
+  /** Maximum number of lines in all lists of a head. */
+  files_max: number;
+  /** Signed text of the newest head, or `null`. */
+  head: string | null;
+  /** Number of the newest head, also after its deletion. 0 before the first head. */
+  n: number;
+  /** Time at which the head was stored, in milliseconds since the Unix epoch, or `null`. */
+  stored_at: number | null;
+};
+
+/** Newest head of a user's encrypted backup. */
+export type BackupSummary = {
+  /** Size of the listed files, in bytes. */
+  bytes: number;
+  /** Signed text of the head. */
+  head: string;
+  /** Time at which the head was stored, in milliseconds since the Unix epoch. */
+  stored_at: number;
 };
 
 /** Purpose of a challenge. */
@@ -932,6 +964,32 @@ export type DirectorySettingResponse = {
   listed: boolean;
 };
 
+/** Heads and device chains that were replaced within 30 days. */
+export type EarlierBackups = {
+  /** Replaced chains that had a spare key, newest first. */
+  chains: EarlierChain[];
+  /** Replaced heads, newest first. */
+  heads: EarlierHead[];
+};
+
+/** Replaced device chain. */
+export type EarlierChain = {
+  /** Entries, oldest first. */
+  entries: string[];
+  /** Time of the replacement, in milliseconds since the Unix epoch. */
+  replaced_at: number;
+};
+
+/** Replaced head of a backup. */
+export type EarlierHead = {
+  /** Signed text of the head. */
+  head: string;
+  /** Time of the replacement, in milliseconds since the Unix epoch. */
+  replaced_at: number;
+  /** Time at which the head was stored, in milliseconds since the Unix epoch. */
+  stored_at: number;
+};
+
 /** Line of an account export. The field `type` names the variant. */
 export type ExportLine = {
   type: "account";
@@ -983,6 +1041,10 @@ export type ExportLine = {
   type: "invitation";
 } | ReportDetails & {
   type: "report";
+} | SpareKey & {
+  type: "spare_key";
+} | BackupSummary & {
+  type: "backup";
 } | {
   /** Id of the group. */
   group: GroupId;
@@ -1271,7 +1333,7 @@ export type Problem = {
   field?: string;
   /** Name of the limit that was reached, such as `stored_bytes`. Missing in other errors. */
   limit?: string;
-  /** Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or `invalid`. Missing in other errors. */
+  /** Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or `invalid`. Spare keys and backups also have `spares`, `sign_in`, `disabled` and `missing`. Missing in other errors. */
   reason?: string;
   /** Id of the request in the server's log, the same as in the header `X-Request-Id`. */
   request_id?: string;
@@ -1297,6 +1359,28 @@ export type HttpProfileResponse = {
   name?: string;
   /** Name of the user. */
   user: UserId;
+};
+
+/** Login with a spare key. */
+export type RecoverRequest = {
+  /** Text from `POST /v1/recover/challenge`. */
+  challenge: string;
+  /** Name of the only device that may use the token. */
+  device: DeviceId;
+  /** Name of the device for people. */
+  label?: DeviceLabel;
+  /** Ed25519 signature of the spare key, in Base64. */
+  signature: string;
+  /** Name of the user. */
+  user: UserId;
+};
+
+/** Challenge for a spare key. */
+export type RecoveryChallenge = {
+  /** Opaque text to sign. */
+  challenge: string;
+  /** Time for which the challenge is valid, in milliseconds. */
+  timeout_ms: number;
 };
 
 /** User name and password or passkey of a new account. */
@@ -1435,6 +1519,8 @@ export type SignInOptions = {
   passkeys: PasskeyOptions | null;
   /** Whether users can log in with a password. */
   password: boolean;
+  /** Whether users can log in with a spare key. */
+  recover: boolean;
   /** Whether everyone can create an account, without an invitation. */
   registration: boolean;
   /** Settings of single sign-on, or `null` if it is disabled. */
@@ -1447,6 +1533,30 @@ export type SignedLink = {
   until_ms: number;
   /** Address of the file. */
   url: string;
+};
+
+/** Spare key: a sleeping device that can approve a new one, and open the backup. */
+export type SpareKey = {
+  /** Time at which the record was first stored, in milliseconds since the Unix epoch. */
+  added_at: number;
+  /** Name in the device chain. */
+  name: string;
+  /** Signed text with the public key for the backup. Verify it against the device chain. */
+  record: string;
+  /** `false` if all logins of the user were ended since the record was last stored. */
+  signs_in: boolean;
+  /** Time of the last login with the key, in milliseconds since the Unix epoch, or `null`. */
+  used_at: number | null;
+  /** Device of the last login with the key, or `null`. */
+  used_by: string | null;
+};
+
+/** Spare keys of the caller. */
+export type SpareKeyList = {
+  /** Whether the cluster can store spare keys. `false` until an upgrade is complete. */
+  enabled: boolean;
+  /** Active spare keys that have a record. */
+  spares: SpareKey[];
 };
 
 /** Answer of the identity provider. */
@@ -1497,6 +1607,12 @@ export type SsoTokenRequest = {
   label?: DeviceLabel | null;
   /** Secret from the answer of `POST /v1/sso/code`. */
   ticket: string;
+};
+
+/** Record of a spare key. */
+export type StoreSpareKeyRequest = {
+  /** Text of at most 1 KiB that the spare key has signed. */
+  record: string;
 };
 
 /** Stored file. */
@@ -1581,6 +1697,20 @@ export type UpdateSettingsRequest = {
   last_seen?: LastSeenVisibility | null;
   /** Whether other users learn that the caller has read their messages. */
   read_receipts?: boolean | null;
+};
+
+/** Next head of the caller's backup. */
+export type WriteBackupRequest = {
+  /** Text of at most 4 KiB that an active device has signed. */
+  head: string;
+};
+
+/** Result of a stored head. */
+export type WriteBackupResponse = {
+  /** Size of the listed files, in bytes. */
+  bytes: number;
+  /** Ids of files that were found to be gone, or larger than listed. */
+  missing: string[];
 };
 
 /** Codes of refusals. */
@@ -1699,6 +1829,14 @@ export interface Calls {
   }; ok: DeleteAccountResponse };
   /** Returns the AsyncAPI document of the WebSocket protocol. */
   "GET /v1/asyncapi.json": { given: {}; ok: {} };
+  /** Deletes the head of the caller's backup. It stays among the replaced heads for 30 days. */
+  "DELETE /v1/backup": { given: {}; ok: void };
+  /** Returns the head of the caller's encrypted backup, and its limits. */
+  "GET /v1/backup": { given: {}; ok: BackupResponse };
+  /** Stores the next head of the caller's backup. The nodes then keep the listed files. */
+  "PUT /v1/backup": { given: WriteBackupRequest; ok: WriteBackupResponse };
+  /** Returns the caller's heads and device chains that were replaced within 30 days. */
+  "GET /v1/backup/earlier": { given: {}; ok: EarlierBackups };
   /** Lists the users blocked by the caller. */
   "GET /v1/blocked": { given: {}; ok: BlockedUsersResponse };
   /** Unblocks a user. */
@@ -1950,6 +2088,10 @@ export interface Calls {
   "GET /v1/profile": { given: {}; ok: HttpProfileResponse };
   /** Changes the caller's profile. */
   "PATCH /v1/profile": { given: UpdateProfileRequest; ok: HttpProfileResponse };
+  /** Logs a user in with a spare key and returns an access token. */
+  "POST /v1/recover": { given: RecoverRequest; ok: TokenResponse };
+  /** Returns a challenge for a spare key, valid once and for 10 minutes on any node. */
+  "POST /v1/recover/challenge": { given: {}; ok: RecoveryChallenge };
   /** Creates an account and logs the new user in. */
   "POST /v1/register": { given: RegisterRequest; ok: TokenResponse };
   /** Reports a user or a group to the operator. */
@@ -1970,6 +2112,13 @@ export interface Calls {
   "GET /v1/sign-in": { given: {}; ok: SignInOptions };
   /** Opens a WebSocket connection. */
   "GET /v1/socket": { given: {}; ok: void };
+  /** Lists the caller's spare keys. */
+  "GET /v1/spares": { given: {}; ok: SpareKeyList };
+  /** Stores the record of one of the caller's active spare keys. */
+  "PUT /v1/spares/{name}": { given: {
+    /** Name of the spare key. */
+    name: DeviceId;
+  } & StoreSpareKeyRequest; ok: void };
   /** Exchanges the code of the identity provider for the user's name and a ticket. */
   "POST /v1/sso/code": { given: SsoCodeRequest; ok: SsoTicket };
   /** Begins a login through the identity provider (OpenID Connect). */

@@ -289,11 +289,13 @@ fn save_head(
 }
 
 /// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,
-/// and from level 3 on its long-lived packages, sign-in data, attachments, uploaders and reports.
+/// and from level 3 on its long-lived packages, sign-in data, attachments, uploaders, reports and
+/// recovery data.
 fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let keys = mailbox.keys();
     let attachments = mailbox.devices.attachments();
-    let needs_uploaders = !mailbox.reports.is_unused() || !mailbox.uploaders.is_unused();
+    let needs_reports = !keys.recovery.is_unused() || !mailbox.reports.is_unused();
+    let needs_uploaders = needs_reports || !mailbox.uploaders.is_unused();
     let needs_attachments = needs_uploaders || !attachments.is_empty();
     let needs_sign_in = needs_attachments || !mailbox.sign_in.is_unused();
     let needs_long = needs_sign_in || !keys.extras.is_empty();
@@ -316,8 +318,11 @@ fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     if needs_uploaders {
         codec::append(bytes, &*mailbox.uploaders);
     }
-    if !mailbox.reports.is_unused() {
+    if needs_reports {
         codec::append(bytes, mailbox.reports());
+    }
+    if !keys.recovery.is_unused() {
+        codec::append(bytes, &keys.recovery);
     }
 }
 
@@ -432,6 +437,9 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     }
     if !mailbox.reports.is_unused() {
         codec::append(&mut bytes, mailbox.reports());
+    }
+    if !mailbox.keys().recovery.is_unused() {
+        codec::append(&mut bytes, &mailbox.keys().recovery);
     }
     if !mailbox.keys().extras.is_empty() {
         codec::append(&mut bytes, &mailbox.keys().extras);

@@ -75,7 +75,7 @@ impl Mailbox {
             Change::Report { call, .. } => self.reports.apply(*call, now.wall)?,
             Change::Erase => self.erase(now.level, effects),
             Change::People(call) => self.change_settings(call, effects)?,
-            Change::Keys { call, .. } => self.change_keys(call)?,
+            Change::Keys { call, .. } => self.change_keys(call, now)?,
             Change::Detach { device, seen } => self.detach(&device, seen, now),
             // The shard creates mailboxes, and has the directory and the terms.
             Change::Open { .. } | Change::Directory(_) | Change::Attach(_) => {}

@@ -48,6 +48,9 @@ impl Mailbox {
         if let Some(reports) = self.reports.used() {
             reports.expire(now);
         }
+        if let Some(keys) = self.keys.used() {
+            keys.recovery.expire(now);
+        }
         self.settle(now);
         let gone = self.overdue(now);
         if gone > self.log.low() {
@@ -161,6 +164,7 @@ impl Mailbox {
             self.ledger_due(expiry),
             self.uploaders.due(),
             self.reports.due(),
+            self.keys.recovery.due(),
             // The due time of `cid`s is rounded up, so that one run of `expire` removes many.
             // Removing them later has no visible effect.
             self.cids.oldest_at().map(|at| at.after(to_the_end_of(expiry))),

@@ -1,8 +1,10 @@
 //! Key directory: the device chain of a user and the key packages of the devices.
 //!
 //! It has a mailbox of its own (`UserId::of_keys`), so that the mailbox for messages stays small
-//! and the keys leave memory while nobody needs them. Nothing in it expires: a device stays in the
-//! chain, with its packages, however long it is away.
+//! and the keys leave memory while nobody needs them. A device stays in the chain, with its
+//! packages, however long it is away.
+
+mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -10,10 +12,12 @@ use serde::{Deserialize, Serialize};
 
 use super::devices::DEVICES_MAX;
 use super::lazy_box::Empty;
-use super::rules::Mailbox;
+use super::rules::{Mailbox, Now};
 use crate::ids::{DeviceId, UserId};
 use crate::message::Refusal;
 use crate::message::keys::{Call, ChainEntry, ENTRIES_MAX, Package, Packages};
+use crate::message::recovery::{LEVEL as SPARES_LEVEL, SPARES_MAX, is_spare};
+use recovery::Recovery;
 
 /// Number of requests whose packages are kept, in case they are repeated.
 const TAKEN_MAX: usize = 16;
@@ -34,6 +38,9 @@ pub struct KeyDirectory {
     /// their own.
     #[serde(skip)]
     pub(super) extras: BTreeMap<DeviceId, StockExtras>,
+    /// Spare keys and backup. Since level 3, in a further part of a checkpoint.
+    #[serde(skip)]
+    pub(super) recovery: Recovery,
 }
 
 /// Data of level 3 about the last upload of a device.
@@ -60,6 +67,7 @@ impl Empty for KeyDirectory {
         packages: BTreeMap::new(),
         taken: VecDeque::new(),
         extras: BTreeMap::new(),
+        recovery: Recovery::new(),
     };
 
     fn is_unused(&self) -> bool {
@@ -119,10 +127,11 @@ impl KeyDirectory {
         devices
     }
 
-    fn apply(&mut self, user: &UserId, call: Call) -> Result<(), Refusal> {
+    fn apply(&mut self, user: &UserId, call: Call, now: Now) -> Result<(), Refusal> {
         let mut result = Ok(());
         match call {
-            Call::Append(entry) => result = self.append(user, entry),
+            Call::Append(entry) => result = self.append(user, entry, now),
+            Call::Recovery(call) => result = self.change_recovery(user, *call, now),
             Call::Replace { device, single, last } => {
                 // The device deletes the private keys of all packages that it has replaced.
                 self.extras.entry(device.clone()).and_modify(|extras| extras.long = None);
@@ -163,7 +172,7 @@ impl KeyDirectory {
         self.packages.insert(device, PackageStock { upload, single: single.into(), last });
     }
 
-    fn append(&mut self, user: &UserId, entry: Box<str>) -> Result<(), Refusal> {
+    fn append(&mut self, user: &UserId, entry: Box<str>, now: Now) -> Result<(), Refusal> {
         let newest = self.chain.last();
         if newest == Some(&entry) {
             // A repeated request.
@@ -174,19 +183,28 @@ impl KeyDirectory {
         if !read.follows(newest.map(|newest| &**newest)) || !is_next && read.number != 1 {
             return Err(Refusal::ChainMoved);
         }
+        let knows_spares = now.level >= SPARES_LEVEL;
         if !is_next {
             // The user has lost all devices, and begins anew.
-            self.chain.clear();
+            let replaced = std::mem::take(&mut self.chain);
+            if knows_spares {
+                self.recovery.replace_chain(user, replaced, now.wall);
+            }
             self.packages.retain(|device, _| *device == read.device);
         }
         let mut devices = self.devices(user);
         if read.adds {
-            devices.insert(read.device);
+            devices.insert(read.device.clone());
         } else {
             self.packages.remove(&read.device);
         }
-        if self.chain.len() >= ENTRIES_MAX || devices.len() > DEVICES_MAX {
+        let spares = devices.iter().filter(|name| knows_spares && is_spare(name.as_str())).count();
+        let has_too_many = devices.len() - spares > DEVICES_MAX || read.adds && spares > SPARES_MAX;
+        if self.chain.len() >= ENTRIES_MAX || has_too_many {
             return Err(Refusal::ChainFull);
+        }
+        if !read.adds {
+            self.recovery.remove_spare(&read.device);
         }
         self.chain.push(entry);
         Ok(())
@@ -252,7 +270,8 @@ impl KeyDirectory {
         let long = self.extras.values().filter_map(|extras| extras.long.as_ref());
         let takers = self.extras.values().map(|extras| size_of_val(extras.takers.as_slice()));
         let packages = available.chain(taken).chain(long);
-        chain.chain(takers).chain(packages.map(|package| FIXED + package.len())).sum()
+        let parts = chain.chain(takers).chain(packages.map(|package| FIXED + package.len()));
+        parts.sum::<usize>() + self.recovery.weight()
     }
 }
 
@@ -274,9 +293,9 @@ impl Mailbox {
     }
 
     /// Changes the key directory.
-    pub(super) fn change_keys(&mut self, call: Call) -> Result<(), Refusal> {
+    pub(super) fn change_keys(&mut self, call: Call, now: Now) -> Result<(), Refusal> {
         let user = self.owner.user_of_keys().ok_or(Refusal::NotFound)?;
-        self.keys.apply(&user, call)
+        self.keys.apply(&user, call, now)
     }
 }
 
@@ -290,8 +309,15 @@ mod tests {
     use crate::ids::{Epoch, Timestamp};
     use crate::level::NEWEST;
     use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
-    use crate::mailbox::rules::{Now, Policy};
+    use crate::mailbox::rules::Policy;
     use crate::message::keys::tests::entry;
+
+    impl Mailbox {
+        fn call_keys(&mut self, call: Call) -> Result<(), Refusal> {
+            let (wall, policy) = (Timestamp(0), Policy::default());
+            self.change_keys(call, Now { level: NEWEST, wall, cautious: wall, policy, large: 2 })
+        }
+    }
 
     fn device(name: &str) -> DeviceId {
         DeviceId::parse(name).unwrap()
@@ -317,14 +343,14 @@ mod tests {
         let mut newest: Option<Box<str>> = None;
         for (n, name) in (1..).zip(devices) {
             let next = entry("bob", n, newest.as_deref(), &format!("add {name} ed25519:AAAA"));
-            mailbox.change_keys(Call::Append(next.clone())).unwrap();
+            mailbox.call_keys(Call::Append(next.clone())).unwrap();
             newest = Some(next);
         }
         (mailbox, newest.unwrap())
     }
 
     fn take(mailbox: &mut Mailbox, request: u128, except: Option<&str>) -> Vec<(String, String)> {
-        mailbox.change_keys(Call::Take { request, except: except.map(device) }).unwrap();
+        mailbox.call_keys(Call::Take { request, except: except.map(device) }).unwrap();
         let text = |package: &Package| String::from_utf8(package.to_vec()).unwrap();
         let taken = mailbox.keys().taken(request).unwrap().iter();
         taken.map(|(device, package)| (device.to_string(), text(package))).collect()
@@ -334,7 +360,7 @@ mod tests {
     fn take_shares(mailbox: &mut Mailbox, requests: Range<u128>, by: Option<&str>) -> usize {
         for request in requests {
             let by = by.map(|name| UserId::parse(name).unwrap());
-            mailbox.change_keys(Call::TakeShare { request, except: None, by }).unwrap();
+            mailbox.call_keys(Call::TakeShare { request, except: None, by }).unwrap();
         }
         mailbox.keys().left(&device("phone")).unwrap()
     }
@@ -343,22 +369,22 @@ mod tests {
     fn an_account_leaves_packages_of_each_upload_to_others() {
         let (mut mailbox, _) = directory(&["phone"]);
         let upload = replace("phone", &["a", "b", "c", "d", "e", "f", "g", "h"]);
-        mailbox.change_keys(upload.clone()).unwrap();
+        mailbox.call_keys(upload.clone()).unwrap();
         assert_eq!(take_shares(&mut mailbox, 100..200, None), 8, "a blocked account");
         assert_eq!(take_shares(&mut mailbox, 0..1, Some("ann")), 7);
         assert_eq!(take_shares(&mut mailbox, 200..300, Some("eve")), RESERVE);
         assert_eq!(take_shares(&mut mailbox, 0..1, Some("ann")), RESERVE, "a repeated request");
-        mailbox.change_keys(upload).unwrap();
+        mailbox.call_keys(upload).unwrap();
         assert_eq!(take_shares(&mut mailbox, 300..400, Some("eve")), RESERVE, "a repeated upload");
         assert_eq!(take_shares(&mut mailbox, 1..2, Some("ann")), RESERVE - 1);
-        mailbox.change_keys(replace("phone", &["x", "y", "z"])).unwrap();
+        mailbox.call_keys(replace("phone", &["x", "y", "z"])).unwrap();
         assert_eq!(take_shares(&mut mailbox, 400..500, Some("eve")), 3 - SHARE);
     }
 
     #[test]
     fn an_entry_must_follow_the_newest_one() {
         let (mut mailbox, newest) = directory(&["phone", "laptop"]);
-        let append = |mailbox: &mut Mailbox, entry| mailbox.change_keys(Call::Append(entry));
+        let append = |mailbox: &mut Mailbox, entry| mailbox.call_keys(Call::Append(entry));
         assert_eq!(append(&mut mailbox, newest.clone()), Ok(()), "a repeated request");
         let stale = entry("bob", 2, Some(&mailbox.keys().chain()[0]), "add tv ed25519:AAAA");
         assert_eq!(append(&mut mailbox, stale), Err(Refusal::ChainMoved));
@@ -368,8 +394,8 @@ mod tests {
 
         let anew = entry("bob", 1, None, "add tv ed25519:AAAA");
         assert_eq!(append(&mut mailbox, anew), Err(Refusal::ChainMoved), "two first devices");
-        mailbox.change_keys(replace("phone", &[])).unwrap();
-        mailbox.change_keys(replace("tv", &[])).unwrap();
+        mailbox.call_keys(replace("phone", &[])).unwrap();
+        mailbox.call_keys(replace("tv", &[])).unwrap();
         let anew = entry("bob", 1, Some(&newest), "add tv ed25519:AAAA");
         assert_eq!(append(&mut mailbox, anew.clone()), Ok(()), "all devices were lost");
         assert_eq!(mailbox.keys().chain(), [anew]);
@@ -380,16 +406,16 @@ mod tests {
     #[test]
     fn only_packages_of_devices_in_the_chain_are_given_out() {
         let (mut mailbox, newest) = directory(&["phone", "laptop"]);
-        mailbox.change_keys(replace("tv", &["a"])).unwrap();
-        mailbox.change_keys(replace("phone", &["a", "b"])).unwrap();
-        mailbox.change_keys(replace("laptop", &["c"])).unwrap();
+        mailbox.call_keys(replace("tv", &["a"])).unwrap();
+        mailbox.call_keys(replace("phone", &["a", "b"])).unwrap();
+        mailbox.call_keys(replace("laptop", &["c"])).unwrap();
         assert_eq!(mailbox.keys().left(&device("phone")), Some(2));
         let removal = entry("bob", 3, Some(&newest), "remove laptop");
-        mailbox.change_keys(Call::Append(removal)).unwrap();
+        mailbox.call_keys(Call::Append(removal)).unwrap();
         assert_eq!(take(&mut mailbox, 1, None), [("phone".into(), "a".into())]);
         assert_eq!(mailbox.keys().left(&device("laptop")), None);
         for n in 0..100 {
-            mailbox.change_keys(replace(&format!("d{n}"), &[])).unwrap();
+            mailbox.call_keys(replace(&format!("d{n}"), &[])).unwrap();
         }
         assert!(mailbox.keys().packages.len() <= 2 * DEVICES_MAX);
         assert_eq!(mailbox.keys().left(&device("phone")), Some(1));
@@ -398,25 +424,25 @@ mod tests {
     #[test]
     fn a_long_lived_package_stays_for_years_until_it_is_replaced_or_its_device_is_removed() {
         let (mut mailbox, newest) = directory(&["phone", "laptop"]);
-        mailbox.change_keys(replace_with_long("phone")).unwrap();
-        mailbox.change_keys(replace_with_long("laptop")).unwrap();
+        mailbox.call_keys(replace_with_long("phone")).unwrap();
+        mailbox.call_keys(replace_with_long("laptop")).unwrap();
         let wall = Timestamp(u64::MAX / 2);
         let now = Now { level: NEWEST, wall, cautious: wall, policy: Policy::default(), large: 2 };
         mailbox.expire(now, &mut Vec::new());
         assert_eq!(take(&mut mailbox, 1, None).len(), 2);
         assert_eq!(mailbox.keys().long(&device("phone")), Some(&package("long")));
 
-        mailbox.change_keys(replace("phone", &["b"])).unwrap();
+        mailbox.call_keys(replace("phone", &["b"])).unwrap();
         let removal = entry("bob", 3, Some(&newest), "remove laptop");
-        mailbox.change_keys(Call::Append(removal)).unwrap();
+        mailbox.call_keys(Call::Append(removal)).unwrap();
         assert_eq!(["phone", "laptop"].map(|name| mailbox.keys().long(&device(name))), [None; 2]);
     }
 
     #[test]
     fn a_checkpoint_has_the_directory() {
         let (mut mailbox, _) = directory(&["phone", "laptop"]);
-        mailbox.change_keys(replace_with_long("laptop")).unwrap();
-        mailbox.change_keys(replace("phone", &["a", "b"])).unwrap();
+        mailbox.call_keys(replace_with_long("laptop")).unwrap();
+        mailbox.call_keys(replace("phone", &["a", "b"])).unwrap();
         take(&mut mailbox, 1, None);
         take_shares(&mut mailbox, 2..3, Some("ann"));
         let changes = checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), NEWEST);
@@ -436,11 +462,11 @@ mod tests {
             let (mut mailbox, _) = directory(&["phone", "laptop"]);
             let names: Vec<String> = (0..8).map(|n| format!("p{n}")).collect();
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
-            mailbox.change_keys(replace("phone", &names)).unwrap();
+            mailbox.call_keys(replace("phone", &names)).unwrap();
             let mut given = BTreeMap::new();
             for (request, from_laptop) in requests {
                 // The answer to the upload was lost.
-                mailbox.change_keys(replace("phone", &names)).unwrap();
+                mailbox.call_keys(replace("phone", &names)).unwrap();
                 let packages = take(&mut mailbox, request, from_laptop.then_some("laptop"));
                 let (_, package) = packages[0].clone();
                 let first = given.entry(request).or_insert_with(|| package.clone());

@@ -1,5 +1,6 @@
 //! Sign-in: the owner's passkeys, reset link and invitations.
 
+pub(super) mod challenges;
 mod invitations;
 mod passkeys;
 #[cfg(test)]

@@ -124,6 +124,12 @@ impl Access {
         self.locked
     }
 
+    /// Returns whether all logins were ended at once since there were this many revocations.
+    #[must_use]
+    pub const fn has_ended_all_since(&self, revocations: u32) -> bool {
+        revocations < self.all_before
+    }
+
     /// Returns the label of a device.
     #[must_use]
     pub fn label(&self, device: &DeviceId) -> Option<&str> {

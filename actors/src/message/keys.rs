@@ -6,6 +6,7 @@
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
+use super::recovery;
 use crate::ids::{DeviceId, UserId};
 
 /// Maximum size of a chain entry in bytes.
@@ -69,6 +70,8 @@ pub enum Call {
         /// Account whose share counts. `None` for a blocked one, which has no share.
         by: Option<UserId>,
     },
+    /// Changes the spare keys or the backup. Since level 3.
+    Recovery(Box<recovery::Call>),
 }
 
 impl Call {
@@ -79,6 +82,7 @@ impl Call {
             Self::Append(_) | Self::Replace { .. } | Self::Take { .. } => 2,
             Self::ReplaceWithLong { .. } => LONG_LEVEL,
             Self::TakeShare { .. } => 3,
+            Self::Recovery(_) => recovery::LEVEL,
         }
     }
 
@@ -93,6 +97,7 @@ impl Call {
                 sum(single) + last.len() + long.len()
             }
             Self::Take { .. } | Self::TakeShare { .. } => 0,
+            Self::Recovery(call) => call.weight(),
         }
     }
 }
@@ -164,7 +169,8 @@ impl<'a> ChainEntry<'a> {
 }
 
 /// Returns the SHA-256 of a text in hexadecimal digits.
-fn hash(text: &str) -> String {
+#[must_use]
+pub fn hash(text: &str) -> String {
     use std::fmt::Write as _;
     let digest = digest(&SHA256, text.as_bytes());
     digest.as_ref().iter().fold(String::new(), |mut text, byte| {

@@ -85,7 +85,9 @@ pub enum Refusal {
     #[error("another device has changed the device chain; load it and create the entry again")]
     ChainMoved,
     /// The device chain has the maximum length, or the maximum number of devices.
-    #[error("a device chain has at most 8 devices and 256 entries; remove a device, or begin anew")]
+    #[error(
+        "a device chain has at most 8 devices, 4 spare keys and 256 entries; remove one, or begin anew"
+    )]
     ChainFull,
     /// A link or a passkey was refused. Since level 3.
     #[error(transparent)]

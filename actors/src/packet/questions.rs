@@ -9,8 +9,8 @@ use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{
-    CidUse, DeviceInfo, Entry, group, invitation, keys, moderation, people, privacy, sign_in,
-    uploaders,
+    CidUse, DeviceInfo, Entry, group, invitation, keys, moderation, people, privacy, recovery,
+    sign_in, uploaders,
 };
 use crate::register::{self, Register};
 
@@ -198,6 +198,8 @@ pub enum Question {
     Strangers(Vec<UserId>),
     /// List a page of the user's contacts after this name. Since level 3.
     Contacts(Option<UserId>),
+    /// Read spare keys and backups of users. Since level 3.
+    Recovery(recovery::Query),
 }
 
 impl From<directory::Change> for Question {
@@ -322,6 +324,8 @@ pub enum Answer {
     Strangers(Vec<UserId>),
     /// Page of contacts, in alphabetical order. Empty after the last one. Since level 3.
     Contacts(Vec<UserId>),
+    /// Spare keys or backup of a user. Since level 3.
+    Recovery(Box<recovery::Reply>),
 }
 
 impl Answer {

@@ -11,7 +11,7 @@ use crate::directory;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
 use crate::message::{
-    Accepted, CidUse, Limit, Refusal, Send, moderation, privacy, sign_in, uploaders,
+    Accepted, CidUse, Limit, Refusal, Send, moderation, privacy, recovery, sign_in, uploaders,
 };
 use crate::packet::{
     Answer, LeaderRequest, MessageClaim, PresenceRequest, Question, SessionPacket, ShardEvent,
@@ -46,7 +46,7 @@ impl Router {
     }
 
     /// Sends a question about a whole shard to its leader, like `ask`.
-    pub(super) async fn ask_shard(
+    pub async fn ask_shard(
         &self,
         shard: ShardId,
         question: Question,
@@ -225,6 +225,7 @@ impl Router {
                     }
                     Question::GetRegister(_) | Question::SetRegister(_) => register::LEVEL,
                     Question::Keys(call) => call.level(),
+                    Question::Recovery(_) => recovery::LEVEL,
                     Question::Group { call, .. } if call.level() > 2 => call.level(),
                     Question::SignIn(_) | Question::ChangeSignIn(_) => sign_in::LEVEL,
                     _ => return false,

@@ -14,6 +14,7 @@ mod row_runs;
 mod schedule;
 #[cfg(test)]
 mod tests;
+mod user_backups;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

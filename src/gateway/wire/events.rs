@@ -148,6 +148,7 @@ impl From<Answer> for Body {
             | Answer::Account(_)
             | Answer::Invitations(_)
             | Answer::Uploaders(_)
+            | Answer::Recovery(_)
             | Answer::Moderation(_)
             | Answer::Title(_)
             | Answer::Strangers(_)

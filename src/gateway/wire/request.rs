@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use actors::ids::{BadName, Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq};
 use actors::message::Resume;
+use actors::message::recovery::ordinary_device;
 
 use super::group::{self, GroupRequest};
 use super::people::{self, PeopleRequest};
@@ -184,7 +185,7 @@ fn auth(d: Raw<'_>) -> Result<Request, Error> {
     let names = ["token", "device", "resume", "heartbeat_ms"];
     let [token, device, resume, heartbeat_ms] = fields(d, &names)?;
     let token = text("token", token)?.into();
-    let device = parsed("device", device, DeviceId::parse)?;
+    let device = parsed("device", device, ordinary_device)?;
     let resume = match resume.filter(|resume| !resume.is_null()) {
         None => None,
         Some(resume) => {

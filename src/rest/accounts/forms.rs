@@ -1,8 +1,9 @@
 //! Account forms: bodies of the account calls, and their validation.
 
-use actors::ids::{DeviceId, UserId};
+use actors::ids::UserId;
 use actors::message::access::LABEL_BYTES_MAX;
 use actors::message::people::{Profile, is_visible};
+use actors::message::recovery::ordinary_device;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -178,7 +179,7 @@ type Raw<'a> = Option<&'a RawValue>;
 pub(in crate::rest) fn device_login(device: Raw<'_>, label: Raw<'_>) -> Result<NewLogin, Problem> {
     let device = input::optional_text("device", device)?;
     let device =
-        device.map(|device| input::name("device", DeviceId::parse(&device))).transpose()?;
+        device.map(|device| input::name("device", ordinary_device(&device))).transpose()?;
     let label = input::optional_text("label", label)?.map(label_from).transpose()?;
     Ok(NewLogin { revocations: 0, device, label })
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actors::ids::UserId;
 use actors::message::keys::ChainEntry;
+use actors::message::recovery::is_spare;
 use aws_lc_rs::signature::{ED25519, ED25519_PUBLIC_KEY_LEN, UnparsedPublicKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -16,7 +17,7 @@ const SIGNED_LINES: usize = 5;
 
 type Key = [u8; ED25519_PUBLIC_KEY_LEN];
 
-/// Reason for which an entry is not stored.
+/// Reason for which an entry, or the head of a backup, is not stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Refused {
     /// The entry does not follow the newest one.
@@ -27,14 +28,14 @@ pub(super) enum Refused {
 
 /// Keys of a chain.
 #[derive(Default)]
-struct Keys<'a> {
+pub(super) struct Keys<'a> {
     active: BTreeMap<&'a str, Key>,
     /// Also the keys of removed devices.
     all: BTreeSet<Key>,
 }
 
 impl<'a> Keys<'a> {
-    fn of(chain: &'a [Box<str>]) -> Self {
+    pub(super) fn of(chain: &'a [Box<str>]) -> Self {
         let mut keys = Self::default();
         for line in chain.iter().map(|entry| change_line(entry)) {
             if let Some((device, key)) = addition(line) {
@@ -46,21 +47,45 @@ impl<'a> Keys<'a> {
         }
         keys
     }
+
+    pub(super) fn has_spare(&self) -> bool {
+        self.active.keys().copied().any(is_spare)
+    }
+
+    /// Returns whether an active device has made this signature, which is in Base64.
+    pub(super) fn has_signed(&self, device: &str, signed: &str, signature: &str) -> bool {
+        is_signed(signed, Some(&format!("sign {device} {signature}")), &self.active)
+    }
+
+    /// Returns the active device that has signed a text in its last line.
+    pub(super) fn signer<'t>(&self, text: &'t str) -> Option<&'t str> {
+        let (signed, line) = text.split_at(text.find("\nsign ")? + 1);
+        let line = line.strip_suffix('\n')?;
+        line.split(' ').nth(1).filter(|_| is_signed(signed, Some(line), &self.active))
+    }
 }
 
 /// Checks that `text` continues the stored chain, begins a new one, or repeats the newest entry.
-pub(super) fn check(user: &UserId, chain: &[Box<str>], text: &str) -> Result<(), Refused> {
+pub(super) fn check<'t>(
+    user: &UserId,
+    chain: &[Box<str>],
+    text: &'t str,
+) -> Result<ChainEntry<'t>, Refused> {
     let entry = ChainEntry::parse(user, text).map_err(|bad| Refused::Invalid(bad.0))?;
     let newest = chain.last().map(|newest| &**newest);
     if newest == Some(text) {
-        return Ok(());
+        return Ok(entry);
     }
     let is_first = entry.number == 1;
     if !entry.follows(newest) || !is_first && entry.number != chain.len() as u64 + 1 {
         return Err(Refused::Moved);
     }
+    if is_first && is_spare(entry.device.as_str()) {
+        return Err(Refused::Invalid("must begin the chain with a device, not with a spare key"));
+    }
     let keys = if is_first { Keys::default() } else { Keys::of(chain) };
-    verify(&entry, text, &keys).map_err(Refused::Invalid)
+    verify(&entry, text, &keys).map_err(Refused::Invalid)?;
+    Ok(entry)
 }
 
 fn verify(entry: &ChainEntry<'_>, text: &str, keys: &Keys<'_>) -> Result<(), &'static str> {
@@ -118,7 +143,10 @@ mod tests {
     fn append_all(chain: &Value) -> Result<(), Refused> {
         let chain: Vec<Box<str>> = serde_json::from_value(chain.clone()).unwrap();
         let ann = UserId::parse("ann").unwrap();
-        chain.iter().enumerate().try_for_each(|(n, entry)| check(&ann, &chain[..n], entry))
+        chain
+            .iter()
+            .enumerate()
+            .try_for_each(|(n, entry)| check(&ann, &chain[..n], entry).map(drop))
     }
 
     #[test]

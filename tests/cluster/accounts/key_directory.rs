@@ -16,17 +16,17 @@ use testkit::cluster::{Cluster, User};
 use crate::program_under_test::{ROOKERY, shared};
 
 /// Returns the keys of a device, which depend only on its name.
-fn key_pair(device: &str) -> Ed25519KeyPair {
+pub(super) fn key_pair(device: &str) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(digest(&SHA256, device.as_bytes()).as_ref()).unwrap()
 }
 
 /// Returns the line that adds a device.
-fn add(device: &str) -> String {
+pub(super) fn add(device: &str) -> String {
     format!("add {device} ed25519:{}", STANDARD.encode(key_pair(device).public_key()))
 }
 
 /// Returns an entry of a device chain, with the signatures of the devices in `by`.
-fn entry(
+pub(super) fn entry(
     user: &User,
     n: impl Display,
     previous: Option<&str>,

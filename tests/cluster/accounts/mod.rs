@@ -14,6 +14,7 @@ mod moderation;
 mod passkeys;
 mod people;
 mod privacy;
+mod recovery;
 mod relations;
 mod sign_on;
 mod tokens;

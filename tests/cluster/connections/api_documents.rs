@@ -148,9 +148,9 @@ fn calls(document: &Value) -> Vec<(String, Method, &str, &Value)> {
     for (path, item) in document["paths"].as_object().unwrap() {
         // The tests of the media service send the calls on its own port.
         let own = item.as_object().unwrap().iter().filter(|(_, call)| call["servers"].is_null());
-        // No example has a valid secret or signature. `accounts::{invitations, passkeys}` send these.
+        // No example has a valid secret or signature. The tests in `accounts` send these.
         let own = own.filter(|(_, call)| {
-            !matches!(call["tags"][0].as_str(), Some("invitations" | "passkeys"))
+            !matches!(call["tags"][0].as_str(), Some("invitations" | "passkeys" | "recovery"))
         });
         for (method, operation) in own {
             let method: Method = method.to_uppercase().parse().unwrap();

@@ -105,6 +105,9 @@ push = { url = "http://127.0.0.1:SPARE", secret = "a-secret-for-tests", push_aft
 node.c.media_listen = "127.0.0.1:SPARE"
 node.c.media_url = "https://files.example.org"
 node.a.media_dial = "127.0.0.1:LINKS_OF_C"
+backup.enabled = false
+backup.mib_per_user = 1
+backup.keep = false
 media.size_max_mib = 1
 media.copies = 1
 media.user_mib_per_day = 1

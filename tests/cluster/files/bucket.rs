@@ -18,7 +18,7 @@ use crate::operations::backup::{done, serves_files, uploads};
 use crate::program_under_test::ROOKERY;
 
 /// Mock of an object storage. Ends with the test.
-struct Storage {
+pub(crate) struct Storage {
     process: Child,
     address: SocketAddr,
     _ports: Block,
@@ -33,7 +33,7 @@ impl Drop for Storage {
 
 impl Storage {
     /// Starts the mock, if it is installed, with the empty bucket `files`.
-    async fn start() -> Option<Self> {
+    pub(crate) async fn start() -> Option<Self> {
         let ports = Block::reserve();
         let free = SocketAddr::from((Ipv4Addr::LOCALHOST, ports.port()));
         let program = std::env::var("MOTO_SERVER").unwrap_or_else(|_| "moto_server".to_owned());
@@ -53,7 +53,7 @@ impl Storage {
         Some(storage)
     }
 
-    fn settings(&self, direct: bool) -> String {
+    pub(crate) fn settings(&self, direct: bool) -> String {
         format!(
             "[media.bucket]\nurl = \"s3://files/chat\"\nkey_id = \"key\"\nsecret = \"secret\"\n\
              endpoint = \"http://{}\"\ndirect = {direct}\n",

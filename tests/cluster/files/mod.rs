@@ -1,6 +1,6 @@
 //! Files: uploads, downloads and their copies.
 
-mod bucket;
+pub(crate) mod bucket;
 mod cache_and_scanner;
 pub(crate) mod copies;
 mod limits;

@@ -43,7 +43,7 @@ impl File {
         Self::of(bytes.into())
     }
 
-    fn of(bytes: Bytes) -> Self {
+    pub(crate) fn of(bytes: Bytes) -> Self {
         let sha256 = digest(&SHA256, &bytes).as_ref().try_into().unwrap();
         Self { bytes, sha256 }
     }

@@ -87,7 +87,10 @@ impl OptionalParts {
         let sign_in = take_optional(&mut bytes)?;
         let attachments = take_optional(&mut bytes)?;
         let uploaders = take_optional(&mut bytes)?;
-        let reports = if bytes.is_empty() { Reports::default() } else { codec::decode(bytes)? };
+        let reports = take_optional(&mut bytes)?;
+        if !bytes.is_empty() {
+            keys.recovery = codec::decode(bytes)?;
+        }
         Ok(Self { lists, privacy, subscriptions, keys, sign_in, attachments, uploaders, reports })
     }
 }

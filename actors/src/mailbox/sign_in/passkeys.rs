@@ -2,24 +2,23 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::challenges::AnsweredChallenges;
 use crate::ids::Timestamp;
 use crate::message::Refusal;
 use crate::message::sign_in::{Challenge, Passkey, Refused};
 
 /// Maximum number of passkeys of a user.
 pub(super) const PASSKEYS_MAX: usize = 16;
-/// Maximum number of answered challenges that have not expired. Only the owner can add one.
-pub(super) const CHALLENGES_MAX: usize = 64;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Passkeys {
     all: Vec<Passkey>,
-    answered: Vec<Challenge>,
+    answered: AnsweredChallenges,
 }
 
 impl Passkeys {
     pub(super) const fn new() -> Self {
-        Self { all: Vec::new(), answered: Vec::new() }
+        Self { all: Vec::new(), answered: AnsweredChallenges::new() }
     }
 
     pub(super) fn all(&self) -> &[Passkey] {
@@ -42,7 +41,7 @@ impl Passkeys {
         if self.all.len() >= PASSKEYS_MAX {
             return Err(Refused::TooManyPasskeys.into());
         }
-        self.accept(challenge, now)?;
+        self.answered.accept(challenge, now)?;
         self.remove(&passkey.id);
         self.all.push(passkey);
         Ok(())
@@ -56,7 +55,7 @@ impl Passkeys {
     ) -> Result<(), Refusal> {
         let at = self.all.iter().position(|one| *one.id == *id).ok_or(Refused::UnknownPasskey)?;
         if !self.answered.contains(&challenge) {
-            self.accept(challenge, now)?;
+            self.answered.accept(challenge, now)?;
             self.all[at].used_at = now;
         }
         Ok(())
@@ -73,22 +72,6 @@ impl Passkeys {
 
     pub(super) fn weight(&self) -> usize {
         let passkeys: usize = self.all.iter().map(Passkey::weight).sum();
-        passkeys + self.answered.len() * size_of::<Challenge>()
-    }
-
-    /// Remembers a challenge until it expires.
-    fn accept(&mut self, challenge: Challenge, now: Timestamp) -> Result<(), Refusal> {
-        if self.answered.iter().any(|known| known.value == challenge.value) {
-            return Err(Refused::UsedChallenge.into());
-        }
-        if now >= challenge.expires_at {
-            return Err(Refused::ExpiredChallenge.into());
-        }
-        self.answered.retain(|known| now < known.expires_at);
-        if self.answered.len() >= CHALLENGES_MAX {
-            return Err(Refusal::Overloaded);
-        }
-        self.answered.push(challenge);
-        Ok(())
+        passkeys + self.answered.weight()
     }
 }

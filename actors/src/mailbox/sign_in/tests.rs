@@ -1,6 +1,7 @@
 //! Sign-in tests: repeated and late changes, limits, checkpoints, restores and erasure.
 
-use super::passkeys::{CHALLENGES_MAX, PASSKEYS_MAX};
+use super::challenges::CHALLENGES_MAX;
+use super::passkeys::PASSKEYS_MAX;
 use crate::ids::{Epoch, Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};

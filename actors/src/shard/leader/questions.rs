@@ -118,14 +118,13 @@ impl ShardLeader {
             Question::Backup(_) => Err(Refusal::Unavailable),
             Question::ChangeMap(map) => return self.change_map(replica, map, requester, out),
             Question::GetRegister(key) => read_register(replica, &key),
-            Question::SetRegister(write) => {
-                return self.set_register(replica, write, requester, out);
-            }
+            Question::SetRegister(it) => return self.set_register(replica, it, requester, out),
             Question::Users { after, limit } => Ok(users(replica, after.as_ref(), limit.into())),
             Question::Directory(directory::Request::Search(search)) => {
                 state.search_directory(&search).map(Box::new).map(Answer::Matches)
             }
             Question::Moderation(query) => state.answer_moderation(user, &query),
+            Question::Recovery(query) => state.answer_recovery(user, &query),
             Question::Open => Ok(Answer::Done),
             Question::Register(_) => Err(Refusal::Taken),
             // Invariant: the callers have handled these questions.

@@ -49,6 +49,7 @@ struct Row {
     unacknowledged: Option<Timestamp>,
     term: Option<u64>,
     needs_purge: bool,
+    renewal: Option<Timestamp>,
 }
 
 /// Rows of one shard, by column.
@@ -58,6 +59,8 @@ pub(super) struct Schedule {
     pub(super) expiries: PriorityMap<Timestamp>,
     /// Time at which the first message disappears.
     pub(super) ends: PriorityMap<Timestamp>,
+    /// Time from which the files of a user's backup need later expiry dates.
+    pub(super) renewals: PriorityMap<Timestamp>,
     /// Term of the oldest attachment.
     pub(super) terms: PriorityMap<u64>,
     /// Mailboxes with erased messages in runs on disk.
@@ -105,6 +108,7 @@ impl Schedule {
         self.expiries = column(&rows, |row| row.expiry);
         self.ends = column(&rows, |row| row.end);
         self.unacknowledged = column(&rows, |row| row.unacknowledged);
+        self.renewals = column(&rows, |row| row.renewal);
         self.terms = column(&rows, |row| row.term);
         self.to_purge =
             rows.into_iter().filter(|(_, row)| row.needs_purge).map(|(user, _)| user).collect();
@@ -126,6 +130,7 @@ impl Schedule {
             self.expiries.set(user, mailbox.due(now.policy)),
             self.ends.set(user, mailbox.next_end()),
             self.unacknowledged.set(user, is_unacknowledged.then_some(newest)),
+            self.renewals.set(user, mailbox.keys().heads_to_renew().map(|it| it.renew_at).min()),
             self.terms.set(user, mailbox.oldest_term()),
             match mailbox.run_to_purge(None) {
                 Some(_) => self.to_purge.insert(user.clone()),
@@ -215,7 +220,7 @@ impl Schedule {
     /// Returns the approximate size in memory, in bytes.
     pub(super) fn weight(&self) -> usize {
         let times = self.expiries.len() + self.ends.len() + self.unacknowledged.len();
-        (times + self.terms.len() + self.unknown.len()) * VALUE_BYTES
+        (times + self.renewals.len() + self.terms.len() + self.unknown.len()) * VALUE_BYTES
     }
 
     fn row(&self, user: &UserId) -> Row {
@@ -225,6 +230,7 @@ impl Schedule {
             unacknowledged: self.unacknowledged.get(user),
             term: self.terms.get(user),
             needs_purge: self.to_purge.contains(user),
+            renewal: self.renewals.get(user),
         }
     }
 

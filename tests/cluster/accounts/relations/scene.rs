@@ -173,6 +173,7 @@ impl<'a> Scene<'a> {
         let (upload, _) = transfers::create(&media, ann, &File::new(100)).await;
         self.values.extend([
             ("device", "phone".to_owned()),
+            ("name", ".spare-a".to_owned()),
             ("file", "swagger-ui.css".to_owned()),
             ("entry", ok(chain)["entries"][0].to_string()),
             ("passkeys", key.id()),

@@ -23,6 +23,17 @@ impl<T: Ord + Copy> PriorityMap<T> {
         self.values.get(user).copied()
     }
 
+    /// Returns all users after `after` with a value up to `limit`, in alphabetical order.
+    pub(in crate::shard::state) fn up_to_by_name(
+        &self,
+        limit: T,
+        after: Option<&UserId>,
+    ) -> impl Iterator<Item = &UserId> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let values = self.values.range::<UserId, _>((start, Bound::Unbounded));
+        values.filter(move |(_, value)| **value <= limit).map(|(user, _)| user)
+    }
+
     /// Returns the users with a value up to `limit`, lowest first. Further ones can follow when
     /// these have other values.
     pub(in crate::shard::state) fn up_to(&mut self, limit: T) -> impl Iterator<Item = &UserId> {

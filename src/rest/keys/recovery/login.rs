@@ -1,0 +1,143 @@
+//! Login with a spare key: exchanges a signed challenge for an access token.
+
+use std::sync::Arc;
+
+use actors::ids::{DeviceId, UserId, millis};
+use actors::message::Refusal;
+use actors::message::recovery::{Call, Present, Spare};
+use actors::message::sign_in::Refused;
+use axum::Json;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{Request, StatusCode};
+use axum::response::Response;
+
+use super::forms::{RecoverRequest, RecoveryChallenge};
+use super::present;
+use crate::audit;
+use crate::auth::passkeys::CHALLENGE_LIFE;
+use crate::auth::recovery::Challenges;
+use crate::auth::{access_of, is_mark};
+use crate::http::limited_address;
+use crate::rest::accounts::{self, TokenResponse};
+use crate::rest::authentication::TimedBackend;
+use crate::rest::keys::chain_check::Keys;
+use crate::rest::{Code, Problem, Rest, input, peer_of};
+
+/// Returns a challenge for a spare key, valid once and for 10 minutes on any node.
+#[utoipa::path(
+    post,
+    path = "/v1/recover/challenge",
+    operation_id = "get_recovery_challenge",
+    tag = "recovery",
+    responses((status = 200, description = "The challenge.", body = RecoveryChallenge)),
+    security(()),
+    extensions(("x-codes" = json!(["forbidden"]))),
+)]
+pub(super) async fn challenge(
+    State(rest): State<Arc<Rest>>,
+) -> Result<Json<RecoveryChallenge>, Problem> {
+    let challenge = challenges(&rest)?.issue(rest.backend.now());
+    Ok(Json(RecoveryChallenge { challenge, timeout_ms: millis(CHALLENGE_LIFE) }))
+}
+
+/// Logs a user in with a spare key and returns an access token.
+///
+/// The key signs the lines `rookery recover 1`, `user USER`, `device DEVICE` and `challenge
+/// CHALLENGE`. Fails with 401 `unauthenticated` for an unknown user as well as for a wrong key, and
+/// has the rate limits of a login. With 403 `forbidden`, `reason` tells why: the challenge is `used`
+/// or `expired`, the call is `disabled`, or the user must `sign_in` in another way first. A locked
+/// account gets 403 without a reason.
+#[utoipa::path(
+    post,
+    path = "/v1/recover",
+    operation_id = "login_with_spare_key",
+    tag = "recovery",
+    request_body(content = RecoverRequest, example = json!({
+        "user": "alice", "device": "new-phone", "challenge": "q83v…", "signature": "Zt0a…",
+    })),
+    responses((status = 200, description = "A new access token of the user.", body = TokenResponse)),
+    security(()),
+    extensions(("x-codes" = json!(["unauthenticated", "forbidden", "gone"]))),
+)]
+pub(super) async fn recover(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<Response, Problem> {
+    let (challenges, from) = (challenges(&rest)?, peer_of(&request).map(limited_address));
+    let (bytes, _permit) = rest.body(request).await?;
+    let form: RecoverRequest<'_> = input::object(&bytes)?;
+    let user = input::name("user", UserId::parse(&input::text("user", form.user)?))?;
+    let mut login = accounts::device_login(form.device, form.label)?;
+    let device = login.device.clone().ok_or_else(|| Problem::field("device", "is missing"))?;
+    let text = input::text("challenge", form.challenge)?;
+    let signature = input::text("signature", form.signature)?;
+    audit::about(&user);
+    let challenge = challenges.open(&text, rest.backend.now());
+    let challenge = challenge.ok_or_else(|| problem_of(Refused::ExpiredChallenge.into()))?;
+    let signed = format!("rookery recover 1\nuser {user}\ndevice {device}\nchallenge {text}\n");
+
+    let guess = rest.rate_limits.guess(&user, from, None)?;
+    let found = signer(&rest, &user, &signed, &signature).await;
+    match &found {
+        Ok(Some(_)) => guess.right(),
+        Ok(None) => guess.wrong()?,
+        Err(_) => guess.give_back(),
+    }
+    let (name, spare) = found?.ok_or_else(|| problem_of(Refusal::NotFound))?;
+    login.revocations = admit(&rest, &user, &spare).await?;
+    let call = Call::LogIn { name, device, challenge };
+    rest.change_recovery(&user, call).await.map_err(problem_of)?;
+    metrics::counter!("rookery_spare_key_logins_total").increment(1);
+    accounts::log_in(&rest, &user, login, StatusCode::OK).await
+}
+
+fn challenges(rest: &Rest) -> Result<&Challenges, Problem> {
+    let detail = "this cluster has no login of its own; sign in as usual, then use the spare key";
+    let challenges = rest.recovery.challenges.as_ref();
+    challenges.ok_or_else(|| Problem::new(Code::Forbidden, detail).because("disabled"))
+}
+
+/// Returns the spare key that has signed a text.
+async fn signer(
+    rest: &Rest,
+    user: &UserId,
+    signed: &str,
+    signature: &str,
+) -> Result<Option<(DeviceId, Spare)>, Refusal> {
+    let Present { chain, spares, .. } = present(rest, user).await?.ok_or(Refusal::Upgrading)?;
+    let keys = Keys::of(&chain);
+    // A passkey logs in by itself, and must stop doing so when it is removed from the account.
+    let mut codes = spares.into_iter().filter(|(_, it)| !it.record.contains("\nkind passkey\n"));
+    Ok(codes.find(|(name, _)| keys.has_signed(name.as_str(), signed, signature)))
+}
+
+/// Checks that a spare key may log in. Returns the number of the user's revocations.
+async fn admit(rest: &Rest, user: &UserId, spare: &Spare) -> Result<u32, Problem> {
+    let access = access_of(user, &TimedBackend(rest)).await?;
+    if access.is_locked() {
+        return Err(Refusal::Locked.into());
+    }
+    let password = match accounts::stored_password(rest, user).await {
+        Err(Refusal::NotFound) => None,
+        stored => stored?,
+    };
+    let detail = if password.as_deref().is_some_and(is_mark) {
+        // The locks of the issuer must stay effective.
+        "this user logs in at the token issuer of the cluster; do so, then use the spare key"
+    } else if access.has_ended_all_since(spare.revocations) {
+        // The holder of a stolen token may have added the key.
+        "all logins of this user were ended; sign in in another way, then use the spare key"
+    } else {
+        return Ok(access.revocations());
+    };
+    Err(Problem::new(Code::Forbidden, detail).because("sign_in"))
+}
+
+fn problem_of(refusal: Refusal) -> Problem {
+    match refusal {
+        Refusal::NotFound => Problem::new(Code::Unauthenticated, "wrong user name or spare key"),
+        Refusal::SignIn(_) => Problem::from(refusal).of("challenge"),
+        _ => refusal.into(),
+    }
+}

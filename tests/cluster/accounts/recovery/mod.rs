@@ -1,0 +1,6 @@
+//! Recovery: spare keys and the backups of users, as far as the nodes handle them.
+
+mod heads;
+mod owner;
+mod retention;
+mod spare_keys;
