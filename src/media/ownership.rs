@@ -17,8 +17,9 @@ use std::time::Duration;
 use actors::files::{FileId, FilesError, Stored};
 use actors::ids::{Timestamp, UserId};
 use actors::message::Refusal;
-use actors::message::uploaders::Call;
+use actors::message::uploaders::{Call, DELETION_LASTS};
 use futures_util::future::join_all;
+use tokio::time::timeout;
 
 use super::Media;
 use super::replication::backend::Store;
@@ -28,14 +29,24 @@ use crate::rest::{Code, FileStorage, Pending, Problem};
 /// Smallest difference between two expiry dates.
 const LATER: Duration = Duration::from_millis(1);
 
+/// Result of recording an uploader.
+pub(super) struct Claim {
+    /// Expiry date for the upload.
+    pub(super) until: Timestamp,
+    /// Call that is due after the file is stored.
+    repeat: Option<Call>,
+}
+
 impl Media {
-    /// Records a user who has proven to have a file. Returns the expiry date for the upload.
+    /// Records a user who has proven to have a file. `confirm_uploader` must follow.
     pub(super) async fn record_uploader(
         &self,
         user: &UserId,
         id: &FileId,
         size: u64,
-    ) -> Result<Timestamp, Problem> {
+    ) -> Result<Claim, Problem> {
+        // Below the level, an upload that ends during the survey would leave no trace.
+        let has_level = self.rest.records_uploaders(id).await.map_err(not_recorded)?;
         let (present, is_certain) = self.survey(id).await;
         let (until, is_new) = match present {
             Some(stored) if stored.is_tombstone() => {
@@ -43,16 +54,27 @@ impl Media {
             }
             _ => (self.until(), is_certain && present.is_none()),
         };
-        let call = Call::Add { user: user.clone(), size, until, is_new };
-        let detail = match self.rest.change_uploaders(id, call).await {
-            Ok(None) => return Ok(until),
-            Ok(Some(record)) => return Ok(until.max(record.deleted_upto.after(LATER))),
-            Err(Refusal::Conflict) => {
-                "an earlier upload of this file is being deleted; try again later"
+        let in_bucket = self.bucket.is_some();
+        let add = |is_new| Call::Add { user: user.clone(), size, until, is_new, in_bucket };
+        let record = self.rest.change_uploaders(id, add(is_new && has_level)).await;
+        Ok(match record.map_err(not_recorded)? {
+            Some(record) => {
+                Claim { until: until.max(record.deleted_upto.after(LATER)), repeat: None }
             }
-            Err(_) => "no majority of the nodes answers; ask for the offset, and continue",
-        };
-        Err(Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1)))
+            None => Claim { until, repeat: Some(add(false)) },
+        })
+    }
+
+    /// Repeats a claim that has left no record, after the file is stored. Another uploader has then
+    /// either found the file, or its table learns of this upload.
+    pub(super) async fn confirm_uploader(&self, id: &FileId, claim: Claim) -> Result<(), Problem> {
+        let Some(call) = claim.repeat else { return Ok(()) };
+        match self.rest.change_uploaders(id, call).await.map_err(not_recorded)? {
+            Some(record) if record.deleted_upto >= claim.until => {
+                Err(not_recorded(Refusal::Conflict))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Keeps the record of a file until its new expiry date. Refuses a deleted file.
@@ -117,8 +139,18 @@ impl FileStorage for Media {
     }
 
     fn delete(&self, id: FileId, upto: Timestamp) -> Pending<'_, Result<(), String>> {
-        Box::pin(
-            async move { self.delete_everywhere(&id, upto).await.map_err(|why| why.to_string()) },
-        )
+        Box::pin(async move {
+            // No request may reach the bucket after uploads of the file are accepted again.
+            let deleted = timeout(DELETION_LASTS / 2, self.delete_everywhere(&id, upto)).await;
+            deleted.map_err(|late| late.to_string())?.map_err(|why| why.to_string())
+        })
     }
+}
+
+fn not_recorded(refusal: Refusal) -> Problem {
+    let detail = match refusal {
+        Refusal::Conflict => "an earlier upload of this file is being deleted; try again later",
+        _ => "no majority of the nodes answers; ask for the offset, and continue",
+    };
+    Problem::new(Code::Unavailable, detail).after(Duration::from_secs(1))
 }

@@ -2,12 +2,17 @@
 //!
 //! `src/media/ownership.rs` describes the whole feature.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{Timestamp, UserId};
 
 /// First level that stores uploaders.
 pub const LEVEL: u8 = 3;
+/// Time for which an attempt to delete a file can delay its uploads. A bucket cannot compare and
+/// delete in one step.
+pub const DELETION_LASTS: Duration = Duration::from_secs(600);
 
 /// Bytes of a file's id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -28,6 +33,9 @@ pub struct Uploaders {
     pub deleted_upto: Timestamp,
     /// Start of the newest attempt to delete the file. `None` unless a deletion is unfinished.
     pub deleting_since: Option<Timestamp>,
+    /// Start of the newest attempt that began during another one. The slower of the two can still
+    /// run after the deletion has finished.
+    pub repeated_at: Option<Timestamp>,
 }
 
 impl Uploaders {
@@ -68,6 +76,8 @@ pub enum Call {
         until: Timestamp,
         /// Whether the cluster is known to have no such file.
         is_new: bool,
+        /// Whether a bucket stores the file. Then a late deletion could hit it.
+        in_bucket: bool,
     },
     /// Keep the record until a later expiry date, before the file gets it.
     Keep(Timestamp),

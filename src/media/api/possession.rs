@@ -82,7 +82,8 @@ impl Media {
         upload: OngoingUpload,
         found: &FileLocation,
     ) -> Result<CompletedUpload, Problem> {
-        let until = self.record_uploader(user, &found.id, found.stored.size).await?;
+        let claim = self.record_uploader(user, &found.id, found.stored.size).await?;
+        let until = claim.until;
         let kept = join_all(upload.stores.iter().map(|store| store.keep(&found.id, until))).await;
         let mut latest = until;
         for (kept, store) in kept.into_iter().zip(&upload.stores) {
@@ -92,6 +93,7 @@ impl Media {
             };
             latest = latest.max(stored.until);
         }
+        self.confirm_uploader(&found.id, claim).await?;
         self.discard(&upload.name).await;
         let done = CompletedUpload { id: found.id, size: upload.plan.length, until: latest };
         self.finished.remember(upload.name, done);

@@ -214,7 +214,8 @@ impl Media {
     ) -> Result<CompletedUpload, Problem> {
         let id = self.key.id(&self.checked_hash(&upload).await?);
         let OngoingUpload { name, plan, stores, .. } = upload;
-        let until = self.record_uploader(user, &id, plan.length).await?;
+        let claim = self.record_uploader(user, &id, plan.length).await?;
+        let until = claim.until;
         let finished = join_all(stores.iter().map(|store| store.finish(&name, &id, until))).await;
         let stored = finished.into_iter().collect::<Result<Vec<Stored>, StoreError>>();
         if let Err(StoreError::Wrong(_) | StoreError::Blocked) = &stored {
@@ -225,6 +226,7 @@ impl Media {
         if let Some(stored) = stored.filter(|_| self.bucket.is_none()) {
             self.announce(id, stored);
         }
+        self.confirm_uploader(&id, claim).await?;
         // A leaving node may have reported that it has no files.
         if stores.iter().filter_map(Store::node).any(|node| !self.peers.stays(node)) {
             let detail =

@@ -86,6 +86,16 @@ impl Rest {
         Ok(found.map(|(_, record)| record))
     }
 
+    /// Returns whether the shard for a file has the level to record uploaders.
+    pub(crate) async fn records_uploaders(&self, id: &FileId) -> Result<bool, Refusal> {
+        let question = Question::Uploaders(Request::File((*id).into()));
+        match self.backend.ask(&UserId::of_files(id.prefix()), question, self.timeout).await {
+            Ok(_) | Err(Refusal::NotFound) => Ok(true),
+            Err(Refusal::Upgrading) => Ok(false),
+            Err(refusal) => Err(refusal),
+        }
+    }
+
     /// Changes the uploaders of a file. Returns them, if the file has a record.
     pub(crate) async fn change_uploaders(
         &self,

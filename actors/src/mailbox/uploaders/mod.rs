@@ -15,7 +15,7 @@ use super::lazy_box::Empty;
 use super::rules::Mailbox;
 use crate::ids::{Timestamp, UserId};
 use crate::message::Refusal;
-use crate::message::uploaders::{Call, FileKey, Request, Uploaders};
+use crate::message::uploaders::{Call, DELETION_LASTS, FileKey, Request, Uploaders};
 
 /// Maximum number of files in a table. There are 1,024 tables.
 const FILES_MAX: usize = 8_192;
@@ -23,21 +23,24 @@ const FILES_MAX: usize = 8_192;
 const FILES_OF_USER_MAX: usize = 256;
 /// Maximum number of known uploaders of a file.
 const USERS_MAX: usize = 8;
-/// Time for which an unfinished deletion delays uploads of the file. A bucket cannot compare and
-/// delete in one step.
-const DELETION_LASTS: Duration = Duration::from_secs(600);
+/// Time after an upload without a record in which others may wrongly report its file as new.
+const UNRECORDED_LASTS: Duration = Duration::from_secs(3_600);
 /// Step of the records' expiry dates, in milliseconds: a day. Fewer dates need fewer commands.
 const DATE_STEP: u64 = 86_400_000;
 
 /// Part of a mailbox. Since level 3.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct UploaderTable(BTreeMap<FileKey, Uploaders>);
+pub(super) struct UploaderTable {
+    files: BTreeMap<FileKey, Uploaders>,
+    /// End of `UNRECORDED_LASTS`, by the last byte of the file's id. The short key bounds the size.
+    unrecorded: BTreeMap<u8, Timestamp>,
+}
 
 impl Empty for UploaderTable {
-    const EMPTY: &'static Self = &Self(BTreeMap::new());
+    const EMPTY: &'static Self = &Self { files: BTreeMap::new(), unrecorded: BTreeMap::new() };
 
     fn is_unused(&self) -> bool {
-        self.0.is_empty()
+        self == Self::EMPTY
     }
 }
 
@@ -51,15 +54,20 @@ impl UploaderTable {
         let mut has_room = false;
         if let Call::Add { user, size, is_new, .. } = &call {
             has_room = self.files_of(user).count() < FILES_OF_USER_MAX;
-            if has_room && self.0.len() < FILES_MAX {
+            let FileKey([.., last_byte]) = file;
+            if has_room && self.files.len() < FILES_MAX {
+                let is_new = *is_new && !self.unrecorded.contains_key(&last_byte);
                 let new = Uploaders { has_unknown: !is_new, size: *size, ..Uploaders::default() };
-                self.0.entry(file).or_insert(new);
+                self.files.entry(file).or_insert(new);
+            } else if !self.files.contains_key(&file) {
+                self.unrecorded.insert(last_byte, now.after(UNRECORDED_LASTS));
             }
         }
-        let Some(record) = self.0.get_mut(&file) else { return Ok(()) };
+        let Some(record) = self.files.get_mut(&file) else { return Ok(()) };
         match call {
-            Call::Add { user, until, .. } => {
-                if record.deleting_since.is_some_and(|since| now < since.after(DELETION_LASTS)) {
+            Call::Add { user, until, in_bucket, .. } => {
+                let attempt = record.deleting_since.or(record.repeated_at.filter(|_| in_bucket));
+                if attempt.is_some_and(|since| now < since.after(DELETION_LASTS)) {
                     return Err(Refusal::Conflict);
                 }
                 finish_deletion(record);
@@ -69,6 +77,7 @@ impl UploaderTable {
             Call::Keep(until) if !record.is_deleted() => extend(record, until),
             Call::Release { user, until } if record.is_only(&user) => {
                 extend(record, until);
+                record.repeated_at = record.deleting_since.map(|_| now);
                 (record.deleted_upto, record.deleting_since) = (record.until, Some(now));
             }
             Call::Release { user, .. } => record.users.retain(|other| *other != user),
@@ -80,22 +89,24 @@ impl UploaderTable {
 
     /// Removes the records of expired files.
     pub(super) fn expire(&mut self, now: Timestamp) {
-        self.0.retain(|_, record| record.until > now);
+        self.files.retain(|_, record| record.until > now);
+        self.unrecorded.retain(|_, end| *end > now);
     }
 
     /// Returns the time at which the first record ends.
     pub(super) fn due(&self) -> Option<Timestamp> {
-        self.0.values().map(|record| record.until).min()
+        let ends = self.files.values().map(|record| record.until);
+        ends.chain(self.unrecorded.values().copied()).min()
     }
 
     /// Returns the approximate memory size in bytes.
     pub(super) fn weight(&self) -> usize {
         const RECORD: usize = 192;
-        self.0.len() * RECORD
+        self.files.len() * RECORD
     }
 
     fn files_of(&self, user: &UserId) -> impl Iterator<Item = (&FileKey, &Uploaders)> {
-        self.0.iter().filter(move |(_, record)| record.users.contains(user))
+        self.files.iter().filter(move |(_, record)| record.users.contains(user))
     }
 }
 
@@ -107,7 +118,7 @@ impl Mailbox {
         match request {
             Request::User(user) => self.uploaders.files_of(user).map(copy).collect(),
             Request::File(file) | Request::Change(file, _) => {
-                self.uploaders.0.get_key_value(file).into_iter().map(copy).collect()
+                self.uploaders.files.get_key_value(file).into_iter().map(copy).collect()
             }
         }
     }

@@ -7,7 +7,7 @@ const NOW: Timestamp = Timestamp(1_000);
 const UNTIL: Timestamp = Timestamp(DATE_STEP);
 
 fn add(name: &str, is_new: bool) -> Call {
-    Call::Add { user: UserId::parse(name).unwrap(), size: 1, until: UNTIL, is_new }
+    Call::Add { user: UserId::parse(name).unwrap(), size: 1, until: UNTIL, is_new, in_bucket: true }
 }
 
 fn table(calls: impl IntoIterator<Item = Call>) -> UploaderTable {
@@ -20,7 +20,7 @@ fn table(calls: impl IntoIterator<Item = Call>) -> UploaderTable {
 fn deletes(table: &mut UploaderTable, name: &str) -> bool {
     let call = Call::Release { user: UserId::parse(name).unwrap(), until: UNTIL };
     table.apply(FILE, call, NOW).unwrap();
-    table.0[&FILE].is_deleted()
+    table.files[&FILE].is_deleted()
 }
 
 #[test]
@@ -38,16 +38,43 @@ fn a_file_with_an_unknown_uploader_stays() {
     assert!(!names.iter().any(|name| deletes(&mut table, name)));
 }
 
-#[test]
-fn one_user_cannot_fill_the_table() {
+/// Returns a table after too many uploads of eve.
+fn filled_by_eve() -> UploaderTable {
     let mut table = UploaderTable::default();
     for number in 0..2 * FILES_OF_USER_MAX {
         let mut file = FileKey([0; 20]);
         file.0[..size_of::<usize>()].copy_from_slice(&number.to_le_bytes());
         table.apply(file, add("eve", true), NOW).unwrap();
     }
+    table
+}
+
+#[test]
+fn an_upload_without_a_record_protects_its_file_from_a_simultaneous_one() {
+    let mut table = filled_by_eve();
+    table.apply(FILE, add("eve", true), NOW).unwrap();
     table.apply(FILE, add("ann", true), NOW).unwrap();
-    assert_eq!(table.0.len(), FILES_OF_USER_MAX + 1);
+    assert!(!deletes(&mut table, "ann"));
+    table.expire(table.due().unwrap());
+    assert!(table.unrecorded.is_empty());
+}
+
+#[test]
+fn an_upload_to_a_bucket_waits_for_the_slower_of_two_deletions() {
+    for (attempts, at_once) in [(1, Ok(())), (2, Err(Refusal::Conflict))] {
+        let mut table = table([add("ann", true)]);
+        assert!((0..attempts).all(|_| deletes(&mut table, "ann")));
+        table.apply(FILE, Call::Deleted(UNTIL), NOW).unwrap();
+        assert_eq!(table.apply(FILE, add("bob", true), NOW), at_once);
+        table.apply(FILE, add("bob", true), NOW.after(DELETION_LASTS)).unwrap();
+    }
+}
+
+#[test]
+fn one_user_cannot_fill_the_table() {
+    let mut table = filled_by_eve();
+    table.apply(FILE, add("ann", true), NOW).unwrap();
+    assert_eq!(table.files.len(), FILES_OF_USER_MAX + 1);
     table.apply(FILE, add("eve", false), NOW).unwrap();
     assert!(!deletes(&mut table, "ann"), "eve has uploaded the file, too");
 }
@@ -60,7 +87,7 @@ fn an_upload_waits_for_a_deletion_and_outlives_its_repetition() {
     table.apply(FILE, add("bob", false), NOW.after(DELETION_LASTS)).unwrap();
     table.apply(FILE, Call::Deleted(UNTIL), NOW).unwrap();
     assert!(!deletes(&mut table, "ann"));
-    assert!(table.0[&FILE].until > table.0[&FILE].deleted_upto);
+    assert!(table.files[&FILE].until > table.files[&FILE].deleted_upto);
     assert!(deletes(&mut table, "bob"));
 }
 

@@ -93,6 +93,7 @@ impl ShardLeader {
             Question::GroupInfo { by } => group_info(user, mailbox, &by, state.level()),
             Question::MayAdd { by } => may_add(mailbox, &by, self.quota.groups_max),
             Question::Progress { by } => progress(mailbox, &by),
+            Question::Uploaders(_) if state.level() < uploaders::LEVEL => Err(Refusal::Upgrading),
             Question::Access
             | Question::Credentials
             | Question::Uploaders(_)
