@@ -54,6 +54,7 @@ pub use published_secrets::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
 pub use secret::Secret;
 pub use storage::Storage;
+pub(crate) use storage::disk_size;
 pub use tls::Tls;
 pub use turn::Turn;
 

@@ -141,6 +141,13 @@ impl UserId {
         Self(format_compact!("f:{prefix}"))
     }
 
+    /// Returns the owner of the mailbox with the total size of a user's files, `q:<user>`. Since
+    /// level 3.
+    #[must_use]
+    pub fn of_file_usage(user: &Self) -> Self {
+        Self(format_compact!("q:{user}"))
+    }
+
     /// Returns whether this is the owner of a name record.
     #[must_use]
     pub fn is_name_record(&self) -> bool {
@@ -195,6 +202,7 @@ impl UserId {
             Some(("f", prefix)) => {
                 prefix.parse().map(Self::of_files).or_else(|_| Self::parse(name))
             }
+            Some(("q", user)) => Self::parse(user).map(|user| Self::of_file_usage(&user)),
             Some(("n", hash)) => Self::parse(hash).map(|_| Self::of_name_record(hash)),
             Some(("o", "invitations")) => Ok(Self::of_operators()),
             Some(("g", group)) => GroupId::parse(group).map(|group| Self::of_group(&group)),

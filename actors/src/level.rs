@@ -65,6 +65,7 @@
 //! Name records store the readable names of an external issuer's users.
 //! Operators change groups, and groups store the times of removals (`group/removals.rs`).
 //! Files have uploaders (`mailbox/uploaders/mod.rs`), and deleted files leave tombstones.
+//! The files of an account have a total (`mailbox/uploaders/usage.rs`).
 //! The cluster map can have zones (`map/encoding.rs`).
 //! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).

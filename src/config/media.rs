@@ -8,6 +8,9 @@ use serde::Deserialize;
 
 use super::{Secret, units};
 
+/// Default total of a user's files on a large disk, in bytes.
+const USER_TOTAL: u64 = 32 << 30;
+
 /// Limits, copies and caches of the files that clients upload.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -20,6 +23,9 @@ pub struct Media {
     /// Bytes that one user can upload to one node in a day.
     #[serde(rename = "user_mib_per_day", deserialize_with = "units::mebibytes")]
     pub user_bytes_per_day: u64,
+    /// Total size of one user's files in the cluster, in bytes, or 0; see `user_total_on`.
+    #[serde(rename = "user_stored_max_mib", deserialize_with = "units::mebibytes")]
+    pub user_stored_max: u64,
     /// Maximum number of simultaneous uploads of one user to one node.
     pub uploads_per_user: u32,
     /// Maximum number of simultaneous uploads and downloads of one node.
@@ -67,6 +73,16 @@ pub struct Bucket {
 }
 
 impl Media {
+    /// Returns the limit for all files of a user, on a node with a disk of this size. In bytes.
+    #[must_use]
+    pub fn user_total_on(&self, disk: Option<u64>) -> u64 {
+        if self.user_stored_max > 0 {
+            return self.user_stored_max;
+        }
+        let of_disk = disk.filter(|_| self.bucket.is_none()).map_or(u64::MAX, |size| size / 4);
+        USER_TOTAL.max(8 * self.user_bytes_per_day).min(of_disk).max(self.size_max)
+    }
+
     /// Returns the number of nodes that store each file. Files survive as many failed nodes as the
     /// shards, unless the operator has chosen a single copy.
     #[must_use]
@@ -103,6 +119,7 @@ impl Default for Media {
             size_max: 2_048 << 20,
             copies: 2,
             user_bytes_per_day: 4_096 << 20,
+            user_stored_max: 0,
             uploads_per_user: 8,
             transfers_max: 256,
             free_min: 2_048 << 20,

@@ -56,6 +56,7 @@ pub(super) const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("media.size_max_mib", 1..=1_048_576),
     ("media.copies", 1..=7),
     ("media.user_mib_per_day", 1..=1_073_741_824),
+    ("media.user_stored_max_mib", 0..=1_073_741_824),
     ("media.uploads_per_user", 1..=1_000),
     ("media.transfers_max", 1..=100_000),
     ("media.free_min_mib", 0..=1_073_741_824),

@@ -51,7 +51,11 @@ impl Storage {
         if let Some(mib) = self.free_min_mib {
             return u64::from(mib) << 20;
         }
-        let disk = rustix::fs::statvfs(data);
-        disk.map_or(0, |disk| RESERVE.min(disk.f_blocks.saturating_mul(disk.f_frsize) / 4))
+        disk_size(data).map_or(0, |size| RESERVE.min(size / 4))
     }
+}
+
+/// Returns the size of the disk of a directory, in bytes.
+pub(crate) fn disk_size(data: &Path) -> Option<u64> {
+    rustix::fs::statvfs(data).ok().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize))
 }

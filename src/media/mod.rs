@@ -208,6 +208,7 @@ impl Media {
         let MediaEnv { me, nodes, clock, information, rest } = env;
         let mut settings = config.media.clone();
         settings.free_min = settings.free_min.max(config.storage.reserve(&own.data));
+        settings.user_stored_max = settings.user_total_on(config::disk_size(&own.data));
         let options = DiskOptions { free_min: settings.free_min, fault: faults.fault };
         let disk = Disk::open(&own.data, options)?;
         let key = MediaKey::of(config.cluster.cookie.reveal());

@@ -2032,6 +2032,8 @@ export interface Calls {
   "POST /v1/media/{id}/keep": { given: {
     /** Id of the file. */
     id: string;
+    /** Expected stored size, in bytes. A larger file is refused, and costs the caller no storage. */
+    size_max?: number;
   }; ok: Kept };
   /** Returns a link to a file that needs no token. */
   "POST /v1/media/{id}/link": { given: {

@@ -75,6 +75,12 @@ impl From<FileId> for FileKey {
 }
 
 impl UploadName {
+    /// Returns a short key. Clients cannot choose it, because names depend on a secret.
+    #[must_use]
+    pub fn short_hash(&self) -> u64 {
+        xxhash_rust::xxh3::xxh3_64(self.0.as_bytes())
+    }
+
     /// Returns the placement prefix of the file, below `DIRECTORIES`.
     #[must_use]
     pub fn prefix(&self) -> u16 {

@@ -181,6 +181,13 @@ pub enum Change {
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
+    /// Changes the total size of an account's files. Since level 3.
+    FileCharge {
+        /// The change.
+        charge: Box<uploaders::Charge>,
+        /// The epoch to assign if the mailbox is new.
+        epoch: Epoch,
+    },
 }
 
 impl Change {
@@ -222,7 +229,7 @@ impl Change {
             Self::SignIn { .. } => level >= sign_in::LEVEL,
             Self::Report { .. } => level >= moderation::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
-            Self::Uploaders { .. } => level >= uploaders::LEVEL,
+            Self::Uploaders { .. } | Self::FileCharge { .. } => level >= uploaders::LEVEL,
             Self::People(call) => level >= call.level(),
             Self::Directory(_) => level >= directory::LEVEL,
             Self::Group { call, .. } => level >= call.level(),

@@ -68,6 +68,7 @@ impl Mailbox {
                 self.log_out_device(device, by, now, effects)?;
             }
             Change::Uploaders { file, call, .. } => self.uploaders.apply(file, *call, now.wall)?,
+            Change::FileCharge { charge, .. } => self.uploaders.charge(&charge)?,
             Change::Revoke(revocation) => self.revoke(revocation, now, effects),
             Change::Subscribe { device, subscription } => self.subscribe(device, subscription)?,
             Change::EndSubscription(subscription) => self.subscriptions.end(&subscription),

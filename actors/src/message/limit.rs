@@ -38,6 +38,15 @@ pub enum Limit {
     /// Contacts without a message.
     #[error("you have too many contacts and conversations; send this user a message instead")]
     Contacts,
+    /// Total size of the account's files.
+    #[error(
+        "this file does not fit into the storage of your account; wait until old files expire, \
+         cancel an unfinished upload, or ask the operator to raise media.user_stored_max_mib"
+    )]
+    StoredFiles,
+    /// Unfinished uploads through all nodes.
+    #[error("you have too many unfinished uploads; complete or cancel one, or wait two days")]
+    OpenUploads,
 }
 
 impl Limit {
@@ -52,6 +61,8 @@ impl Limit {
             Self::DiskSpace | Self::DiskSpaceForChanges => "disk_space",
             Self::Reports => "reports",
             Self::Contacts => "contacts",
+            Self::StoredFiles => "stored_files",
+            Self::OpenUploads => "open_uploads",
         }
     }
 

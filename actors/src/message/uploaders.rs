@@ -61,6 +61,36 @@ pub enum Request {
     User(UserId),
     /// Change the record of a file. Answered like `File`.
     Change(FileKey, Box<Call>),
+    /// To `UserId::of_file_usage` instead: change the total of an account.
+    Charge(Box<Charge>),
+}
+
+/// Change of the total size of an account's files. Each can be repeated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Charge {
+    /// Cause of the change.
+    pub kind: ChargeKind,
+    /// Hash of the upload's name.
+    pub upload: u64,
+    /// Size at which the file counts, in bytes.
+    pub bytes: u64,
+    /// Time until which the file counts.
+    pub until: Timestamp,
+    /// Limit of the total, in bytes. Replicas read no settings.
+    pub bytes_max: u64,
+}
+
+/// Cause of a [`Charge`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ChargeKind {
+    /// An upload begins or continues.
+    Reserve,
+    /// An unfinished upload is deleted.
+    Cancel,
+    /// An upload becomes a file.
+    Store,
+    /// A stored file gets a later expiry date.
+    Keep,
 }
 
 /// Change of a file's record. Each can be repeated.

@@ -322,6 +322,7 @@ impl State {
             | Change::Connect { epoch, .. }
             | Change::LogIn { epoch, .. }
             | Change::Uploaders { epoch, .. }
+            | Change::FileCharge { epoch, .. }
             | Change::Open { epoch }
             | Change::Report { epoch, .. }
             | Change::Keys {

@@ -66,3 +66,9 @@ fn unreachable_addresses_are_warned_about() {
     };
     assert!(is_warned(mixed) && !is_warned(&whole));
 }
+
+#[test]
+fn the_default_total_of_a_user_follows_the_disk() {
+    let total = |gib: u64| super::Media::default().user_total_on(Some(gib << 30)) >> 30;
+    assert_eq!([4, 40, 4_000].map(total), [2, 10, 32]);
+}

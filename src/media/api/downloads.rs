@@ -6,6 +6,7 @@ use std::sync::Arc;
 use actors::clock;
 use actors::files::FileId;
 use actors::ids::Timestamp;
+use actors::message::uploaders::ChargeKind;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, Query, State};
@@ -202,6 +203,14 @@ impl Media {
     }
 }
 
+/// Condition for keeping a file.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct KeepCondition {
+    /// Expected stored size, in bytes. A larger file is refused, and costs the caller no storage.
+    size_max: Option<u64>,
+}
+
 /// New expiry date of a file.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Kept)]
@@ -218,20 +227,27 @@ pub(crate) struct ExpiryResponse {
     path = "/v1/media/{id}/keep",
     operation_id = "keep_file",
     tag = "files",
-    params(("id" = String, Path, description = "Id of the file.", example = "ijvfpj3lcda6mi7akdila4lzkozijcil")),
+    params(("id" = String, Path, description = "Id of the file.", example = "ijvfpj3lcda6mi7akdila4lzkozijcil"), KeepCondition),
     responses((status = 200, description = "New expiry date.", body = ExpiryResponse)),
-    extensions(("x-codes" = json!(["not_found", "unavailable"]))),
+    extensions(("x-codes" = json!(["not_found", "too_large", "unavailable"]))),
 )]
 pub(crate) async fn keep(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
+    Query(KeepCondition { size_max }): Query<KeepCondition>,
     headers: HeaderMap,
 ) -> Result<Json<ExpiryResponse>, Problem> {
     let user = media.rest.user(&headers).await?;
     let id = id_of(&id)?;
     let found = media.find(&id).await?.ok_or_else(not_found)?;
+    if size_max.is_some_and(|max| found.stored.size > max) {
+        let detail = "the stored file is larger than `size_max`; ask its sender for the file again";
+        return Err(Problem::new(Code::TooLarge, detail));
+    }
     let until = media.until();
     let extend = async {
+        let name = media.key.upload(&user, &found.stored.sha256, found.stored.size);
+        media.charge(ChargeKind::Keep, &user, &name, found.stored.size).await?;
         media.keep_uploaders(&id, until).await?;
         let kept = join_all(found.stores.iter().map(|store| store.keep(&id, until))).await;
         // Nodes that did not answer learn the later date from the others.

@@ -5,6 +5,7 @@
 
 use actors::files::{Plan, Stored};
 use actors::ids::{Timestamp, UserId};
+use actors::message::uploaders::ChargeKind;
 use axum::body::Body;
 use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
@@ -63,7 +64,7 @@ impl Media {
         let mut rest = given.as_ref();
         while let Some(stored) = download.next().await? {
             let Some(after) = rest.strip_prefix(stored.as_ref()) else {
-                self.discard(&upload.name).await;
+                self.cancel(user, &upload.name).await;
                 let detail = "the content does not match the stored file with this hash";
                 return Err(Problem::new(Code::Forbidden, detail));
             };
@@ -83,6 +84,7 @@ impl Media {
         found: &FileLocation,
     ) -> Result<CompletedUpload, Problem> {
         let claim = self.record_uploader(user, &found.id, found.stored.size).await?;
+        self.charge(ChargeKind::Store, user, &upload.name, found.stored.size).await?;
         let until = claim.until;
         let kept = join_all(upload.stores.iter().map(|store| store.keep(&found.id, until))).await;
         let mut latest = until;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use actors::files::{Plan, UploadName};
 use actors::ids::UserId;
+use actors::message::uploaders::ChargeKind;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::header::{CONTENT_LENGTH, LOCATION};
@@ -257,8 +258,7 @@ pub(crate) async fn delete(
     let user = media.rest.user(&all).await?;
     let name = media.own(&user, &name)?;
     media.finished.forget(&name);
-    media.discard(&name).await;
-    media.quota.end(&user, &name, End::Cancelled);
+    media.cancel(&user, &name).await;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -328,7 +328,10 @@ impl Media {
     ) -> Result<Progress, Problem> {
         let length = upload.plan.length;
         if upload.offset == length {
-            return self.complete(user, upload).await.map(Progress::done);
+            let name = upload.name.clone();
+            let done = self.complete(user, upload).await?;
+            self.quota.end(user, &name, End::Completed);
+            return Ok(Progress::done(done));
         }
         let offset = match self.repeated(&upload.plan).await? {
             Some(_) => proof_begins(length),
@@ -341,12 +344,13 @@ impl Media {
     async fn admit(
         &self,
         user: &UserId,
-        name: &UploadName,
+        OngoingUpload { name, plan, .. }: &OngoingUpload,
         missing: u64,
     ) -> Result<Transfer, Problem> {
         let transfer = self.limits.upload(user)?;
         self.reserve(user, name, missing).await?;
         self.quota.receive(user, name, 0);
+        self.charge(ChargeKind::Reserve, user, name, plan.length).await?;
         Ok(transfer)
     }
 
@@ -368,7 +372,7 @@ impl Media {
         let permit = if offset.is_some_and(|offset| offset != expected) {
             Err(conflict())
         } else {
-            self.admit(user, &upload.name, length.saturating_sub(from)).await
+            self.admit(user, &upload, length.saturating_sub(from)).await
         };
         let _permit = match permit {
             Ok(permit) => permit,

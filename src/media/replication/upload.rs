@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use actors::clock;
 use actors::files::{FileId, FilesError, Plan, Progress, Stored, UploadName};
 use actors::ids::{Timestamp, UserId};
+use actors::message::uploaders::ChargeKind;
 use axum::body::Body;
 use axum::http::StatusCode;
 use futures_util::future::join_all;
@@ -78,8 +79,8 @@ impl Media {
         &self,
         name: UploadName,
         plan: Plan,
+        stores: Vec<Store>,
     ) -> Result<OngoingUpload, Problem> {
-        let stores = self.storage(name.prefix()).await?;
         let begun = join_all(stores.iter().map(|store| store.begin(&name, &plan))).await;
         let states: Result<Vec<_>, StoreError> =
             begun.into_iter().map(|state| state.map(Some)).collect();
@@ -212,9 +213,10 @@ impl Media {
         user: &UserId,
         upload: OngoingUpload,
     ) -> Result<CompletedUpload, Problem> {
-        let id = self.key.id(&self.checked_hash(&upload).await?);
+        let id = self.key.id(&self.checked_hash(user, &upload).await?);
         let OngoingUpload { name, plan, stores, .. } = upload;
         let claim = self.record_uploader(user, &id, plan.length).await?;
+        self.charge(ChargeKind::Store, user, &name, plan.length).await?;
         let until = claim.until;
         let finished = join_all(stores.iter().map(|store| store.finish(&name, &id, until))).await;
         let stored = finished.into_iter().collect::<Result<Vec<Stored>, StoreError>>();
@@ -240,13 +242,17 @@ impl Media {
 
     /// Returns the SHA-256 of a complete upload. Deletes an upload that differs from its plan, so
     /// that the hash alone makes no uploader.
-    async fn checked_hash(&self, upload: &OngoingUpload) -> Result<[u8; 32], StoreError> {
+    async fn checked_hash(
+        &self,
+        user: &UserId,
+        upload: &OngoingUpload,
+    ) -> Result<[u8; 32], StoreError> {
         for store in &upload.stores {
             match store.hash(&upload.name).await {
                 // This store has completed the upload before.
                 Err(StoreError::Missing) => {}
                 Ok(hash) if upload.plan.sha256.is_some_and(|expected| expected != hash) => {
-                    self.discard(&upload.name).await;
+                    self.cancel(user, &upload.name).await;
                     return Err(FilesError::WrongHash.into());
                 }
                 hash => return hash,

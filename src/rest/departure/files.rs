@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use actors::files::{DIRECTORIES, FileId};
 use actors::ids::{Timestamp, UserId};
 use actors::message::Refusal;
-use actors::message::uploaders::{Call, Request, Uploaders};
+use actors::message::uploaders::{Call, Charge, Request, Uploaders};
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::extract::{Path, Query, State};
@@ -78,6 +78,15 @@ impl Rest {
     /// Connects the media service of this node.
     pub(crate) fn set_file_storage(&self, storage: Weak<dyn FileStorage>) {
         self.file_storage.get_or_init(|| storage);
+    }
+
+    /// Changes the total size of a user's files. Older levels have no total.
+    pub(crate) async fn charge_file(&self, user: &UserId, charge: Charge) -> Result<(), Refusal> {
+        let question = Question::Uploaders(Request::Charge(Box::new(charge)));
+        match self.backend.ask(&UserId::of_file_usage(user), question, self.timeout).await {
+            Ok(_) | Err(Refusal::Upgrading) => Ok(()),
+            Err(refusal) => Err(refusal),
+        }
     }
 
     /// Returns the uploaders of a file, if it has a record.

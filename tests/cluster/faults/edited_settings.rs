@@ -111,6 +111,7 @@ backup.keep = false
 media.size_max_mib = 1
 media.copies = 1
 media.user_mib_per_day = 1
+media.user_stored_max_mib = 64
 media.uploads_per_user = 1
 media.transfers_max = 1
 media.free_min_mib = 1073741824

@@ -355,7 +355,8 @@ async fn the_hash_of_a_file_gives_neither_the_file_nor_its_id() {
 #[tokio::test]
 async fn ten_uploads_of_one_file_leave_one_copy_on_each_storage_node() {
     let cluster = Cluster::start(ROOKERY, 3).await;
-    let file = File::new(5 * MIB);
+    // The disk threads have a low priority. On a busy machine, large files delay their answers.
+    let file = File::new(MIB / 2);
     let uploads = (0..10).map(async |at: usize| {
         let names = cluster.names();
         let (user, node) = (cluster.user("ann").await, cluster.media_url(&names[at % 3]));

@@ -92,3 +92,42 @@ async fn uploads_are_counted_and_reserved_before_their_first_byte() {
         (7, 1)
     );
 }
+
+#[tokio::test]
+async fn the_files_of_an_account_have_one_total_over_nodes_and_restarts() {
+    let scene = Scene::start(2, "[media]\nuser_stored_max_mib = 1").await;
+    let Scene { cluster, greedy, ann, .. } = &scene;
+    let (nodes, file) = (["a", "b"].map(|name| cluster.media_url(name)), File::new(MIB / 2));
+    let [a, b] = &nodes;
+    let is_full = |answer: &Answer| answer.status == 413 && answer.body["limit"] == "stored_files";
+    let keep = async |id: &str| {
+        ask(Method::POST, &format!("{b}/v1/media/{id}/keep"), greedy, &[], Bytes::new()).await
+    };
+    let work = async {
+        let together = nodes.iter().cycle().take(8).map(|node| announce(node, greedy, MIB));
+        let mut together = join_all(together).await;
+        together.sort_by_key(|answer| answer.status);
+        assert!(together[1..].iter().all(is_full), "{together:?}");
+        ask(Method::DELETE, &location(a, &together[0]), greedy, &[], Bytes::new()).await;
+
+        let own = upload(a, greedy, &file).await;
+        assert_eq!(keep(&upload(a, ann, &File::new(MIB / 2)).await).await.status, 200);
+        assert!(is_full(&keep(&upload(a, ann, &File::new(100)).await).await));
+        assert_eq!(upload(b, greedy, &file).await, own, "a repetition costs nothing");
+        assert_eq!(keep(&own).await.status, 200);
+        own
+    };
+    let own = scene.beside_ordinary_users(work).await;
+    assert_eq!(scene.refusals("stored_files").await, 8);
+
+    cluster.kill9("a");
+    cluster.kill9("b");
+    cluster.start_all();
+    cluster.ready().await;
+    let answer = eventually("the nodes should take uploads again", || async {
+        Some(announce(a, greedy, 1).await).filter(|answer| answer.status != 503)
+    })
+    .await;
+    assert!(is_full(&answer), "{answer:?}");
+    assert!(download(a, greedy, &own).await.bytes == file.bytes);
+}

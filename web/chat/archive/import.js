@@ -232,8 +232,8 @@ export class Import extends EventTarget {
         signal,
       });
     } catch (error) {
-      const { code = "" } = /** @type {{ code?: string }} */ (error);
-      if (signal.aborted || !(error instanceof ArchiveError || FILE_REFUSED.includes(code))) throw error;
+      const { code = "", limit } = /** @type {{ code?: string, limit?: string }} */ (error);
+      if (signal.aborted || limit || !(error instanceof ArchiveError || FILE_REFUSED.includes(code))) throw error;
       return undefined;
     }
   }

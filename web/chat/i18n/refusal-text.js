@@ -20,11 +20,13 @@ const TEXTS = {
   internal: t("The server has failed. Try again later."),
 };
 
+const STORAGE_FULL = t("Your storage on the server is full. Ask the operator for more.");
 const MAILBOX_FULL = t("Too many messages wait for this person. Yours are sent when they are back.");
 
 /** Texts by the name of the limit that was reached. @type {Record<string, string>} */
 const LIMITS = {
-  stored_bytes: t("Your storage on the server is full. Ask the operator for more."),
+  stored_bytes: STORAGE_FULL,
+  stored_files: STORAGE_FULL,
   disk_space: t("The disk of the server is full. Tell its operator."),
   upload_bytes: t("You have sent too many files today. Try again later."),
   mailbox: MAILBOX_FULL,

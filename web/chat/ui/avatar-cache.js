@@ -9,6 +9,8 @@ import { smallAvatars, KEEP_EVERY, storeSmallAvatars } from "./avatar.js";
 const MOST = 80;
 /** Size of a small picture, for screens with two pixels for each point. */
 const SIDE = 112;
+/** Largest picture that a viewer keeps on the cluster, in bytes. It counts for the viewer's storage. */
+const KEPT_BYTES_MAX = 1 << 20;
 
 /** Pictures that are being loaded, or were loaded since the page was opened. @type {Map<string, Promise<Blob>>} */
 const loading = new Map();
@@ -47,7 +49,8 @@ function load(chat, avatar) {
       .then(async () => {
         const { at = 0 } = smallAvatars[avatar] ?? {};
         // No message refers to the picture, so the cluster would delete it one day.
-        if (at < Date.now() - KEEP_EVERY) await (await import("../../client/rookery.js")).keepFile(chat, file);
+        const isDue = at < Date.now() - KEEP_EVERY && file.size <= KEPT_BYTES_MAX;
+        if (isDue) await (await import("../../client/rookery.js")).keepFile(chat, file);
       })
       // The caller gets the error. The next use of the picture tries again.
       .catch(() => loading.delete(avatar));

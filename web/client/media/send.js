@@ -5,7 +5,7 @@ import { newCid } from "../kinds.js";
 import { pack } from "./compression.js";
 import { fileOf, toBase64url } from "./file.js";
 import { filesOf } from "./files.js";
-import { SealedFile, importKey } from "./format.js";
+import { SealedFile, importKey, storedLength } from "./format.js";
 import { fingerprint, hashOf, toHex } from "./hash.js";
 import { atNode } from "./nodes.js";
 import { inTurn } from "./upload-queue.js";
@@ -239,7 +239,9 @@ export async function storeFile(chat, file, options = {}) {
 }
 
 /** @param {Chat} chat @param {MediaFile} file @param {Parameters<typeof atNode>[2]} [options] */
-export async function keepFile(chat, { id }, options) {
-  const path = `/v1/media/${encodeURIComponent(id ?? "")}/keep`;
+export async function keepFile(chat, { id, size }, options) {
+  // The file counts for this account, and its sender can have understated the size.
+  const condition = size === undefined ? "" : `?size_max=${storedLength(size)}`;
+  const path = `/v1/media/${encodeURIComponent(id ?? "")}/keep${condition}`;
   await atNode(/** @type {Client} */ (chat), (node) => node.ask("POST", path, { signal: options?.signal }), options);
 }

@@ -98,6 +98,7 @@ test("a file without a message can be stored, for a profile picture", { skip }, 
   const picture = new File([randomBytes(5_000)], "me.webp", { type: "image/webp" });
   const file = await storeFile(ann, picture);
   await keepFile(bob, file);
+  await assert.rejects(keepFile(bob, { ...file, size: 0 }), { code: "too_large" });
   assert.equal(await sha(await bob.openFile(file)), await sha(picture));
 });
 

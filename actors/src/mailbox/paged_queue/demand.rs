@@ -58,6 +58,7 @@ impl Mailbox {
             | Change::Subscribe { .. }
             | Change::EndSubscription(_)
             | Change::Uploaders { .. }
+            | Change::FileCharge { .. }
             | Change::Keys { .. }
             | Change::Report { .. }
             | Change::Directory(_)

@@ -2,20 +2,23 @@
 //!
 //! Each table has a mailbox of its own (`UserId::of_files`), so that those of users stay small.
 //! Beyond a limit, an uploader counts as unknown, and the file stays until it expires.
+//! The mailbox `UserId::of_file_usage` has a table without files, with the `usage` of one account.
 
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use usage::FileUsage;
 
 use super::lazy_box::Empty;
 use super::rules::Mailbox;
 use crate::ids::{Timestamp, UserId};
 use crate::message::Refusal;
-use crate::message::uploaders::{Call, DELETION_LASTS, FileKey, Request, Uploaders};
+use crate::message::uploaders::{Call, Charge, DELETION_LASTS, FileKey, Request, Uploaders};
 
 /// Maximum number of files in a table. There are 1,024 tables.
 const FILES_MAX: usize = 8_192;
@@ -34,10 +37,12 @@ pub(super) struct UploaderTable {
     files: BTreeMap<FileKey, Uploaders>,
     /// End of `UNRECORDED_LASTS`, by the last byte of the file's id. The short key bounds the size.
     unrecorded: BTreeMap<u8, Timestamp>,
+    usage: FileUsage,
 }
 
 impl Empty for UploaderTable {
-    const EMPTY: &'static Self = &Self { files: BTreeMap::new(), unrecorded: BTreeMap::new() };
+    const EMPTY: &'static Self =
+        &Self { files: BTreeMap::new(), unrecorded: BTreeMap::new(), usage: FileUsage::NEW };
 
     fn is_unused(&self) -> bool {
         self == Self::EMPTY
@@ -87,22 +92,28 @@ impl UploaderTable {
         Ok(())
     }
 
+    pub(super) fn charge(&mut self, charge: &Charge) -> Result<(), Refusal> {
+        Ok(self.usage.apply(charge)?)
+    }
+
     /// Removes the records of expired files.
     pub(super) fn expire(&mut self, now: Timestamp) {
         self.files.retain(|_, record| record.until > now);
         self.unrecorded.retain(|_, end| *end > now);
+        self.usage.expire(now);
     }
 
     /// Returns the time at which the first record ends.
     pub(super) fn due(&self) -> Option<Timestamp> {
         let ends = self.files.values().map(|record| record.until);
-        ends.chain(self.unrecorded.values().copied()).min()
+        ends.chain(self.unrecorded.values().copied()).chain(self.usage.ends()).min()
     }
 
     /// Returns the approximate memory size in bytes.
     pub(super) fn weight(&self) -> usize {
         const RECORD: usize = 192;
-        self.files.len() * RECORD
+        const ROW: usize = 40;
+        self.files.len() * RECORD + (self.unrecorded.len() + self.usage.ends().count()) * ROW
     }
 
     fn files_of(&self, user: &UserId) -> impl Iterator<Item = (&FileKey, &Uploaders)> {
@@ -111,11 +122,18 @@ impl UploaderTable {
 }
 
 impl Mailbox {
+    /// Returns the result of a charge that needs no command.
+    #[must_use]
+    pub fn result_of_charge(&self, charge: &Charge) -> Option<Result<(), Refusal>> {
+        Some(self.uploaders.usage.result_without_change(charge)?.map_err(Refusal::Limit))
+    }
+
     /// Returns the records that a request is about.
     #[must_use]
     pub fn uploaders(&self, request: &Request) -> Vec<(FileKey, Uploaders)> {
         let copy = |(file, record): (&FileKey, &Uploaders)| (*file, record.clone());
         match request {
+            Request::Charge(_) => Vec::new(),
             Request::User(user) => self.uploaders.files_of(user).map(copy).collect(),
             Request::File(file) | Request::Change(file, _) => {
                 self.uploaders.files.get_key_value(file).into_iter().map(copy).collect()
@@ -136,8 +154,11 @@ fn add_user(record: &mut Uploaders, user: UserId, has_room: bool) {
 }
 
 fn extend(record: &mut Uploaders, until: Timestamp) {
-    let rounded = until.0.checked_next_multiple_of(DATE_STEP).map_or(until, Timestamp);
-    record.until = record.until.max(rounded);
+    record.until = record.until.max(end_of_day(until));
+}
+
+fn end_of_day(time: Timestamp) -> Timestamp {
+    time.0.checked_next_multiple_of(DATE_STEP).map_or(time, Timestamp)
 }
 
 fn finish_deletion(record: &mut Uploaders) {

@@ -239,6 +239,9 @@ fn change(question: Question, is_known: bool, epoch: Epoch) -> Result<Change, Qu
         Question::Uploaders(uploaders::Request::Change(file, call)) => {
             Change::Uploaders { file, call, epoch }
         }
+        Question::Uploaders(uploaders::Request::Charge(charge)) => {
+            Change::FileCharge { charge, epoch }
+        }
         Question::Revoke(revocation) => Change::Revoke(revocation),
         Question::Subscribe { device, subscription } => Change::Subscribe { device, subscription },
         Question::EndSubscription(subscription) => Change::EndSubscription(subscription),
@@ -281,6 +284,9 @@ fn answer_at_once(
     }
     if let (Question::Report(call), Some(mailbox)) = (question, mailbox) {
         return Some(mailbox.reports().result_without_change(call)?.map(|()| Answer::Done));
+    }
+    if let Question::Uploaders(uploaders::Request::Charge(charge)) = question {
+        return Some(mailbox?.result_of_charge(charge)?.map(|()| Answer::Done));
     }
     is_subscribed(question, mailbox).then_some(Ok(Answer::Done))
 }

@@ -2,6 +2,7 @@
 //!
 //! Each node counts the uploads that pass through it, in memory. An upload can end through another
 //! node, so a node asks the stores about open uploads before it refuses a new one.
+//! A shard counts the total of each account (`actors/src/mailbox/uploaders/usage.rs`).
 
 mod rules;
 
@@ -11,6 +12,7 @@ use std::time::{Duration, Instant};
 use actors::clock;
 use actors::files::{Plan, Stored, UploadName};
 use actors::ids::UserId;
+use actors::message::uploaders::{Charge, ChargeKind};
 use futures_util::future::join_all;
 
 use crate::config;
@@ -18,7 +20,7 @@ use crate::media::Media;
 use crate::media::replication::upload::OngoingUpload;
 use crate::rest::{Code, Problem};
 pub(crate) use rules::End;
-use rules::{Refusal, Rules};
+use rules::{DAY, FILE_COST_MIN, Refusal, Rules};
 
 /// Maximum number of unfinished uploads of a user, unless `media.uploads_per_user` is higher.
 const OPEN_MAX: u32 = 100;
@@ -73,12 +75,36 @@ impl Media {
             };
             self.reserve(user, &name, plan.length.saturating_sub(stored)).await?;
         }
-        let begun = self.begin(name.clone(), plan).await;
+        let begun = Box::pin(self.begin_within_total(user, &name, plan)).await;
         match begun {
             Ok(_) => self.quota.receive(user, &name, 0),
             Err(_) => self.quota.end(user, &name, End::NotBegun),
         }
         begun
+    }
+
+    /// Changes the total of an account by a file of this size.
+    pub(in crate::media) async fn charge(
+        &self,
+        kind: ChargeKind,
+        user: &UserId,
+        name: &UploadName,
+        size: u64,
+    ) -> Result<(), Problem> {
+        let until = match kind {
+            ChargeKind::Reserve | ChargeKind::Cancel => (self.clock)().after(DAY),
+            ChargeKind::Store | ChargeKind::Keep => self.until(),
+        };
+        let (bytes, bytes_max) = (size.max(FILE_COST_MIN), self.settings.user_stored_max);
+        let charge = Charge { kind, upload: name.short_hash(), bytes, until, bytes_max };
+        Ok(self.rest.charge_file(user, charge).await?)
+    }
+
+    /// Deletes an upload, and ends its reservations.
+    pub(in crate::media) async fn cancel(&self, user: &UserId, name: &UploadName) {
+        self.discard(name).await;
+        self.quota.end(user, name, End::Cancelled);
+        let _expires_otherwise = self.charge(ChargeKind::Cancel, user, name, 0).await;
     }
 
     /// Charges for restarting the retention time of a file, and then lets `extend` do so.
@@ -113,6 +139,21 @@ impl Media {
             }
         }
         quota.reserve(user, name, missing).map_err(problem_of)
+    }
+
+    async fn begin_within_total(
+        &self,
+        user: &UserId,
+        name: &UploadName,
+        plan: Plan,
+    ) -> Result<OngoingUpload, Problem> {
+        let stores = self.storage(name.prefix()).await?;
+        self.charge(ChargeKind::Reserve, user, name, plan.length).await?;
+        let begun = self.begin(name.clone(), plan, stores).await;
+        if begun.is_err() && self.flushed(name).await.unwrap_or_default() == 0 {
+            let _expires_otherwise = self.charge(ChargeKind::Cancel, user, name, 0).await;
+        }
+        begun
     }
 
     /// Returns the stored length of an unfinished upload. `None` if no reachable store has it.

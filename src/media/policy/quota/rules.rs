@@ -7,11 +7,11 @@ use actors::files::UploadName;
 use actors::ids::UserId;
 
 /// Period of the byte limit, and lifetime of an upload without progress.
-const DAY: Duration = Duration::from_secs(86_400);
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// Time between two searches for users without recent uploads.
 const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
 /// Minimum size at which a file counts, in bytes, so that the quota also limits their number.
-const FILE_COST_MIN: u64 = 16 << 10;
+pub(super) const FILE_COST_MIN: u64 = 16 << 10;
 
 /// Uploads of all users through one node.
 pub(super) struct Rules {
