@@ -7,13 +7,17 @@
 //! The reserve serves acknowledgements, logins, erasures, expiry and messages already accepted.
 //! Replicas apply each command whatever their disks hold, so they still agree.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{Conversation, NodeId, shard_of};
+use crate::ids::{Conversation, NodeId, UserId, shard_of};
 use crate::map::ClusterMap;
 use crate::message::{Limit, Refusal, Send};
+
+/// Size of the silent messages to itself that an account may send during one shortage, in bytes.
+const OWN_BYTES_MAX: u64 = 2 << 20;
 
 /// Free space of a disk, from the most to the least.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -31,6 +35,14 @@ pub enum DiskSpace {
 pub(crate) struct ShortDisks {
     pub(crate) nodes: Vec<(NodeId, DiskSpace)>,
     pub(crate) map: Arc<ClusterMap>,
+}
+
+/// Shortage as one shard leader knows it.
+#[derive(Default)]
+pub(crate) struct Shortage {
+    disks: Option<ShortDisks>,
+    /// Size of the messages that each account has sent to itself during the shortage, in bytes.
+    own_bytes: BTreeMap<UserId, u64>,
 }
 
 impl DiskSpace {
@@ -54,17 +66,48 @@ impl DiskSpace {
     }
 }
 
-impl ShortDisks {
-    /// Returns whether changes of groups must wait. Any node can store a member's copy.
-    pub(crate) fn refuse_group_changes(&self) -> bool {
-        self.nodes.iter().any(|(_, space)| *space == DiskSpace::Critical)
+impl Shortage {
+    /// Takes the present state of the disks.
+    pub(crate) fn update(&mut self, disks: Option<ShortDisks>) {
+        if disks.is_none() {
+            self.own_bytes.clear();
+        }
+        self.disks = disks;
     }
 
+    /// Returns whether new accounts and changes of groups must wait. Any node can store their data.
+    pub(crate) fn is_critical(&self) -> bool {
+        let mut nodes = self.disks.iter().flat_map(|disks| &disks.nodes);
+        nodes.any(|(_, space)| *space == DiskSpace::Critical)
+    }
+
+    /// Returns whether a new message may be stored, and counts its `bytes` if they use the reserve.
+    pub(crate) fn admit(&mut self, send: &Send, bytes: u64) -> bool {
+        let Some(disks) = &self.disks else { return true };
+        if disks.refuse(send) {
+            return false;
+        }
+        let shard = shard_of(&send.from, disks.map.shards());
+        if !disks.nodes.iter().any(|(node, _)| disks.map.keeps(*node, shard)) {
+            return true;
+        }
+        let used = self.own_bytes.entry(send.from.clone()).or_default();
+        let total = *used + bytes;
+        if total > OWN_BYTES_MAX {
+            return false;
+        }
+        *used = total;
+        true
+    }
+}
+
+impl ShortDisks {
     /// Returns whether a new message must wait.
     ///
     /// Two kinds may use half of the reserve: the members' copies of group messages, and silent
-    /// messages to oneself, by which a user's devices tell each other about deletions.
-    pub(crate) fn refuse(&self, send: &Send) -> bool {
+    /// messages to oneself, by which a user's devices tell each other about deletions and new
+    /// devices.
+    fn refuse(&self, send: &Send) -> bool {
         let to = send.to.owner();
         let shards = [&to, &send.from].map(|owner| shard_of(owner, self.map.shards()));
         self.nodes.iter().any(|(node, space)| {
@@ -82,7 +125,7 @@ impl ShortDisks {
 mod tests {
     use super::DiskSpace::{Critical, Enough, Low};
     use super::*;
-    use crate::ids::{Cid, DeviceId, GroupId, Kind, UserId};
+    use crate::ids::{Cid, DeviceId, GroupId, Kind};
     use crate::map::Contact;
     use crate::message::{Content, Extra};
 

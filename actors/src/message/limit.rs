@@ -29,7 +29,7 @@ pub enum Limit {
     /// Free space on the disk of a node.
     #[error("a disk of the server is nearly full; try again later, and tell the operator")]
     DiskSpace,
-    /// The same, for a change of a group.
+    /// The same, for a change of a group or a new account.
     #[error("{}", Self::DiskSpace)]
     DiskSpaceForChanges,
     /// Open reports to the operator.

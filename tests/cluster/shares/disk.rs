@@ -10,6 +10,7 @@ use testkit::cluster::disks::SmallDisk;
 use testkit::cluster::{Cluster, User, unique};
 use testkit::deadline::eventually;
 
+use crate::accounts::key_directory::publish;
 use crate::files::transfers::{File, ask, download, upload};
 use crate::program_under_test::ROOKERY;
 
@@ -52,6 +53,16 @@ async fn a_nearly_full_disk_stops_only_new_messages_and_files() {
     let refused = ask(Method::POST, &uploads, &ann, &[("upload-length", "1")], Bytes::new()).await;
     assert_eq!((refused.status, &refused.body["limit"]), (503, &json!("disk_space")));
 
+    let eve = cluster.user("eve").await;
+    let mut greedy = Socket::login(&node, &eve.token, "phone").await;
+    let mut large = message(&eve, ".state");
+    large["body"] = "x".repeat((32 << 10) - 256 - ".state".len()).into();
+    for number in 0..=64 {
+        large["cid"] = unique("c").into();
+        let limit = greedy.request("send", large.clone()).await.err().map(|it| it["limit"].clone());
+        assert_eq!(limit, (number == 64).then(|| json!("disk_space")), "note {number}");
+    }
+
     let login = json!({"user": bob.name, "password": PASSWORD});
     let login = web::post(&format!("{node}/v1/login"), &login).await.unwrap().body;
     let mut reader = Socket::login(&node, login["token"].as_str().unwrap(), "phone").await;
@@ -59,6 +70,8 @@ async fn a_nearly_full_disk_stops_only_new_messages_and_files() {
     reader.ack(n).await;
     sender.receipt("delivered", 1).await;
     assert_eq!(download(&node, &bob, &file).await.status, 200);
+    publish(&node, &bob, &["MQ=="]).await;
+    reader.request("send", message(&bob, ".device")).await.unwrap();
     reader.request("send", message(&bob, ".delete")).await.unwrap();
     sender.request("erase", json!({"conv": bob.conv(), "mid": sent["mid"]})).await.unwrap();
     reader.event("erased").await;
@@ -81,6 +94,15 @@ async fn a_full_follower_stops_new_messages_until_it_is_stopped() {
     let refused =
         socket.request("group.create", json!({"cid": "g", "title": "Club"})).await.unwrap_err();
     assert_eq!((&refused["code"], &refused["retry"]), (&json!("unavailable"), &json!(true)));
+    let enter = async |path: &str, user: &str| {
+        let body = json!({"user": user, "password": PASSWORD});
+        web::post(&format!("{}/v1/{path}", cluster.first_url()), &body).await.unwrap()
+    };
+    eventually("all leaders should refuse new accounts", || async {
+        (enter("register", &unique("new")).await.body["limit"] == "disk_space").then_some(())
+    })
+    .await;
+    assert_eq!(enter("login", &ann.name).await.status, 200);
     eventually("the status should name the node", || async {
         let (code, text) = cluster.run(&["status"]);
         (code == Some(1) && text.contains("the disk of node c is nearly full")).then_some(())

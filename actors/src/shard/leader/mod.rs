@@ -63,7 +63,7 @@ use search::SearchQueue;
 use super::outbox_sender::OutboxSender;
 use super::replica::{Origin, Replica};
 use super::state::{Command, ShardEffect};
-use crate::disk_space::{DiskSpace, ShortDisks};
+use crate::disk_space::{DiskSpace, Shortage};
 use crate::ids::{
     Conversation, DeviceId, Epoch, MessageId, Number, ShardId, Timestamp, UserId, shard_of,
 };
@@ -73,7 +73,7 @@ use crate::mailbox::send_queue;
 use crate::message::people::AccountPart;
 use crate::message::{Entry, Refusal, Resumed};
 use crate::packet::{
-    Envelope, LeaderRequest, Question, Requester, ShardEvent, ShardRequest, Start,
+    Cost, Envelope, LeaderRequest, Question, Requester, ShardEvent, ShardRequest, Start,
 };
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::user::rules as user;
@@ -90,7 +90,7 @@ pub struct ShardLeader {
     /// Storage for requests in flight.
     reservations: Reservations,
     /// Nodes with too little disk space, at the last request.
-    pub(super) short_disks: Option<ShortDisks>,
+    pub(super) shortage: Shortage,
     /// Number of shards in the cluster.
     shards: u16,
     /// Requests waiting for the outcome of their command.
@@ -131,7 +131,7 @@ impl ShardLeader {
         Self {
             quota,
             reservations: Reservations::default(),
-            short_disks: None,
+            shortage: Shortage::default(),
             shards,
             replies: PendingReplies::default(),
             load_queue: LoadQueue::default(),
@@ -286,7 +286,7 @@ impl ShardLeader {
         let is_new = !mailbox.remembers(&send) && !mailbox.blocks(&send.from);
         let admission = if !is_new {
             Ok(())
-        } else if self.short_disks.as_ref().is_some_and(|disks| disks.refuse(&send)) {
+        } else if !self.shortage.admit(&send, Cost::of_copy(send.content.weight())) {
             Err(DiskSpace::refusal(state.level()))
         } else if self.quota.is_reached(mailbox, state.level()) {
             Err(Refusal::MailboxFull)

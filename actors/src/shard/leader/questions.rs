@@ -7,7 +7,7 @@ use crate::ids::{Epoch, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::Mailbox;
 use crate::map::ClusterMap;
-use crate::message::{Refusal, uploaders};
+use crate::message::{Limit, Refusal, sign_in, uploaders};
 use crate::packet::{
     Answer, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
 };
@@ -41,12 +41,20 @@ impl ShardLeader {
         if has_mail_address(&question, replica.state(), &user) {
             return out.push(Output::answer(requester, Ok(Answer::Done)));
         }
+        let is_new_user = mailbox.is_none() && user.is_user();
         match change(question, mailbox.is_some(), epoch) {
             Ok(change) if !change.is_known_at(replica.state().level()) => {
                 out.push(Output::refusal(requester, Refusal::Upgrading));
             }
             Ok(_) if user.is_name_record() && replica.state().level() < 3 => {
                 out.push(Output::refusal(requester, Refusal::Upgrading));
+            }
+            Ok(change) if is_new_user && registers(&change) && self.shortage.is_critical() => {
+                let refusal = match replica.state().level() {
+                    ..3 => Refusal::Unavailable,
+                    3.. => Limit::DiskSpaceForChanges.into(),
+                };
+                out.push(Output::refusal(requester, refusal));
             }
             Ok(change) => {
                 let reply = account::reply_to(&user, requester, &change);
@@ -249,6 +257,13 @@ fn change(question: Question, is_known: bool, epoch: Epoch) -> Result<Change, Qu
         Question::Register(password) if !is_known => Change::Register { epoch, password },
         question => return Err(question),
     })
+}
+
+fn registers(change: &Change) -> bool {
+    match change {
+        Change::SignIn { call, .. } => matches!(**call, sign_in::Call::Register { .. }),
+        change => matches!(change, Change::Register { .. }),
+    }
 }
 
 /// Returns whether a question requests the push subscription that a device has. Browsers repeat

@@ -10,7 +10,6 @@ use reservations::Allowance;
 pub(super) use reservations::Reservations;
 
 use super::ShardLeader;
-use crate::disk_space::ShortDisks;
 use crate::ids::{Conversation, UserId};
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{self, Room, Size};
@@ -83,7 +82,7 @@ impl ShardLeader {
         let is_repeated = claim.kind == GroupClaimKind::Create
             && state.mailbox(user).is_some_and(|mailbox| mailbox.is_member_of(&claim.group));
         if !is_repeated && claim.kind != GroupClaimKind::Free {
-            if self.short_disks.as_ref().is_some_and(ShortDisks::refuse_group_changes) {
+            if self.shortage.is_critical() {
                 return Err(Limit::DiskSpaceForChanges.into());
             }
             self.allowance(state, user).group(claim, requester)?;

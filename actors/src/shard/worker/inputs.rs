@@ -46,7 +46,7 @@ impl WorkerCore {
         if matches!(ask.ask, ShardRequest::Question { .. }) {
             self.users.mark_asked(&ask.user, now);
         }
-        hosted.leader.short_disks = self.router.short_disks();
+        hosted.leader.shortage.update(self.router.short_disks());
         let mut out = std::mem::take(&mut self.spare_outputs);
         hosted.leader.ask(&mut hosted.replica, ask, now, wall, self.host.random(), &mut out);
         self.touch_if_due(shard);
