@@ -138,6 +138,12 @@ impl FileStorage for Media {
         self.until()
     }
 
+    fn is_blocked(&self, id: FileId) -> Pending<'_, bool> {
+        Box::pin(
+            async move { matches!(self.disk.stored(&id).await, Ok(Some(it)) if it.is_block()) },
+        )
+    }
+
     fn delete(&self, id: FileId, upto: Timestamp) -> Pending<'_, Result<(), String>> {
         Box::pin(async move {
             // No request may reach the bucket after uploads of the file are accepted again.

@@ -23,6 +23,10 @@ pub(super) async fn save_all(
     report: &ReportDetails,
     folder: &Path,
 ) -> Outcome {
+    if report.summary.file_count == 0 {
+        eprintln!("nothing saved: this report has no files");
+        return Ok(());
+    }
     fs::create_dir_all(folder)
         .map_err(|error| Failure::new(format!("cannot create {}: {error}", folder.display())))?;
     let files = report.unverified_messages.iter().filter_map(|message| message.file.as_ref());

@@ -51,7 +51,12 @@ impl Offboard {
         if !yes {
             confirm("lock the account, remove its devices, and leave all its groups", &user)?;
         }
-        let answer = client.call(Method::POST, &format!("{path}/offboard{query}"), None).await?;
+        let answer = client.call(Method::POST, &format!("{path}/offboard{query}"), None).await;
+        let answer = answer.map_err(|mut failure| {
+            failure.message =
+                failure.message.replace("invalid request: `groups_to`", "--groups-to");
+            failure
+        })?;
         let Offboarded { devices, groups } = parse(answer)?;
         if json {
             say(json!({"user": user, "done": "offboarded", "devices": devices, "groups": groups}));
@@ -88,7 +93,8 @@ impl Delete {
             ))
         };
         let files = files(client, Method::DELETE, &format!("{path}/files?all={all}&")).await;
-        let files = files.map_err(|failure| unfinished(&failure.message))?;
+        let mut files = files.map_err(|failure| unfinished(&failure.message))?;
+        files.retain(|file| !file.blocked || file.state == FileState::Deleting);
         let states = [FileState::Own, FileState::Shared, FileState::Deleting, FileState::Deleted];
         let [own, shared, deleting, deleted] =
             states.map(|state| files.iter().filter(|file| file.state == state).count());

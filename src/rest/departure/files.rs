@@ -25,6 +25,9 @@ pub(crate) trait FileStorage: Send + Sync {
     /// Returns the expiry date of a file that is uploaded at this moment.
     fn expiry_date(&self) -> Timestamp;
 
+    /// Returns whether this node knows that an operator has blocked a file.
+    fn is_blocked(&self, id: FileId) -> Pending<'_, bool>;
+
     /// Deletes all copies of a file that expire at `upto` or earlier. Fails with the reason if one
     /// may remain.
     fn delete(&self, id: FileId, upto: Timestamp) -> Pending<'_, Result<(), String>>;
@@ -48,6 +51,8 @@ pub struct UserFile {
     pub size: u64,
     /// State of the file after the request.
     pub state: FileState,
+    /// Whether an operator has blocked the file, which has deleted its content.
+    pub blocked: bool,
 }
 
 /// State of a user's file.
@@ -207,6 +212,7 @@ async fn is_deleted(rest: &Rest, user: &UserId) -> Result<bool, Problem> {
 /// Returns the files of a user from the table `from` on.
 async fn page(rest: &Rest, user: &UserId, mut from: u16) -> Result<UserFiles, Refusal> {
     let mut files = Vec::new();
+    let storage = rest.file_storage.get().and_then(Weak::upgrade);
     while from < DIRECTORIES && files.len() < PAGE_FILES {
         let end = (from + AT_ONCE).min(DIRECTORIES);
         let lists = (from..end).map(|prefix| ask(rest, prefix, Request::User(user.clone())));
@@ -216,7 +222,11 @@ async fn page(rest: &Rest, user: &UserId, mut from: u16) -> Result<UserFiles, Re
                 None if record.is_only(user) => FileState::Own,
                 None => FileState::Shared,
             };
-            files.push(UserFile { id: id.to_string(), size: record.size, state });
+            let blocked = match &storage {
+                Some(storage) => storage.is_blocked(id).await,
+                None => false,
+            };
+            files.push(UserFile { id: id.to_string(), size: record.size, state, blocked });
         }
         from = end;
     }

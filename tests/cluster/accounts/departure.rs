@@ -80,7 +80,7 @@ async fn an_offboarded_user_hands_over_the_groups_and_is_exported() {
 
     let offboard = |to| ["user", "offboard", &eve.name, "--groups-to", to, "--yes"];
     ends(&cluster, &["user", "offboard", &eve.name], 2, "--yes");
-    ends(&cluster, &offboard(&old.name), 2, "not locked");
+    ends(&cluster, &offboard(&old.name), 2, "--groups-to must be another account");
     ends(&cluster, &["user", "show", &eve.name], 0, "active");
     ends(&cluster, &offboard(&joe.name), 0, "left 2 groups; 2 group links ended");
     ends(&cluster, &offboard(&joe.name), 0, "0 devices removed; left 0 groups");
@@ -147,6 +147,8 @@ async fn a_deletion_takes_only_the_files_of_this_user_also_after_a_restore() {
     for id in again.iter().chain([&shared.0]) {
         assert_eq!(download(&node, &bob, id).await.status, 200);
     }
+    let blocked = upload(&node, &bob, &File::new(9)).await;
+    done(&cluster, &["files", "block", &blocked, "--yes"]).await;
     ends(&cluster, &["user", "delete", &bob.name, "--files", "--yes"], 0, "3 other files deleted");
     is_audited(&cluster, "delete_files", &ann.name).await;
 }

@@ -135,7 +135,8 @@ async fn a_report_outlives_its_reporter_a_node_and_all_disks() {
             (code == Some(0)).then_some(list)
         });
         assert!(list.await.contains(&id));
-        assert!(run(cluster, &["reports", "show", &id], 0).contains("| threats"));
+        let shown = run(cluster, &["reports", "show", &id, "--save-files", backup], 0);
+        assert!(shown.contains("| threats") && shown.contains("has no files"), "{shown}");
     }
 }
 
