@@ -19,7 +19,7 @@ const KEY_START: &[u8] = b"\xa4\x01\x01\x03\x27\x20\x06\x21\x58\x20";
 const OBJECT_START: &[u8] = b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58";
 
 #[derive(Clone)]
-pub(super) struct Authenticator {
+pub(crate) struct Authenticator {
     pub(super) id: [u8; 16],
     pub(super) seed: u8,
     pub(super) origin: &'static str,
@@ -30,7 +30,7 @@ pub(super) struct Authenticator {
 
 impl Authenticator {
     /// Creates a passkey, with an odd seed like a security key. Returns the field `passkey`, too.
-    pub(super) fn create(seed: u8, challenge: &Value) -> (Self, Value) {
+    pub(crate) fn create(seed: u8, challenge: &Value) -> (Self, Value) {
         let new = Self {
             id: [seed; 16],
             seed,

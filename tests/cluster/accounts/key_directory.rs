@@ -21,12 +21,12 @@ pub(super) fn key_pair(device: &str) -> Ed25519KeyPair {
 }
 
 /// Returns the line that adds a device.
-pub(super) fn add(device: &str) -> String {
+pub(crate) fn add(device: &str) -> String {
     format!("add {device} ed25519:{}", STANDARD.encode(key_pair(device).public_key()))
 }
 
 /// Returns an entry of a device chain, with the signatures of the devices in `by`.
-pub(super) fn entry(
+pub(crate) fn entry(
     user: &User,
     n: impl Display,
     previous: Option<&str>,

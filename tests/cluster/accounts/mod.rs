@@ -1,7 +1,7 @@
 //! Accounts: sign-in, devices, profiles and keys of users.
 
 mod auth;
-mod authenticator;
+pub(crate) mod authenticator;
 mod closed_server;
 mod contacts;
 mod departure;

@@ -8,5 +8,6 @@ mod disk;
 mod key_packages;
 mod lists;
 mod mailboxes;
+mod rates;
 mod reports;
 mod transfers;
