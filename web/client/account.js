@@ -23,6 +23,11 @@ export async function signOut(chat, { evenUnsent } = {}) {
   }
   const { data } = chat;
   const { device = "" } = chat.me.value ?? {};
+  // The encryption writes its backup first.
+  /** @type {Promise<unknown>[]} */
+  const tasks = [];
+  chat.emit("logout", (/** @type {Promise<unknown>} */ task) => tasks.push(task));
+  await Promise.all(tasks);
   await chat.call("DELETE /v1/devices/{device}", { device }).catch(() => {
     // Without a connection, at least the data of this device is deleted.
   });

@@ -325,6 +325,7 @@ export class Client {
   changed(changes) {
     if (changes.some(({ key }) => key === "settings" || key === "blocked")) this.privacyState.show();
     this.talks.show(changes);
+    this.emit("changed", changes);
     if (changes.some(({ table, row }) => table === "purges" && row)) void this.leader?.purger.run();
   }
 

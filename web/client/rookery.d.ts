@@ -581,6 +581,7 @@ export type ReasonCode =
   | "file_too_large"
   | "unpacked_too_large"
   | "not_encrypted" // `Seal.close` has failed with an error that has no `reasonCode`
+  | `backup_${string}` // of the encrypted backup
   | `seal_${string}`; // the `reasonCode` of that error
 
 /** End-to-end encryption. */

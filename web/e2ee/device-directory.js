@@ -233,7 +233,7 @@ export class Directory {
 }
 
 /** Returns the rows to write for chains, with another version of the table. @param {ChainRow[]} rows @returns {Change[]} */
-const chainRows = (rows) => [
+export const chainRows = (rows) => [
   ...rows.map((row) => ({ table: "chains", key: row.user, row })),
   { table: "self", key: "chains", row: toHex(random(8)) },
 ];

@@ -453,3 +453,16 @@ async function keyOf({ secret, next, skipped }, n) {
     if (key) kept[i] = [toBase64(key), toBase64(nonce)];
   }
 }
+
+/** Encrypts for an X25519 key by the HPKE of the ciphersuite. @param {Uint8Array} publicKey @param {Uint8Array} plain @param {Uint8Array} info */
+export async function hpkeSeal(publicKey, plain, info) {
+  const { hpke } = await suite();
+  const { enc, ct } = await hpke.seal(await hpke.importPublicKey(publicKey), plain, info);
+  return new Uint8Array([...enc, ...ct]);
+}
+
+/** Reverses `hpkeSeal`. @param {Uint8Array} privateKey @param {Uint8Array} sealed @param {Uint8Array} info */
+export async function hpkeOpen(privateKey, sealed, info) {
+  const { hpke } = await suite();
+  return hpke.open(await hpke.importPrivateKey(privateKey), sealed.slice(0, 32), sealed.slice(32), info);
+}

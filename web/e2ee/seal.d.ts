@@ -55,6 +55,8 @@ export interface SealOptions {
    * everybody can read its messages. Never take this answer from a node.
    */
   isPublic?(user: string): boolean;
+  /** Settings of the application for the backup, as JSON values. `get` returns undefined for the default. Only then `set` is called. */
+  settings?: Record<string, { get(): unknown; set(value: any): unknown }>;
 }
 
 export interface Encryption extends Seal {
@@ -79,6 +81,18 @@ export interface Encryption extends Seal {
   /** Loads the spare keys again. After a new password or `logoutOthers`, codes sign in again only after this, or in an hour. */
   checkSpares(): Promise<void>;
   dismissSpareNotices(): Promise<void>;
+  /** Encrypted backup on the nodes. With a spare key, devices write and read it by themselves. */
+  readonly backup: Live<BackupState>;
+  /**
+   * Resolves when the backup has all messages of this device, and the reverse. Otherwise rejects with a `reasonCode`. `replace`
+   * gives up a backup that this device cannot read: warn the user first.
+   */
+  backUp(options?: { replace?: boolean }): Promise<void>;
+  /**
+   * Opens the backup and its versions of the last 30 days, also with a removed spare key. Returns whether any has opened. An approved
+   * device then loads them. `before` leaves out versions from this time on, for example since a theft.
+   */
+  openBackup(seed: Seed, options?: { before?: number }): Promise<boolean>;
   /**
    * Begins a new device chain with this device, after the loss of all others. All contacts see that the keys are new.
    * It ends the spare keys and the backup: ask the user first.
@@ -114,6 +128,13 @@ export type ProofResult = "compared" | "different" | "unchecked";
 
 /** Stable name of an English reason, for translations. Errors of this module have it as `reasonCode`, except rare ones. */
 export type SealReasonCode =
+  | "backup_off"
+  | "backup_no_spare"
+  | "backup_locked"
+  | "backup_damaged"
+  | "backup_foreign"
+  | "backup_full"
+  | "backup_unreachable"
   | "seal_browser_unsupported"
   | "seal_cluster_too_old"
   | "seal_device_without_keys"
@@ -147,6 +168,27 @@ export interface DeviceState {
   /** Reason for the user. Set if `failed`. */
   readonly reason?: string;
   readonly reasonCode?: SealReasonCode;
+}
+
+export interface BackupState {
+  /** `off`: by the operator. `none`: no spare key. `locked`: this device needs another open one, or `openBackup`. */
+  readonly state: "unknown" | "off" | "none" | "locked" | "loading" | "saved" | "failed";
+  /** Time of the last write by any device. Without changes, no device writes. */
+  readonly at?: number;
+  readonly bytes?: number;
+  /** Largest size, in bytes. */
+  readonly limit?: number;
+  /** Number of photos and files beyond the limit. */
+  readonly filesLeftOut?: number;
+  /** Loaded part, 0 to 1. Set while `loading`. */
+  readonly progress?: number;
+  /** Time of the first failure since the last success. */
+  readonly failingSince?: number;
+  readonly reasonCode?: SealReasonCode;
+  /** Fault of a backup that the nodes have served. Stays for a week, also after its repair. */
+  readonly notice?: "damaged" | "older" | "foreign";
+  /** Number of segments that were found unreadable in the last 30 days. */
+  readonly damagedParts?: number;
 }
 
 export interface EarlierState {

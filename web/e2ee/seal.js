@@ -8,6 +8,7 @@
 // group (`streams.js`, `mls.js`). Other readers mean a new group, whose invitations use `foreign-key-packages.js`.
 // `inbound.js` joins such a group with `own-key-packages.js`, decrypts, and checks the sender. A key works once, so
 // `content-copies.js` keeps the result until `expiry.js` deletes it. `earlier-messages/` gets unreadable messages again.
+// `backup/` keeps all messages on the nodes, encrypted for the spare keys.
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
@@ -15,6 +16,8 @@ import { indexedDbStore } from "../client/data.js";
 import { DELETE } from "../client/deletion/rules.js";
 import { live } from "../client/live.js";
 import { memoryStore } from "../client/memory-store.js";
+import { Backup } from "./backup/backup.js";
+import { BACKUP } from "./backup/keyring.js";
 import { Marks } from "./clear-text-marks.js";
 import { forgetContent, forgetUnsent, newestMid } from "./content-copies.js";
 import { isSpare, safetyNumber } from "./device-chain.js";
@@ -66,7 +69,7 @@ class Session {
    * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} store
    * @param {() => void} changed @param {seal.SealOptions} options
    */
-  constructor(chat, { user, device }, store, changed, { isPublic }) {
+  constructor(chat, { user, device }, store, changed, { isPublic, settings }) {
     const name = `${chat.name} ${user} seal`;
     this.vault = new Vault(
       store ?? indexedDbStore(name),
@@ -106,6 +109,9 @@ class Session {
     this.proofs = new LinkProofs(this.device, this.vault, this.directory);
     this.restores = new Restores(chat, this.device, this.vault, this.directory);
     this.expiry = new Expiry(chat, this.device, this.vault, this.directory.clock);
+    const { vault, directory, conversations, spares } = this;
+    const post = this.earlier.post.bind(this.earlier);
+    this.backup = new Backup({ chat, device: this.device, vault, directory, conversations, spares, settings, post });
   }
 
   /** The chat has received all events. */
@@ -120,6 +126,7 @@ class Session {
   }
 
   stop() {
+    this.backup.stop();
     this.expiry.stop();
     this.earlier.stop();
     this.device.stop();
@@ -134,6 +141,7 @@ class Encryption {
   requests = live(/** @type {readonly { device: string }[]} */ ([]));
   spares = live(/** @type {seal.SparesState} */ ({ canAdd: false, list: [], notices: [] }));
   earlier = live(/** @type {seal.EarlierState} */ ({ state: "none" }));
+  backup = live(/** @type {seal.BackupState} */ ({ state: "unknown" }));
   #chat;
   #store;
   #options;
@@ -206,6 +214,7 @@ class Encryption {
     session.spares.state.subscribe(this.spares.set);
     session.device.requests.subscribe(this.requests.set);
     session.earlier.state.subscribe(this.earlier.set);
+    session.backup.state.subscribe(this.backup.set);
     this.#last = session;
     this.#session.set(session);
     this.#changed();
@@ -246,7 +255,7 @@ class Encryption {
   /** @param {Events["message"]} message */
   async open(message) {
     const { kind = "" } = message;
-    const { conversations, device, earlier, marks, inbound, proofs } = await this.#ready();
+    const { backup, conversations, device, earlier, marks, inbound, proofs } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
     if (kind === SPARE_HINT) {
       if (message.from === device.user) void (await this.#ready()).spares.check();
@@ -258,6 +267,7 @@ class Encryption {
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
     const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
+    if (content?.kind === BACKUP) return void (await backup.receive(message, content.body));
     if (content?.kind !== ANSWER) return content;
     await proofs.receive(message.from, content.body, message.at);
   }
@@ -281,11 +291,23 @@ class Encryption {
 
   /** @param {seal.Seed} seed */
   async recover(seed) {
-    const { device, spares } = await this.#withKeys();
+    const { backup, device, spares } = await this.#withKeys();
     const secret = await spares.secretOf(seed);
     await spares.approveThisDevice(secret);
+    await backup.unlock(secret);
     await device.lookAgain();
     await spares.announce();
+  }
+
+  /** @param {seal.Seed} seed @param {{ before?: number }} [options] */
+  async openBackup(seed, { before } = {}) {
+    const { backup, spares } = await this.#withKeys();
+    return backup.unlock(await spares.secretOf(seed), before);
+  }
+
+  /** @param {{ replace?: boolean }} [options] */
+  async backUp(options) {
+    await (await this.#withKeys()).backup.save(options);
   }
 
   async checkSpares() {
@@ -351,11 +373,12 @@ class Encryption {
   #changed() {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
-      const { device, earlier, spares } = this.#session.peek() ?? {};
+      const { backup, device, earlier, spares } = this.#session.peek() ?? {};
       device
         ?.show()
         .then(() => earlier?.show())
         .then(() => spares?.show())
+        .then(() => backup?.show())
         .catch((error) => {
           if (!device.isOver) console.warn("rookery: cannot show the state of the encryption:", error);
         });

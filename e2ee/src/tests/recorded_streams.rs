@@ -129,7 +129,8 @@ fn recorded_conversations_have_the_same_contents() {
     let names = fs::read_dir(folder).unwrap().map(|file| file.unwrap().file_name());
     let names = names.map(|name| name.to_string_lossy().into_owned());
     let names = names.filter_map(|name| name.strip_suffix(".json").map(str::to_owned));
-    let names: Vec<String> = names.filter(|name| name != "chains").collect();
+    let names: Vec<String> =
+        names.filter(|name| name != "chains" && !name.starts_with("backup")).collect();
     assert!(names.len() >= 5, "{names:?}");
     for name in names {
         check(&name, recorded(&name), 1);

@@ -1,5 +1,6 @@
 // The messages of a conversation in a scrolling area. Nothing moves while the user reads.
 
+import { backupProgress } from "../encryption/backup-progress.js";
 import { t } from "../i18n/translation.js";
 import { clockTime, dayName, sameDay } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
@@ -83,13 +84,7 @@ export class MessageList extends LiveElement {
     this.#down.addEventListener("click", () => this.#goDown());
     this.#scroll.addEventListener("scroll", () => this.#scrolled(), { passive: true });
     for (const event of ["wheel", "touchstart", "keydown"]) {
-      this.#scroll.addEventListener(
-        event,
-        () => {
-          this.#touched = true;
-        },
-        { passive: true },
-      );
+      this.#scroll.addEventListener(event, () => (this.#touched = true), { passive: true });
     }
     this.addEventListener("keydown", (event) => this.#key(event));
     this.addEventListener("open-message", (event) => {
@@ -105,6 +100,11 @@ export class MessageList extends LiveElement {
     });
     this.watch(talk.messages, (list) => this.#changed(list));
     this.watch(talk.firstUnread, (first) => this.#open(first));
+    this.watch(backupProgress, () => {
+      if (!this.#complete) return;
+      this.#complete = false;
+      this.#more("up");
+    });
     this.listen(document, "visibilitychange", () => this.#look());
     this.listen(window, "focus", () => this.#look());
     // The input grows, the keyboard of a phone appears, the window gets another width.
@@ -380,9 +380,7 @@ export class MessageList extends LiveElement {
       },
       () => {
         // Without a connection there are no older messages. The next scrolling tries again.
-        setTimeout(() => {
-          this.#loading = false;
-        }, 2_000);
+        setTimeout(() => (this.#loading = false), 2_000);
       },
     );
   }

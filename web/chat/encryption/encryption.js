@@ -2,6 +2,7 @@
 
 import { live } from "../../client/live.js";
 import { isPublicAccount } from "../demo/demo.js";
+import { savedSettings } from "./saved-settings.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
@@ -56,7 +57,7 @@ export function startEncryption(chat) {
 async function start(chat) {
   const part = await load();
   await /** @type {import("../../client/chat.js").Client} */ (chat).ready;
-  const running = part.openSeal(chat, undefined, { isPublic: isPublicAccount });
+  const running = part.openSeal(chat, undefined, { isPublic: isPublicAccount, settings: savedSettings(chat) });
   encryption.set(running);
   running.requests.subscribe(() => void checkRequests(chat));
   running.device.subscribe(({ state }) => {

@@ -13,7 +13,7 @@ const PACKED =
 const UNPACKED_MAX = 2 ** 32;
 
 /** @param {Blob} content */
-const gzip = (content) => new Response(content.stream().pipeThrough(new CompressionStream("gzip"))).blob();
+export const gzip = (content) => new Response(content.stream().pipeThrough(new CompressionStream("gzip"))).blob();
 
 /** Returns the compressed content, if that saves a tenth. @param {Blob} content @param {string} type */
 export async function pack(content, type) {
@@ -23,13 +23,13 @@ export async function pack(content, type) {
   return packed.size <= content.size * WORTH ? packed : undefined;
 }
 
-/** @param {Blob} packed */
-export async function unpack(packed) {
+/** @param {Blob} packed @param {number} [sizeMax] In bytes. */
+export async function unpack(packed, sizeMax = UNPACKED_MAX) {
   let size = 0;
   const limit = new TransformStream({
     transform(part, controller) {
       size += part.length;
-      if (size > UNPACKED_MAX)
+      if (size > sizeMax)
         throw new Refusal({
           code: "too_large",
           reasonCode: "unpacked_too_large",

@@ -85,7 +85,7 @@ export class EarlierMessages {
     this.#outbound = outbound;
     this.#answerReader = new AnswerReader(chat, vault, directory.clock, device.user);
     this.memberships = new Memberships(vault, device.user);
-    this.#answerWriter = new AnswerWriter(chat, device, vault, directory, (conv, content) => this.#post(conv, content));
+    this.#answerWriter = new AnswerWriter(chat, device, vault, directory, (conv, content) => this.post(conv, content));
     device.state.subscribe(({ state }) => {
       if (state === "active") this.schedule();
     });
@@ -243,7 +243,7 @@ export class EarlierMessages {
     const own = await this.#directory.known(user);
     const entry = own?.chain.map(readEntry).find((each) => each.key === key);
     if (entry?.signatures.length === 2 && countDevices(own) > 1) {
-      await this.#post(`u:${user}`, { kind: MISSING, body: JSON.stringify({ all: true }) });
+      await this.post(`u:${user}`, { kind: MISSING, body: JSON.stringify({ all: true }) });
       await this.#setQuestion({ key, state: "asked", at: Date.now() });
     }
     return Infinity;
@@ -270,7 +270,7 @@ export class EarlierMessages {
     if (!asked.size) return next;
     for (const { conv, mids } of questions) {
       // For example, the keys of a contact are new, and the user has not agreed.
-      await this.#post(conv, { kind: MISSING, body: JSON.stringify({ mids }) }).catch((error) =>
+      await this.post(conv, { kind: MISSING, body: JSON.stringify({ mids }) }).catch((error) =>
         console.warn("rookery: cannot ask for missing messages:", error),
       );
     }
@@ -283,7 +283,7 @@ export class EarlierMessages {
   }
 
   /** Encrypts and sends a message. @param {Conv} conv @param {Content} content */
-  async #post(conv, content) {
+  async post(conv, content) {
     if (!(await this.#chat.requests.allowsAutomaticMessage(conv))) throw new Error(`${conv} is not accepted yet`);
     const sealed = await this.#outbound.close(conv, content);
     if (sealed.kind !== ".mls") throw new Error(`messages in ${conv} are not encrypted`);

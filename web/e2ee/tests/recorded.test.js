@@ -17,7 +17,7 @@ const read = (name) => JSON.parse(readFileSync(new URL(name, folder), "utf8"));
 const PKCS8 = Buffer.from("302e020100300506032b657004220420", "hex");
 
 for (const name of readdirSync(folder)) {
-  if (!name.endsWith(".json") || name === "chains.json") continue;
+  if (!name.endsWith(".json") || /^(chains|backup)/.test(name)) continue;
   test(`the recorded stream ${name} has the expected contents`, async (t) => {
     const { chains, reader, files = {}, messages } = read(name);
     const node = await new Node().start();

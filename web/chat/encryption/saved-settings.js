@@ -1,0 +1,13 @@
+// Saved settings: the choices in this browser that the backup brings to a new device.
+
+import { languageSetting, setLanguageSetting } from "../i18n/language.js";
+import { setSound, setTextShown, soundIsOn, textIsShown } from "../notifications/notifications.js";
+import { setTheme, theme } from "../ui/theme.js";
+
+/** @param {import("../../client/rookery.js").Chat} chat @returns {import("../../e2ee/seal.js").SealOptions["settings"]} */
+export const savedSettings = (chat) => ({
+  theme: { get: () => theme() || undefined, set: setTheme },
+  language: { get: languageSetting, set: setLanguageSetting },
+  sound: { get: () => (soundIsOn() ? undefined : false), set: setSound },
+  notificationText: { get: () => (textIsShown(chat) ? undefined : false), set: (on) => setTextShown(chat, on) },
+});

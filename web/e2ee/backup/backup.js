@@ -1,0 +1,233 @@
+// Encrypted backup: keeps the messages of a user on the nodes, for new devices. `docs/encrypted-backup.md` has the format.
+//
+// A backup is a set of lines (`lines.js`) in encrypted segments (`layout.js`, `remote-files.js`). A signed head (`head.js`) names
+// them, and `keyring.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes
+// them in `inventory.js`. Then `writer.js` adds the lines that `local-rows.js` and `records.js` miss in the inventory.
+
+import { live } from "../../client/live.js";
+import { queue } from "../concurrency-limit.js";
+import { isSpare } from "../device-chain.js";
+import { SealError } from "../error.js";
+import { compareWithHistory, uploadMissing } from "./follow-up.js";
+import { Keyring } from "./keyring.js";
+import { Status } from "./status.js";
+import { Sync } from "./sync.js";
+
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+/** @import { Change } from "../../client/data.js" */
+/** @import { Content } from "../content-copies.js" */
+/** @import { Directory } from "../device-directory.js" */
+/** @import { EncryptedConversations } from "../encrypted-conversations.js" */
+/** @import { OwnDevice } from "../own-device.js" */
+/** @import { SpareRecord, SpareSecret } from "../recovery/spare-key.js" */
+/** @import { BackupState, SealOptions } from "../seal.js" */
+/** @import { Vault } from "../vault.js" */
+/** @import { Options } from "./sync.js" */
+/**
+ * Other parts of the encryption. `post` encrypts and sends a message.
+ *
+ * @typedef {{ chat: Client, device: OwnDevice, vault: Vault, directory: Directory, conversations: EncryptedConversations,
+ *   spares: { records(): Promise<SpareRecord[]> }, settings?: SealOptions["settings"],
+ *   post: (conv: Conv, content: Content) => Promise<void> }} Parts
+ */
+
+/** Time from a change to its write, unless the page is hidden before. All times are in milliseconds. */
+const WRITE_AFTER = 300_000;
+/** Time between two runs without new messages. Such a run finds changed settings. */
+const RUN_EVERY = 600_000;
+/** Pause after the first failure. Each further one is twice as long. */
+const RETRY_AFTER = 30_000;
+const RETRY_MAX = 3_600_000;
+/** Time for which a logout waits for the backup. */
+const LOGOUT_WAIT = 10_000;
+const NOTICE_FOR = 7 * 86_400_000;
+/** Number of attempts while other devices write first. */
+const ATTEMPTS = 8;
+
+/** States for the reasons that are no failure. @type {Record<string, BackupState["state"] | undefined>} */
+const IDLE_STATES = { backup_off: "off", backup_no_spare: "none" };
+
+/** Returns the reason for the user. @param {any} cause */
+function reasonFor(cause) {
+  if (cause instanceof SealError) return cause;
+  if (cause?.code === "too_large")
+    return new SealError("backup_full", `the backup is over a limit: ${cause.message}`, { cause });
+  return new SealError("backup_unreachable", `the backup was not stored: ${cause?.message ?? cause}`, { cause });
+}
+
+export class Backup {
+  state = live(/** @type {BackupState} */ ({ state: "unknown" }));
+  #parts;
+  #status;
+  #keyring;
+  #end = new AbortController();
+  #queues = { sync: queue(), files: queue(), history: queue() };
+  /** Conversations with changes since the last run. Missing if the next run compares all. @type {Set<Conv> | undefined} */
+  #changed;
+  /** Newest entry of the own chain at the last look. @type {string | undefined} */
+  #entry;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  #dueAt = Infinity;
+  #failures = 0;
+  #subscriptions;
+
+  /** @param {Parts} parts */
+  constructor(parts) {
+    const { chat, device } = parts;
+    this.#parts = parts;
+    this.#status = new Status(parts.vault);
+    this.#keyring = new Keyring(parts, this.#status);
+    this.#subscriptions = [
+      device.state.subscribe(({ state }) => state === "active" && this.#schedule()),
+      chat.link.subscribe(({ state }) => state === "live" && this.#schedule()),
+      chat.on("changed", (changes) => this.#noteChanges(changes)),
+      chat.on("logout", (waitFor) => waitFor(this.#saveBeforeLogout())),
+    ];
+    // A phone stops a hidden page after a few seconds.
+    const saveIfHidden = () => document.hidden && this.#changed?.size && this.#schedule();
+    globalThis.document?.addEventListener("visibilitychange", saveIfHidden, { signal: this.#end.signal });
+  }
+
+  /** Resolves when the nodes have all that this device has. @param {{ replace?: boolean }} [options] */
+  save({ replace } = {}) {
+    return this.#run({ replace });
+  }
+
+  /** Opens the backup with a spare key, and loads it in the background. @param {SpareSecret} spare @param {number} [before] */
+  async unlock(spare, before) {
+    const isOpen = await this.#keyring.unlock(spare, before);
+    if (isOpen) await this.#status.show({ state: "loading", progress: 0, reasonCode: undefined });
+    this.#changed = undefined;
+    await this.show();
+    this.#schedule();
+    return isOpen;
+  }
+
+  /** Takes a decrypted message of the kind `.backup`. @param {{ conv: string, from: string, at: number }} message @param {string} body */
+  async receive({ conv, from, at }, body) {
+    if (from !== this.#parts.device.user || conv !== `u:${from}`) return;
+    await this.#keyring.receive(body, at);
+    this.#schedule();
+  }
+
+  /** Shows the stored state. A changed device chain can need another head. */
+  async show() {
+    const { device, directory } = this.#parts;
+    const entry = (await directory.known(device.user))?.chain.at(-1);
+    if (entry !== this.#entry) this.#schedule();
+    this.#entry = entry;
+    const { shown, noticeAt = 0 } = await this.#status.read();
+    const state = noticeAt > Date.now() - NOTICE_FOR ? shown : { ...shown, notice: undefined };
+    if (JSON.stringify(state) !== JSON.stringify(this.state.peek())) this.state.set(state);
+  }
+
+  stop() {
+    this.#end.abort();
+    clearTimeout(this.#timer);
+    for (const end of this.#subscriptions) end();
+  }
+
+  /** @param {Change[]} changes */
+  #noteChanges(changes) {
+    for (const { table, row } of changes) {
+      if (!row || !["messages", "notes", "purges"].includes(table)) continue;
+      this.#changed?.add(row.conv);
+      if (!this.#failures) this.#schedule(WRITE_AFTER);
+    }
+  }
+
+  #schedule(wait = 0) {
+    const at = performance.now() + wait;
+    if (at >= this.#dueAt || this.#end.signal.aborted) return;
+    this.#dueAt = at;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#dueAt = Infinity;
+      // The approval and the next connection plan another run.
+      if (this.#isReady) this.#run({}, true).catch((error) => this.#log(error));
+    }, wait);
+  }
+
+  get #isReady() {
+    const { chat, device } = this.#parts;
+    return device.state.peek().state === "active" && chat.link.value.state === "live";
+  }
+
+  /** @param {any} error */
+  #log(error) {
+    const isExpected = IDLE_STATES[error.reasonCode] || error.reasonCode === "backup_locked";
+    if (!isExpected && !this.#end.signal.aborted) console.warn("rookery: cannot update the backup:", error);
+  }
+
+  async #saveBeforeLogout() {
+    if (!this.#isReady) return;
+    const late = new Promise((resolve) => (AbortSignal.timeout(LOGOUT_WAIT).onabort = resolve));
+    await Promise.race([this.#run({}, true).catch((error) => this.#log(error)), late]);
+  }
+
+  /** Runs a task while no tab runs another one of its kind. @param {"sync" | "files" | "history"} kind @param {() => Promise<void>} task */
+  #exclusive(kind, task) {
+    const { vault } = this.#parts;
+    return this.#queues[kind](
+      () => new Promise((resolve, reject) => vault.alone(`backup ${kind}`, () => task().then(resolve, reject))),
+    );
+  }
+
+  /** @param {Options} options @param {boolean} [isAutomatic] Whether to compare only the changed conversations. */
+  async #run(options, isAutomatic) {
+    const { signal } = this.#end;
+    try {
+      await this.#exclusive("sync", async () => {
+        const convs = isAutomatic ? this.#changed : undefined;
+        this.#changed = new Set();
+        await this.#synchronise({ ...options, convs }).catch((error) => this.#fail(reasonFor(error)));
+        const cleared = { progress: undefined, reasonCode: undefined, failingSince: undefined };
+        await this.#status.show({ state: "saved", ...cleared });
+        await this.show();
+      });
+      await this.#exclusive("files", () =>
+        uploadMissing(this.#parts, this.#status, signal).catch((error) => this.#fail(reasonFor(error))),
+      );
+      this.#failures = 0;
+    } finally {
+      this.#schedule(this.#failures ? Math.min(RETRY_AFTER * 2 ** (this.#failures - 1), RETRY_MAX) : RUN_EVERY);
+      this.#exclusive("history", () => compareWithHistory(this.#parts, this.#status, signal)).catch((error) =>
+        this.#log(error),
+      );
+    }
+  }
+
+  /** @param {Options} options */
+  async #synchronise(options) {
+    const { device, directory } = this.#parts;
+    const names = [...((await directory.known(device.user))?.all.values() ?? [])];
+    // An account that never had a spare key makes no request.
+    if (!names.some(isSpare) && !(await this.#status.read()).earlier?.length)
+      throw new SealError("backup_no_spare", "a backup needs a passkey or a recovery code");
+    for (let attempt = 1; ; options.convs = undefined) {
+      try {
+        if (await new Sync(this.#parts, this.#status, this.#keyring, this.#end.signal).run(options)) return;
+      } catch (error) {
+        const { code, reasonCode, fault } = Object(error);
+        const isDamage = reasonCode === "backup_damaged" || fault?.reason === "missing";
+        if (isDamage && !options.isRepair) options.isRepair = true;
+        else if (code !== "conflict" || attempt++ >= ATTEMPTS) throw error;
+      }
+    }
+  }
+
+  /** Shows the reason why the backup is not up to date, and throws it. @param {SealError} error @returns {Promise<never>} */
+  async #fail(error) {
+    const { reasonCode } = error;
+    const idle = IDLE_STATES[reasonCode ?? ""];
+    const state = idle ?? (reasonCode === "backup_locked" ? "locked" : "failed");
+    this.#changed = undefined;
+    this.#failures = idle ? 0 : this.#failures + 1;
+    const failingSince = idle ? undefined : ((await this.#status.read()).shown.failingSince ?? Date.now());
+    await this.#status.show({ state, reasonCode, failingSince, progress: undefined });
+    await this.show();
+    throw error;
+  }
+}

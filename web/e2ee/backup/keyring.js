@@ -1,0 +1,114 @@
+// Keyring: the backup keys of this device. They come from a spare key, or in encrypted messages of the user's other devices.
+
+import { devicesOf, isSpare } from "../device-chain.js";
+import { withRetry } from "../device-directory.js";
+import { checkHead, createKey, openRoot, unwrapKey } from "./head.js";
+
+/** @import { SpareSecret } from "../recovery/spare-key.js" */
+/** @import { Parts } from "./backup.js" */
+/** @import { Head } from "./head.js" */
+/** @import { Status } from "./status.js" */
+
+/** Kind of a message with a backup key, or with the question for it. */
+export const BACKUP = ".backup";
+
+/** Number of stored keys. Devices that write at the same time each send one, and only one of them is used. */
+const KEYS_MAX = 16;
+/** Time between two questions about the same head, in milliseconds. A question waits in the mailbox. */
+const ASK_EVERY = 86_400_000;
+
+export class Keyring {
+  #parts;
+  #status;
+  /** Key that this tab has sent and not used yet, with the newest chain entry then. @type {{ key: string, entry?: string } | undefined} */
+  #fresh;
+
+  /** @param {Parts} parts @param {Status} status */
+  constructor(parts, status) {
+    this.#parts = parts;
+    this.#status = status;
+  }
+
+  /** Opens a head, and answers waiting questions. Without the key, asks for it. @param {Head} head */
+  async open(head) {
+    const { key = "", keys = [], asked, questionAt, answeredAt } = await this.#status.read();
+    const opened = await openRoot(head, [key, ...keys.map((each) => each.key)]);
+    if (opened) {
+      if (questionAt !== answeredAt) await this.#send({ key: opened.key });
+      await this.#status.update(() => ({ key: opened.key, answeredAt: questionAt }));
+    } else if (asked?.n !== head.n || Math.abs(Date.now() - asked.at) > ASK_EVERY) {
+      await this.#send({});
+      await this.#status.update(() => ({ asked: { n: head.n, at: Date.now() } }));
+    }
+    return opened;
+  }
+
+  /** Returns a key that only the active devices know. It is stored and sent before any head needs it. @param {readonly string[]} chain */
+  async create(chain) {
+    const entry = chain.at(-1);
+    if (this.#fresh && this.#fresh.entry === entry) return this.#fresh.key;
+    const key = createKey();
+    await this.#add(key, this.#parts.directory.clock.now());
+    await this.#send({ key });
+    this.#fresh = { key, entry };
+    return key;
+  }
+
+  /** Takes a message of another device of the user. @param {string} body @param {number} at */
+  async receive(body, at) {
+    const { key } = Object(JSON.parse(body));
+    if (typeof key === "string") await this.#add(key, at);
+    else await this.#status.update(({ questionAt = 0 }) => ({ questionAt: Math.max(questionAt, at) }));
+  }
+
+  /** @param {string} key @param {number} at */
+  #add(key, at) {
+    return this.#status.update(({ keys = [] }) => ({
+      keys: [{ key, at }, ...keys.filter((each) => each.key !== key)].sort((a, b) => b.at - a.at).slice(0, KEYS_MAX),
+    }));
+  }
+
+  /** @param {{ key?: string }} content */
+  async #send(content) {
+    const { device, directory, post } = this.#parts;
+    const names = [...((await directory.known(device.user))?.active.keys() ?? [])];
+    if (names.some((name) => name !== device.device && !isSpare(name)))
+      await post(`u:${device.user}`, { kind: BACKUP, body: JSON.stringify(content) });
+  }
+
+  /**
+   * Opens the present head and the replaced ones with a spare key. Returns whether any has opened.
+   *
+   * @param {SpareSecret} spare @param {number} [before] Leaves out the heads from this time on.
+   */
+  async unlock(spare, before = Infinity) {
+    const { device, directory } = this.#parts;
+    const { head: text } = await withRetry(() => directory.call("GET /v1/backup", {}));
+    const { heads, chains } = await withRetry(() => directory.call("GET /v1/backup/earlier", {}));
+    const own = (await directory.devices(device.user, 0))?.chain ?? [];
+    const opened = [];
+    for (const chain of [own, ...chains.map(({ entries }) => entries)]) {
+      // Only the signature of the spare key shows that no node has invented a chain.
+      const checked = await devicesOf(device.user, chain).catch(() => undefined);
+      if (!checked?.all.has(spare.keys.publicKey)) continue;
+      for (const each of [text ?? "", ...heads.map(({ head }) => head)]) {
+        // Each head belongs to one of the chains. The next synchronisation reports a wrong present one.
+        const head = await checkHead(each, { user: device.user, chain }).catch(() => undefined);
+        const key = head && head.at < before && (await unwrapKey(head, spare));
+        const found = head && key && (await openRoot(head, [key]));
+        const isOwn = chain === own;
+        if (found)
+          opened.push({ ...found, isPresent: isOwn && each === text, isTrusted: isOwn && head.isSignerActive });
+      }
+    }
+    if (!opened.length) return false;
+    const present = opened.find(({ isPresent }) => isPresent);
+    const replaced = opened.filter((each) => each !== present).map(({ root, isTrusted }) => ({ root, isTrusted }));
+    if (present) await this.#add(present.key, directory.clock.now());
+    await this.#status.update(({ earlier = [] }) => ({
+      earlier: [...earlier, ...replaced],
+      ...(present?.isTrusted && { trusted: text ?? "" }),
+    }));
+    return true;
+  }
+}

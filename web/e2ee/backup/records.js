@@ -1,0 +1,149 @@
+// Records: the keys of contacts, the settings of conversations and those of the application, as lines of a backup.
+//
+// Devices can differ for good, for example in their colours. So a device writes a record only if the backup lacks it, or if its
+// value differs from its *base*: the value that this device had after its last comparison with the backup.
+
+import { readTimer, replaces } from "../../client/disappearing/timer.js";
+import { continues, devicesOf } from "../device-chain.js";
+import { accept, chainRows } from "../device-directory.js";
+import { hashOfRecord } from "./inventory.js";
+import { keyOf } from "./lines.js";
+
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { ChainRow } from "../device-directory.js" */
+/** @import { Parts } from "./backup.js" */
+/** @import { Inventory } from "./inventory.js" */
+/** @import { Line } from "./lines.js" */
+/** @typedef {{ key: string, hash: string, compared?: boolean }} Base */
+
+const TABLE = "backup-bases";
+
+/** @param {ChainRow} row */
+const contactLine = ({ user, chain, compared, isNew, isHeld, withheldUpTo }) => ({
+  contact: user,
+  chain,
+  compared: !!compared,
+  isNew: isNew || undefined,
+  isHeld: isHeld || undefined,
+  withheldUpTo,
+});
+
+/**
+ * Returns the trusted chain of a contact after a line of the backup.
+ *
+ * @param {ChainRow | undefined} known @param {Line} line @param {Base} [base] @returns {ChainRow}
+ */
+function mergeContact(known, { contact: user, chain, compared, isNew, isHeld, withheldUpTo }, base) {
+  const saved = { user, chain, at: 0, compared: !!compared, isNew: !!isNew, isHeld: !!isHeld, withheldUpTo };
+  if (!known) return saved;
+  // This device has taken the chain from the nodes on first use. The backup knows better whether the keys are new.
+  if (!base && known.compared === undefined && !known.isNew) return accept(saved, user, known.chain, known.at) ?? known;
+  const isSameChain = continues(chain, known.chain) || continues(known.chain, chain);
+  const isOwnChoice = !!known.compared !== !!base?.compared;
+  return isSameChain && !isOwnChoice ? { ...known, compared: saved.compared } : known;
+}
+
+export class Records {
+  #parts;
+  #inventory;
+  /** Bases to store when the backup has all changed records. @type {Base[]} */
+  #changed = [];
+
+  /** @param {Parts} parts @param {Inventory} inventory */
+  constructor(parts, inventory) {
+    this.#parts = parts;
+    this.#inventory = inventory;
+  }
+
+  /** @returns {Promise<Line[]>} */
+  async #present() {
+    const { chat, device, directory, vault, settings = {} } = this.#parts;
+    const chains = [...(await directory.rows()).values()].filter(({ user }) => user !== device.user);
+    const encrypted = new Set((await vault.all("conversations")).map(({ conv }) => conv));
+    const talks = [...chat.tables.talks.values()].map(({ conv, title, state, stateAt, timer }) => ({
+      talk: conv,
+      title: title ?? undefined,
+      state: state && { ...state, seq: undefined },
+      stateAt,
+      timer,
+      encrypted: encrypted.has(conv),
+    }));
+    const values = Object.entries(settings).map(([setting, { get }]) => ({ setting, value: get() }));
+    return [...chains.map(contactLine), ...talks, ...values];
+  }
+
+  /** Returns the records to write. @returns {Promise<Line[]>} */
+  async unsaved() {
+    const { directory, vault } = this.#parts;
+    const bases = new Map((await vault.all(TABLE)).map(({ key, hash }) => [key, hash]));
+    const lines = [];
+    for (const line of await this.#present()) {
+      const key = keyOf(line) ?? "";
+      // The default of a new device is no choice of the user.
+      if (line.setting && line.value === undefined && !bases.has(key)) continue;
+      const hash = await hashOfRecord(line);
+      const saved = this.#inventory.entries.get(key);
+      const isChanged = hash !== bases.get(key);
+      if (isChanged) this.#changed.push({ key, hash, compared: line.compared });
+      if (!saved || (isChanged && hash !== saved.hash))
+        lines.push({ ...line, at: Math.max(directory.clock.now(), (saved?.at ?? 0) + 1) });
+    }
+    return lines;
+  }
+
+  /** The backup has the result of `unsaved`. */
+  async saved() {
+    const rows = this.#changed.splice(0).map((row) => ({ table: TABLE, key: row.key, row }));
+    if (rows.length) await this.#parts.vault.write(rows);
+  }
+
+  /** Takes the records of a segment. @param {readonly Line[]} lines @param {boolean} isTrusted Whether the keys of contacts count. */
+  async restore(lines, isTrusted) {
+    const records = lines.filter((line) => line.talk || line.setting || (line.contact && isTrusted));
+    for (const [key = "", line] of new Map(records.sort((a, b) => a.at - b.at).map((each) => [keyOf(each), each]))) {
+      if (!key || line.at <= (this.#inventory.entries.get(key)?.at ?? 0)) continue;
+      /** @type {Base | undefined} */
+      const base = await this.#parts.vault.get(TABLE, key);
+      if (line.contact) await this.#restoreContact(line, base);
+      else if (line.talk) await this.#restoreTalk(line);
+      else if (!base) await this.#restoreSetting(line);
+    }
+  }
+
+  /** @param {Line} line @param {Base} [base] */
+  async #restoreContact(line, base) {
+    const { device, vault } = this.#parts;
+    const checked = await devicesOf(line.contact, line.chain).catch((error) =>
+      console.warn("rookery: the backup has a wrong device chain:", error),
+    );
+    if (!checked?.all.size || line.contact === device.user) return;
+    await vault.locked(async () =>
+      vault.write(chainRows([mergeContact(await vault.get("chains", line.contact), line, base)])),
+    );
+  }
+
+  /** @param {Line} line */
+  async #restoreTalk({ talk: name, title, state, stateAt = 0, timer: saved, encrypted }) {
+    const { chat, conversations, device } = this.#parts;
+    const conv = /** @type {Conv} */ (name);
+    if (encrypted) await conversations.add(conv);
+    if (device.isOver) return;
+    const inbox = chat.inbox();
+    const talk = inbox.talk(conv);
+    if (typeof title === "string") talk.title ??= title;
+    // Settings without a number give way to later ones by their time.
+    if (state && (!talk.state || stateAt > (talk.stateAt ?? Infinity)))
+      Object.assign(talk, { state: { ...state, seq: 0 }, stateAt });
+    const timer = readTimer(saved, Infinity);
+    if (timer && (saved.isCopy ? !talk.timer : replaces(conv, timer, talk.timer)))
+      talk.timer = { ...timer, ...(saved.isCopy && { isCopy: true }) };
+    await chat.data.commit(inbox.changes);
+  }
+
+  /** @param {Line} line */
+  async #restoreSetting({ setting: name, value }) {
+    const { settings = {} } = this.#parts;
+    if (Object.hasOwn(settings, name) && value !== undefined && settings[name].get() === undefined)
+      await settings[name].set(value);
+  }
+}

@@ -1,0 +1,90 @@
+// Tests of the backup's format, without a cluster.
+
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { test } from "node:test";
+import { Data } from "../../../client/data.js";
+import { memoryStore, openChat } from "../../../client/rookery.js";
+import { chatOf, disk, startNode } from "../../../client/tests/media-node.js";
+import { checkHead, openRoot, unwrapKey } from "../../backup/head.js";
+import { selectAttachments } from "../../backup/layout.js";
+import { Inventory } from "../../backup/inventory.js";
+import { entryOf, lineOf, rowOf } from "../../backup/lines.js";
+import { LocalRows } from "../../backup/local-rows.js";
+import { Reader } from "../../backup/reader.js";
+import { Records } from "../../backup/records.js";
+import { RemoteFiles } from "../../backup/remote-files.js";
+import { createKeys, nextEntry, sign } from "../../device-chain.js";
+import { seedOf } from "../../recovery/spare-code.js";
+import { deriveSpare } from "../../recovery/spare-key.js";
+import { Vault } from "../../vault.js";
+
+const recorded = JSON.parse(await readFile(new URL("../../../../tests/e2ee/backup.json", import.meta.url), "utf8"));
+const spare = await deriveSpare(recorded.user, await seedOf(recorded.code));
+
+test("the recorded backup gives its messages and contacts, without erased and deleted ones", async (t) => {
+  const stored = Object.entries(recorded.files).map(([id, bytes]) => [id, Buffer.from(bytes, "base64")]);
+  const node = await startNode({ ...disk(), files: new Map(stored) });
+  t.after(node.stop);
+  const chat = openChat({ url: node.url, signedOut: true });
+  chat.data = new Data(memoryStore(), chat);
+  await chat.data.commit([{ table: "self", key: "position", row: { n: 9, epoch: "e1" } }]);
+  const vault = new Vault(memoryStore());
+  const inventory = new Inventory(vault);
+  const rows = new LocalRows(chat, vault, inventory, t.signal);
+  const records = new Records({ vault, device: recorded }, inventory);
+  const reader = new Reader({ inventory, rows, records, files: new RemoteFiles(chatOf(node.url), t.signal) }, () => {});
+
+  const head = await checkHead(recorded.head, recorded);
+  const { root } = await openRoot(head, [await unwrapKey(head, spare)]);
+  assert.deepEqual(await reader.read([...root.recent, ...(await reader.loadIndex(root)).segments], true), []);
+
+  const all = (table) => chat.data.store.read(table, { from: "", to: "\uffff" });
+  const lines = [...(await all("messages")), ...(await all("notes"))].map((row) => lineOf(row, rows.log));
+  assert.deepEqual(JSON.parse(JSON.stringify(lines)), recorded.messages);
+  const { chain, compared } = await vault.get("chains", "ann");
+  assert.deepEqual([chain, compared], [recorded.contacts[0].chain, true]);
+});
+
+test("a head is refused if any line is changed, or if the chain lacks its signer", async () => {
+  const lines = recorded.head.trimEnd().split("\n");
+  for (const [i, line] of lines.entries()) {
+    const changed = `${lines.with(i, `${line}1`).join("\n")}\n`;
+    await assert.rejects(checkHead(changed, recorded), { reasonCode: /^backup_(damaged|foreign)$/ }, line);
+  }
+  const keys = await createKeys();
+  const invented = [await sign(await nextEntry("bob", [], { add: "phone", key: keys.publicKey }), "phone", keys)];
+  await assert.rejects(checkHead(recorded.head, { user: "bob", chain: invented }), { reasonCode: "backup_foreign" });
+});
+
+test("key and root open only in their own head", async () => {
+  const head = await checkHead(recorded.head, recorded);
+  const moved = { ...head, context: head.context.replace("n 2", "n 3") };
+  assert.equal(await unwrapKey(moved, spare), undefined);
+  assert.equal(await openRoot(moved, [await unwrapKey(head, spare)]), undefined);
+});
+
+test("texts come first, then the newest files, and a huge file last", () => {
+  const files = [20, 20, 20, 20, 60].map((size, at) => ({ id: `${at}`, bytes: size * 1_000, at }));
+  const select = (size, count = 99) =>
+    [...selectAttachments(files, [{ size }], { bytes_max: 100_000, files_max: count })].map(({ at }) => at);
+  assert.deepEqual(select(1), [3, 2, 1, 0]);
+  assert.deepEqual(select(50_000), [3, 2]);
+  assert.deepEqual(select(200_000), []);
+  assert.deepEqual(select(1, 5), [3]);
+});
+
+test("a sender's wrong file id reaches no list", () => {
+  const fileIn = (id) => {
+    const body = JSON.stringify({ id, key: "k", size: 1, type: "a/b" });
+    return entryOf({ ...recorded.messages[0], kind: "media", body }, { era: 0 }).file;
+  };
+  assert.deepEqual(fileIn("a".repeat(32)), { id: "a".repeat(32), bytes: 17 });
+  assert.equal(fileIn("a 1\nlist b"), undefined);
+});
+
+test("the numbers of another log get an era of their own", () => {
+  const eraOf = (epoch) => rowOf({ ...recorded.messages[0], epoch }, { epoch: "e3", era: 1 }).era;
+  assert.equal(eraOf("e3"), 1);
+  assert.equal(new Set([0, 1, eraOf("e1"), eraOf("e2")]).size, 4);
+});
