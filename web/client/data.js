@@ -30,6 +30,7 @@ import { WriteQueue } from "./storage/write-queue.js";
  * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.
  * @property {number} [missedAt] Time of the last message that has caused a repetition of the timer.
  * @property {number} [stateAt] Time of the message that has set `state`.
+ * @property {{ by: string, seq: number, at: number }} [joined] Last addition of the user to the group.
  * @property {Past} [past] Positions in earlier eras.
  * @property {number} [pastUnread] Messages that were unread at the end of their era.
  */
@@ -49,9 +50,9 @@ import { WriteQueue } from "./storage/write-queue.js";
 /**
  * Row to write, or to delete without `row`. `isOld` marks a message of the history. Only the tab that has asked for it
  * shows it. `conv` names the conversation of a deleted row, if it is to be shown without it. `sent` is the
- * confirmed form of a row that leaves the outbox.
+ * confirmed form of a row that leaves the outbox. `hasOlder`: messages were stored before the first one of `conv`.
  *
- * @typedef {{ table: string, key: Key, row?: any, isOld?: boolean, conv?: Conv, sent?: Row }} Change
+ * @typedef {{ table: string, key: Key, row?: any, isOld?: boolean, conv?: Conv, sent?: Row, hasOlder?: boolean }} Change
  */
 
 export class Data {

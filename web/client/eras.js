@@ -5,7 +5,7 @@
 // and times between eras. A repeated message moves to the new era. A lost one stays in its own.
 
 import { unreadOf } from "./inbox.js";
-import { isSameEra } from "./kinds.js";
+import { isSameEra, sharedBy } from "./kinds.js";
 
 /** @import { Conv, Position } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -133,5 +133,5 @@ export async function repeatedRow(chat, { ev, d }) {
     target ? ((await chat.data.store?.read("notes", { from: key, to: key })) ?? []) : []
   );
   const row = notes[0] ?? (await chat.talk(conv).storedRow(mid));
-  return row && !isSameEra(row, chat.data) ? row : undefined;
+  return row && !sharedBy(row) && !isSameEra(row, chat.data) ? row : undefined;
 }

@@ -23,6 +23,8 @@ export class GroupTalk extends Talk {
 
   /** @param {string[]} users */
   async add(...users) {
+    const { chat, conv } = this;
+    if (chat.options.seal) await (await import("./seal.js")).notify(chat, "adding", { conv, users });
     await requestAbout(this, "group.add", { users }).catch(rejectWithUser(users));
   }
 

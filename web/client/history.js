@@ -66,7 +66,12 @@ export class History {
     const unsent = [...this.chat.tables.outbox.values()].filter(
       (note) => row.mid && note.reply_to === row.mid && isSilent(note),
     );
-    return project(row, [...(this.#notes.get(row.mid)?.values() ?? []), ...unsent], this.context);
+    return project(row, [...this.notesOf(row), ...unsent], this.context);
+  }
+
+  /** Returns the silent messages about a message that was read from the store. @param {Row} row */
+  notesOf({ mid }) {
+    return [...(this.#notes.get(mid)?.values() ?? [])];
   }
 
   /** Adds a silent message. @param {Row} note */
@@ -186,7 +191,9 @@ export class History {
     // The page may continue the part that is complete.
     if (!range.after && (range.before ?? Infinity) >= this.floor) inbox.put("floors", conv, more ? next : 0);
     await data.commit(inbox.changes);
-    const shown = rows.filter((row) => isKept(row) && (!isSilent(row) || timerIn(row)?.isRepeated === false));
+    const shown = rows.filter(
+      (row) => isKept(row) && (!isSilent(row) || row.change || timerIn(row)?.isRepeated === false),
+    );
     return { rows: shown, more, next };
   }
 

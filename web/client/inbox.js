@@ -2,7 +2,17 @@
 
 import { DELETE, Deletions, deletionsIn, purgeRow, withCut } from "./deletion/rules.js";
 import { TIMER, readTimer, replaces, timerIn } from "./disappearing/timer.js";
-import { isBefore, isBlocked, isSameEra, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "./kinds.js";
+import {
+  isBefore,
+  isBlocked,
+  isSameEra,
+  isSilent,
+  isUnencrypted,
+  isValidEdit,
+  placeOf,
+  timeOf,
+  timeText,
+} from "./kinds.js";
 
 /** @import { Conv, Key } from "./rookery.js" */
 /** @import { Change, Data, TalkRow } from "./data.js" */
@@ -101,8 +111,8 @@ export class Inbox {
       const message = "nobody fetched this message in time";
       const gone = (/** @type {Row} */ old) =>
         ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", reasonCode: "not_fetched", message } };
-      // Nobody can hide a change of the timer.
-      if (row && row.kind !== TIMER) this.put("messages", [conv, placeOf(row)], gone(row));
+      // Nobody can hide the change of a setting.
+      if (row && row.kind !== TIMER && !row.change) this.put("messages", [conv, placeOf(row)], gone(row));
       const talk = this.talk(conv);
       if (talk.last && talk.last.mid === mid) talk.last = gone(talk.last);
     } else return ev === "none";
@@ -119,7 +129,7 @@ export class Inbox {
     const { conv, mid = "", seq, from, at, kind, body, reply_to: target } = row;
     const isOwn = from === this.#me;
     const isEntry = !isSilent(row);
-    if (isEntry) this.put("messages", [conv, placeOf(row)], row, isOld);
+    if (isEntry || row.change) this.put("messages", [conv, placeOf(row)], row, isOld);
     else if (kind === ".state" && isOwn && conv === `u:${from}`) this.#state(row);
     else if (kind === DELETE) this.#deletions(row);
     else if (timerIn(row)) this.#timer(row, isOld);
@@ -303,8 +313,10 @@ export class Inbox {
     talk.title = title ?? talk.title;
     if (this.#isRepeated({ conv, n, at })) return;
     const { era } = this.#data;
-    // The change is stored after the last message.
-    const mid = `${timeOf(newestMid(talk))}.${seq}${era ? `.${era}` : ""}`;
+    if (change.change === "added" && users.includes(this.#me)) talk.joined = { by, seq, at };
+    // The change is stored after the last message, and after those that an admin may share later.
+    const [, time] = [timeOf(newestMid(talk)), timeText(talk.joined?.at ?? 0)].sort();
+    const mid = `${time}.${seq}${era ? `.${era}` : ""}`;
     const row = { conv, mid, n, seq, era, at, from: by, kind: "group", change };
     this.put("messages", [conv, placeOf(row)], row);
     // New members cannot read the message that has set the timer.

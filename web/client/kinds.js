@@ -62,12 +62,21 @@ export const keyOf = (row) => row.key ?? row.cid ?? row.mid ?? "";
 /**
  * Returns the place of a message in the store of its conversation: by time, then by number. Ids of messages begin with
  * their time, but have a random order within a millisecond. Changes of a group share the time of the message before them, so
- * they need their era, too.
+ * they need their era, too. Shared messages have no number, and never take the place of another message.
  *
  * @param {Row} row
  */
-export const placeOf = ({ mid, n = 0, era = 0, change }) =>
-  timeOf(mid) + `${(change ? era * ERA_STEP : 0) + n}`.padStart(16, "0");
+export const placeOf = ({ mid, n, seq, era = 0, change }) =>
+  timeOf(mid) + padded((change ? era * ERA_STEP : 0) + (n ?? 0)) + (n === 0 ? padded(seq) : "");
+
+const padded = (/** @type {number} */ number) => `${number}`.padStart(16, "0");
+
+/**
+ * Returns the admin who has shared a message from before the user's membership. Only such messages have the number 0.
+ *
+ * @param {Pick<Row, "n" | "client">} row @returns {string | undefined}
+ */
+export const sharedBy = ({ n, client }) => (n === 0 ? client?.shared_by : undefined);
 
 /** Whether two values belong to the same log, so that their numbers can be compared. @param {{ era?: number }} a @param {{ era?: number }} b */
 export const isSameEra = (a, b) => (a.era ?? 0) === (b.era ?? 0);
@@ -77,6 +86,16 @@ const bySeq = (a, b) => (isSameEra(a, b) || a.seq === UNSENT || b.seq === UNSENT
 
 /** Returns the time in the id of a message. @param {string} [mid] */
 export const timeOf = (mid = "") => mid.slice(0, 10);
+
+/** Digits of the time in the id of a message. */
+export const DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+
+/** Returns a time as the id of a message has it. @param {number} at */
+export const timeText = (at) =>
+  at
+    .toString(32)
+    .padStart(10, "0")
+    .replace(/./g, (digit) => DIGITS[parseInt(digit, 32)]);
 
 /**
  * Whether a row is no entry of the conversation: a reaction, an edit, a vote, or a report of read messages.
@@ -216,6 +235,7 @@ export function project(row, notes, context) {
     starred: isStarred(row, context),
     blocked: !change && isBlocked(row, context),
     gapAfter: false,
+    sharedBy: sharedBy(row),
     mid,
     client,
     replyTo,

@@ -353,7 +353,9 @@ export interface Message {
   /** Reason, if refused. */
   readonly refusal?: Refusal;
   /** Change of the group or of the timer, to be shown as a line. Set when this is not a message. */
-  readonly change?: Events["group"] | TimerChange;
+  readonly change?: Events["group"] | TimerChange | HistoryChange;
+  /** Admin who has passed on this message from before the user joined. Show it: only this admin vouches for author and text. */
+  readonly sharedBy?: string;
 
   /** Reactions, the first one first. Each user has one at most. `unencrypted`: one came as clear text in an encrypted conversation. */
   readonly reactions: readonly {
@@ -390,6 +392,12 @@ export interface TimerChange extends Pick<Events["group"], "conv" | "seq" | "at"
   readonly ttl_s: number;
   /** Whether `by` has only passed on an earlier change that this device had missed. */
   readonly repeated: boolean;
+}
+
+/** Change of the setting that gives new members of an encrypted group its earlier messages. */
+export interface HistoryChange extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
+  readonly change: "history";
+  readonly on: boolean;
 }
 
 export interface Draft {

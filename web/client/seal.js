@@ -89,7 +89,8 @@ async function encrypt(chat, cid) {
  * The encryption can keep copies of contents. The event `confirmed` has an own message as the nodes have it, and `erased`
  * the id of a message whose copies must be deleted. `regrouped` has a change of a group, and `placed` an own message to a
  * group, both in the order of the log. `deleted` has the ids of messages that the user has deleted, and `discarded` the
- * encrypted body of a message that is not sent.
+ * encrypted body of a message that is not sent. `erasedInGroup` has the whole event `erased`, and `adding` the members that the
+ * user is about to add on this device.
  *
  * @param {Client} chat
  * @param {(Row | Frame)[]} received Messages, or events of the log.
@@ -104,6 +105,7 @@ export async function open(chat, received, areRows) {
   for (const entry of received) {
     const { ev, d: row = entry } = /** @type {Frame} */ (areRows ? {} : entry);
     if (ev === "erased") await notify(chat, ev, row.mid);
+    if (ev === "erased" && row.conv[0] === "g") await notify(chat, "erasedInGroup", row);
     if (ev === "group") await notify(chat, "regrouped", row);
     // A message to oneself also arrives as `sent`.
     if (ev && ev !== "sent" && (ev !== "message" || row.from === user)) continue;
@@ -142,7 +144,7 @@ export async function open(chat, received, areRows) {
  *
  * @param {Client} chat @param {string} event @param {unknown} value
  */
-function notify(chat, event, value) {
+export function notify(chat, event, value) {
   return deliver(chat, event, value).catch((error) =>
     console.warn(`rookery: the encryption cannot store the event ${event}:`, error),
   );

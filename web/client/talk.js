@@ -6,7 +6,7 @@ import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 import { History } from "./history.js";
 import { Refusal } from "./http.js";
 import { unreadOf } from "./inbox.js";
-import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, stateOf } from "./kinds.js";
+import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, sharedBy, stateOf } from "./kinds.js";
 import { live } from "./live.js";
 import * as actions from "./message-actions.js";
 
@@ -107,9 +107,12 @@ export class Talk extends History {
 
   /** @param {number} count */
   async #earlier(count) {
-    const rows = await this.rowsBefore(this.entries[0]?.row, count);
+    const [first] = this.entries;
+    const rows = await this.rowsBefore(first?.row, count);
+    const hasNew = rows.some(({ mid }) => !this.known.has(mid));
     this.insert(rows);
-    return rows.length > 0;
+    // An admin can share messages whose times contradict their order. The same rows would then return for ever.
+    return hasNew || (rows.length > 0 && this.entries[0] !== first);
   }
 
   /** @param {string} mid */
@@ -146,7 +149,8 @@ export class Talk extends History {
     const { user, tables } = this.chat;
     if (this.#lineAfter < Infinity) {
       const first = this.entries.find(
-        ({ row }) => row.from !== user && !row.change && !isSilent(row) && row.seq > this.#readUpTo(row),
+        ({ row }) =>
+          row.from !== user && !row.change && !isSilent(row) && !sharedBy(row) && row.seq > this.#readUpTo(row),
       );
       this.firstUnread.set(first && this.#item(first));
     }
@@ -241,6 +245,8 @@ export class Talk extends History {
       if (row?.conv !== this.conv) continue;
       if (table === "messages" && !isOld && (!first || this.known.has(row.mid) || !isOlder(row, first.row)))
         rows.push(row);
+      // Shared messages can fill the time between two memberships.
+      else if (table === "messages" && first && sharedBy(row) && isBefore(first.row, row)) rows.push(row);
       if (table === "notes") this.note(row);
       this.#refresh(row.reply_to);
     }
@@ -252,6 +258,8 @@ export class Talk extends History {
         entry.item = undefined;
     }
     this.insert(rows);
+    if (changes.some(({ hasOlder }) => hasOlder))
+      this.earlier().catch((error) => console.warn("rookery: cannot show shared messages:", error));
   }
 
   /** Another user is typing, or has stopped. @param {string} user @param {boolean} on */

@@ -2,10 +2,11 @@
 
 import { Deletions } from "../client/deletion/rules.js";
 import { replaces, timerIn } from "../client/disappearing/timer.js";
-import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, timeOf } from "../client/kinds.js";
+import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, sharedBy, timeOf } from "../client/kinds.js";
+import { withRetry } from "./device-directory.js";
 import { isInternal } from "./earlier-messages/rules.js";
 
-/** @import { Key } from "../client/rookery.js" */
+/** @import { Conv, Key } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
 /** @import { Change, TalkRow } from "../client/data.js" */
 /** @import { Row } from "../client/kinds.js" */
@@ -15,6 +16,8 @@ import { isInternal } from "./earlier-messages/rules.js";
 
 /** Number of rows that are read at once. */
 const PAGE = 500;
+/** Number of messages in a request. */
+const REQUEST_PAGE = 200;
 
 /**
  * Returns a stored message with its content. Undefined if it was readable before, or is erased.
@@ -47,7 +50,7 @@ export const unmarked = (row, own) =>
  *
  * @param {Row} row @param {number} now @param {number} [present] Era of the present log.
  */
-function earlierOf(
+export function earlierOf(
   { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal },
   now,
   present = 0,
@@ -133,12 +136,24 @@ export async function storedRow({ data }, { conv, mid, kind, reply_to }) {
   return message ?? (reply_to && (!kind || kind[0] === ".") ? read("notes", note, note) : undefined);
 }
 
+/** Stores all that the nodes have of a conversation. @param {Client} chat @param {Conv} conv */
+export async function loadAll(chat, conv) {
+  const talk = chat.talk(conv);
+  // The number from which on everything is stored here.
+  while (talk.floor) {
+    const range = { limit: REQUEST_PAGE, ...(talk.floor < Infinity && { before: talk.floor }) };
+    await withRetry(() => talk.fetch(range));
+  }
+}
+
 /** Returns the content of a message that the chat has stored readable. @param {Client} chat @param {Place} place @returns {Promise<Content | undefined>} */
 export async function readableContent(chat, place) {
   const row = await storedRow(chat, place);
   const { kind = "", body = "" } = row ?? {};
-  // A row without encryption could be a forged one.
-  return row && !row.erased && !isUnencrypted(row) && kind && !isInternal(kind) ? { kind, body } : undefined;
+  // A shared row, or one without encryption, could be a forged one.
+  return row && !row.erased && !isUnencrypted(row) && !sharedBy(row) && kind && !isInternal(kind)
+    ? { kind, body }
+    : undefined;
 }
 
 /**

@@ -1,7 +1,7 @@
 // Clear-text marks: shown on clear text in an encrypted conversation. Nodes choose the dates, numbers and senders of such
 // messages, so only the order of their arrival at this device decides.
 
-import { isUnencrypted } from "../client/kinds.js";
+import { isUnencrypted, sharedBy } from "../client/kinds.js";
 import { isSame, storedRow } from "./chat-rows.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
@@ -49,7 +49,8 @@ export class Marks {
     const marked = { kind, body, client: { ...client, unencrypted: true } };
     try {
       const known = await storedRow(this.#chat, { conv, mid, kind, reply_to: target });
-      if (known && !isUnencrypted(known) && isSame(known, message)) return { kind, body, client: known.client };
+      if (known && !isUnencrypted(known) && !sharedBy(known) && isSame(known, message))
+        return { kind, body, client: known.client };
       // Everybody who can write in the name of a user could otherwise replace the text of an encrypted message.
       return kind === ".edit" && target && (await this.#hasNoMark(conv, target)) ? undefined : marked;
     } catch (error) {

@@ -17,6 +17,8 @@ import { KEEP_FOR } from "./streams.js";
 export const INVITATION = { kind: ".welcome", body: "" };
 /** Kind of an answer with earlier messages. Only these messages have copies of their texts, so that erasing one deletes all. */
 export const EARLIER = ".earlier";
+/** Kind of a part of the history for a new member of a group. It has no copy either. */
+export const SHARED = ".shared";
 
 /**
  * Returns the rows to write for a content.
@@ -26,7 +28,12 @@ export const EARLIER = ".earlier";
 export async function contentRows(body, row, now, expires = Infinity) {
   const key = await hashOf(body);
   const until = expires < Infinity ? expires : undefined;
-  const stored = { ...row, ...(row.kind === EARLIER && { body: "" }), ...(row.users && { awaitsPlace: true }), until };
+  const stored = {
+    ...row,
+    ...([EARLIER, SHARED].includes(row.kind) && { body: "" }),
+    ...(row.users && { awaitsPlace: true }),
+    until,
+  };
   return [
     { table: "contents", key, row: stored },
     endRow(key, Math.min(expires, now + KEEP_FOR)),

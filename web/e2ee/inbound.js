@@ -1,6 +1,6 @@
 // Inbound messages: decrypts them, and checks which device has sent them.
 
-import { contentRows, storedContent } from "./content-copies.js";
+import { SHARED, contentRows, storedContent } from "./content-copies.js";
 import { isSpare } from "./device-chain.js";
 import { taskRows } from "./earlier-messages/exchange.js";
 import { isInternal } from "./earlier-messages/rules.js";
@@ -71,7 +71,7 @@ export class Inbound {
    * @param {Events["message"]} message @param {string} stream @param {Body} parts @param {Devices} [sender]
    * @returns {Promise<Content | undefined>}
    */
-  #read({ conv, from, body = "", mid, at, ttl_s: ttl = Infinity }, stream, parts, sender) {
+  #read({ conv, from, body = "", mid, at, seq, ttl_s: ttl = Infinity }, stream, parts, sender) {
     return this.#vault.locked(async () => {
       // The list of conversations and the log can bring a message at the same time.
       const stored = await storedContent(this.#vault, stream, body, mid);
@@ -102,6 +102,8 @@ export class Inbound {
       const members = isOwn ? (senders ?? (await this.#vault.get("members", group.id))) : [];
       const users = isOwn ? [...new Set(members.map(({ id }) => id.split("/")[0]))] : undefined;
       const tasks = taskRows({ mid, conv, from }, device, content);
+      if (content.kind === SHARED)
+        tasks.push({ table: "history-parts", key: mid, row: { mid, conv, from, at, seq, body: content.body } });
       await this.#vault.write([
         ...changes,
         ...senderRows(group.id, [device]),

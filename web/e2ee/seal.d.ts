@@ -100,6 +100,12 @@ export interface Encryption extends Seal {
   beginAnew(): Promise<void>;
   /** State of a conversation. The same object each time. */
   state(conv: Conv): Live<ConversationState>;
+  /** History for the new members of a group. The same object each time. */
+  history(conv: Conv): Live<HistoryState>;
+  /** Changes the setting. Only for admins of an encrypted group. While it is on, the user's `talk.add` sends the history. */
+  setHistory(conv: Conv, on: boolean): Promise<void>;
+  /** Sends the history to a member in `offers`. With `false`, declines the offer, or stops a pending transfer. */
+  shareHistory(conv: Conv, user: string, agrees?: boolean): Promise<void>;
   /** Keys of a contact. Undefined: the contact has none. */
   contact(user: string): Promise<Contact | undefined>;
   /**
@@ -211,6 +217,16 @@ export interface ConversationState {
    * show only after this device has sent a message.
    */
   readonly leftOut: readonly string[];
+}
+
+export interface HistoryState {
+  readonly on: boolean;
+  /** Admin who has chosen the setting. */
+  readonly by?: string;
+  /** New members who get the history only after `shareHistory`. Ask the user: a node can have invented them, or the setting. */
+  readonly offers: readonly string[];
+  /** Members to whom this device still has to send the history. */
+  readonly pending: readonly string[];
 }
 
 export interface Contact {

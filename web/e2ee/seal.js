@@ -9,6 +9,7 @@
 // `inbound.js` joins such a group with `own-key-packages.js`, decrypts, and checks the sender. A key works once, so
 // `content-copies.js` keeps the result until `expiry.js` deletes it. `earlier-messages/` gets unreadable messages again.
 // `backup/` keeps all messages on the nodes, encrypted for the spare keys.
+// `group-history/` gives new members of a group its earlier messages.
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
@@ -26,6 +27,7 @@ import { EarlierMessages } from "./earlier-messages/exchange.js";
 import { EncryptedConversations } from "./encrypted-conversations.js";
 import { SealError } from "./error.js";
 import { Expiry } from "./expiry.js";
+import { SETTING } from "./group-history/rules.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { queue } from "./concurrency-limit.js";
@@ -151,6 +153,8 @@ class Encryption {
   #last;
   /** @type {Map<Conv, Live<seal.ConversationState>>} */
   #states = new Map();
+  /** @type {Map<Conv, Live<seal.HistoryState>>} */
+  #histories = new Map();
   /** Conversations whose state is up to date. @type {Set<Conv>} */
   #checked = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -180,14 +184,16 @@ class Encryption {
         else this.#session.peek()?.readers.disconnected();
         if (state === "signed-out") this.#signedOut(isErased);
       }),
+      on("adding", ({ earlier }, request) => earlier.history.adding(request)),
       // Only one tab gets these events.
       on("confirmed", (_, message) => this.open(message)),
       on("erased", ({ vault }, mid) => forgetContent(vault, mid)),
       on("deleted", ({ vault }, mids) => forgetContent(vault, ...mids)),
       on("regrouped", ({ earlier, readers }, change) => {
         readers.disconnected();
-        return earlier.memberships.changed(change);
+        return earlier.memberships.changed(change).then(() => earlier.history.regrouped(change));
       }),
+      on("erasedInGroup", ({ earlier }, event) => earlier.history.erased(event)),
       on("placed", ({ earlier }, message) => earlier.memberships.sent(message)),
       on("discarded", ({ vault }, body) =>
         forgetUnsent(vault, body).catch((error) => console.warn("rookery: cannot delete the copy of a text:", error)),
@@ -262,12 +268,13 @@ class Encryption {
       return;
     }
     // A node, or somebody with the password, can write clear text in the name of the user.
-    if (kind === DELETE && device.keys) return;
+    if (kind === SETTING || (kind === DELETE && device.keys)) return;
     if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
     const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
     if (content?.kind === BACKUP) return void (await backup.receive(message, content.body));
+    if (content?.kind === SETTING) return earlier.history.openSetting(message, content.body);
     if (content?.kind !== ANSWER) return content;
     await proofs.receive(message.from, content.body, message.at);
   }
@@ -369,6 +376,40 @@ class Encryption {
     if (JSON.stringify(next) !== JSON.stringify(state?.peek())) state?.set(next);
   }
 
+  /** @param {Conv} conv */
+  history(conv) {
+    /** @type {seal.HistoryState} */
+    const off = { on: false, offers: [], pending: [] };
+    const state = this.#histories.get(conv) ?? live(off, () => void this.#showHistory(conv));
+    this.#histories.set(conv, state);
+    return state;
+  }
+
+  /** @param {Conv} conv */
+  async #showHistory(conv) {
+    try {
+      const next = await (await this.#ready()).earlier.history.state(conv);
+      if (JSON.stringify(next) !== JSON.stringify(this.history(conv).peek())) this.history(conv).set(next);
+    } catch (error) {
+      if (this.#session.peek()) console.warn("rookery: cannot show the history setting:", error);
+    }
+  }
+
+  /** @param {Conv} conv @param {boolean} on */
+  async setHistory(conv, on) {
+    const { device, restores, earlier } = await this.#ready();
+    await device.ready();
+    await restores.follow();
+    await earlier.history.set(conv, on);
+    await this.#showHistory(conv);
+  }
+
+  /** @param {Conv} conv @param {string} user */
+  async shareHistory(conv, user, agrees = true) {
+    await (await this.#ready()).earlier.history.answerOffer(conv, user, agrees);
+    await this.#showHistory(conv);
+  }
+
   /** A tab has changed stored keys. */
   #changed() {
     clearTimeout(this.#timer);
@@ -384,6 +425,7 @@ class Encryption {
         });
       this.#checked.clear();
       for (const [conv, state] of this.#states) if (state.isWatched) this.#check(conv);
+      for (const [conv, state] of this.#histories) if (state.isWatched) this.#showHistory(conv);
     }, SHOW_AFTER);
   }
 

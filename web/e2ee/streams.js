@@ -31,6 +31,9 @@ const GENERATION_MAX = 999_999_999;
 const BLOCK = 128;
 /** Content of a message, in bytes. */
 export const CONTENT_MAX = 20 * 1_024;
+/** Kinds that travel in the body of a kind that all clients hide. The chat in the terminal prints unknown ones as text. */
+const WRAPPED = [".history", ".shared"];
+const WRAPPER = ".welcome";
 
 /** Whether a message from a node is encrypted. @param {{ kind?: string }} message */
 export const isEncrypted = ({ kind }) => kind === "mls" || kind === ".mls";
@@ -95,7 +98,8 @@ export const canWait = ({ since, at }, now) =>
 
 /** @param {{ kind: string, body: string }} content */
 export function pack({ kind, body }) {
-  const plain = utf8(JSON.stringify({ kind, body }));
+  const content = WRAPPED.includes(kind) ? { kind: WRAPPER, body: `${kind} ${body}` } : { kind, body };
+  const plain = utf8(JSON.stringify(content));
   if (plain.length > CONTENT_MAX) throw new SealError("seal_text_too_long", "the text is too long. Send it as a file");
   const padded = new Uint8Array(Math.ceil(plain.length / BLOCK) * BLOCK).fill(0x20);
   padded.set(plain);
@@ -107,7 +111,8 @@ export function unpack(bytes) {
   const { kind, body } = Object(JSON.parse(textOf(bytes)));
   if (typeof kind !== "string" || typeof body !== "string")
     throw new Error("an encrypted message has an unknown content");
-  return { kind, body };
+  const inner = kind === WRAPPER && WRAPPED.find((each) => body.startsWith(`${each} `));
+  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body };
 }
 
 /** @param {readonly GroupRow[]} rows @returns {Change[]} */

@@ -6,6 +6,8 @@
 // A new device cannot decrypt earlier deletions, so each one has a clear copy: its hint. A node could forge a hint. Hints
 // therefore only filter the history of the nodes, which a node can withhold anyway.
 
+import { DIGITS } from "../kinds.js";
+
 /** @import { Conv } from "../rookery.js" */
 /** @import { Change, Data } from "../data.js" */
 /** @import { Row } from "../kinds.js" */
@@ -24,9 +26,6 @@
 export const DELETE = ".delete";
 /** Key of the hints in the table `self`. */
 export const HINTS = "deletionHints";
-
-/** Digits of the time in the id of a message. */
-const DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 /** Deletions that a device knows. */
 export class Deletions {

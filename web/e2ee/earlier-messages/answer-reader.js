@@ -2,16 +2,14 @@
 
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
+import { loadAll, opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
 import { endRow } from "../content-copies.js";
-import { withRetry } from "../device-directory.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
-/** @import { History } from "../../client/history.js" */
 /** @import { Row } from "../../client/kinds.js" */
 /** @import { ClusterClock } from "../cluster-clock.js" */
 /** @import { Content } from "../content-copies.js" */
@@ -19,8 +17,6 @@ import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.j
 /** @import { Task } from "./exchange.js" */
 /** @import { Earlier, Wanted } from "./rules.js" */
 
-/** Number of messages in a request. */
-const PAGE = 200;
 /** Longest answer of another user, in bytes. Without a limit, any user could make this device load large files. */
 const FOREIGN_MAX = IDS * 2 * CONTENT_MAX;
 
@@ -110,13 +106,7 @@ export class AnswerReader {
    */
   async complete() {
     for (const conv of this.#grown) {
-      /** @type {History} */
-      const history = this.#chat.talk(conv);
-      // The number from which on everything is stored here.
-      while (history.floor) {
-        const range = { limit: PAGE, ...(history.floor < Infinity && { before: history.floor }) };
-        await withRetry(() => history.fetch(range));
-      }
+      await loadAll(this.#chat, conv);
       this.#grown.delete(conv);
     }
   }

@@ -9,6 +9,8 @@ import { readableContent } from "../chat-rows.js";
 import { readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
 import { random, toHex } from "../encoding.js";
+import { GroupHistory } from "../group-history/history.js";
+import { SETTING } from "../group-history/rules.js";
 import { countDevices } from "../public-account.js";
 import { KEEP_FOR } from "../streams.js";
 import { AnswerReader } from "./answer-reader.js";
@@ -84,6 +86,7 @@ export class EarlierMessages {
     this.#directory = directory;
     this.#outbound = outbound;
     this.#answerReader = new AnswerReader(chat, vault, directory.clock, device.user);
+    this.history = new GroupHistory(chat, device, vault, directory, outbound, () => this.schedule());
     this.memberships = new Memberships(vault, device.user);
     this.#answerWriter = new AnswerWriter(chat, device, vault, directory, (conv, content) => this.post(conv, content));
     device.state.subscribe(({ state }) => {
@@ -103,8 +106,8 @@ export class EarlierMessages {
     const content =
       (await this.#answerReader.content(message)) ??
       (await readableContent(this.#chat, { conv, mid, reply_to: target }));
-    // Only its own encryption proves who has sent a deletion.
-    if (content && content.kind !== DELETE) return content;
+    // Only its own encryption proves who has sent a deletion or a setting.
+    if (content && content.kind !== DELETE && content.kind !== SETTING) return content;
     if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
       /** @type {Wanted} */
       const row = { mid, conv, from, target, since: Date.now(), tries: 0, at: 0 };
@@ -141,6 +144,7 @@ export class EarlierMessages {
     let next = 0;
     try {
       next = Math.min(await this.#handleTasks(), await this.#requestAll(), await this.#requestMissing());
+      next = Math.min(next, await this.history.work());
     } catch (error) {
       if (this.#device.isOver) return;
       next = Date.now() + RETRY_AFTER;

@@ -1,7 +1,7 @@
 // Rules for earlier messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
 // rules: no storage and no network.
 
-import { EARLIER, INVITATION } from "../content-copies.js";
+import { EARLIER, INVITATION, SHARED } from "../content-copies.js";
 import { utf8 } from "../encoding.js";
 import { CONTENT_MAX } from "../streams.js";
 
@@ -43,7 +43,7 @@ const TURN = 3_000;
 
 /** Whether a content is for the encryption itself, or still encrypted. */
 export const isInternal = (/** @type {string} */ kind) =>
-  [INVITATION.kind, MISSING, EARLIER, "mls", ".mls", ".sealed", ".device"].includes(kind);
+  [INVITATION.kind, MISSING, EARLIER, SHARED, "mls", ".mls", ".sealed", ".device"].includes(kind);
 
 /**
  * Whether a device asks for a message that it cannot read. Silent messages about no other one, and without an end, are
@@ -130,10 +130,10 @@ export const isShort = (body) => utf8(JSON.stringify({ kind: EARLIER, body })).l
  * Divides an answer for clusters that store no files. Begins with the newest messages, and leaves out the oldest ones if there
  * are too many.
  *
- * @param {string} text One message in each line.
+ * @param {string} text One message in each line. @param {number} [room] Bytes to leave free in each message.
  */
-export function shortAnswers(text) {
-  const bodyOf = (/** @type {string[]} */ lines) => `{"messages":[${lines.join()}]}`;
+export function shortAnswers(text, room = 0) {
+  const bodyOf = (/** @type {string[]} */ lines) => `{${" ".repeat(room)}"messages":[${lines.join()}]}`;
   /** @type {string[][]} */
   const parts = [[]];
   // Each line begins with the id of its message, and the id with the time.
