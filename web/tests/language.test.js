@@ -255,8 +255,14 @@ async function visitLeftOutMember(ann, visit) {
   await nodes.call("POST /v1/register", { user, password });
   const { token } = await nodes.call("POST /v1/login", { user: visit.user("ann"), password });
   const { group } = (await nodes.call("GET /v1/groups", {}, token)).groups.find(({ title }) => title === "λίμνη");
+  await ann.locator("talk-view .identity").click();
+  await ann.getByRole("checkbox", { name: /History for new members/ }).click();
+  await ann.getByText(/turned on history/).waitFor();
+  await ann.keyboard.press("Escape");
   await nodes.call("POST /v1/groups/{group}/members", { group, users: [user] }, token);
   await ann.getByText(/cannot read new messages/).waitFor();
+  await click(ann.locator("history-notice"), "Share");
+  await click(ann.locator("history-notice"), "Cancel");
 }
 
 browserTest(

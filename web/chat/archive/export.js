@@ -167,7 +167,7 @@ function exported(message, nameOf, file) {
     ...(mentions.length && { mentions }),
     ...(replyTo && { reply_to: replyTo }),
     ...(edited && { edited }),
-    ...(isForwarded && { forwarded: true }),
+    ...((isForwarded || message.sharedBy) && { forwarded: true }),
     ...(expiresAt && { expires_at: expiresAt }),
     ...(reactions.length && { reactions }),
     ...(poll && { poll }),

@@ -4,6 +4,7 @@
 // only the missing ones.
 
 import { allMessages, sendOnce } from "../../client/archive.js";
+import { shareWithNewMembers } from "../encryption/group-history.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { importOf } from "../messages/imported-messages.js";
 import { typeOf } from "./file-names.js";
@@ -163,6 +164,7 @@ export class Import extends EventTarget {
         if (error.code !== "forbidden" && error.code !== "not_found") throw error;
       });
       if (!info) continue;
+      if (info.title === FIRST_TITLE && info.count === 1) await shareWithNewMembers(talk.conv);
       if (info.title === FIRST_TITLE && this.title !== FIRST_TITLE) await talk.update({ title: this.title });
       return talk;
     }

@@ -245,6 +245,7 @@ export class MessageList extends LiveElement {
     const list = stored.map(asWritten);
     const before = this.#window.list;
     this.#byMid = undefined;
+    if (list[0]?.sharedBy && list[0].key !== before[0]?.key) this.#complete = false;
     if (!this.#opened && list.length) {
       if (this.#awaitsUnread()) return;
       this.#opened = true;

@@ -47,7 +47,7 @@ export function openMessageMenu(row, context, at) {
   const own = message.from === me;
   const media = context.request ? undefined : mediaOf(message);
   const isKnown = message.kind === "text" || media !== undefined;
-  const erasable = own ? Date.now() - message.at < ERASE_MS : isAdmin(talk);
+  const erasable = !message.sharedBy && (own ? Date.now() - message.at < ERASE_MS : isAdmin(talk));
   row.classList.add("held");
   const progress = message.state === "received" ? "" : ` · ${TICKS[message.state][1]}`;
   const menu = openMenu(at, [
@@ -77,11 +77,12 @@ export function openMessageMenu(row, context, at) {
       run: () => void talk.star(message, !message.starred).catch(toastError),
     },
     "-",
-    !own && {
-      label: t("Report"),
-      icon: "flag",
-      run: () => emit(row, "open-sheet", { name: "report", conv: talk.conv, messages: row.album }),
-    },
+    !own &&
+      !message.sharedBy && {
+        label: t("Report"),
+        icon: "flag",
+        run: () => emit(row, "open-sheet", { name: "report", conv: talk.conv, messages: row.album }),
+      },
     deleteForMe,
     erasable && { label: t("Delete for everyone"), icon: "trash", danger: true, run: () => void erase(row, context) },
     el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),

@@ -9,6 +9,7 @@ import { showDelays } from "./delay-notice.js";
 import { presence } from "../ui/dates.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
+import { HistoryNote, HistoryNotice } from "../encryption/group-history.js";
 import { LeftOutNotice } from "../encryption/left-out-notice.js";
 import { icon } from "../ui/icon.js";
 import { fullName, isRequest, namesakesOf, needsUserName, shortName } from "../ui/names.js";
@@ -108,6 +109,7 @@ export class TalkView extends LiveElement {
 
     if (group) {
       this.#compose.before(Object.assign(new LeftOutNotice(), { chat, conv }));
+      this.#compose.before(Object.assign(new HistoryNotice(), { chat, conv }));
       this.watch(group, ({ title, icon: picture, members: list }) => {
         for (const member of list) members.set(member.user, member.name);
         update();
@@ -199,13 +201,13 @@ export class TalkView extends LiveElement {
     this.#list.beginning = [
       avatar({ title, id, avatar: picture, size: 88, group }),
       el("b", { text: title, dir: "auto" }),
-      el("span", {
-        text: own
-          ? t("Only you see the messages that you write here.")
-          : group
-            ? t("Members do not see messages from before they joined.")
-            : t("This is the beginning of your conversation."),
-      }),
+      group
+        ? el("span", {}, Object.assign(new HistoryNote(), { chat: this.chat, conv: this.conv }))
+        : el("span", {
+            text: own
+              ? t("Only you see the messages that you write here.")
+              : t("This is the beginning of your conversation."),
+          }),
       Object.assign(new EncryptionNote(), { conv: this.conv }),
       // Shown while there is no message.
       !own &&

@@ -40,6 +40,16 @@ export function changeNodes(change, nameOf, me) {
       return roleNodes(author, listOf([change.user]), change.role === "admin");
     case "timer":
       return timerNodes(author, change);
+    case "history":
+      return change.on
+        ? tNodes(
+            "{isMe, select, true {You turned on history for new members} other {{name} turned on history for new members}}",
+            author,
+          )
+        : tNodes(
+            "{isMe, select, true {You turned off history for new members} other {{name} turned off history for new members}}",
+            author,
+          );
     case "updated":
       return updateNodes(author, change);
     default:

@@ -26,7 +26,7 @@ export function isShown(message) {
  */
 export function isBlock(a, b) {
   if (!a || !b || a.change || b.change || isUnreadable(a) || isUnreadable(b)) return false;
-  return a.from === b.from && b.at - a.at < BLOCK_MS && sameDay(a.at, b.at);
+  return a.from === b.from && a.sharedBy === b.sharedBy && b.at - a.at < BLOCK_MS && sameDay(a.at, b.at);
 }
 
 /**

@@ -1,7 +1,7 @@
 // One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
 
 import { isUnencrypted } from "../../client/kinds.js";
-import { formatList, t } from "../i18n/translation.js";
+import { formatList, t, tNodes } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
 import { clockTime, dayName, exactTime } from "../ui/dates.js";
 import { bdi, el, emit } from "../ui/element.js";
@@ -81,6 +81,7 @@ export class MessageRow extends HTMLElement {
     const facts = [message.change ? text : t("{name}: {text}", { name, text }), exactTime(message.at)];
     if (message.state !== "received") facts.push(TICKS[message.state][1]);
     if (isUnencrypted(message)) facts.push(t("not encrypted"));
+    if (message.sharedBy) facts.push(t("Shared by {name}", { name: context.nameOf(message.sharedBy) }));
     this.ariaLabel = formatList(facts);
     this.focus({ preventScroll: true });
   }
@@ -117,6 +118,7 @@ export class MessageRow extends HTMLElement {
       message.kind === "text" &&
       !message.erased &&
       !message.replyTo &&
+      !message.sharedBy &&
       !isForwarded(message) &&
       isFewEmoji(message.body);
     // Screen readers skip the rows whose picture is in another one.
@@ -183,6 +185,7 @@ export class MessageRow extends HTMLElement {
         ),
       );
     } else bubble.append(el("span", { class: "unseen" }, ...authorPrefix(name)));
+    if (message.sharedBy && first) bubble.append(sharedNode(context.nameOf(message.sharedBy)));
     if (isForwarded(message) && !message.erased) {
       bubble.append(el("div", { class: "forwarded" }, icon("share"), t("Forwarded")));
     }
@@ -389,6 +392,17 @@ async function sendUnencrypted(talk, message) {
     choices: [{ value: "send", label: t("Send unencrypted"), danger: true }],
   });
   if (isAgreed) talk.again(message, { unencrypted: true });
+}
+
+/** Mark of a message from before the user joined. @param {string} name Admin who has passed it on. */
+function sharedNode(name) {
+  const title = t("From before you joined. Only {name} vouches for its text and author.", { name });
+  return el(
+    "div",
+    { class: "forwarded", title },
+    icon("clock"),
+    el("span", {}, ...tNodes("Shared by {name}", { name: bdi(name) })),
+  );
 }
 
 /** Text in place of messages that this device cannot decrypt. @param {number} count */

@@ -4,6 +4,7 @@ import { avatar } from "../ui/avatar.js";
 import { pictureButton } from "./picture-button.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionCard } from "../encryption/encryption-card.js";
+import { HistoryCard } from "../encryption/group-history.js";
 import { GalleryCard } from "../media/gallery.js";
 import { icon } from "../ui/icon.js";
 import { forgetInvite, inviteAddress, linkButtons, storedInvite, storeInvite } from "./invite-links.js";
@@ -36,6 +37,7 @@ export class GroupSheet extends LiveElement {
   #all = false;
   #gallery = new GalleryCard();
   #encryption = new EncryptionCard();
+  #history = new HistoryCard();
 
   connectedCallback() {
     const { chat } = this;
@@ -44,6 +46,7 @@ export class GroupSheet extends LiveElement {
       fullName(chat, user, members().find((member) => member.user === user)?.name || user);
     this.#gallery.context = { chat, talk: this.#talk, me: chat.me.value?.user ?? "", group: true, nameOf };
     this.#gallery.back = () => this.#showHome();
+    Object.assign(this.#history, { chat, conv: this.detail.conv });
     Object.assign(this.#encryption, { conv: this.detail.conv, back: () => this.#showHome() });
     this.#showHome();
     const show = () => this.#show();
@@ -98,6 +101,7 @@ export class GroupSheet extends LiveElement {
         : null,
       this.#gallery,
       this.#encryption,
+      this.#history,
       admin
         ? this.#settingsCard(group)
         : group.post === "admins"

@@ -120,8 +120,8 @@ export class ReportSheet extends HTMLElement {
 
   /** @param {Message} message @param {boolean} checked */
   #addRow(message, checked) {
-    const { key, mid, from, at, change, erased } = message;
-    if (!mid || change || erased || isUnreadable(message) || this.#rows.has(key)) return;
+    const { key, mid, from, at, change, erased, sharedBy } = message;
+    if (!mid || change || erased || sharedBy || isUnreadable(message) || this.#rows.has(key)) return;
     const box = el("input", { type: "checkbox", class: "pick", checked });
     const text = preview(message, (user) => user, this.chat.me.value?.user ?? "");
     this.#rows.set(key, { message, box });
