@@ -100,7 +100,9 @@ const SERVER: &[(&str, &[&str])] = &[
 /// Modules of crate `e2ee`, from top to bottom, and the modules that each may import.
 const E2EE: &[(&str, &[&str])] = &[
     ("store", &["rules"]),
-    ("rules", &["body", "chain", "digits", "keys", "mls", "streams"]),
+    ("rules", &["backup_head", "body", "chain", "digits", "keys", "mls", "spare", "streams"]),
+    ("backup_head", &["chain", "keys", "mls", "spare"]),
+    ("spare", &["chain", "keys"]),
     ("chain", &["keys"]),
     ("digits", &["keys"]),
     ("mls", &["body", "keys"]),

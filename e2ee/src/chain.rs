@@ -14,6 +14,8 @@ const ENTRY_MAX: usize = 1_024;
 const ENTRIES_MAX: usize = 256;
 /// Value of `before` in the first entry of a user.
 const NOTHING_BEFORE: &str = "0000000000000000000000000000000000000000000000000000000000000000";
+/// Beginning of the name of a spare key. It approves devices, and neither reads nor sends messages.
+pub(crate) const SPARE_PREFIX: &str = ".spare-";
 
 /// Error in a device chain.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -104,12 +106,44 @@ impl Entry {
         (canonical && text.len() <= ENTRY_MAX && entry.signatures.len() <= 2).then_some(entry)
     }
 
+    /// Returns the device with the last signature.
+    pub(crate) fn approver(&self) -> &str {
+        self.signatures.last().map_or("", |(signer, _)| signer)
+    }
+
     /// Returns whether the signature with this index is from this device and key.
     pub(crate) fn is_signed(&self, index: usize, device: &str, key: &PublicKey) -> bool {
         self.signatures.get(index).is_some_and(|(signer, signature)| {
             signer == device && key.verifies(self.signed.as_bytes(), signature)
         })
     }
+}
+
+/// Text whose last line is `sign DEVICE SIGNATURE`, over all lines before it.
+pub(crate) struct Signed<'a> {
+    pub(crate) text: &'a str,
+    pub(crate) signer: String,
+    signature: Vec<u8>,
+}
+
+impl<'a> Signed<'a> {
+    pub(crate) fn write(text: &str, device: &str, key: &DeviceKey) -> String {
+        sign(text, text, device, key)
+    }
+
+    pub(crate) fn parse(whole: &'a str) -> Option<Self> {
+        let (before, last) = whole.strip_suffix('\n')?.rsplit_once('\n')?;
+        let (signer, signature) = signature(last)?;
+        Some(Self { text: &whole[..=before.len()], signer, signature })
+    }
+
+    pub(crate) fn is_by(&self, key: &PublicKey) -> bool {
+        key.verifies(self.text.as_bytes(), &self.signature)
+    }
+}
+
+pub(crate) fn is_spare(name: &str) -> bool {
+    name.starts_with(SPARE_PREFIX)
 }
 
 fn signature(line: &str) -> Option<(String, Vec<u8>)> {
@@ -207,16 +241,27 @@ impl Chain {
     }
 
     fn is_approved(&self, entry: &Entry, index: usize) -> bool {
-        self.active().any(|listed| entry.is_signed(index, &listed.device, &listed.key))
+        self.approvers().any(|listed| entry.is_signed(index, &listed.device, &listed.key))
     }
 
+    /// Returns the active devices, without spare keys.
     pub(crate) fn active(&self) -> impl Iterator<Item = &ListedDevice> {
+        self.approvers().filter(|listed| !is_spare(&listed.device))
+    }
+
+    /// Returns the active spare keys.
+    pub(crate) fn spares(&self) -> impl Iterator<Item = &ListedDevice> {
+        self.approvers().filter(|listed| is_spare(&listed.device))
+    }
+
+    /// Returns the active devices and spare keys.
+    pub(crate) fn approvers(&self) -> impl Iterator<Item = &ListedDevice> {
         self.devices.iter().filter(|listed| listed.active)
     }
 
-    /// Returns the key of an active device.
+    /// Returns the key of an active device or spare key.
     pub(crate) fn key(&self, device: &str) -> Option<&PublicKey> {
-        self.active().find(|listed| listed.device == device).map(|listed| &listed.key)
+        self.approvers().find(|listed| listed.device == device).map(|listed| &listed.key)
     }
 
     /// Returns whether the chain has ever had this key.
@@ -239,13 +284,33 @@ impl Chain {
         self.entries.last().map(String::as_str)
     }
 
+    pub(crate) fn newest_hash(&self) -> String {
+        self.newest().map_or_else(|| NOTHING_BEFORE.to_owned(), hash)
+    }
+
+    /// Returns the number of entries up to the one with this hash.
+    pub(crate) fn length_at(&self, newest: &str) -> Option<usize> {
+        self.entries.iter().position(|entry| hash(entry) == newest).map(|index| index + 1)
+    }
+
+    /// Returns the chain up to the entry with this hash.
+    pub(crate) fn up_to(&self, user: &str, newest: &str) -> Option<Self> {
+        Self::verify(user, &self.entries[..self.length_at(newest)?]).ok()
+    }
+
+    /// Returns whether a removal follows the entry with this hash.
+    pub(crate) fn removes_after(&self, newest: &str) -> bool {
+        let later = self.entries.iter().skip(self.length_at(newest).unwrap_or(0));
+        later.filter_map(|text| Entry::parse(text)).any(|it| matches!(it.change, Change::Remove(_)))
+    }
+
     pub(crate) fn entries(&self) -> &[String] {
         &self.entries
     }
 
     /// Returns the first entry of a new chain that replaces this one.
     pub(crate) fn begin(&self, user: &str, device: &str, key: &DeviceKey) -> String {
-        let before = self.newest().map_or_else(|| NOTHING_BEFORE.to_owned(), hash);
+        let before = self.newest_hash();
         let change = Change::Add(device.to_owned(), key.public());
         let unsigned = unsigned(user, 1, &before, &change);
         sign(&unsigned, &unsigned, device, key)
@@ -253,7 +318,7 @@ impl Chain {
 
     /// Returns whether a node with this chain accepts these entries as the beginning of a new one.
     pub(crate) fn precedes(&self, entries: &[String]) -> bool {
-        let before = self.newest().map_or_else(|| NOTHING_BEFORE.to_owned(), hash);
+        let before = self.newest_hash();
         let first = entries.first().and_then(|entry| Entry::parse(entry));
         first.is_some_and(|first| first.before == before)
     }
@@ -266,7 +331,7 @@ impl Chain {
         device: &str,
         key: &DeviceKey,
     ) -> String {
-        let before = self.newest().map_or_else(|| NOTHING_BEFORE.to_owned(), hash);
+        let before = self.newest_hash();
         let unsigned = unsigned(user, self.entries.len() + 1, &before, change);
         sign(&unsigned, &unsigned, device, key)
     }

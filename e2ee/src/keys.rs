@@ -4,6 +4,7 @@ use data_encoding::BASE64;
 use openmls_basic_credential::SignatureKeyPair;
 use openmls_rust_crypto::RustCrypto;
 use openmls_traits::crypto::OpenMlsCrypto;
+use openmls_traits::random::OpenMlsRand;
 use openmls_traits::signatures::Signer;
 use openmls_traits::types::{HashType, SignatureScheme};
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,11 @@ impl DeviceKey {
         Self(pair)
     }
 
+    pub(crate) fn from_seed(seed: &[u8; 32]) -> Self {
+        let public = ed25519_dalek::SigningKey::from_bytes(seed).verifying_key().to_bytes();
+        Self(SignatureKeyPair::from_raw(SignatureScheme::ED25519, seed.to_vec(), public.to_vec()))
+    }
+
     pub(crate) fn public(&self) -> PublicKey {
         PublicKey(self.0.to_public_vec())
     }
@@ -78,6 +84,10 @@ impl DeviceKey {
     pub(crate) fn pair(&self) -> &SignatureKeyPair {
         &self.0
     }
+}
+
+pub(crate) fn random<const N: usize>() -> [u8; N] {
+    RustCrypto::default().random_array().expect("the system has random numbers")
 }
 
 pub(crate) fn sha256(bytes: &[u8]) -> Vec<u8> {

@@ -18,6 +18,8 @@
 //!    and stores its keys before it acknowledges the message.
 //! 5. **Earlier messages.** A device asks for a message that it cannot decrypt. Another device of its
 //!    user, or the sender, sends the content again in a current group.
+//! 6. **Recovery.** A *spare key* in the chain comes from a code, and approves a new device. It also
+//!    opens the backup, to which all devices add their messages and the keys of their contacts.
 //!
 //! | part | place |
 //! |---|---|
@@ -44,6 +46,8 @@
 //! |---|---|
 //! | `store` | [`Store`]: the rules in one file |
 //! | `rules` | [`Rules`]: all decisions |
+//! | `backup_head` | signed and encrypted head of the backup |
+//! | `spare` | recovery codes, and records of spare keys |
 //! | `chain` | signed list of a user's devices |
 //! | `digits` | digits that people compare |
 //! | `streams` | names of MLS groups |
@@ -51,22 +55,27 @@
 //! | `body` | text form of encrypted messages |
 //! | `keys` | signatures and hashes |
 
+mod backup_head;
 mod body;
 mod chain;
 mod digits;
 mod keys;
 mod mls;
 mod rules;
+mod spare;
 mod store;
 mod streams;
 #[cfg(test)]
 mod tests;
 
+pub use backup_head::BackupError;
 pub use chain::ChainError;
 pub use keys::PublicKey;
 pub use mls::MlsError;
 pub use rules::split_answer;
 pub use rules::{Approval, ApproveError, Contact, Keys, Need, Readable, Rules, Task};
+pub use rules::{BACKUP, Batch, OpenBackup, SavedMessage, SpareChange};
 pub use rules::{Incoming, Opened, Outgoing, Readers, Refusal, Sealed, Unencrypted, Unreadable};
 pub use rules::{Supply, Upload};
+pub use spare::{CodeError, RecoveryCode, Spare};
 pub use store::{Store, StoreError};

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use crate::body::Body;
 use crate::keys::{DeviceKey, PublicKey};
 
-const SUITE: Ciphersuite = Ciphersuite::MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519;
+pub(crate) const SUITE: Ciphersuite = Ciphersuite::MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519;
 /// Lifetime of a key package. Older clients refuse a longer one.
 pub(crate) const PACKAGE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// Time by which the lifetime of a key package begins earlier, because clocks differ.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{LoadedChain, Need, Rules, Trust};
-use crate::chain::{Chain, ChainError, Change, Entry};
+use crate::chain::{Chain, ChainError, Change, Entry, is_spare};
 use crate::digits;
 use crate::keys::DeviceKey;
 
@@ -24,11 +24,11 @@ pub enum Keys {
 pub enum Approval {
     /// The chain is unknown. Load it first.
     Unknown,
-    /// The user has no active device. [`Rules::begin_chain`] makes this one the first.
+    /// The user has no device and no spare key. [`Rules::begin_chain`] makes this one the first.
     First,
     /// The device can send and read encrypted messages.
     Active,
-    /// Another device must approve this one. `digits` identify its key.
+    /// Another device or a spare key must approve this one. `digits` identify its key.
     Waiting {
         /// 24 digits in six blocks.
         digits: String,
@@ -172,7 +172,7 @@ impl Rules {
         if chain.key(&self.device) == Some(&self.key.public()) {
             return Approval::Active;
         }
-        if chain.active().next().is_none() {
+        if chain.approvers().next().is_none() {
             return Approval::First;
         }
         let digits = digits::approval(&self.user, &self.device, &self.key.public());
@@ -209,7 +209,8 @@ impl Rules {
     pub fn learn_request(&mut self, request: &str) -> Option<String> {
         let entry = Entry::parse(request)?;
         let Change::Add(device, key) = &entry.change else { return None };
-        if entry.user != self.user || *device == self.device || !entry.is_signed(0, device, key) {
+        let is_other = *device != self.device && !is_spare(device);
+        if entry.user != self.user || !is_other || !entry.is_signed(0, device, key) {
             return None;
         }
         let before = self.requests.insert(device.clone(), request.to_owned());
@@ -268,7 +269,7 @@ impl Rules {
         Ok(chain.next(&self.user, &change, &self.device, &self.key))
     }
 
-    fn active_chain(&self) -> Result<&Chain, ApproveError> {
+    pub(super) fn active_chain(&self) -> Result<&Chain, ApproveError> {
         match self.chain(&self.user) {
             Some(LoadedChain { chain: Ok(chain), .. }) if self.approval() == Approval::Active => {
                 Ok(chain)

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::backup::BACKUP;
 use super::earlier_answers::Request;
 use super::{Approval, Incoming, KEPT, Kept, Opened, Rules, Unreadable};
 use crate::chain::{Change, Entry};
@@ -18,7 +19,7 @@ pub(super) const MISSING: &str = ".missing";
 /// Kind of an answer with messages.
 pub(super) const EARLIER: &str = ".earlier";
 /// Kinds of messages that only devices read. No device hands them out.
-const ABOUT_KEYS: [&str; 4] = [".welcome", ".device", MISSING, EARLIER];
+const ABOUT_KEYS: [&str; 5] = [".welcome", ".device", MISSING, EARLIER, BACKUP];
 
 /// Time in which unreadable messages are collected for one request.
 const COLLECTED: Duration = Duration::from_secs(2);
@@ -221,6 +222,7 @@ impl Rules {
             let is_later = kept.mid.as_ref().is_none_or(|mid| *mid >= end);
             is_later || is_about_keys(&kept.kind) || !streams.contains(&kept.stream)
         });
+        self.backup.forget_up_to(conv, at);
         let Earlier { missing, contents, .. } = &mut self.earlier;
         missing.retain(|mid, message| *mid >= end || message.conv != conv);
         contents.retain(|mid, content| *mid >= end || content.conv.as_deref() != Some(conv));
@@ -303,6 +305,16 @@ impl Rules {
         if from == self.user {
             self.answered_by_other(from, &messages, now);
         }
+        self.keep_contents(from, messages, now);
+    }
+
+    /// Stores contents that a device of `from` has handed out.
+    pub(super) fn keep_contents(
+        &mut self,
+        from: &str,
+        messages: Vec<AnswerMessage>,
+        now: Duration,
+    ) {
         let known = self.messages.values().filter_map(|kept| kept.mid.as_deref());
         let known: BTreeSet<&str> = known.collect();
         let earlier = &mut self.earlier;
@@ -318,6 +330,7 @@ impl Rules {
             if !is_trusted || is_known || is_deleted || is_about_keys(&kind) {
                 continue;
             }
+            self.backup.fill(&mid, &kind, &body, now);
             let missing = earlier.missing.remove(&mid);
             let until = missing.as_ref().map_or(now + KEPT, |missing| missing.until);
             let arrived = missing.is_some();

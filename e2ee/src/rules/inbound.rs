@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
+use super::backup::BACKUP;
 use super::earlier_messages::{EARLIER, MISSING, is_about_keys};
 use super::groups::user_of;
 use super::outbound::digest;
 use super::{Approval, Group, KEPT, Kept, Need, Rules, name_of};
 use crate::body::Body;
+use crate::chain::is_spare;
 use crate::keys::PublicKey;
 use crate::mls::{self, JoinedGroup, Members};
 use crate::streams::{GroupName, stream};
@@ -208,6 +210,7 @@ impl Rules {
         match kind.as_str() {
             MISSING => self.take_request(incoming, &device, &body, now),
             EARLIER => self.take_answer(incoming, &body, now),
+            BACKUP => self.take_backup_key(incoming, &body),
             _ => {}
         }
         // This device does not know members without keys at the time of the message.
@@ -237,7 +240,7 @@ impl Rules {
         (name, key): &(String, PublicKey),
     ) -> Result<(), Opened> {
         let device = device_of(name);
-        if *name != name_of(incoming.from, device) {
+        if *name != name_of(incoming.from, device) || is_spare(device) {
             return Err(Opened::Unreadable(Unreadable::WrongSender));
         }
         let loaded = self.chain(incoming.from);

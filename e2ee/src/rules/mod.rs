@@ -10,6 +10,7 @@
 //!           random numbers.
 //! Fails by  a refusal with a text for the user.
 
+mod backup;
 mod devices;
 mod earlier_answers;
 mod earlier_messages;
@@ -30,9 +31,11 @@ use serde::{Deserialize, Serialize};
 use crate::chain::{Chain, ChainError};
 use crate::keys::DeviceKey;
 use crate::mls::{Identity, Members, Secrets, Unusable, ValidPackage};
+use backup::Backup;
 use earlier_messages::Earlier;
 use memberships::Membership;
 
+pub use backup::{BACKUP, Batch, OpenBackup, SavedMessage, SpareChange};
 pub use devices::{Approval, ApproveError, Contact, Keys};
 pub use earlier_answers::split_answer;
 pub use earlier_messages::{Readable, Task};
@@ -87,6 +90,9 @@ pub struct Rules {
     /// Messages that this device cannot decrypt, and requests of other devices for theirs.
     #[serde(default)]
     earlier: Earlier,
+    /// Spare keys, backup keys, and lines that wait for the backup.
+    #[serde(default)]
+    backup: Backup,
     /// Requests of the user's other devices for approval, by device.
     #[serde(default)]
     requests: BTreeMap<String, String>,
@@ -204,6 +210,7 @@ impl Rules {
             members: BTreeMap::new(),
             memberships: BTreeMap::new(),
             earlier: Earlier::default(),
+            backup: Backup::default(),
             requests: BTreeMap::new(),
             encrypted: BTreeSet::new(),
             epoch: None,
@@ -237,6 +244,7 @@ impl Rules {
     pub fn forget(&mut self, mid: &str, now: Duration) {
         self.messages.retain(|_, kept| kept.mid.as_deref() != Some(mid));
         self.earlier.forget(mid, now);
+        self.backup.forget(mid);
     }
 
     /// Deletes groups, key packages and contents that are too old. Call it regularly.
@@ -248,6 +256,7 @@ impl Rules {
         let used: BTreeSet<&String> = used.collect();
         self.members.retain(|key, _| used.contains(key));
         self.earlier.delete_old(now);
+        self.delete_old_unsaved(now);
         self.delete_old_memberships(now);
         self.delete_old_packages(now);
     }

@@ -178,6 +178,7 @@ impl Rules {
 
     /// Records that the cluster has stored a message. Its encrypted body is then deleted here.
     pub fn accepted(&mut self, cid: &str, mid: &str) {
+        self.backup.accepted(cid, mid);
         for group in self.groups.values_mut() {
             group.invitation.take_if(|(invitation, _)| invitation == cid);
         }

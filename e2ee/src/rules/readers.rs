@@ -136,10 +136,10 @@ impl Rules {
             if self.trust.get(user).is_some_and(|trust| trust.verified && trust.new_keys) {
                 return Err(Refusal::NewKeys(user.clone()));
             }
-            let before = devices.len();
             let active = chain.active();
             devices.extend(active.map(|one| (name_of(user, &one.device), one.key.clone())));
-            if devices.len() == before {
+            // A user with only spare keys gets no clear text, and asks for the messages later.
+            if chain.approvers().next().is_none() {
                 without.push(user.clone());
             }
         }

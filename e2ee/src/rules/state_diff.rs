@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::Rules;
+use super::backup::Backup;
 use super::earlier_messages::Earlier;
 
 /// New value of a part of the rules: `[["messages", "9f31…"], {…}]`. `null` deletes the part.
@@ -81,7 +82,7 @@ impl Rules {
         #[rustfmt::skip]
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
-            requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
+            backup, requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
         } = self;
         let mut changes = Changes::default();
         changes.field(&["user"], &old.user, user)?;
@@ -109,7 +110,25 @@ impl Rules {
         changes.field(&["encrypted"], &old.encrypted, encrypted)?;
         changes.field(&["epoch"], &old.epoch, epoch)?;
         earlier.changes_since(&old.earlier, &mut changes)?;
+        backup.changes_since(&old.backup, &mut changes)?;
         Ok(changes.list)
+    }
+}
+
+impl Backup {
+    fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
+        let Self { records, told, uses, keys, is_asked, seen, rescued, trusted, contacts, unsaved } =
+            self;
+        changes.map(&["backup", "records"], &old.records, records)?;
+        changes.field(&["backup", "told"], &old.told, told)?;
+        changes.map(&["backup", "uses"], &old.uses, uses)?;
+        changes.field(&["backup", "keys"], &old.keys, keys)?;
+        changes.field(&["backup", "is_asked"], &old.is_asked, is_asked)?;
+        changes.field(&["backup", "seen"], &old.seen, seen)?;
+        changes.field(&["backup", "rescued"], &old.rescued, rescued)?;
+        changes.field(&["backup", "trusted"], &old.trusted, trusted)?;
+        changes.map(&["backup", "contacts"], &old.contacts, contacts)?;
+        changes.map(&["backup", "unsaved"], &old.unsaved, unsaved)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests: devices of several users, and a node that stores their keys.
 
 mod attacks;
+mod backup;
 mod bad_members;
 mod chains;
 mod crashes;
@@ -11,6 +12,7 @@ mod members;
 mod messages;
 mod recorded_streams;
 mod restore;
+mod spares;
 mod time;
 
 use std::collections::BTreeMap;
