@@ -14,7 +14,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(60 * 60);
 /// Time between checks while another device must approve this one.
 const WAITING_CHECK_EVERY: Duration = Duration::from_secs(3);
 /// Attempts to change the device chain while other devices change it, too.
-const ATTEMPTS: usize = 5;
+pub(super) const ATTEMPTS: usize = 5;
 /// Time in which a new device can repeat its request for approval.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause before the chain is loaded again for an approval.
@@ -29,6 +29,7 @@ pub(super) async fn keep(shared: Weak<EncryptionState>) {
         let registered = strong.register(&mut requested).await;
         strong.registered.send_replace(true);
         strong.work.notify_one();
+        strong.backup.work.notify_one();
         let notice = match registered {
             Ok(approval) => Notice::Device(approval),
             // The client has stopped.
@@ -66,7 +67,7 @@ impl EncryptionState {
             self.load_chain(&user).await?;
             let lost = self.lock().rules().lost_entries();
             for entry in lost {
-                self.directory.append(&entry).await?;
+                self.directory.append_over_spares(&entry).await?;
             }
             let approval = self.lock().rules().approval();
             let begins = match &approval {
@@ -94,9 +95,12 @@ impl EncryptionState {
         Err(busy())
     }
 
-    /// Returns whether all other devices of the chain are logged out, so that none can approve this
-    /// one.
+    /// Returns whether all other devices of the chain are logged out, and no spare key can approve
+    /// this one.
     async fn is_alone(&self, user: &str, device: &str) -> Result<bool, Fault> {
+        if !self.lock().rules().spare_names().is_empty() {
+            return Ok(false);
+        }
         let mut active = self.lock().rules().active_devices(user);
         active.retain(|other| other != device);
         // A device is listed after its first connection. That can be later than its approval.
@@ -116,7 +120,8 @@ impl EncryptionState {
     }
 
     /// Uploads key packages if few are left.
-    async fn upload(&self, device: &str) -> Result<(), Fault> {
+    pub(super) async fn upload(&self, device: &str) -> Result<(), Fault> {
+        let _turn = self.uploads.lock().await;
         let supply = self.directory.supply(device).await?;
         let upload = self.change(|rules| rules.refill(supply, self.now()))?;
         if let Some(upload) = upload.map_err(|error| refused(&error))? {
@@ -150,7 +155,7 @@ impl EncryptionState {
     }
 
     async fn approve(&self, device: &str, digits: &str) -> Result<(), Fault> {
-        let user = self.lock().rules().user().to_owned();
+        let user = self.user();
         let pauses = REQUEST_TIMEOUT.as_secs() / REQUEST_PAUSE.as_secs();
         let mut problem = ApproveError::Outdated(device.to_owned());
         for _ in 0..pauses {
@@ -176,6 +181,7 @@ impl EncryptionState {
             };
             let is_approval = entry.contains("\nadd ");
             if self.directory.append(&entry).await? && is_approval {
+                self.backup.work.notify_one();
                 return self.load_chain(&user).await;
             }
         }
@@ -184,7 +190,7 @@ impl EncryptionState {
 }
 
 /// Returns the error after too many concurrent changes of the device chain.
-fn busy() -> Fault {
+pub(super) fn busy() -> Fault {
     Fault::here("conflict", "other devices change the list of devices: try again", true)
 }
 
@@ -197,21 +203,39 @@ impl Encryption {
         self.0.approve(device, digits).await
     }
 
-    /// Removes a device of the user from the device chain. It cannot read new messages.
+    /// Removes a device or a spare key from the device chain. It can read neither new messages nor
+    /// newer backups. Before this device removes itself, it tries to write the backup.
     ///
     /// # Errors
     /// `encryption` with a text for the user, or the error of the node.
     pub async fn remove_device(&self, device: &str) -> Result<(), Fault> {
-        let user = self.0.lock().rules().user().to_owned();
+        let user = self.0.user();
+        if device == self.0.lock().rules().device() {
+            self.0.try_back_up().await;
+        }
+        let has_spares = !self.spares().is_empty();
         for _ in 0..ATTEMPTS {
             self.0.load_chain(&user).await?;
-            if !self.0.lock().rules().active_devices(&user).iter().any(|active| active == device) {
+            if ![self.devices().0, self.spares()].concat().iter().any(|name| name == device) {
+                if has_spares {
+                    self.0.send_hint();
+                }
+                // The next head has a new backup key.
+                self.0.try_back_up().await;
                 return Ok(());
             }
             let entry = self.0.lock().rules().remove_device(device);
-            self.0.directory.append(&entry.map_err(|error| refused(&error))?).await?;
+            self.0.directory.append_over_spares(&entry.map_err(|error| refused(&error))?).await?;
         }
         Err(busy())
+    }
+
+    /// Loads the user's device chain, for [`Encryption::devices`] and [`Encryption::spares`].
+    ///
+    /// # Errors
+    /// The error of the node.
+    pub async fn load_devices(&self) -> Result<(), Fault> {
+        self.0.load_chain(&self.0.user()).await
     }
 
     /// Returns the devices of the user that can read encrypted messages, and those that wait for

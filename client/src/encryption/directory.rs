@@ -43,7 +43,19 @@ impl Directory {
 
     /// Appends an entry to the user's own device chain. Returns false if the chain has changed.
     pub(super) async fn append(&self, entry: &str) -> Result<bool, Fault> {
-        let body = json!({"entry": entry});
+        self.append_with(json!({"entry": entry})).await
+    }
+
+    /// Appends an entry that may remove spare keys. Nodes refuse such an entry in `append`.
+    pub(super) async fn append_over_spares(&self, entry: &str) -> Result<bool, Fault> {
+        match self.append_with(json!({"entry": entry, "spares": true})).await {
+            // Older nodes do not know the field.
+            Err(fault) if fault.code == "bad_request" => self.append(entry).await,
+            appended => appended,
+        }
+    }
+
+    pub(super) async fn append_with(&self, body: Value) -> Result<bool, Fault> {
         match self.call::<()>(Method::POST, "/v1/devices", Some(&body)).await {
             Ok(()) => Ok(true),
             Err(fault) if fault.code == "conflict" => Ok(false),
@@ -116,7 +128,7 @@ impl Directory {
     }
 
     /// Makes a call. Repeats it with all nodes until one answers, or the client stops.
-    async fn call<T: DeserializeOwned>(
+    pub(super) async fn call<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,

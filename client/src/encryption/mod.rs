@@ -11,10 +11,12 @@
 //! | `devices` | registration and approval of devices |
 //! | `outbound`, `inbound` | encryption and decryption of messages |
 //! | `earlier_messages` | requests for unreadable messages, and the answers |
+//! | `backup` | recovery codes, and the backup on the nodes |
 //! | `key_supply` | loads keys that the rules need |
 //! | `directory` | HTTP calls |
 //! | `cluster_clock` | time of the cluster |
 
+mod backup;
 mod cluster_clock;
 mod devices;
 mod directory;
@@ -31,7 +33,9 @@ use std::time::Duration;
 use rookery_e2ee::{Readers, Rules, Store};
 use tokio::sync::{Notify, mpsc, watch};
 
+pub use backup::{BackupStatus, log_in_by_code};
 pub use rookery_e2ee::{Approval, Contact, Readable, StoreError};
+pub use rookery_e2ee::{CodeError, RecoveryCode, SavedMessage, SpareChange};
 
 use super::handle::Client;
 use super::protocol::{Fault, Letter};
@@ -125,6 +129,11 @@ struct EncryptionState {
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
     /// Members of groups, until the next change of the group.
     members: Mutex<BTreeMap<String, Vec<String>>>,
+    /// Held during an upload of key packages.
+    uploads: tokio::sync::Mutex<()>,
+    /// Epoch of the log from which the events come.
+    epoch: Mutex<Option<String>>,
+    backup: backup::Backup,
     notices: mpsc::Sender<Notice>,
     connected: Arc<Notify>,
     /// Tells the task in `earlier` to look for work.
@@ -162,6 +171,9 @@ impl Encryption {
             store: Mutex::new(Store::open(path, user, device)?),
             turns: Mutex::default(),
             members: Mutex::default(),
+            uploads: tokio::sync::Mutex::default(),
+            epoch: Mutex::default(),
+            backup: backup::Backup::default(),
             notices,
             connected: Arc::default(),
             work: Arc::default(),
@@ -170,6 +182,7 @@ impl Encryption {
         tokio::spawn(devices::keep(Arc::downgrade(&shared)));
         let registered = shared.registered.subscribe();
         tokio::spawn(earlier_messages::keep(Arc::downgrade(&shared), registered));
+        tokio::spawn(backup::keep(Arc::downgrade(&shared), shared.backup.work.clone()));
         Ok((Self(shared), for_application))
     }
 
@@ -213,6 +226,10 @@ impl EncryptionState {
     /// Changes the rules, and removes deleted keys and texts from the disk.
     fn erase(&self, change: impl FnOnce(&mut Rules)) -> Result<(), Fault> {
         self.lock().erase(change).map_err(|error| refused(&error))
+    }
+
+    fn user(&self) -> String {
+        self.lock().rules().user().to_owned()
     }
 
     /// Returns the cluster's time since the Unix epoch.

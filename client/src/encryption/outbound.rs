@@ -4,7 +4,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use rookery_e2ee::{Outgoing, Refusal, Sealed};
+use rookery_e2ee::{Outgoing, Refusal, SavedMessage, Sealed};
 
 use super::{Encryption, EncryptionState, refused};
 use crate::clock;
@@ -66,7 +66,11 @@ impl EncryptionState {
             };
             let sealed = self.change(|rules| {
                 rules.retire_groups(clock::since_epoch());
-                rules.seal(&outgoing, self.now())
+                let sealed = rules.seal(&outgoing, self.now());
+                if matches!(sealed, Ok(Sealed::Encrypted { .. } | Sealed::Unencrypted(_))) {
+                    rules.keep_outgoing(&letter.cid, content_of(letter.clone()), self.now());
+                }
+                sealed
             })?;
             if matches!(sealed, Err(Refusal::NoPackages(_))) && attempts < PACKAGE_ATTEMPTS {
                 // A new device uploads its first key packages just after its approval.
@@ -114,6 +118,10 @@ impl EncryptionState {
         known.insert(conv.to_owned(), members.clone());
         Ok(members)
     }
+}
+
+fn content_of(Letter { to, kind, body, reply_to, client, ttl_s, .. }: Letter) -> SavedMessage {
+    SavedMessage { conv: to, kind, body, reply_to, client, ttl_s, ..SavedMessage::default() }
 }
 
 /// Returns the error of an invitation that cannot be stored as a file.

@@ -107,10 +107,7 @@ impl Attachment {
     pub fn parse(body: &str) -> Result<Self, MediaError> {
         let attachment: Self =
             serde_json::from_str(body).map_err(|e| MediaError::Unreadable(e.to_string()))?;
-        let is_id = |id: &str| {
-            id.len() == 32 && id.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'2'..=b'7'))
-        };
-        if !is_id(&attachment.id) {
+        if !is_file_id(&attachment.id) {
             return Err(MediaError::Unreadable("invalid file id".to_owned()));
         }
         if attachment.size > format::CONTENT_MAX {
@@ -167,6 +164,10 @@ impl Attachment {
     }
 }
 
+pub(crate) fn is_file_id(id: &str) -> bool {
+    id.len() == 32 && id.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'2'..=b'7'))
+}
+
 /// Returns the media type for the ending of a file name.
 pub(super) fn type_of(path: &Path) -> &'static str {
     let ending = path.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
@@ -197,11 +198,11 @@ fn is_device(stem: &str) -> bool {
     matches!(stem.as_str(), "con" | "prn" | "aux" | "nul") || numbered("com") || numbered("lpt")
 }
 
-fn write_key<S: Serializer>(key: &FileKey, to: S) -> Result<S::Ok, S::Error> {
+pub(super) fn write_key<S: Serializer>(key: &FileKey, to: S) -> Result<S::Ok, S::Error> {
     to.serialize_str(&BASE64URL_NOPAD.encode(&key.0))
 }
 
-fn read_key<'de, D: Deserializer<'de>>(from: D) -> Result<FileKey, D::Error> {
+pub(super) fn read_key<'de, D: Deserializer<'de>>(from: D) -> Result<FileKey, D::Error> {
     read_bytes(from, &BASE64URL_NOPAD, "a key of 43 characters base64url").map(FileKey)
 }
 

@@ -19,12 +19,15 @@
 //! | `attempts` | choice of the node, retries |
 //! | `http_requests` | HTTP requests with streamed bodies |
 //! | `plain_files` | files that are encrypted already |
+//! | `packed_texts` | files of the backup |
 
 mod attachment;
 mod attempts;
 mod download;
 mod format;
 mod http_requests;
+#[cfg(feature = "encryption")]
+mod packed_texts;
 #[cfg(feature = "encryption")]
 mod plain_files;
 #[cfg(test)]
@@ -46,6 +49,9 @@ pub use attachment::{Attachment, KIND, Pack};
 pub use format::FileKey;
 pub use transfer_handle::{Phase, Status, Transfer};
 pub use upload_source::Content;
+
+#[cfg(feature = "encryption")]
+pub(crate) use {attachment::is_file_id, packed_texts::PackedText, packed_texts::stored_size};
 
 use attempts::Login;
 

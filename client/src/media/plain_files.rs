@@ -52,6 +52,11 @@ impl Media {
         }
     }
 
+    /// Checks that the media service of a node answers.
+    pub(crate) async fn check_service(&self) -> Result<(), MediaError> {
+        self.attempts().node().await.map(drop)
+    }
+
     /// Loads a file of at most `size_max` bytes as it is.
     pub(crate) async fn load(&self, id: &str, size_max: usize) -> Result<Bytes, MediaError> {
         let path = format!("/v1/media/{id}?redirect=false");

@@ -124,7 +124,7 @@ impl Device {
 }
 
 /// Returns whether a file below this folder contains the text.
-fn contains(folder: &Path, text: &str) -> bool {
+pub(super) fn contains(folder: &Path, text: &str) -> bool {
     fs::read_dir(folder).unwrap().flatten().any(|entry| {
         let path = entry.path();
         if path.is_dir() {

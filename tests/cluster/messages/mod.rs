@@ -10,6 +10,7 @@ mod history;
 mod large_groups;
 mod presence;
 mod push;
+mod recovery;
 mod signals;
 mod silent_messages;
 mod web_push;

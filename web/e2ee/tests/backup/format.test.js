@@ -19,10 +19,18 @@ import { seedOf } from "../../recovery/spare-code.js";
 import { deriveSpare } from "../../recovery/spare-key.js";
 import { Vault } from "../../vault.js";
 
-const recorded = JSON.parse(await readFile(new URL("../../../../tests/e2ee/backup.json", import.meta.url), "utf8"));
+const load = async (name) =>
+  JSON.parse(await readFile(new URL(`../../../../tests/e2ee/${name}.json`, import.meta.url), "utf8"));
+const recorded = await load("backup");
 const spare = await deriveSpare(recorded.user, await seedOf(recorded.code));
 
-test("the recorded backup gives its messages and contacts, without erased and deleted ones", async (t) => {
+test("the recorded backup gives its messages and contacts, without erased and deleted ones", (t) =>
+  checkRecording(t, recorded));
+
+test("a backup that the Rust client has continued is readable", async (t) =>
+  checkRecording(t, await load("backup-from-rust")));
+
+async function checkRecording(t, recorded) {
   const stored = Object.entries(recorded.files).map(([id, bytes]) => [id, Buffer.from(bytes, "base64")]);
   const node = await startNode({ ...disk(), files: new Map(stored) });
   t.after(node.stop);
@@ -41,10 +49,11 @@ test("the recorded backup gives its messages and contacts, without erased and de
 
   const all = (table) => chat.data.store.read(table, { from: "", to: "\uffff" });
   const lines = [...(await all("messages")), ...(await all("notes"))].map((row) => lineOf(row, rows.log));
+  lines.sort((a, b) => a.n - b.n);
   assert.deepEqual(JSON.parse(JSON.stringify(lines)), recorded.messages);
   const { chain, compared } = await vault.get("chains", "ann");
   assert.deepEqual([chain, compared], [recorded.contacts[0].chain, true]);
-});
+}
 
 test("a head is refused if any line is changed, or if the chain lacks its signer", async () => {
   const lines = recorded.head.trimEnd().split("\n");
