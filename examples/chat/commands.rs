@@ -10,36 +10,9 @@ use super::conversation::conversation_of;
 use super::deleted_messages::erase;
 use super::encryption;
 use super::files::TransferEnd;
-use super::{Chat, Moment, one_line};
-
-/// Text of `/help`.
-const HELP: &[&str] = &[
-    "/to NAME · /to g:GROUP · /to #2    open a conversation: user, group, or group 2 of /groups",
-    "/groups                            list your groups",
-    "/create TITLE with NAME NAME …     create a group",
-    "/who                               list the members, and how far each has received and read",
-    "/add NAME … · /remove NAME …       add or remove members (admins)",
-    "/admin NAME · /member NAME         change the role of a member (admins)",
-    "/title TEXT                        rename the group (admins)",
-    "/post admins · /post all           let only admins post, or all members (admins)",
-    "/link · /link off                  create a link by which users can join, or end it (admins)",
-    "/join SECRET                       join a group by its link",
-    "/leave                             leave the group",
-    "/block NAME · /unblock NAME        block a user, or remove the block",
-    "/blocked                           list blocked users",
-    "/devices                           list your devices",
-    "/logout DEVICE                     remove a device; a browser then deletes its messages",
-    "/logout-others                     log out all other devices; they keep their messages",
-    "/trust DEVICE DIGITS               let another device of yours read new messages",
-    "/verify NAME · /verify NAME same   show your safety number with a user, or confirm it",
-    "/name TEXT                         set the name that other users see",
-    "/delete                            delete your newest message for everyone",
-    "/vanish SECONDS TEXT               send a message that disappears after this time",
-    "/file PATH                         send a photo, video or other file",
-    "/save · /save 2 · /save 2 FOLDER   store the newest received file, or the one with this number",
-    "/cancel                            stop sending and storing files",
-    "//text                             send the text /text",
-];
+use super::help::HELP;
+use super::history::Page;
+use super::{Chat, Moment, one_line, recovery};
 
 /// Parsed input line.
 pub(super) enum InputLine {
@@ -77,6 +50,7 @@ pub(super) enum Command {
     File(String),
     Save(String),
     Cancel,
+    Recovery(recovery::Command),
 }
 
 /// Result of a command that a node has answered.
@@ -93,6 +67,7 @@ pub(super) enum Outcome {
     /// Text to show.
     Output(String),
     Transferred(TransferEnd),
+    Backup(Result<Page, String>),
     Done,
     Refused(GroupRefused),
 }
@@ -110,7 +85,12 @@ pub(super) fn read(line: &str) -> InputLine {
     }
     let word = line.split_whitespace().next().unwrap_or_default();
     let letters = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase());
-    let Some(name) = word.strip_prefix('/').filter(|name| letters(name)) else {
+    let Some(name) = word.strip_prefix('/').filter(|name| name.split('-').all(letters)) else {
+        if recovery::ends_with_code(line) {
+            return InputLine::Wrong(
+                "not sent: keep this code secret, or type /recover CODE".into(),
+            );
+        }
         return InputLine::Message(line.to_owned());
     };
     let rest = line[word.len()..].trim();
@@ -180,7 +160,7 @@ fn command(name: &str, rest: &str) -> Option<Command> {
             let members = members.split_whitespace().map(str::to_owned).collect();
             Command::Create { title: title.trim().to_owned(), members }
         }
-        _ => return None,
+        _ => Command::Recovery(recovery::command(name, rest)?),
     })
 }
 
@@ -248,6 +228,7 @@ impl Chat {
             }
             Command::File(path) => Ok(self.send_file(&path, client, moments)),
             Command::Save(file) => self.save_file(&file, client, moments),
+            Command::Recovery(command) => self.execute_recovery(command, client, moments),
             Command::Cancel => {
                 let count = self.transfers.cancel();
                 Ok(self.notes([format!("stopped transfers: {count}")]))
@@ -279,7 +260,7 @@ impl Chat {
         }
     }
 
-    fn ask<F>(
+    pub(super) fn ask<F>(
         &mut self,
         client: &Client,
         moments: &mpsc::Sender<Moment>,
@@ -340,6 +321,7 @@ impl Chat {
             }
             Outcome::Output(line) => Ok(self.notes([line])),
             Outcome::Transferred(ended) => self.transferred(ended),
+            Outcome::Backup(page) => Ok(self.show_page(page?)),
             Outcome::Done => Ok(Vec::new()),
             Outcome::Refused(refused) => Err(refused.to_string()),
         }
@@ -396,7 +378,7 @@ async fn in_group(client: &Client, group: &str, command: Command) -> Result<Outc
         Command::Leave => client.leave_group(group).await?,
         // All other commands work without an open group.
         Command::Help | Command::To(_) | Command::Groups | Command::Create { .. } => {}
-        Command::Join(_) => {}
+        Command::Join(_) | Command::Recovery(_) => {}
         Command::Block(_) | Command::Unblock(_) | Command::Blocked | Command::Name(_) => {}
         Command::Devices | Command::Logout(_) | Command::Trust(..) | Command::Verify(..) => {}
         Command::LogoutOthers | Command::Delete | Command::Vanish(..) => {}
@@ -438,10 +420,7 @@ async fn of_account(
             encryption::verify(&encryption, &user, is_same).await?
         }
         Command::Logout(device) => {
-            if let Some(encryption) = encryption {
-                encryption.remove_device(&device).await?;
-            }
-            client.remove_device(&device).await?;
+            encryption::log_out(client, encryption, &device).await?;
             format!("{device} is logged out")
         }
         Command::LogoutOthers => {
@@ -488,6 +467,11 @@ fn who(group: &Group, progress: &[Progress]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_can_have_a_hyphen() {
+        assert!(matches!(read("/logout-others"), InputLine::Command(Command::LogoutOthers)));
+    }
 
     #[test]
     fn digits_can_contain_spaces() {

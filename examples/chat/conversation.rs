@@ -62,6 +62,8 @@ pub(super) struct Conversation {
     pub(super) changes: BTreeSet<(u64, u64)>,
     /// Whether the cluster has a new log, which repeats messages of `items`.
     pub(super) is_restored: bool,
+    /// Id of the oldest message of the last `/history`, if the backup has more.
+    pub(super) oldest_saved: Option<String>,
     /// Files of the messages, in their order.
     pub(super) files: Vec<MessageFile>,
 }
@@ -94,6 +96,7 @@ impl Conversation {
             deleted: BTreeSet::new(),
             changes: BTreeSet::new(),
             is_restored: false,
+            oldest_saved: None,
             files: Vec::new(),
         }
     }

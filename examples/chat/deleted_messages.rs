@@ -81,12 +81,18 @@ impl Conversation {
         self.mids.insert(mid, index);
     }
 
+    /// Records the place of a message from the backup.
+    pub(super) fn place(&mut self, mid: &str, n: u64, at: u64) {
+        self.places.entry(mid.to_owned()).or_insert(Place { n, at, target: None });
+    }
+
     /// Returns the id of the user's newest message that is not deleted.
     pub(super) fn newest_mine(&self) -> Option<String> {
         let mine = self.mids.iter().filter(
             |(_, index)| matches!(&self.items[**index], Item::Mine { body, .. } if body != DELETED),
         );
-        mine.max_by_key(|(_, index)| **index).map(|(mid, _)| mid.clone())
+        // An id begins with its time. Earlier messages from the backup have later indexes.
+        mine.map(|(mid, _)| mid).max().cloned()
     }
 
     /// Replaces the text of an erased message. Returns a line about it.

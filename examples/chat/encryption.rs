@@ -20,6 +20,8 @@ const REPORT_WAIT: Duration = Duration::from_secs(1);
 /// News about keys.
 pub(super) enum News {
     Notice(Notice),
+    /// Text about the backup or a spare key.
+    Note(String),
     /// Protection of the next message in a conversation.
     Next(String, Next),
 }
@@ -39,6 +41,7 @@ pub(super) fn start(
     })?;
     let (user, device) = (&arguments.user, &arguments.device);
     let (encryption, mut notices) = Encryption::start(client, &path, user, device)?;
+    tokio::spawn(super::recovery::watch(encryption.clone(), moments.clone()));
     let moments = moments.clone();
     tokio::spawn(async move {
         while let Some(notice) = notices.recv().await {
@@ -100,6 +103,8 @@ async fn opened(encryption: &Encryption, event: Event) -> Option<Event> {
         _ => return Some(event),
     };
     match protection {
+        // Only the web chat shares the history of a group.
+        _ if kind == ".history" || kind == ".shared" => return None,
         Protection::Encrypted | Protection::None => {}
         // Notes between the devices of a user are never encrypted.
         Protection::Missing if kind == ".state" => {}
@@ -114,7 +119,7 @@ async fn opened(encryption: &Encryption, event: Event) -> Option<Event> {
 }
 
 /// Returns the body of an unencrypted message with a mark. A file has the mark in its caption.
-fn marked(kind: &str, body: &str) -> String {
+pub(super) fn marked(kind: &str, body: &str) -> String {
     const MARK: &str = "(not encrypted)";
     match Attachment::parse(body) {
         Ok(mut file) if kind == KIND => {
@@ -178,6 +183,7 @@ impl Chat {
     pub(super) fn learned(&mut self, news: News, moments: &mpsc::Sender<Moment>) -> Option<String> {
         let notice = match news {
             News::Next(conv, next) => return self.protected(&conv, next),
+            News::Note(text) => return Some(self.conversation.note(text)),
             News::Notice(Notice::Readable(messages)) => {
                 let lines = messages.into_iter().filter_map(|message| self.readable(message));
                 let lines: Vec<String> = lines.collect();
@@ -188,9 +194,14 @@ impl Chat {
         self.check_protection(moments);
         let was_waiting = std::mem::take(&mut self.waits_for_approval);
         let text = match notice {
+            Notice::Device(_) if self.arguments.recover && self.asking > 0 => return None,
             Notice::Device(Approval::Waiting { digits }) => {
                 self.waits_for_approval = true;
-                format!("this device is new: enter its digits on another device of yours: {digits}")
+                let has_code = self.encryption.as_ref().is_some_and(|it| !it.spares().is_empty());
+                let code = if has_code { "type /recover CODE, or " } else { "" };
+                format!(
+                    "this device is new: {code}enter its digits on another device of yours: {digits}"
+                )
             }
             Notice::Device(Approval::Active) if was_waiting => {
                 "this device is approved: earlier messages follow from your other devices"
@@ -274,6 +285,27 @@ pub(super) fn devices(encryption: &Encryption) -> String {
         text.push_str(&format!("; waiting for approval: {}", waiting.join(", ")));
     }
     text
+}
+
+/// Removes a device from the device chain and from the cluster.
+pub(super) async fn log_out(
+    client: &Client,
+    encryption: Option<Encryption>,
+    device: &str,
+) -> Result<(), Fault> {
+    let mut had_keys = false;
+    if let Some(encryption) = encryption {
+        encryption.load_devices().await?;
+        had_keys = encryption.devices().0.iter().any(|active| active == device);
+        if had_keys {
+            encryption.remove_device(device).await?;
+        }
+    }
+    match client.remove_device(device).await {
+        // The cluster forgets a device that was lost long ago.
+        Err(fault) if had_keys && fault.code == "not_found" => Ok(()),
+        removed => removed,
+    }
 }
 
 /// Approves another device of the user.

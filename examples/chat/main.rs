@@ -8,6 +8,7 @@
 //! cargo run --release --example chat -- --user bob --with alice --url http://127.0.0.1:8081
 //! ```
 
+mod arguments;
 mod clock;
 mod commands;
 mod conversation;
@@ -15,15 +16,17 @@ mod deleted_messages;
 mod disappearing_timers;
 mod encryption;
 mod files;
+mod help;
+mod history;
 mod paths;
 mod pipe_mode;
 mod presence;
+mod recovery;
 mod restore;
 mod screen;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -32,54 +35,18 @@ use ratatui::crossterm::event::KeyEvent;
 use rookery_client::encryption::Encryption;
 use rookery_client::said::{Message, Sent};
 use rookery_client::{
-    Accepted, Acks, Change, Client, Credential, Event, Fault, Letter, News, Options, http,
+    Accepted, Acks, Change, Client, Credential, Event, Fault, Letter, News, Options,
 };
 use time::{OffsetDateTime, UtcOffset};
 use tokio::sync::mpsc;
 
+use self::arguments::Arguments;
 use self::commands::{Outcome, learn_titles};
 use self::conversation::{Conversation, Fate, Item, conversation_of};
 use self::deleted_messages::DELETED;
 use self::disappearing_timers::StoredTimers;
 use self::files::Transfers;
 use self::presence::Watch;
-
-/// Terminal chat. Type /help in it to list all commands.
-#[derive(Parser, Clone)]
-struct Arguments {
-    /// Address of a node. With several, the chat uses the next one if a node fails.
-    #[arg(long = "url", value_parser = http::address, default_values = [
-        "http://127.0.0.1:8080", "http://127.0.0.1:8081", "http://127.0.0.1:8082",
-    ])]
-    urls: Vec<String>,
-    /// Your user name.
-    #[arg(long)]
-    user: String,
-    /// First conversation: a user name, or the id of a group.
-    #[arg(long = "with")]
-    peer: String,
-    /// Your password. If the cluster allows registration, it also registers a new user.
-    #[arg(long, default_value = "rookery-dev")]
-    password: String,
-    /// Token from `rookery token`, instead of a password.
-    #[arg(long)]
-    token: Option<String>,
-    /// Name of this device.
-    #[arg(long, default_value = "terminal")]
-    device: String,
-    /// Folder for the keys of this device. Default: a folder of your account.
-    #[arg(long)]
-    keys: Option<PathBuf>,
-    /// Do not encrypt messages. The nodes can then read them.
-    #[arg(long)]
-    unencrypted: bool,
-    /// Print plain lines, even in a terminal.
-    #[arg(long)]
-    plain: bool,
-    /// In a pipe: seconds to stay connected after the last line is acknowledged.
-    #[arg(long, default_value_t = 0)]
-    linger: u64,
-}
 
 /// Event that drives the program.
 enum Moment {
@@ -159,7 +126,13 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
 }
 
 async fn conversation(arguments: Arguments, offset: UtcOffset) -> anyhow::Result<()> {
+    let mut first_command = None;
     let credential = match &arguments.token {
+        _ if arguments.recover => {
+            let (credential, command) = recovery::sign_in(&arguments).await?;
+            first_command = Some(command);
+            credential
+        }
         Some(token) => Credential::Token(token.clone()),
         None => Credential::Password { password: arguments.password.clone(), register: true },
     };
@@ -177,6 +150,9 @@ async fn conversation(arguments: Arguments, offset: UtcOffset) -> anyhow::Result
     tokio::spawn(encryption::listen(client.clone(), encryption.clone(), events, moments.clone()));
     let mut chat = Chat { encryption, timers, ..Chat::new(arguments, offset) };
     chat.arguments.plain |= !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal();
+    if let Some(command) = first_command {
+        chat.execute_recovery(command, &client, &moments).map_err(anyhow::Error::msg)?;
+    }
     if !chat.arguments.plain {
         screen::run(chat, &client, &moments, &mut inbox).await
     } else {
@@ -465,13 +441,19 @@ impl Chat {
     }
 
     fn ago(&self, at: u64) -> String {
-        let seconds = crate::clock::wall_ms().saturating_sub(at) / 1_000;
-        match seconds {
-            0..=59 => "just now".to_owned(),
-            60..=3_599 => format!("{} min ago", seconds / 60),
+        match crate::clock::wall_ms().saturating_sub(at) / 1_000 {
             3_600..=86_399 => format!("at {}", self.clock(at)),
-            _ => format!("{} days ago", seconds / 86_400),
+            _ => ago(at),
         }
+    }
+}
+
+fn ago(at: u64) -> String {
+    match crate::clock::wall_ms().saturating_sub(at) / 1_000 {
+        0..=59 => "just now".to_owned(),
+        seconds @ 60..=3_599 => format!("{} min ago", seconds / 60),
+        seconds @ 3_600..=86_399 => format!("{} h ago", seconds / 3_600),
+        seconds => format!("{} days ago", seconds / 86_400),
     }
 }
 

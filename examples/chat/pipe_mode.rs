@@ -91,6 +91,7 @@ pub(super) async fn run(
         }
     }
     linger(&mut chat, client, moments, inbox).await?;
+    chat.back_up_at_end().await;
     disconnect(client, inbox).await;
     let refused = match input.refused {
         0 => return Ok(()),

@@ -6,9 +6,9 @@ use super::Chat;
 use super::conversation::{Conversation, Fate, Item};
 
 /// `seq` of a message of an earlier log that was read. All watermarks cover it.
-const READ: u64 = 0;
+pub(super) const READ: u64 = 0;
 /// `seq` of an own message of an earlier log that was not read. No watermark covers it.
-const NOT_READ: u64 = u64::MAX;
+pub(super) const NOT_READ: u64 = u64::MAX;
 
 impl Chat {
     /// Handles a lost position. Returns a line about it.

@@ -66,9 +66,10 @@ pub(super) async fn run(
         }
     };
     chat.transfers.stop().await;
+    let restored = ratatui::try_restore().context("cannot restore the terminal");
+    chat.back_up_at_end().await;
     disconnect(client, inbox).await;
-    ratatui::try_restore().context("cannot restore the terminal")?;
-    outcome
+    restored.and(outcome)
 }
 
 fn read_keys(moments: &mpsc::Sender<Moment>) {
@@ -231,7 +232,9 @@ impl Chat {
         match item {
             Item::Note(text) if text.is_empty() => Vec::new(),
             Item::Note(text) => {
-                vec![(Line::from(text.clone()).style(dim).alignment(Alignment::Center), 0)]
+                // Notes use the whole width of the screen.
+                let lines = wrapped(text, width * 4 / 3).into_iter().map(Line::from);
+                lines.map(|line| (line.style(dim).alignment(Alignment::Center), 0)).collect()
             }
             Item::Theirs { from, body, seq, at } => {
                 let style = Style::new().fg(Color::White);
