@@ -270,9 +270,12 @@ export class EarlierMessages {
       else rows.push(row);
     }
     const { questions, next } = questionsOf(rows, user, given);
-    const asked = new Set(questions.flatMap(({ mids }) => mids));
-    if (!asked.size) return next;
+    if (!questions.length) return next;
+    const asked = new Set();
     for (const { conv, mids } of questions) {
+      // The attempts must last until the user accepts a message request.
+      if (!(await this.#chat.requests.allowsAutomaticMessage(conv))) continue;
+      for (const mid of mids) asked.add(mid);
       // For example, the keys of a contact are new, and the user has not agreed.
       await this.post(conv, { kind: MISSING, body: JSON.stringify({ mids }) }).catch((error) =>
         console.warn("rookery: cannot ask for missing messages:", error),

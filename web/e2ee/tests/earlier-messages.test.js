@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
+import { Vault } from "../vault.js";
 import { startDevices } from "./simulated-devices.js";
 
 /** @import { Device } from "./simulated-devices.js" */
@@ -109,6 +110,22 @@ test("a message that no device of the user can read comes again from its sender"
   await assert.rejects(tablet.seal.open(/** @type {any} */ (message)), /no key/);
   await ann.seal.verify("bob", false);
   assert.deepEqual(await readable(tablet, message, receive), { kind: "text", body: "while you were away" });
+});
+
+test("a question that waits for the acceptance of a request uses up no attempt", async (t) => {
+  const { node, enter, receive } = await startDevices(t);
+  const [ann, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));
+  bob.isHidden = true;
+  await ann.send("u:bob", "hello");
+  // The message comes without its invitation.
+  await assert.rejects(bob.seal.open(/** @type {any} */ (bob.messages.at(-1))), /no key/);
+  node.messages.pop();
+  await answersOf(bob, ann, receive);
+  assert.deepEqual(
+    (await new Vault(bob.store).all("wanted")).map(({ tries }) => tries),
+    [0],
+  );
+  assert.ok(node.messages.every(({ from }) => from === "ann"));
 });
 
 test("a sender can agree with new keys, and keep the earlier messages back", async (t) => {

@@ -174,6 +174,8 @@ export class Node {
 
 /** Device of a user: the parts of a chat that the encryption uses. */
 export class Device {
+  /** Whether the user hides the online status, and has accepted nobody. */
+  isHidden = false;
   link = live(/** @type {any} */ ({ state: "live" }));
   /** Number of messages that this device has handled. */
   #received = 0;
@@ -214,7 +216,7 @@ export class Device {
       },
       talk: () => ({ changes: node.groups.size }),
       call: this.call,
-      requests: { allowsAutomaticMessage: async () => true },
+      requests: { allowsAutomaticMessage: async () => !this.isHidden },
     };
     this.seal = openSeal(chat, store, options);
   }
