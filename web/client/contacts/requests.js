@@ -14,8 +14,10 @@ import { UNSENT, isSilent } from "../kinds.js";
 
 /** Maximum number of users in one call. */
 const USERS_MAX = 100;
-/** Time for which messages and calls wait for the answer of a node. All times are in milliseconds. */
+/** Time for which messages wait for the answer of a node. All times are in milliseconds. */
 const ANSWER_WITHIN = 3_000;
+/** Time for which a ring waits. It holds up no messages, and a wrong guess loses the call. */
+const RING_WITHIN = 15_000;
 /** Time until another attempt after a failed call. */
 const RETRY_AFTER = 5_000;
 
@@ -36,7 +38,7 @@ export class Requests {
 
   /** Whether a conversation is a request, or a message would make it one. @param {Conv} conv */
   async isWithStranger(conv) {
-    return this.has(conv) || (await this.find([conv])).length > 0;
+    return this.has(conv) || (await this.find([conv], RING_WITHIN)).length > 0;
   }
 
   /** Whether a message may be sent without an action of the user. It shows that the user is online. @param {Conv} conv */
@@ -53,7 +55,7 @@ export class Requests {
   }
 
   /** Returns the rows to store with conversations that may enter the list. @param {readonly Conv[]} convs @returns {Promise<Change[]>} */
-  async find(convs) {
+  async find(convs, within = ANSWER_WITHIN) {
     const { options, data, user } = this.#chat;
     const isNew = (/** @type {Conv} */ conv) =>
       conv[0] === "u" && conv !== `u:${user}` && !data.talk(conv).at && !this.has(conv);
@@ -61,7 +63,7 @@ export class Requests {
     if (!unknown.length) return [];
     /** @type {Promise<never>} */
     const timeout = new Promise((_, reject) => {
-      AbortSignal.timeout(ANSWER_WITHIN).onabort = reject;
+      AbortSignal.timeout(within).onabort = reject;
     });
     const found = await Promise.race([this.#strangersAmong(unknown), timeout]).catch(() => {
       // A wrong request can be ended later. A read receipt cannot be taken back.

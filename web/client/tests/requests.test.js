@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { memoryStore } from "../rookery.js";
+import { memoryStore, sendReport } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
 /** @import { Chat, ChatOptions } from "../rookery.js" */
@@ -102,4 +102,41 @@ test("a user with a hidden status sends nothing to a stranger automatically", { 
   assert.ok(!(await ida.requests.allowsAutomaticMessage("u:jon")));
   await ida.talk("u:jon").accept();
   assert.ok(await ida.requests.allowsAutomaticMessage("u:jon"));
+});
+
+test("the check of a caller outlasts that of a message when the node is slow", { skip }, async (t) => {
+  const kim = /** @type {import("../chat.js").Client} */ (await device("kim"));
+  await device("lea");
+  await kim.talk("u:lea").accept();
+  const { fetch } = globalThis;
+  const overdue = Promise.resolve().then(() => kim.requests.find(["u:lea"]));
+  t.mock.method(globalThis, "fetch", (/** @type {any} */ url, /** @type {any} */ init) =>
+    overdue.then(() => fetch(url, init)),
+  );
+  assert.equal(await kim.requests.isWithStranger("u:lea"), false);
+  assert.equal((await overdue).length, 1);
+});
+
+test("a request of any length can be reported", { skip }, async () => {
+  const [max, nia] = [await device("max"), await device("nia")];
+  await nia.talk("u:max").send("hello");
+  const talk = max.talk("u:nia");
+  const [message] = await until(talk.messages, (all) => all.length > 0);
+  // Operators can allow longer messages, and JSON needs six bytes for a control character.
+  const long = "🦜".repeat(50_000);
+  const file = {
+    id: "a".repeat(32),
+    key: "A".repeat(43),
+    sha256: "0".repeat(64),
+    size: 1,
+    type: long,
+    name: long,
+    text: long,
+  };
+  for (const content of [
+    { body: long },
+    { body: "\x01".repeat(30_000) },
+    { kind: "media", body: JSON.stringify(file) },
+  ])
+    assert.match(await sendReport(talk, { reason: "spam", messages: [{ ...message, ...content }] }), /^max-/);
 });
