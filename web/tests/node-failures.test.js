@@ -28,10 +28,7 @@ browserTest(
 
     await visit.cluster.down();
     await say(ann, "Ann writes 2.", "Ann writes 3.");
-    await messages(ann)
-      .filter({ hasText: "writes 3." })
-      .getByRole("img", { name: "Waiting for the connection" })
-      .waitFor();
+    await messages(ann).filter({ hasText: "writes 3." }).getByRole("img", { name: "Waiting to be sent" }).waitFor();
     await closeAfter(ann, "writes 3.");
     const again = await ann.context().newPage();
     await again.goto(`${visit.url}/chat/`);

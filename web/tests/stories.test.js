@@ -128,7 +128,7 @@ browserTest(
     const own = ann.getByRole("dialog", { name: /^Your story/ });
     await own.getByRole("img", { name: "Swimming season" }).waitFor();
     await own.getByRole("button", { name: "Seen by 0 of 2" }).click();
-    await own.getByText("Waiting for the connection").first().waitFor();
+    await own.getByText("Waiting to be sent").first().waitFor();
     await ann.context().setOffline(false);
     await own.getByText("Not seen yet").first().waitFor();
 

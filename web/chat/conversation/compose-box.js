@@ -125,7 +125,7 @@ export class ComposeBox extends LiveElement {
       this.watch(this.chat.blocked, (blocked) =>
         blocked.has(user)
           ? refuse(
-              t("You have blocked this contact."),
+              t("You have blocked this person."),
               " ",
               el("button", {
                 type: "button",

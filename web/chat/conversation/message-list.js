@@ -8,7 +8,7 @@ import { gestures } from "./gestures.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import "../media/media-box.js";
-import { findBack, isBlock, isReceived, isShown, rowsOf } from "../messages/message-blocks.js";
+import { countsAsUnread, findBack, isBlock, isReceived, isShown, rowsOf } from "../messages/message-blocks.js";
 import { MessageRow } from "../messages/message-row.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { indexOf, RowWindow } from "./row-window.js";
@@ -220,7 +220,7 @@ export class MessageList extends LiveElement {
       return;
     }
     const { list } = this.#window;
-    this.#line = { key: first.key, count: list.slice(index).filter(isReceived).length };
+    this.#line = { key: first.key, count: list.slice(index).filter(countsAsUnread).length };
     this.#seen = list[index - 1]?.key;
     if (!this.#rows.has(first.key)) this.#window.around(index);
     this.#render();
@@ -259,7 +259,7 @@ export class MessageList extends LiveElement {
     }
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
-    if (arrived && isReceived(newest) && !isWatched()) {
+    if (arrived && countsAsUnread(newest) && !isWatched()) {
       this.#line =
         this.#line && !this.#isSeen(this.#line.key)
           ? { key: this.#line.key, count: this.#line.count + 1 }
@@ -416,7 +416,7 @@ export class MessageList extends LiveElement {
     for (let index = list.length - 1; index >= 0; index -= 1) {
       const message = /** @type {Message} */ (list[index]);
       if (message.key === this.#seen) return count;
-      if (isReceived(message)) count += 1;
+      if (countsAsUnread(message)) count += 1;
     }
     // A message that was deleted meanwhile marks no place.
     return this.#seen ? 0 : count;

@@ -25,7 +25,7 @@ export class TalkRow extends LiveElement {
   #online = false;
   #current = false;
   #isVisible = false;
-  /** Shown texts that depend on the names of other people. */
+  /** Shown texts that depend on the names of other people, or on a block. */
   #names = "";
   /** The watched user. */
   #person = "";
@@ -62,7 +62,7 @@ export class TalkRow extends LiveElement {
    */
   show(conversation, current) {
     const author = conversation.conv[0] === "g" && conversation.last?.from;
-    const names = `${tagOf(this.#chat, conversation)} ${author && shortName(this.#chat, author)}`;
+    const names = `${tagOf(this.#chat, conversation)} ${author && shortName(this.#chat, author)} ${isBlocked(this.#chat, conversation.conv)}`;
     const changed = this.conversation !== conversation || this.#current !== current || this.#names !== names;
     this.#names = names;
     this.conversation = conversation;
@@ -115,7 +115,8 @@ export class TalkRow extends LiveElement {
     image.classList.toggle("online", this.#online);
 
     const text = el("span", { class: "last" });
-    if (typing.length) {
+    if (isBlocked(this.#chat, conv)) text.append(t("Blocked"));
+    else if (typing.length) {
       const nodes = group ? tNodes("{name} is typing", { name: bdi(nameOf(typing[0] ?? "")) }) : [t("typing")];
       text.append(el("span", { class: "typing" }, ...nodes));
     } else if (draft && !this.#current)
@@ -170,6 +171,9 @@ export class TalkRow extends LiveElement {
   }
 }
 customElements.define("talk-row", TalkRow);
+
+/** @param {Chat} chat @param {string} conv */
+const isBlocked = (chat, conv) => conv[0] === "u" && chat.blocked.value.has(conv.slice(2));
 
 /** Returns the text beside a title that could be mistaken for another person's name. @param {Chat} chat @param {Conversation} conversation */
 function tagOf(chat, { conv, title }) {

@@ -118,3 +118,6 @@ export function linesOf(shapes) {
   }
   return counts.filter((count) => count > 0);
 }
+
+/** @param {Message} message */
+export const countsAsUnread = (message) => isReceived(message) && !message.blocked;

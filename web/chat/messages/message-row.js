@@ -42,7 +42,7 @@ import { reasonOf, toastError } from "../ui/toast.js";
 
 /** Icon and text for the progress of a message. */
 export const TICKS = /** @type {const} */ ({
-  waiting: ["clock", t("Waiting for the connection")],
+  waiting: ["clock", t("Waiting to be sent")],
   refused: ["info", t("Not sent")],
   sent: ["tick", t("Sent")],
   delivered: ["ticks", t("Delivered")],

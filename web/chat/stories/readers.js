@@ -77,5 +77,5 @@ function seenText(at) {
 function stateOf({ mid, refusal }, seen) {
   if (seen) return seenText(seen);
   if (refusal) return reasonOf(refusal);
-  return mid ? t("Not seen yet") : t("Waiting for the connection");
+  return mid ? t("Not seen yet") : t("Waiting to be sent");
 }

@@ -18,6 +18,9 @@ test("names that look alike need their user names", () => {
     "Ｍｕｍ",
     "𝐌𝐮𝐦",
     "Múm",
+    "Mum\u05c4",
+    "Mu\u1dc0m",
+    "Mum\u02cc",
     "\u041cum",
     "ᴍᴜᴍ",
     "ꓟꓴꓟ",
@@ -31,6 +34,7 @@ test("names that look alike need their user names", () => {
     ["محمد", "محمد"],
     ["🦜", "🦜"],
     ["Ann", "Mum (@mum)"],
+    ["Ann", "\u3164"],
     ["Ann", "B\u0585b"],
   ])
     assert.ok(isAmbiguous(known, name), name);

@@ -34,7 +34,8 @@ const BLANKS = /[\s\u115f\u1160\u2800\u3164\uffa0]+/gu;
 const OVERRIDES = /[\u202a-\u202e\u2066-\u2069]/gu;
 const INVISIBLE = /\p{Default_Ignorable_Code_Point}/gu;
 /** Characters that do not distinguish two names at a glance: accents, punctuation, symbols and spaces. */
-const MINOR = /[\u0300-\u036f]|[^\p{L}\p{N}\p{M}|]/gu;
+const MINOR =
+  /[\u0300-\u036f]|[\u02b9-\u02ff]|(?<=[\p{sc=Latin}\p{sc=Greek}\p{sc=Cyrillic}\p{sc=Common}]\p{M}*)\p{M}|[^\p{L}\p{N}\p{M}|]/gu;
 /** Letters that can imitate Latin ones, and that `LOOKALIKES` lacks. */
 const UNLISTED = /[\p{sc=Cherokee}\p{sc=Lisu}\p{sc=Coptic}\p{sc=Canadian_Aboriginal}\u{10280}-\u{1052f}\uab30-\uab6f]/u;
 /** A Latin letter beside one of another alphabet. East Asian names have no space there. */
@@ -102,7 +103,7 @@ export class Namesakes {
 
   /** Whether a name must be shown with its user name. @param {string} user @param {string} name */
   isAmbiguous(user, name) {
-    return this.isShared(user, name) || isSuspect(name);
+    return this.isShared(user, name) || isSuspect(name) || !cleanName(name);
   }
 
   /** Whether the first word of a name identifies the person. @param {string} user @param {string} name */
@@ -136,4 +137,5 @@ export const peopleIn = (convs, rowOf) =>
   );
 
 /** @param {string} user @param {string} name */
-export const withUserName = (user, name) => (name === user ? `@${user}` : `${cleanName(name)} (@${user})`);
+export const withUserName = (user, name) =>
+  name === user || !cleanName(name) ? `@${user}` : `${cleanName(name)} (@${user})`;

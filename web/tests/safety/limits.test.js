@@ -13,6 +13,7 @@ browserTest(
     const notice = ann.getByText("Too many messages wait for this person.").waitFor();
     for (const number of [1, 2, 3, 4, 5]) await say(ann, `Number ${number}`);
     await notice;
+    await messages(ann).last().getByRole("img", { name: "Waiting to be sent" }).waitFor();
     await bob.goto(visit.url);
     await bob.getByRole("link", { name: /Ann.*Number/ }).click();
     await messages(bob).filter({ hasText: "Number 5" }).waitFor();

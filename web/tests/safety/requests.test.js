@@ -88,17 +88,21 @@ browserTest("a request is blocked and deleted, and the privacy settings hold", a
   await press(ann.locator("report-sheet"), "Close");
   await press(card(ann), "Block");
   await press(ann.getByRole("dialog"), "Block");
-  await ann.getByText("You have blocked this contact.").waitFor();
+  await ann.getByText("You have blocked this person.").waitFor();
+  const row = ann.locator("talk-row").getByText("Blocked", { exact: true });
+  await row.waitFor({ state: "attached" });
   await press(card(ann), "Delete");
   await ann
     .getByRole("dialog")
     .getByRole("button", { name: /^Delete/ })
     .click();
-  await ann.locator("talk-row").getByText("Send me money").waitFor({ state: "detached" });
+  await row.waitFor({ state: "detached" });
 
+  await group.send("Rehearsal at seven");
   await eve.talk(group.conv).send("Still here");
   await ann.getByRole("link", { name: /Choir.*Message from a blocked person/ }).click();
   await messages(ann).getByText("Message from a blocked person").waitFor();
+  await messages(ann).getByText("1 unread message").waitFor();
   assert.equal(await ann.getByText("Still here").count(), 0);
   await ann
     .locator(".identity")
