@@ -350,3 +350,18 @@ test("a long history comes back newest first, and single messages upload little"
   await next.reaches("saved");
   assert.deepEqual(await next.texts(OLD), expected);
 });
+
+test("the shared history of a group returns with its mark and its setting", { skip }, async () => {
+  const { bob, ann } = await pair();
+  const group = await ann.chat.createGroup("Family", []);
+  await group.send("Before");
+  await ann.encryption.setHistory(group.conv, true);
+  await group.add(bob.user);
+  await bob.sees(group, "Before");
+  await ann.stop();
+  await bob.save();
+  await bob.stop();
+  const next = await bob.recovered();
+  assert.equal((await next.sees(group, "Before")).sharedBy, ann.user);
+  await until(next.encryption.history(group.conv), ({ on }) => on);
+});
