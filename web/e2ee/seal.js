@@ -18,7 +18,7 @@ import { DELETE } from "../client/deletion/rules.js";
 import { live } from "../client/live.js";
 import { memoryStore } from "../client/memory-store.js";
 import { Backup } from "./backup/backup.js";
-import { BACKUP } from "./backup/keyring.js";
+import { BACKUP } from "./backup/keys.js";
 import { Marks } from "./clear-text-marks.js";
 import { forgetContent, forgetUnsent, newestMid } from "./content-copies.js";
 import { isSpare, safetyNumber } from "./device-chain.js";

@@ -66,7 +66,7 @@ const older = await store(
 );
 const removals = [{ erased: midOf(5) }, { deleted: { conv: "u:ann", mid: midOf(7) } }];
 const recent = [await store(contact, ...removals, { unknown: "kind" }, ...messages.slice(1))];
-const segments = [{ ...older, first: midOf(1), last: midOf(7) }];
+const segments = [older];
 const { text, kept } = listOf(segments);
 const index = { ...(await store({ segments })), list: put(utf8(text)), kept };
 const head = await writeHead(bob, {

@@ -1,7 +1,7 @@
 // Encrypted backup: keeps the messages of a user on the nodes, for new devices. `docs/encrypted-backup.md` has the format.
 //
 // A backup is a set of lines (`lines.js`) in encrypted segments (`layout.js`, `remote-files.js`). A signed head (`head.js`) names
-// them, and `keyring.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes
+// them, and `keys.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes
 // them in `inventory.js`. Then `writer.js` adds the lines that `local-rows.js` and `records.js` miss in the inventory.
 
 import { live } from "../../client/live.js";
@@ -9,7 +9,7 @@ import { queue } from "../concurrency-limit.js";
 import { isSpare } from "../device-chain.js";
 import { SealError } from "../error.js";
 import { compareWithHistory, uploadMissing } from "./follow-up.js";
-import { Keyring } from "./keyring.js";
+import { BackupKeys } from "./keys.js";
 import { Status } from "./status.js";
 import { Sync } from "./sync.js";
 
@@ -60,7 +60,7 @@ export class Backup {
   state = live(/** @type {BackupState} */ ({ state: "unknown" }));
   #parts;
   #status;
-  #keyring;
+  #keys;
   #end = new AbortController();
   #queues = { sync: queue(), files: queue(), history: queue() };
   /** Conversations with changes since the last run. Missing if the next run compares all. @type {Set<Conv> | undefined} */
@@ -78,7 +78,7 @@ export class Backup {
     const { chat, device } = parts;
     this.#parts = parts;
     this.#status = new Status(parts.vault);
-    this.#keyring = new Keyring(parts, this.#status);
+    this.#keys = new BackupKeys(parts, this.#status);
     this.#subscriptions = [
       device.state.subscribe(({ state }) => state === "active" && this.#schedule()),
       chat.link.subscribe(({ state }) => state === "live" && this.#schedule()),
@@ -97,7 +97,7 @@ export class Backup {
 
   /** Opens the backup with a spare key, and loads it in the background. @param {SpareSecret} spare @param {number} [before] */
   async unlock(spare, before) {
-    const isOpen = await this.#keyring.unlock(spare, before);
+    const isOpen = await this.#keys.unlock(spare, before);
     if (isOpen) await this.#status.show({ state: "loading", progress: 0, reasonCode: undefined });
     this.#changed = undefined;
     await this.show();
@@ -108,7 +108,7 @@ export class Backup {
   /** Takes a decrypted message of the kind `.backup`. @param {{ conv: string, from: string, at: number }} message @param {string} body */
   async receive({ conv, from, at }, body) {
     if (from !== this.#parts.device.user || conv !== `u:${from}`) return;
-    await this.#keyring.receive(body, at);
+    await this.#keys.receive(body, at);
     this.#schedule();
   }
 
@@ -208,7 +208,7 @@ export class Backup {
       throw new SealError("backup_no_spare", "a backup needs a passkey or a recovery code");
     for (let attempt = 1; ; options.convs = undefined) {
       try {
-        if (await new Sync(this.#parts, this.#status, this.#keyring, this.#end.signal).run(options)) return;
+        if (await new Sync(this.#parts, this.#status, this.#keys, this.#end.signal).run(options)) return;
       } catch (error) {
         const { code, reasonCode, fault } = Object(error);
         const isDamage = reasonCode === "backup_damaged" || fault?.reason === "missing";

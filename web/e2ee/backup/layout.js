@@ -4,9 +4,8 @@ import { storedLength } from "../../client/media/format.js";
 
 /**
  * Compressed and encrypted file. `list`: id of the list of all files that it needs. `kept`: their size with that list, in bytes.
- * `first`, `last`: range of the message ids in a segment.
  *
- * @typedef {{ id: string, key: string, size: number, list?: string, kept?: number, first?: string, last?: string }} Part
+ * @typedef {{ id: string, key: string, size: number, list?: string, kept?: number }} Part
  */
 /** Encrypted content of a head. Segments are always newest first. @typedef {{ index?: Part, recent: Part[] }} Root */
 /** Older segments, and those that are unreadable since `at`. @typedef {{ segments: Part[], damaged?: (Part & { at: number })[] }} Index */

@@ -27,7 +27,11 @@ import { isInternal, readEarlier } from "../earlier-messages/rules.js";
  * @property {string} [hash] Of the value of a record. Missing if this device does not trust the record.
  */
 
+/** Number of lines that are stored at once. */
+const BATCH = 100;
 const RECORD_KINDS = ["contact", "talk", "setting"];
+
+export const isRecord = (/** @type {Line} */ line) => RECORD_KINDS.some((name) => name in line);
 
 export const erasureKey = (/** @type {string} */ mid) => `erased ${mid}`;
 
@@ -84,7 +88,7 @@ export function entryOf(line, log) {
   const key = keyOf(line);
   if (!key) return;
   const row = rowOf(line, log);
-  if (!row) return { key, at: Number(line.at) || 0, isRecord: RECORD_KINDS.some((name) => name in line) };
+  if (!row) return { key, at: Number(line.at) || 0, isRecord: isRecord(line) };
   const { at, conv, n, era } = row;
   const about = line.erased ?? (isSilent(row) && row.kind !== TIMER && row.reply_to);
   const { id = "", size = 0 } = attachmentOf(row) ?? {};
@@ -93,9 +97,20 @@ export function entryOf(line, log) {
   return { key, at, conv, n, era, ...(about && { about }), ...(file && { file }) };
 }
 
-/** Returns the lines of a segment, without those that are no JSON. @param {string} text @returns {Line[]} */
-export const parseLines = (text) =>
-  text.split("\n").flatMap((line) => {
+/** Returns the lines of a segment in small batches, so that few are in memory. Erasures and deletions come first. @param {string} text */
+export function* batchesOf(text) {
+  const isRemoval = (/** @type {string} */ line) => /"(erased|deleted)"/.test(line);
+  const all = text.split("\n");
+  const lines = [...all.filter(isRemoval), ...all.filter((line) => !isRemoval(line))];
+  for (let at = 0; at < lines.length; at += BATCH) yield parse(lines.slice(at, at + BATCH));
+}
+
+/** Returns all lines of a file. @param {string} text */
+export const parseLines = (text) => parse(text.split("\n"));
+
+/** Leaves out lines that are no JSON. @param {string[]} lines @returns {Line[]} */
+const parse = (lines) =>
+  lines.flatMap((line) => {
     try {
       return [Object(JSON.parse(line))];
     } catch {

@@ -18,7 +18,7 @@ import { deletionOf, isUnreadable, keyOf, lineOf, rowOf } from "./lines.js";
 
 /** Number of rows that are read at once: a screen of each conversation first, and then more. */
 const FIRST_PAGE = 50;
-const PAGE = 500;
+const PAGE = 200;
 /** End of the range of all texts. */
 const LAST = "\uffff";
 
@@ -30,6 +30,8 @@ const isNote = (/** @type {Row} */ row) => isSilent(row) && row.kind !== TIMER;
 export class LocalRows {
   /** Ids of messages that a scan has found unreadable, although the backup has them. @type {Set<string>} */
   unreadable = new Set();
+  /** Erasures that were read, also in a segment that is not in the inventory yet. @type {Set<string>} */
+  #erased = new Set();
   #client;
   #vault;
   #inventory;
@@ -94,7 +96,7 @@ export class LocalRows {
 
   /** @param {Line} line */
   #isUnsaved(line) {
-    return !this.#inventory.entries.has(keyOf(line) ?? "");
+    return !this.#inventory.find(keyOf(line) ?? "", line.conv);
   }
 
   /** Returns the missing lines of some messages and of the silent ones about them. @param {Conv} conv @param {Row[]} rows */
@@ -121,7 +123,7 @@ export class LocalRows {
   #missing(rows) {
     const { log } = this;
     return rows.flatMap((row) => {
-      if (row.mid && isUnreadable(row) && this.#inventory.entries.has(row.mid)) this.unreadable.add(row.mid);
+      if (row.mid && isUnreadable(row) && this.#inventory.find(row.mid, row.conv)) this.unreadable.add(row.mid);
       const line = lineOf(row, log);
       // A deleted line would be written and removed again in each run.
       return line && this.#isUnsaved(line) && !this.deletions.has(row) ? [line] : [];
@@ -141,7 +143,7 @@ export class LocalRows {
   async restore(lines) {
     const inbox = this.#chat.inbox();
     const { log } = this;
-    const erased = new Set(lines.map((line) => line.erased));
+    for (const { erased } of lines) if (erased) this.#erased.add(erased);
     /** @type {Map<Conv, Row[]>} */
     const convs = new Map();
     for (const line of lines) {
@@ -150,7 +152,7 @@ export class LocalRows {
       const row = rowOf(line, log);
       if (!row) continue;
       const mid = (isNote(row) ? row.reply_to : row.mid) ?? "";
-      if (!row.erased && (erased.has(mid) || this.#inventory.isErased(mid))) continue;
+      if (!row.erased && (this.#erased.has(mid) || this.#inventory.isErased(mid))) continue;
       if (!convs.has(row.conv)) convs.set(row.conv, []);
       convs.get(row.conv)?.push(row);
     }

@@ -1,6 +1,6 @@
 // Reader: stores the segments of a backup that this device has not seen, newest first.
 
-import { parseLines } from "./lines.js";
+import { batchesOf, isRecord, parseLines } from "./lines.js";
 
 /** @import { Index, Part, Root } from "./layout.js" */
 /** @import { Workspace } from "./sync.js" */
@@ -38,10 +38,13 @@ export class Reader {
         damaged.push(segment);
         continue;
       }
-      const lines = parseLines(text);
-      await rows.restore(lines);
-      await records.restore(lines, isTrusted);
-      await inventory.add({ id: segment.id, length: text.length, lines }, rows.log, isTrusted);
+      const found = [];
+      for (const lines of batchesOf(text)) {
+        await rows.restore(lines);
+        found.push(...lines.filter(isRecord));
+      }
+      await records.restore(found, isTrusted);
+      await inventory.add(segment.id, text, rows.log, isTrusted);
     }
     return damaged;
   }
@@ -58,7 +61,7 @@ export class Reader {
   async repair(segments) {
     const { files, inventory, rows } = this.#workspace;
     for (const segment of rows.unreadable.size ? segments : []) {
-      if (inventory.summaryOf(segment).entries.some(({ key }) => rows.unreadable.has(key)))
+      if (inventory.some(segment, ({ key }) => rows.unreadable.has(key)))
         await rows.restore(parseLines((await files.load(segment)) ?? ""));
     }
   }

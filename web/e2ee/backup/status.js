@@ -8,6 +8,7 @@
  * @property {BackupState} shown
  * @property {number} [noticeAt] Time of `shown.notice`.
  * @property {number} [n] Number of the last head that this device has read to its end, or written.
+ * @property {string} [index] Id of the index of that head.
  * @property {string} [key] Backup key of the last opened head.
  * @property {{ key: string, at: number }[]} [keys] Other backup keys, newest first.
  * @property {{ n: number, at: number }} [asked] Last question for the key of a head.

@@ -17,7 +17,7 @@ import { Writer } from "./writer.js";
 /** @import { Devices } from "../device-directory.js" */
 /** @import { Parts } from "./backup.js" */
 /** @import { Head } from "./head.js" */
-/** @import { Keyring } from "./keyring.js" */
+/** @import { BackupKeys } from "./keys.js" */
 /** @import { Index, Root } from "./layout.js" */
 /** @import { Status } from "./status.js" */
 /** @typedef {{ files: RemoteFiles, inventory: Inventory, records: Records, rows: LocalRows }} Workspace */
@@ -25,7 +25,7 @@ import { Writer } from "./writer.js";
 /**
  * Readable part of the stored backup. `problem`: reason why more may exist.
  *
- * @typedef {{ root: Root, index: Index, head?: Head, key?: string, problem?: SealError }} Base
+ * @typedef {{ root: Root, index: Index, head?: Head, key?: string, isIntact?: boolean, problem?: SealError }} Base
  */
 /**
  * `convs`: changed conversations, if all others are known to be saved. `isRepair`: checks all files. `replace`: gives up a backup
@@ -40,17 +40,17 @@ const VERIFY_EVERY = 86_400_000;
 export class Sync {
   #parts;
   #status;
-  #keyring;
+  #keys;
   #workspace;
   #reader;
 
-  /** @param {Parts} parts @param {Status} status @param {Keyring} keyring @param {AbortSignal} signal */
-  constructor(parts, status, keyring, signal) {
+  /** @param {Parts} parts @param {Status} status @param {BackupKeys} keys @param {AbortSignal} signal */
+  constructor(parts, status, keys, signal) {
     const { chat, vault } = parts;
     const inventory = new Inventory(vault);
     this.#parts = parts;
     this.#status = status;
-    this.#keyring = keyring;
+    this.#keys = keys;
     this.#workspace = {
       inventory,
       files: new RemoteFiles(chat, signal),
@@ -85,9 +85,10 @@ export class Sync {
     await writer.compact();
     const root = await writer.finish(served, !!options.isRepair);
     const { head } = base;
-    const key = (!head?.isKeyExposed && base.key) || (await this.#keyring.create(own.chain));
+    const key = (!head?.isKeyExposed && base.key) || (await this.#keys.create(own.chain));
     const isForAll = spares.every(({ name }) => head?.wrapped.has(name));
-    if (key !== base.key || !isForAll || options.isRepair || JSON.stringify(root) !== JSON.stringify(base.root))
+    const isSame = base.isIntact && key === base.key && JSON.stringify(root) === JSON.stringify(base.root);
+    if (!isSame || !isForAll || options.isRepair)
       await this.#commit({ n: served.n + 1, at: directory.clock.now(), chain: own.chain, spares, key, root });
     await records.saved();
     await inventory.retain(writer.segments);
@@ -98,40 +99,38 @@ export class Sync {
 
   /** @param {Served} served @param {Devices} own @returns {Promise<Base>} */
   async #open(served, own) {
-    const { n: known = 0 } = await this.#status.read();
+    const { n: known = 0, index: knownIndex } = await this.#status.read();
     /** @type {Base} */
     const empty = { root: { recent: [] }, index: { segments: [] } };
-    /** A device that has read the backup has all of its lines, and writes them again. @param {SealError} problem */
-    const report = async (problem) => {
-      await this.#status.show({ notice: problem.reasonCode === "backup_foreign" ? "foreign" : "damaged" });
-      return known ? undefined : problem;
-    };
     await this.#status.show({ bytes: served.bytes, limit: served.bytes_max, ...(!served.head && { at: undefined }) });
     let head;
     try {
       head = served.head ? await checkHead(served.head, own) : undefined;
     } catch (error) {
       if (!(error instanceof SealError)) throw error;
-      // Another device has written this head, so it can have lines that this one lacks.
-      return { ...empty, problem: (await report(error)) ?? (served.n > known ? error : undefined) };
+      await this.#status.show({ notice: error.reasonCode === "backup_foreign" ? "foreign" : "damaged" });
+      // A later head can have lines that this device lacks.
+      return { ...empty, problem: known && served.n <= known ? undefined : error };
     }
     const n = head?.n ?? served.n;
     if (n < Math.max(known, served.n)) await this.#status.show({ notice: "older" });
     if (!head) return empty;
     await this.#status.show({ at: head.at });
-    const opened = await this.#keyring.open(head);
+    const opened = await this.#keys.open(head);
     if (!opened) {
       const text = "this device lacks the key of the backup. Open the chat on another device, or use a spare key";
       return n < known ? empty : { ...empty, problem: new SealError("backup_locked", text) };
     }
     const index = await this.#reader.loadIndex(opened.root);
-    if (index) return { ...opened, head, index };
-    const problem = await report(new SealError("backup_damaged", "the index of the backup is damaged"));
-    return { ...empty, root: { recent: opened.root.recent }, head, problem };
+    if (index) return { ...opened, head, index, isIntact: true };
+    await this.#status.show({ notice: "damaged" });
+    const isKnown = opened.root.index?.id === knownIndex;
+    const problem = isKnown ? undefined : new SealError("backup_damaged", "the index of the backup is damaged");
+    return { ...empty, root: { recent: opened.root.recent }, head, key: opened.key, problem };
   }
 
   /** Stores all unknown lines. Returns a writer for the intact segments. @param {Base} base @param {Served} served @param {Options} options */
-  async #read({ root, index, head, problem }, served, { isRepair }) {
+  async #read({ root, index, head, problem }, served, { convs, isRepair }) {
     const { trusted, earlier = [], verifiedAt = 0 } = await this.#status.read();
     const reader = this.#reader;
     const writer = new Writer(this.#workspace, root, index);
@@ -142,10 +141,11 @@ export class Sync {
     if (isRepair || now > verifiedAt + VERIFY_EVERY) {
       const turn = Math.floor(now / VERIFY_EVERY) % segments.length;
       damaged.push(...(await reader.verify(isRepair ? segments : segments.slice(turn, turn + 1))));
-      const stillDamaged = await reader.read(writer.damaged, isTrusted);
-      writer.damaged = writer.damaged.filter((part) => stillDamaged.includes(part));
       await this.#status.update(() => ({ verifiedAt: now }));
     }
+    // A file can return, for example with the disk of a node.
+    const stillDamaged = convs ? writer.damaged : await reader.read(writer.damaged, isTrusted);
+    writer.damaged = writer.damaged.filter((part) => stillDamaged.includes(part));
     writer.setAside(damaged, now);
     if (damaged.length) await this.#status.show({ notice: "damaged", damagedParts: writer.damaged.length });
     // The erasures of the present head are known by now, and hold for the replaced ones, too.
@@ -156,7 +156,7 @@ export class Sync {
       );
     await this.#status.update((row) => ({
       earlier: row.earlier?.slice(earlier.length),
-      ...(head && !problem && { n: head.n }),
+      ...(head && !problem && { n: head.n, index: root.index?.id ?? row.index }),
     }));
     return writer;
   }
@@ -170,6 +170,7 @@ export class Sync {
     const answer = await directory.call("PUT /v1/backup", { head });
     await this.#status.update(({ shown, missing = [] }) => ({
       n,
+      index: root.index?.id,
       key,
       missing: [...new Set([...missing, ...answer.missing])],
       shown: { ...shown, at, bytes: answer.bytes },

@@ -25,8 +25,8 @@ export class Writer {
   #index;
   #recent;
   #older;
-  /** Lines for the next segment, and the length of their text. @type {{ lines: Line[], length: number }} */
-  #buffer = { lines: [], length: 0 };
+  /** Lines for the next segment. */
+  #buffer = "";
 
   /** @param {Workspace} workspace @param {Root} root @param {Index} index */
   constructor(workspace, root, index) {
@@ -84,7 +84,7 @@ export class Writer {
     const { deletions } = rows;
     const result = [];
     for (const part of parts) {
-      const isDue = inventory.summaryOf(part).entries.some((entry) => inventory.isObsolete(entry, deletions));
+      const isDue = inventory.some(part, (entry) => inventory.isObsolete(entry, deletions));
       result.push(...(isDue ? await this.#rewrite([part]) : [part]));
     }
     return result;
@@ -114,8 +114,7 @@ export class Writer {
   async #append(lines) {
     const filled = [];
     for (const line of lines) {
-      this.#buffer.lines.push(line);
-      this.#buffer.length += JSON.stringify(line).length + 1;
+      this.#buffer += `${JSON.stringify(line)}\n`;
       if (this.#buffer.length >= SEGMENT_LENGTH) filled.push(await this.#flush());
     }
     return filled;
@@ -123,10 +122,10 @@ export class Writer {
 
   async #flush() {
     const { files, inventory, rows } = this.#workspace;
-    const { lines, length } = this.#buffer;
-    this.#buffer = { lines: [], length: 0 };
-    const part = await files.store(lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
-    await inventory.add({ id: part.id, length, lines }, rows.log, true);
+    const text = this.#buffer;
+    this.#buffer = "";
+    const part = await files.store(text);
+    await inventory.add(part.id, text, rows.log, true);
     return part;
   }
 
@@ -145,7 +144,7 @@ export class Writer {
     const isSame = !isRepair && JSON.stringify([segments, this.damaged]) === JSON.stringify(old);
     // A list must not be empty, so a backup without lines has an index.
     if (isSame && (recent.length || this.#root.index)) return { ...this.#root, recent };
-    const content = { ...this.#index, segments: segments.map((part) => this.#withRange(part)), damaged: this.damaged };
+    const content = { ...this.#index, segments, damaged: this.damaged };
     const doubtful = this.damaged.map(({ id, size }) => ({ id, bytes: storedLength(size) }));
     const index = await this.#withList(await files.store(JSON.stringify(content)), listOf(segments, doubtful));
     return { ...this.#root, index, recent };
@@ -181,13 +180,5 @@ export class Writer {
   /** @param {Part} part @param {ReturnType<typeof listOf>} list @returns {Promise<Part>} */
   async #withList(part, { text, kept }) {
     return { ...part, list: text ? await this.#workspace.files.storeList(text) : undefined, kept: kept || undefined };
-  }
-
-  /** Adds the range of message ids, by which a client without an inventory finds an erased message. @param {Part} part */
-  #withRange(part) {
-    if (part.first) return part;
-    const { entries } = this.#workspace.inventory.summaryOf(part);
-    const mids = entries.map(({ key, about = key }) => about).filter((key) => !key.includes(" "));
-    return { ...part, first: mids.sort()[0], last: mids.at(-1) };
   }
 }

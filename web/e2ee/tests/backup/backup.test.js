@@ -85,7 +85,9 @@ test("after a logout and the end of the nodes' history, a new device has everyth
   bob.theme = "dark";
   await settled(bob);
   const view = async (device) => ({
-    messages: [...(await device.messages(ann)), ...(await device.messages(group))].map(({ key, ...rest }) => rest),
+    messages: [...(await device.messages(ann)), ...(await device.messages(group))].map(
+      ({ key, state, ...rest }) => rest,
+    ),
     list: device.chat.conversations.value.map(({ title, pinned, last }) => [title, pinned, last?.body]),
     contact: await device.encryption.contact(ann.user),
     theme: device.theme,
@@ -172,7 +174,7 @@ test("a writer that ends after any request leaves a complete head", { skip }, as
 test("two devices that write at once lose nothing, and then write no more", { skip }, async () => {
   const phone = await withBackup();
   const laptop = await phone.recovered();
-  await until(laptop.encryption.earlier, ({ state }) => state !== "asked" && state !== "loading");
+  await until(laptop.encryption.earlier, ({ state }) => state === "done");
   const waiting = [];
   intercept(async (call) => {
     if (call !== "PUT /v1/backup") return;
@@ -224,10 +226,12 @@ test("an approved device writes nothing without the key, and reads no head after
 test("a damaged segment costs only itself, and a device with its messages repairs it", { skip }, async () => {
   const phone = await withBackup();
   for (const text of ["one", "two", "three"]) {
-    await addOld(phone, text);
+    // A long line gets a segment of its own.
+    await addOld(phone, { body: text, client: { filler: " ".repeat(40_000) } });
     await phone.save();
   }
-  damage((await phone.inspect()).segments[1]);
+  const { segments, texts } = await phone.inspect();
+  damage(segments[texts.findIndex((text) => text.includes('"two"'))]);
   await phone.stop();
   const next = await phone.recovered();
   assert.deepEqual(await next.texts(OLD), ["one", "three"]);
@@ -236,6 +240,20 @@ test("a damaged segment costs only itself, and a device with its messages repair
   await next.stop();
   await (await phone.start()).save();
   assert.match((await phone.inspect()).text, /"two"/);
+});
+
+test("only a device that has read a damaged index replaces it", { skip }, async () => {
+  const phone = await withBackup();
+  await phone.stop();
+  const laptop = await phone.recovered();
+  await addOld(laptop, "laptop".padEnd(40_000));
+  await laptop.save();
+  damage((await laptop.inspect()).root.index);
+  await laptop.stop();
+  await assert.rejects((await phone.start()).save(), { reasonCode: "backup_damaged" });
+  await (await laptop.start()).save();
+  await phone.save();
+  assert.match((await phone.texts(OLD)).join(), /^laptop/);
 });
 
 test("an older, foreign or damaged head is named, and replaces nothing", { skip }, async () => {
@@ -364,4 +382,33 @@ test("the shared history of a group returns with its mark and its setting", { sk
   const next = await bob.recovered();
   assert.equal((await next.sees(group, "Before")).sharedBy, ann.user);
   await until(next.encryption.history(group.conv), ({ on }) => on);
+});
+
+test("a new message is written without any action", { skip }, async (t) => {
+  const realTimeout = setTimeout;
+  t.mock.method(globalThis, "setTimeout", (run, ms, ...rest) => realTimeout(run, ms === 300_000 ? 0 : ms, ...rest));
+  const bob = await withBackup();
+  for (const text of ["first", "second", "third"]) {
+    await bob.chat.talk(bob.conv).send(text);
+    await eventually(async () => (await bob.inspect()).text.includes(text));
+  }
+});
+
+test("a device gives a restored cluster the messages that its backup has lost", { skip }, async () => {
+  const bob = await withBackup();
+  const note = async (text) => {
+    await bob.chat.talk(bob.conv).send(text);
+    await settled(bob);
+    await bob.save();
+    await bob.stop();
+  };
+  await note("before");
+  const archive = await cluster.backup();
+  await bob.start();
+  await note("lost");
+  await cluster.restore(archive);
+  await bob.start();
+  await note("after");
+  assert.equal(bob.encryption.backup.value.notice, "older");
+  assert.deepEqual(await (await bob.recovered()).texts(bob), ["before", "lost", "after"]);
 });

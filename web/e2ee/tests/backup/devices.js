@@ -97,6 +97,7 @@ export class Device {
     const files = new RemoteFiles(chat, new AbortController().signal);
     const load = async (part) => (await files.load(part)) ?? Promise.reject(new Error(`${part.id} is missing`));
     const segments = [...root.recent, ...(root.index ? JSON.parse(await load(root.index)).segments : [])];
-    return { served, head, root, key, segments, text: (await Promise.all(segments.map(load))).join("") };
+    const texts = await Promise.all(segments.map(load));
+    return { served, head, root, key, segments, texts, text: texts.join("") };
   }
 }

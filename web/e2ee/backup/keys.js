@@ -1,4 +1,4 @@
-// Keyring: the backup keys of this device. They come from a spare key, or in encrypted messages of the user's other devices.
+// Backup keys of this device: they come from a spare key, or in encrypted messages of the user's other devices.
 
 import { devicesOf, isSpare } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
@@ -17,7 +17,7 @@ const KEYS_MAX = 16;
 /** Time between two questions about the same head, in milliseconds. A question waits in the mailbox. */
 const ASK_EVERY = 86_400_000;
 
-export class Keyring {
+export class BackupKeys {
   #parts;
   #status;
   /** Key that this tab has sent and not used yet, with the newest chain entry then. @type {{ key: string, entry?: string } | undefined} */
