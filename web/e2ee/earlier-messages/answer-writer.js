@@ -1,8 +1,8 @@
 // Answer writer: sends messages to devices that cannot read them.
 
 import { DELETE, Deletions } from "../../client/deletion/rules.js";
-import { isSpare } from "../device-chain.js";
 import { readable } from "../chat-rows.js";
+import { isSpare } from "../device-chain.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
 import { storeText } from "./answer-files.js";
 import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
