@@ -141,7 +141,7 @@ pub(super) async fn list(
 
 /// Adds a passkey to the caller's account. Requires the password or another passkey.
 ///
-/// A stolen token alone therefore gives no lasting access. Fails with 403 `forbidden` for a wrong
+/// A stolen token alone therefore cannot add a passkey. Fails with 403 `forbidden` for a wrong
 /// password or proof, and for a user of an external issuer. Fails with 413 `too_large` if the user
 /// has 16 passkeys.
 #[utoipa::path(

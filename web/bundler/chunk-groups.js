@@ -24,6 +24,8 @@ const SESSION = [
     "list/connection-line",
     "conversation/message-menu",
     "notifications/notifications",
+    "recovery/backup-line",
+    "recovery/backup-offer",
     "ui/sheet",
     "list/storage-line",
     "stories/strip",

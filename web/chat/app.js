@@ -98,6 +98,10 @@ function layout() {
     viewing
       .then(() => import("./list/storage-line.js"))
       .then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
+    viewing.then(() => import("./recovery/backup-line.js")).then(({ BackupLine }) => line.append(new BackupLine())),
+    viewing
+      .then(() => import("./recovery/backup-offer.js"))
+      .then(({ BackupOffer }) => list.footer.append(Object.assign(new BackupOffer(), { chat }))),
   ]).then(() => true, notLoaded);
   return { list, place, lines, app: el("div", { class: "app" }, line, list, place) };
 }

@@ -4,41 +4,13 @@ import assert from "node:assert/strict";
 import { renderSVG } from "uqr";
 import { AXE, checkAccessibility } from "./support/axe.js";
 import { approval, browserTest, enterPassword, ready } from "./support/browser.js";
+import { dataUrl, holdUp, installCamera } from "./support/camera.js";
 import { eventually } from "./support/eventually.js";
 
 const PHONE = { width: 390, height: 800 };
 
-/** Runs in a page: replaces the camera with a stream that shows `camera.picture` tilted, blurred and dim. */
-function installCamera() {
-  const camera = { picture: new Image(), tracks: [], failure: "" };
-  globalThis.camera = camera;
-  if (!navigator.mediaDevices) return;
-  navigator.mediaDevices.getUserMedia = async () => {
-    if (camera.failure) throw new DOMException("", camera.failure);
-    const canvas = Object.assign(document.createElement("canvas"), { width: 640, height: 640 });
-    const context = canvas.getContext("2d");
-    const stream = canvas.captureStream();
-    let frame = 0;
-    const draw = () => {
-      context.reset();
-      context.fillRect(0, 0, 640, 640);
-      context.filter = "blur(0.6px) contrast(0.6)";
-      context.translate(220, 20);
-      // No hand holds a camera still.
-      context.rotate(0.1 + (frame++ % 10) / 50);
-      context.drawImage(camera.picture, 0, 0);
-      if (stream.active) setTimeout(draw, 200);
-    };
-    draw();
-    camera.tracks.push(...stream.getTracks());
-    return stream;
-  };
-}
-
-const dataUrl = (type, content) => `data:${type};base64,${Buffer.from(content).toString("base64")}`;
 const pictureOf = (text) =>
   dataUrl("image/svg+xml", renderSVG(text, { border: 4 }).replace("<svg", '<svg width="300" height="300"'));
-const holdUp = (page, picture) => page.evaluate((src) => void (globalThis.camera.picture.src = src), picture);
 const cameraIsOff = (page) =>
   eventually(() => page.evaluate(() => globalThis.camera.tracks.every(({ readyState }) => readyState === "ended")));
 const press = (page, name) => page.getByRole("button", { name, exact: true }).click();

@@ -64,7 +64,7 @@ async function visitSettings(ann) {
   await click(ann, /@ann/);
   await see(ann, "Your profile");
   await click(ann, "Back");
-  for (const title of ["Notifications", "Privacy", "Devices", "Account", "Language"]) {
+  for (const title of ["Notifications", "Privacy", "Devices", "Backup", "Account", "Language"]) {
     await click(ann, new RegExp(`^⟦?${title}`));
     await see(ann, title);
     await click(ann, "Back");

@@ -171,6 +171,48 @@ browserTest(
 );
 
 browserTest(
+  "an employee's recovery code brings the chats back, but only after the provider's sign-in",
+  async (visit) => {
+    provider.people.set("00u5R1", { name: "Rita", preferred_username: "rita" });
+    const press = (page, name) => page.getByRole("button", { name }).click();
+    const notes = `${visit.url}/chat/#u:rita`;
+    const old = await newPhone(visit);
+    await old.goto(notes);
+    await button(old).click();
+    await logInAtProvider(old, "00u5R1");
+    await ready(old);
+    await old.locator("talk-list").evaluate(async ({ chat }) => void (await chat.talk("u:rita").send("my note")));
+    await old.evaluate(() => void (location.hash = ""));
+    await press(old, "Keep them");
+    await press(old, "Create a recovery code");
+    const code = await old.locator("code-card .digits").innerText();
+    await press(old, "I have saved it");
+    await old.getByText("Last backup:").waitFor();
+    await old.close();
+
+    const page = await newPhone(visit);
+    const enterCode = async () => {
+      await page.getByRole("textbox", { name: "Recovery code" }).fill(code);
+      await press(page, "Continue");
+    };
+    await page.goto(notes);
+    await press(page, "I have a recovery code");
+    await page.getByRole("heading", { name: "Get your chats back" }).waitFor();
+    await page.getByLabel("User name").fill("rita");
+    await enterCode();
+    await page.getByText("Sign in another way first").waitFor();
+    await press(page, "Sign in another way");
+    await button(page).click();
+    await logInAtProvider(page, "00u5R1");
+    await press(page, "Enter your recovery code");
+    await enterCode();
+    await press(page, "Keep all");
+    await sees(page, "my note");
+  },
+  options,
+);
+
+browserTest(
   "without passwords and own tokens, the button is the only way in",
   async (visit) => {
     const file = join(visit.cluster.data, "cluster.toml");

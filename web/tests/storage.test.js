@@ -67,7 +67,7 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   await (
     await context.newCDPSession(ann)
   ).send("Storage.clearDataForOrigin", { origin: visit.url, storageTypes: "indexeddb" });
-  const evicted = ann.getByRole("alert").filter({ hasText: "This browser has deleted the messages and keys" });
+  const evicted = ann.getByRole("alert").filter({ hasText: "This browser has deleted the messages" });
   await evicted.waitFor();
   await ann.reload();
   await evicted.waitFor();

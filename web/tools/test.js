@@ -18,6 +18,7 @@ const FOLDERS = [
   "tests/accounts",
   "tests/calls",
   "tests/network",
+  "tests/recovery",
   "tests/safety",
   "e2ee/tests",
   "client/tests",

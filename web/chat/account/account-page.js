@@ -1,5 +1,6 @@
 // Page of the settings that changes the password and the passkeys, or deletes the account.
 
+import { encryption } from "../encryption/encryption.js";
 import { t } from "../i18n/translation.js";
 import { forgetInvites } from "../people/invite-links.js";
 import { el } from "../ui/element.js";
@@ -71,6 +72,7 @@ function passwordForm(chat, hasPassword, hasPasskey, done) {
     try {
       if (old.value) await chat.changePassword(old.value, next.value);
       else await chat.call("POST /v1/password", { proof: await confirmWithPasskey(chat), new: next.value });
+      void encryption.value?.checkSpares();
       toast(t("Password changed. Other devices must sign in again."));
       done();
     } catch (problem) {

@@ -1,13 +1,14 @@
 // Passkey list: the part of the account page that shows, adds and removes passkeys.
 
 import { withLabel } from "../../client/sign-in.js";
+import { encryption } from "../encryption/encryption.js";
 import { t } from "../i18n/translation.js";
 import { fullDate } from "../ui/dates.js";
 import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { ask } from "../ui/sheet.js";
 import { reasonOf } from "../ui/toast.js";
-import { confirmWithPasskey, createPasskey } from "./passkeys.js";
+import { confirmWithPasskey, createPasskey, seedOfPasskey } from "./passkeys.js";
 import { passkeyErrorOf } from "./sign-in-errors.js";
 
 /** @import { Calls, Chat } from "../../client/rookery.js" */
@@ -67,14 +68,19 @@ export function passkeyList(chat, credentials, canAdd, changed) {
 }
 
 /** Returns why a change of the passkeys has failed. @param {unknown} error */
-function credentialErrorOf(error) {
+export function credentialErrorOf(error) {
   const { code, fault } = Object(error);
   if (code === "forbidden" && fault.field === "password") return t("The current password is wrong.");
   return passkeyErrorOf(error) ?? reasonOf(error);
 }
 
-/** The cluster wants more than the token, so that an unlocked device gives no lasting access. @param {Chat} chat @param {Credentials} credentials */
-async function addPasskey(chat, { password: hasPassword }) {
+/**
+ * The cluster wants more than the token, so that an unlocked device gives no lasting access.
+ *
+ * @param {Chat} chat @param {Credentials} credentials
+ * @returns {Promise<{ prf?: Uint8Array } | undefined>} Undefined if the user has cancelled.
+ */
+export async function addPasskey(chat, { password: hasPassword }) {
   const input = el("input", {
     type: "password",
     autocomplete: "current-password",
@@ -94,12 +100,20 @@ async function addPasskey(chat, { password: hasPassword }) {
   const challenge = await chat.call("POST /v1/passkeys/challenge", { purpose: "add" });
   const passkey = await createPasskey(challenge, chat.person(challenge.user ?? "").value.name);
   await chat.call("POST /v1/passkeys", { passkey, ...confirmation, ...withLabel({}) });
+  return { prf: seedOfPasskey(passkey) };
 }
 
 /** @param {Chat} chat @param {string} id */
 async function removePasskey(chat, id) {
   const text = t("It can no longer sign you in. Devices that are signed in stay signed in.");
   const choices = [{ value: "remove", label: t("Remove"), danger: true }];
-  if (await ask({ title: t("Remove this passkey?"), text, choices }))
+  const content = encryption.value?.spares.value.list.some(({ kind }) => kind === "passkey")
+    ? el("p", {
+        text: t(
+          "A passkey also opens your backup. If it is this one, replace it under Settings, Backup. Otherwise you can lose your chats.",
+        ),
+      })
+    : undefined;
+  if (await ask({ title: t("Remove this passkey?"), text, content, choices }))
     await chat.call("DELETE /v1/passkeys/{id}", { id });
 }

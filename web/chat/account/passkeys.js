@@ -2,9 +2,10 @@
 //
 // Requests get single fields of a credential, never its `toJSON()`: that contains the result of the PRF extension, a secret.
 
+import { prfExtension, prfOf } from "../../e2ee/recovery/prf.js";
 import { causeOf, server } from "../people/link-preview.js";
 
-/** @import { Calls, Chat } from "../../client/rookery.js" */
+/** @import { Calls, Chat, Login } from "../../client/rookery.js" */
 /** @typedef {Calls["POST /v1/passkeys/challenge"]["ok"]} Challenge */
 
 /** @param {string} text Base64url. */
@@ -18,8 +19,14 @@ const textOf = (bytes) =>
     .replaceAll("/", "_")
     .replaceAll("=", "");
 
-/** @param {Challenge} challenge @returns {PublicKeyCredentialDescriptor[]} */
+/** @param {Pick<Challenge, "passkeys">} challenge @returns {PublicKeyCredentialDescriptor[]} */
 const descriptorsOf = ({ passkeys }) => passkeys.map((id) => ({ type: "public-key", id: bytesOf(id) }));
+
+/** Seeds of the passkeys that this module has returned. They are no fields, so no request can have them. @type {WeakMap<object, Uint8Array | undefined>} */
+const seeds = new WeakMap();
+
+/** Returns the seed of a spare key, if the passkey has derived one. @param {object} passkey */
+export const seedOfPasskey = (passkey) => seeds.get(passkey);
 
 /** Creates a passkey, and returns it in the form of the API. @param {Challenge} challenge @param {string} [name] Name of the person. */
 export async function createPasskey(challenge, name) {
@@ -35,15 +42,17 @@ export async function createPasskey(challenge, name) {
       attestation: "none",
       timeout: challenge.timeout_ms,
       // Some authenticators can derive keys only from passkeys that were created with this extension.
-      extensions: { prf: {} },
+      extensions: prfExtension(),
     },
   });
   const { response } = /** @type {PublicKeyCredential & { response: AuthenticatorAttestationResponse }} */ (credential);
-  return {
+  const passkey = {
     state: challenge.state,
     client_data: textOf(response.clientDataJSON),
     attestation: textOf(response.attestationObject),
   };
+  seeds.set(passkey, prfOf(credential));
+  return passkey;
 }
 
 /** Signs a challenge with a passkey of the user's choice, in the form of the API. @param {Challenge} challenge */
@@ -55,12 +64,13 @@ export async function signChallenge(challenge) {
       allowCredentials: descriptorsOf(challenge),
       userVerification: "required",
       timeout: challenge.timeout_ms,
+      extensions: prfExtension(),
     },
   });
   const { rawId, response } = /** @type {PublicKeyCredential & { response: AuthenticatorAssertionResponse }} */ (
     credential
   );
-  return {
+  const passkey = {
     state: challenge.state,
     id: textOf(rawId),
     client_data: textOf(response.clientDataJSON),
@@ -68,6 +78,22 @@ export async function signChallenge(challenge) {
     signature: textOf(response.signature),
     user_handle: response.userHandle ? textOf(response.userHandle) : (challenge.user_handle ?? ""),
   };
+  seeds.set(passkey, prfOf(credential));
+  return passkey;
+}
+
+/** Asks a passkey only for its seed. No node takes part. @param {string} [domain] @param {string[]} [passkeys] Allowed ids. Default: all. */
+export async function derivePasskeySeed(domain, passkeys = []) {
+  const credential = await navigator.credentials.get({
+    publicKey: {
+      challenge: crypto.getRandomValues(new Uint8Array(32)),
+      rpId: domain,
+      allowCredentials: descriptorsOf({ passkeys }),
+      userVerification: "required",
+      extensions: prfExtension(),
+    },
+  });
+  return prfOf(credential);
 }
 
 /** Proves that the signed-in user is present, in place of the password. @param {Chat} chat */
@@ -79,10 +105,14 @@ export async function signInWithPasskey(chat) {
   const passkey = await signChallenge(await server.call("POST /v1/passkeys/challenge", { purpose: "login" }));
   // The handle is the user name, padded with zero bytes.
   const user = new TextDecoder().decode(bytesOf(passkey.user_handle)).replaceAll("\0", "");
-  await chat.signIn({
+  /** @type {Login} */
+  const login = {
     user,
     issue: async (device) => (await server.call("POST /v1/passkeys/login", { passkey, ...device })).token,
-  });
+  };
+  const prf = seedOfPasskey(passkey);
+  if (prf) await (await import("../recovery/new-device.js")).signInAndRecover(chat, login, { prf });
+  else await chat.signIn(login);
 }
 
 /**

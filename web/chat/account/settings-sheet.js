@@ -1,14 +1,18 @@
 // Sheet with the user's own settings. Its first page has the appearance, and leads to the other pages.
 
+import { isPublicAccount } from "../demo/demo.js";
+import { encryption } from "../encryption/encryption.js";
 import { LANGUAGES } from "../i18n/language.js";
 import { t } from "../i18n/translation.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { avatar } from "../ui/avatar.js";
+import { shortTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { setTheme, theme } from "../ui/theme.js";
+import { toastError } from "../ui/toast.js";
 import { openAccountPage } from "./account-page.js";
 import { openDevicesPage } from "./devices-page.js";
 import { openLanguagePage } from "./language-page.js";
@@ -22,7 +26,7 @@ import { SignIn } from "./sign-in.js";
 export class SettingsSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {{ page?: "devices" }} */
+  /** @type {{ page?: "devices" | "backup" }} */
   detail = {};
   #body = el("div", { class: "sheet-body" });
 
@@ -33,6 +37,7 @@ export class SettingsSheet extends LiveElement {
     if (user) this.watch(chat.person(user), () => this.#show());
     this.watch(chat.blocked, () => this.#show());
     if (this.detail.page === "devices") openDevicesPage(this);
+    if (this.detail.page === "backup") this.#openBackupPage();
   }
 
   #showHome() {
@@ -70,6 +75,7 @@ export class SettingsSheet extends LiveElement {
           () => void openPrivacyPage(this),
         ),
         pageRow("device", t("Devices"), "", () => openDevicesPage(this)),
+        !isPublicAccount(user) && pageRow("archive", t("Backup"), backupAge(), () => this.#openBackupPage()),
         pageRow("key", t("Account"), "", () => openAccountPage(this)),
         LANGUAGES.length > 1 && pageRow("message", t("Language"), "", () => openLanguagePage(this)),
       ),
@@ -98,6 +104,15 @@ export class SettingsSheet extends LiveElement {
         this.#show();
       },
       ...content,
+    );
+  }
+
+  #openBackupPage() {
+    const page = el("div");
+    this.showPage(t("Backup"), page);
+    import("../recovery/backup-page.js").then(
+      ({ BackupPage }) => page.append(Object.assign(new BackupPage(), { chat: this.chat })),
+      toastError,
     );
   }
 
@@ -140,3 +155,11 @@ export class SettingsSheet extends LiveElement {
   }
 }
 customElements.define("settings-sheet", SettingsSheet);
+
+/** Returns the time of the last backup, or a word for its absence. */
+function backupAge() {
+  const { state, at } = encryption.value?.backup.value ?? {};
+  if (state === "none" || state === "off") return t("Off");
+  if (state === "failed") return t("Failed");
+  return at ? shortTime(at) : "";
+}

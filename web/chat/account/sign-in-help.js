@@ -5,13 +5,15 @@ import { el } from "../ui/element.js";
 import { addressOf, parseLink } from "../ui/pending-link.js";
 import { ask, tell } from "../ui/sheet.js";
 
-/** @param {string} title */
-export function explainReset(title) {
+/** @param {string} title @param {boolean} [takesCodes] Whether a recovery code can sign in. */
+export function explainReset(title, takesCodes) {
+  const text = t("If you have a recovery code, try it first: choose “I have a recovery code”.");
   return tell(
     title,
     t(
       "Ask the person who runs this server for a reset link. With it, you choose a new password or passkey yourself. Open it where you have used Rookery before, because your messages are stored there.",
     ),
+    takesCodes ? el("p", { text }) : undefined,
   );
 }
 

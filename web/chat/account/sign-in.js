@@ -19,7 +19,7 @@ import { userFrom } from "./user-names.js";
 /** @typedef {(Node | false | undefined)[]} Content */
 
 const EVICTED = t(
-  "This browser has deleted the messages and keys that Rookery had stored here. Sign in again. Another device of yours can then bring your messages back.",
+  "This browser has deleted the messages that Rookery had stored here. Sign in again. If you have a backup, your passkey or recovery code brings them back. Another device of yours can also send them.",
 );
 
 const LOGGED_OUT = t(
@@ -99,7 +99,7 @@ export class SignIn extends LiveElement {
    *   begin with the form for a new account. `create` shows another page in the place of that form.
    */
   showStart({ title, notice, creates = false, create = () => this.#show(true) } = {}) {
-    const { password, passkeys, registration } = this.options;
+    const { password, passkeys, recover, registration } = this.options;
     const forgotten = password ? t("Forgot password?") : t("Lost your passkey?");
     const help = () => import("./sign-in-help.js");
     this.showCard(
@@ -121,8 +121,12 @@ export class SignIn extends LiveElement {
       el(
         "div",
         { class: "welcome-help" },
-        (password || !!passkeys) && textButton(forgotten, async () => (await help()).explainReset(forgotten)),
+        (password || !!passkeys) && textButton(forgotten, async () => (await help()).explainReset(forgotten, recover)),
         this.#isWholePage && !title && textButton(t("I have a link"), async () => (await help()).askForLink()),
+        !!recover &&
+          textButton(t("I have a recovery code"), async () =>
+            (await import("../recovery/code-sign-in.js")).showCodeSignIn(this),
+          ),
       ),
     );
     this.#show(creates);

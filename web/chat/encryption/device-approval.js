@@ -21,6 +21,7 @@ export class DeviceApproval extends LiveElement {
     this.watch(encryption, (running) => {
       if (!running) return;
       this.watch(running.device, () => this.#show(running));
+      this.watch(running.spares, () => this.#show(running));
       this.watch(requests, () => this.#show(running));
     });
   }
@@ -30,7 +31,7 @@ export class DeviceApproval extends LiveElement {
     const { state, digits = "", reason = "" } = running.device.value;
     const asking = state === "active" ? requests.value : [];
     // Entered digits stay while other values change.
-    const shown = JSON.stringify([state, digits, reason, asking]);
+    const shown = JSON.stringify([state, digits, reason, asking, state === "waiting" && running.spares.value.list]);
     if (shown === this.#shown) return;
     this.#shown = shown;
     refill(
@@ -49,23 +50,47 @@ export class DeviceApproval extends LiveElement {
   #ownCode(running, digits) {
     const { user = "", device = "" } = this.chat.me.value ?? {};
     return [
-      el("h2", { text: t("Approve this device") }),
+      ...(running.spares.value.list.length
+        ? this.#recoveryWays(running)
+        : [el("h2", { text: t("Approve this device") })]),
       el("p", { text: t("Open Rookery on a device that you already use, choose “Approve it”, and scan this code.") }),
       codePicture(deviceCode(user, device, digits)),
       el("p", { text: t("Or enter these digits there:") }),
       digitBlocks(digits, t("Digits of this device")),
       el("p", { class: "note", text: t("Until then, this device cannot read your messages.") }),
-      el("p", {
-        class: "note",
-        text: t("If you have used Rookery in this browser before, the browser has deleted its messages and keys."),
-      }),
+      // With this note, "Later" would be below the edge of a phone.
+      !running.spares.value.list.length &&
+        el("p", {
+          class: "note",
+          text: t("If you have used Rookery in this browser before, the browser has deleted its messages."),
+        }),
       el("button", {
         type: "button",
         class: "button plain small",
         "data-for": "anew",
-        text: t("I have no other device"),
+        text: running.spares.value.list.length ? t("I have none of these") : t("I have no other device"),
         onclick: () => void beginAnew(running),
       }),
+    ];
+  }
+
+  /** @param {Encryption} running */
+  #recoveryWays(running) {
+    /** @param {string} kind @param {string} text @param {"recoverByPasskey" | "recoverByCode"} way */
+    const button = (kind, text, way) =>
+      running.spares.value.list.some((spare) => (spare.kind ?? kind) === kind) &&
+      el("button", {
+        type: "button",
+        class: "button primary",
+        "data-for": kind,
+        text,
+        onclick: async () => (await import("../recovery/new-device.js"))[way](this.chat, running),
+      });
+    return [
+      el("h2", { text: t("Get your chats back") }),
+      button("passkey", t("Use your passkey"), "recoverByPasskey"),
+      button("code", t("Enter your recovery code"), "recoverByCode"),
+      el("h3", { text: t("Or use another device") }),
     ];
   }
 
@@ -73,7 +98,7 @@ export class DeviceApproval extends LiveElement {
   #replacedNotice(running) {
     const user = this.chat.me.value?.user ?? "";
     return [
-      el("h2", { text: t("Another device has replaced your keys") }),
+      el("h2", { text: t("Another device has begun anew with your account") }),
       el("p", {
         text: t(
           "If that was not you, somebody can sign in to your account. Change your password or passkeys, log out that device, and begin anew.",
@@ -155,12 +180,16 @@ export function digitBlocks(digits, label) {
 
 /** Goes on without the other devices, after a warning. @param {Encryption} running */
 async function beginAnew(running) {
+  const warning = t(
+    "You also give up your backup and your recovery codes. If you find a code or passkey within 30 days, it still restores your chats under Settings, Backup. After that, they are lost for ever.",
+  );
   if (
     !(await ask({
       title: t("Have you lost all other devices?"),
       text: t(
-        "Do this only if you cannot open Rookery on any other device. Encrypted messages that you wrote on your other devices stay unreadable here. Your contacts can send theirs of the last 30 days again. Your contacts see that your keys are new. Your other devices must be approved again.",
+        "Do this only if you cannot open Rookery on any other device. Messages that you wrote on your other devices stay unreadable here. Your contacts can send theirs of the last 30 days again. They get a warning to check that it is really you. Your other devices must be approved again.",
       ),
+      content: running.spares.value.list.length ? el("p", { class: "warning", text: warning }) : undefined,
       choices: [{ value: "anew", label: t("Begin anew"), danger: true }],
     }))
   )

@@ -5,6 +5,7 @@ import { isPublicAccount } from "../demo/demo.js";
 import { DeviceApproval } from "./device-approval.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { encryption, requests } from "./encryption.js";
+import { isRecovering } from "./recovery-state.js";
 import { toast } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
@@ -35,6 +36,9 @@ export class DeviceLine extends LiveElement {
       this.#refresh = show;
       this.watch(running.device, show);
       this.watch(requests, show);
+      this.watch(isRecovering, show);
+      this.watch(running.spares, show);
+      this.watch(running.backup, show);
       this.watch(running.earlier, show);
     });
   }
@@ -56,7 +60,7 @@ export class DeviceLine extends LiveElement {
     /** @type {[text?: string, label?: string, run?: () => void]} */
     const [text, label, run] =
       state === "waiting"
-        ? [t("This device is not approved yet."), t("Show code"), open]
+        ? waitingLine(open)
         : state !== "active"
           ? []
           : isAsked
@@ -69,7 +73,7 @@ export class DeviceLine extends LiveElement {
         ...(label ? [el("button", { type: "button", text: label, onclick: run })] : []),
       );
     }
-    if (state === "waiting") this.#explain();
+    if (state === "waiting" && !isRecovering.value) this.#explain();
     else this.#explanation?.close();
     if (state === "active" && this.#before === "waiting") toast(t("This device is approved."));
     if (earlier.state === "done" && /asked|loading/.test(this.#earlier)) toast(t("Your earlier messages are here."));
@@ -87,6 +91,9 @@ export class DeviceLine extends LiveElement {
     const { state, since = 0 } = earlier;
     const { user = "", device = "" } = this.chat.me.value ?? {};
     if (state === "loading") return [t("Your earlier messages are on their way.")];
+    // The backup brings them, also while it cannot be written, and has a line of its own.
+    const backup = encryption.value?.backup.value;
+    if (/^(loading|saved|locked)$/.test(backup?.state ?? "") || (backup?.at && !backup.notice)) return [];
     // A visitor cannot open the browsers of other visitors.
     if (state !== "asked" || isPublicAccount(user) || localStorage.getItem(HIDDEN) === device) return [];
     const left = since + ANSWERED_WITHIN - Date.now();
@@ -138,3 +145,11 @@ export class DeviceLine extends LiveElement {
   }
 }
 customElements.define("device-line", DeviceLine);
+
+/** Returns the line of a device without approval. @param {() => void} open @returns {[text: string, label?: string, run?: () => void]} */
+function waitingLine(open) {
+  if (isRecovering.value) return [t("Looking for your backup …")];
+  return encryption.value?.spares.value.list.length
+    ? [t("Your chats are not here yet."), t("Get them back"), open]
+    : [t("This device is not approved yet."), t("Show code"), open];
+}

@@ -39,6 +39,8 @@ export class TalkList extends LiveElement {
   #more = el("div", { class: "more" });
   /** People of the directory, below an empty list. @type {HTMLElement | undefined} */
   #suggested;
+  /** Place below the conversations. */
+  footer = el("div");
   /** Its module loads after the list. */
   #stories = document.createElement("story-strip");
 
@@ -65,6 +67,7 @@ export class TalkList extends LiveElement {
       header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search)),
       el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more),
+      this.footer,
     );
     this.#list.addEventListener("click", (event) => {
       const target = /** @type {Element} */ (event.target);

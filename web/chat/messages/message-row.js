@@ -408,7 +408,7 @@ function sharedNode(name) {
 /** Text in place of messages that this device cannot decrypt. @param {number} count */
 function unreadableText(count) {
   return t(
-    "{count, plural, =1 {Not readable on this device. It appears only if another device still has it.} other {{count, number, ::group-off} messages are not readable on this device. They appear only if another device still has them.}}",
+    "{count, plural, =1 {Not readable on this device. It appears only if your backup or another device still has it.} other {{count, number, ::group-off} messages are not readable on this device. They appear only if your backup or another device still has them.}}",
     { count },
   );
 }

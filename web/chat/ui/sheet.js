@@ -88,12 +88,12 @@ export function sheetBar(title, ...buttons) {
  * Asks a question in the middle of the window. Resolves with the value of the chosen button, or `""` after Escape.
  *
  * @param {{ title: string | Part[], text?: string, choices: readonly { value: string, label: string, danger?: boolean }[],
- *   content?: HTMLElement, ready?: () => boolean }} question The last choice is the main one. With fields in `content`,
- *   `ready` tells whether it can be chosen. Enter in a field chooses it.
+ *   content?: HTMLElement, ready?: () => boolean, cancel?: string }} question The last choice is the main one.
+ *   With fields in `content`, `ready` tells whether it can be chosen. Enter in a field chooses it.
  * @returns {Promise<string>}
  */
-export function ask({ title, text, choices, content, ready = () => true }) {
-  const buttons = [{ value: "", label: choices.length ? t("Cancel") : t("OK") }, ...choices].map((choice, index, all) =>
+export function ask({ title, text, choices, content, ready = () => true, cancel = t("Cancel") }) {
+  const buttons = [{ value: "", label: choices.length ? cancel : t("OK") }, ...choices].map((choice, index, all) =>
     el("button", {
       type: "button",
       class: `button${"danger" in choice && choice.danger ? " danger" : ""}${index === all.length - 1 ? " primary" : " plain"}`,

@@ -7,6 +7,7 @@
  * @property {boolean} registration Whether anybody can create an account.
  * @property {boolean} password Whether users can sign in with a password.
  * @property {{ domain: string } | null} [passkeys]
+ * @property {boolean} [recover] Whether users can sign in with a recovery code.
  * @property {"operators" | "users"} invite
  * @property {boolean} [directory] Whether people can be found by a part of their name.
  * @property {{ label: string, [setting: string]: unknown } | null} [sso] Identity provider.

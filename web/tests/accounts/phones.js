@@ -7,11 +7,14 @@ import { LANGUAGE, phrase, watchTexts } from "../support/invented-language.js";
 /** Latin letters in the names, initials, addresses and messages of these tests. */
 const CONTENT = /https?:\S+|Chrome on \w+|\b(anna|ben|cleo|dora|emil|finn|user\d+|choir|hello|rookery|NY)\d*\b/gi;
 
-/** @param {import("../support/browser.js").Visit} visit @param {import("playwright-core").BrowserContextOptions} [options] */
-export async function openPhone(visit, options) {
+/**
+ * @param {import("../support/browser.js").Visit} visit @param {import("playwright-core").BrowserContextOptions} [options]
+ * @param {RegExp} [content] Further texts that need no translation.
+ */
+export async function openPhone(visit, options, content = CONTENT) {
   const context = await visit.profile({ locale: LANGUAGE, viewport: { width: 390, height: 780 }, ...options });
   await context.exposeFunction("foundText", (text) => {
-    if (/[a-z]{2}/i.test(text.replace(CONTENT, ""))) visit.faults.push(`not translated: ${text}`);
+    if (/[a-z]{2}/i.test(text.replace(content, "").replace(CONTENT, ""))) visit.faults.push(`not translated: ${text}`);
   });
   await context.addInitScript(watchTexts);
   await context.addInitScript({ path: AXE });

@@ -1,0 +1,83 @@
+// A line above the conversations: uses and changes of spare keys, and a backup that loads or needs the user.
+
+import { encryption } from "../encryption/encryption.js";
+import { t } from "../i18n/translation.js";
+import { el, emit, LiveElement } from "../ui/element.js";
+
+/** @import { Encryption, SpareNotice } from "../../e2ee/seal.js" */
+
+/** Time for which only the settings show a failure, in milliseconds. */
+const FAILING_FOR = 3 * 86_400_000;
+/** Time in which another open device unlocks the backup. */
+const UNLOCKED_WITHIN = 20_000;
+/** Fault of the backup that the user has looked at. */
+const SEEN = "backup-fault-seen";
+
+/** @type {Record<SpareNotice["event"], string>} */
+export const NOTICES = {
+  used: t("Your recovery code or passkey was used on another device."),
+  added: t("A recovery code or passkey was added to your backup."),
+  removed: t("A recovery code or passkey was removed from your backup."),
+  lost: t("Your earlier recovery codes and passkeys no longer protect new messages."),
+};
+
+/** @type {Record<string, string>} */
+export const FAULTS = {
+  damaged: t("A part of your backup was damaged."),
+  older: t("The server had an older backup than before."),
+  foreign: t("The server had a backup that none of your devices has made."),
+  off: t("This server no longer backs up your chats."),
+};
+
+const LOADING = t("Your chats are coming back, the newest first.");
+
+/** @param {Pick<Encryption, "backup" | "spares">} running */
+const faultOf = ({ backup, spares }) =>
+  backup.value.state === "off" && spares.value.list.length ? "off" : backup.value.notice;
+
+export class BackupLine extends LiveElement {
+  #lockedSince = 0;
+
+  connectedCallback() {
+    this.role = "status";
+    this.watch(encryption, (running) => {
+      if (!running) return;
+      const show = () => this.#show(running);
+      this.watch(running.spares, show);
+      this.watch(running.backup, show);
+      this.repeat(UNLOCKED_WITHIN, show);
+    });
+  }
+
+  /** @param {Encryption} running */
+  #textOf({ spares, backup, device }) {
+    const { notices } = spares.value;
+    const { state, failingSince = Infinity } = backup.value;
+    const fault = faultOf({ backup, spares });
+    const isLocked = state === "locked" && device.value.state === "active";
+    this.#lockedSince = isLocked ? this.#lockedSince || Date.now() : 0;
+    if (state === "saved" && !fault) localStorage.removeItem(SEEN);
+    if (notices.length) return NOTICES[(notices.find(({ event }) => event === "used") ?? notices[0]).event];
+    if (state === "loading") return LOADING;
+    if (fault && localStorage.getItem(SEEN) !== fault) return FAULTS[fault];
+    if (isLocked && this.#lockedSince <= Date.now() - UNLOCKED_WITHIN)
+      return t("This device cannot open your backup yet.");
+    return failingSince < Date.now() - FAILING_FOR ? t("Your chats have not been backed up for days.") : undefined;
+  }
+
+  /** @param {Encryption} running */
+  #show(running) {
+    const text = this.#textOf(running);
+    this.classList.toggle("shown", !!text);
+    this.classList.toggle("progress", text === LOADING);
+    if (!text) return this.replaceChildren();
+    if (this.firstChild?.textContent === text) return;
+    const open = () => {
+      emit(this, "open-sheet", { name: "settings", page: "backup" });
+      localStorage.setItem(SEEN, faultOf(running) ?? "");
+      this.#show(running);
+    };
+    this.replaceChildren(el("span", { text }), el("button", { type: "button", text: t("Details"), onclick: open }));
+  }
+}
+customElements.define("backup-line", BackupLine);

@@ -1,0 +1,274 @@
+// Page of the settings for the backup: its state, and the spare keys with their uses and changes.
+
+import { createCode, seedOf } from "../../e2ee/recovery/spare-code.js";
+import { deriveSpare } from "../../e2ee/recovery/spare-key.js";
+import { DeviceApproval } from "../encryption/device-approval.js";
+import { encryption } from "../encryption/encryption.js";
+import { isUnsaved, markCode, takesBackups, unsavedCodes } from "../encryption/recovery-state.js";
+import { t } from "../i18n/translation.js";
+import { exactTime } from "../ui/dates.js";
+import { bdi, el, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { ask } from "../ui/sheet.js";
+import { refill } from "../ui/sheet-page.js";
+import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
+import { toast } from "../ui/toast.js";
+import { NOTICES } from "./backup-line.js";
+import { backupStatus } from "./backup-status.js";
+import { CodeCard } from "./code-card.js";
+import { recoveryErrorOf } from "./errors.js";
+import { recoverByCode, recoverByPasskey } from "./new-device.js";
+import { addPasskeySpare, removeSpare, replaceBackup } from "./spare-actions.js";
+
+/** @import { Calls, Chat, Device } from "../../client/rookery.js" */
+/** @import { Encryption, Spare, SpareNotice } from "../../e2ee/seal.js" */
+
+/** Largest difference between the clocks of two nodes, in milliseconds. */
+const CLOCKS_DIFFER = 60_000;
+
+export class BackupPage extends LiveElement {
+  /** Set before the element is connected. @type {Chat} */
+  chat = /** @type {any} */ (undefined);
+  /** Set before anything is shown. @type {Encryption} */
+  #running = /** @type {any} */ (undefined);
+  /** Missing if the user can have no passkey here. @type {Calls["GET /v1/passkeys"]["ok"] | undefined} */
+  #credentials;
+  /** @type {readonly Device[]} */
+  #devices = [];
+  #isOff = false;
+  /** New code, which takes the place of the page. @type {CodeCard | undefined} */
+  #card;
+  #error = el("p", { class: "error", role: "alert" });
+
+  async connectedCallback() {
+    this.replaceChildren(el("p", { class: "note padded", text: t("Loading …") }));
+    const [isOn] = await Promise.all([takesBackups(this.chat), this.#loadAccount()]);
+    this.#isOff = isOn === false;
+    if (!this.isConnected) return;
+    this.watch(encryption, (running) => {
+      if (!running) return;
+      this.#running = running;
+      const show = () => this.#show();
+      this.watch(running.device, show);
+      this.watch(running.spares, show);
+      this.watch(running.backup, show);
+      this.watch(unsavedCodes, show);
+      void running.checkSpares();
+    });
+  }
+
+  async #loadAccount() {
+    try {
+      const { chat } = this;
+      const [options, credentials, devices] = await Promise.all([
+        signInOptions(),
+        chat.call("GET /v1/passkeys", {}),
+        chat.devices(),
+      ]);
+      const isLocal = credentials.passkeys.length > 0 || (credentials.password && options.password);
+      this.#credentials = isLocal && offersPasskeys(options) ? credentials : undefined;
+      this.#devices = devices;
+    } catch {
+      // The stored state is shown, and each action reports the missing connection.
+    }
+  }
+
+  #show() {
+    if (this.#card) return;
+    const { device, backup, spares } = this.#running;
+    const { notices, list } = spares.value;
+    const ways = section(
+      t("Ways to get your chats back"),
+      ...list.flatMap((spare) => this.#spareRows(spare)),
+      ...this.#additions(),
+    );
+    const actions = section("", ...this.#backupActions());
+    refill(
+      this,
+      notices.length > 0 && this.#notices(notices),
+      ...(device.value.state === "active"
+        ? [
+            backupStatus(this.#isOff && backup.value.state === "none" ? { state: "off" } : backup.value),
+            this.#error,
+            ...(this.#isStuck ? [actions, ways] : [ways, actions]),
+          ]
+        : [Object.assign(new DeviceApproval(), { chat: this.chat })]),
+    );
+  }
+
+  /** @param {readonly SpareNotice[]} notices */
+  #notices(notices) {
+    const rows = notices.map(({ event, device }) => {
+      const name = this.#devices.find((each) => each.device === device)?.label || device;
+      return el("p", {}, el("b", { text: NOTICES[event] }), !!name && el("small", {}, bdi(name)));
+    });
+    const advice = t(
+      "If that was not you, somebody else can read your chats. Log out that device under Settings, Devices. Then replace the codes and passkeys below, and change your password.",
+    );
+    return el(
+      "section",
+      { class: "inset notices" },
+      ...rows,
+      notices.some(({ event }) => event !== "lost") && el("p", { text: advice }),
+      this.#button(t("Got it"), () => this.#running.dismissSpareNotices()),
+    );
+  }
+
+  /** @param {Spare} spare */
+  #spareRows(spare) {
+    const { name, kind, addedAt } = spare;
+    const title = kind === "passkey" ? t("Passkey") : kind === "code" ? t("Recovery code") : t("Code or passkey");
+    const warning = this.#warningAbout(spare);
+    const remove = this.#button(t("Remove"), () => removeSpare(this.#running, name));
+    remove.classList.add("danger");
+    remove.dataset.for = name;
+    return [
+      el(
+        "div",
+        { class: "item", role: "group", "aria-label": title },
+        icon(kind === "passkey" ? "key" : "file"),
+        itemText(title, addedAt ? t("Added: {time}", { time: exactTime(addedAt) }) : ""),
+        remove,
+      ),
+      !!warning &&
+        el(
+          "div",
+          { class: "inset notices" },
+          el("p", { text: warning }),
+          isUnsaved(spare) && this.#button(t("I have saved it"), () => markCode(name, true)),
+        ),
+    ];
+  }
+
+  /** @param {Spare} spare */
+  #warningAbout(spare) {
+    const { kind, addedAt = Infinity } = spare;
+    if (!kind) return t("The server has lost or changed this entry, so it opens no new backup. Add another one.");
+    if (isUnsaved(spare))
+      return t("This code cannot be shown again. If you have not saved it, remove it and create a new one.");
+    const isGone =
+      kind === "passkey" && this.#credentials?.passkeys.every(({ created_at: at }) => at > addedAt + CLOCKS_DIFFER);
+    return isGone ? t("This passkey no longer signs you in. If you do not have it any more, add another way.") : "";
+  }
+
+  #additions() {
+    if (!this.#running.spares.value.canAdd || this.#isOff) return [];
+    return [
+      !!this.#credentials &&
+        this.#row("add", t("Use a passkey"), t("Your fingerprint, face or screen lock"), () => this.#addPasskey()),
+      this.#row("add", t("Create a recovery code"), t("To print or to write down"), () => this.#addCode()),
+    ];
+  }
+
+  /** Whether this device cannot read the backup, and so writes none. */
+  get #isStuck() {
+    const { state, reasonCode = "" } = this.#running.backup.value;
+    return state === "locked" || /^backup_(damaged|foreign)$/.test(reasonCode);
+  }
+
+  #backupActions() {
+    const running = this.#running;
+    const { state } = running.backup.value;
+    const hint = this.#isStuck ? "" : t("If chats are missing here");
+    return [
+      /^(saved|failed)$/.test(state) &&
+        this.#row("refresh", t("Back up now"), "", () =>
+          running.backUp().then(() => toast(t("The backup is up to date."))),
+        ),
+      !!this.#credentials?.passkeys.length &&
+        this.#row("import", t("Restore with a passkey"), hint, () => recoverByPasskey(this.chat, running)),
+      this.#row("import", t("Restore with a code"), hint, () => recoverByCode(this.chat, running)),
+      this.#isStuck && this.#row("trash", t("Replace the backup"), "", () => replaceBackup(running)),
+    ];
+  }
+
+  async #addPasskey() {
+    const result = await addPasskeySpare(this.chat, this.#running).finally(() => this.#loadAccount());
+    if (result === "added") this.#startBackup();
+    if (result !== "unsupported") return;
+    const question = {
+      title: t("This passkey cannot open a backup"),
+      text: t("It still signs you in. Use a recovery code for your chats."),
+      choices: [{ value: "code", label: t("Create a recovery code") }],
+    };
+    if (await ask(question)) await this.#addCode();
+  }
+
+  /** The code works before it is shown, so that no printed card is useless. */
+  async #addCode() {
+    const code = await createCode();
+    const user = this.chat.me.value?.user ?? "";
+    // The page can end, or the answer get lost, after the nodes have stored the spare key.
+    const { name } = await deriveSpare(user, await seedOf(code));
+    const saved = () => {
+      this.#card = undefined;
+      markCode(name, true);
+      this.querySelector("button")?.focus({ preventScroll: true });
+    };
+    const card = Object.assign(new CodeCard(), { user, code, saved });
+    this.#card = card;
+    try {
+      markCode(name, false);
+      await this.#running.addSpare({ code });
+    } catch (error) {
+      this.#card = undefined;
+      throw error;
+    }
+    this.replaceChildren(card);
+    this.#startBackup();
+  }
+
+  #startBackup() {
+    this.#running.backUp().catch(() => {
+      // The status shows the failure.
+    });
+  }
+
+  /** Runs one action at a time, and shows its failure. @param {() => unknown} action */
+  async #run(action) {
+    if (this.ariaBusy) return;
+    this.ariaBusy = "true";
+    this.#error.textContent = "";
+    try {
+      await action();
+    } catch (error) {
+      const isInStatus =
+        error instanceof Error && "reasonCode" in error && error.reasonCode === this.#running.backup.value.reasonCode;
+      if (!isInStatus) this.#error.textContent = recoveryErrorOf(error);
+    }
+    this.ariaBusy = null;
+    this.#show();
+    if (this.#error.textContent) this.#error.scrollIntoView({ block: "nearest" });
+  }
+
+  /** @param {string} text @param {() => unknown} action */
+  #button(text, action) {
+    return el("button", {
+      type: "button",
+      class: "button small",
+      "data-for": text,
+      text,
+      onclick: () => void this.#run(action),
+    });
+  }
+
+  /** @param {string} image @param {string} label @param {string} text @param {() => unknown} action */
+  #row(image, label, text, action) {
+    const onclick = () => void this.#run(action);
+    return el(
+      "button",
+      { type: "button", class: "item", "data-for": label, onclick },
+      icon(image),
+      itemText(label, text),
+    );
+  }
+}
+customElements.define("backup-page", BackupPage);
+
+/** @param {string} label @param {string} text */
+const itemText = (label, text) =>
+  el("span", { class: "item-text wrap" }, el("b", { text: label }), !!text && el("small", { text }));
+
+/** @param {string} title @param {(Node | false)[]} rows */
+const section = (title, ...rows) =>
+  rows.some(Boolean) && el("section", { class: "card" }, !!title && el("h3", { text: title }), ...rows);

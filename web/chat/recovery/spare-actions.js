@@ -1,0 +1,54 @@
+// Spare actions: the steps and warnings that add a passkey to the backup, remove a spare key, or replace the backup.
+
+import { addPasskey } from "../account/passkey-list.js";
+import { derivePasskeySeed } from "../account/passkeys.js";
+import { isUnsaved } from "../encryption/recovery-state.js";
+import { t } from "../i18n/translation.js";
+import { ask } from "../ui/sheet.js";
+
+/** @import { Chat } from "../../client/rookery.js" */
+/** @import { Encryption } from "../../e2ee/seal.js" */
+
+/**
+ * Makes a spare key of a passkey that signs the user in. An account without a passkey gets one.
+ *
+ * @param {Chat} chat @param {Encryption} running @returns {Promise<"added" | "cancelled" | "unsupported">}
+ */
+export async function addPasskeySpare(chat, running) {
+  const credentials = await chat.call("GET /v1/passkeys", {});
+  const created = credentials.passkeys.length ? {} : await addPasskey(chat, credentials);
+  if (!created) return "cancelled";
+  let { prf } = created;
+  // Some authenticators derive nothing while they create a passkey.
+  if (!prf) {
+    const { domain, passkeys } = await chat.call("POST /v1/passkeys/challenge", { purpose: "login" });
+    prf = await derivePasskeySeed(domain, passkeys);
+  }
+  if (!prf) return "unsupported";
+  const before = running.spares.value.list;
+  const name = await running.addSpare({ prf });
+  if (before.some((spare) => spare.name === name))
+    throw new Error(t("This passkey already opens your backup. You can add another one under Settings, Account."));
+  return "added";
+}
+
+/** @param {Encryption} running @param {string} name */
+export async function removeSpare(running, name) {
+  const hasOther = running.spares.value.list.some((spare) => spare.name !== name && spare.kind && !isUnsaved(spare));
+  const text = hasOther
+    ? t("It opens no new backup, and you cannot add it again. Make sure that you still have another code or passkey.")
+    : t(
+        "You have no other one, and you cannot add this one again. If you then lose your devices, you lose your chats.",
+      );
+  const choices = [{ value: "remove", label: t("Remove"), danger: true }];
+  if (await ask({ title: t("Remove this way to get your chats back?"), text, choices })) await running.remove(name);
+}
+
+/** @param {Encryption} running */
+export async function replaceBackup(running) {
+  const text = t(
+    "The new backup has only the chats on this device. You lose the messages that only the old backup has. Try to restore them first.",
+  );
+  const choices = [{ value: "replace", label: t("Replace"), danger: true }];
+  if (await ask({ title: t("Replace the backup?"), text, choices })) await running.backUp({ replace: true });
+}
