@@ -21,6 +21,10 @@ const FRAMES_PER_SECOND_MIN: u32 = 2_000;
 const FRAMES_BURST: Duration = Duration::from_secs(8);
 /// The same for bytes: enough for an import, or for the history of a new device.
 const BYTES_BURST: Duration = Duration::from_secs(128);
+/// Rate at which saved bytes are read, unless the usual rate is higher. All of them at once would
+/// delay the messages of others by seconds.
+const PEAK_BYTES_PER_SECOND: u32 = 4 << 20;
+const PEAK_BURST: Duration = Duration::from_millis(500);
 
 /// Rate limiters with recent use.
 #[derive(Debug, Default)]
@@ -88,7 +92,10 @@ impl SharedRates {
         };
         let tenths = limits.frames_per_second.max(FRAMES_PER_SECOND_MIN) * 10;
         let for_frames = charge("frames", traffic.weight, tenths, FRAMES_BURST);
-        for_frames.max(charge("bytes", traffic.bytes, limits.user_bytes_per_second, BYTES_BURST))
+        let rate = limits.user_bytes_per_second;
+        let for_bytes = charge("bytes", traffic.bytes, rate, BYTES_BURST);
+        let for_peak = charge("peak", traffic.bytes, rate.max(PEAK_BYTES_PER_SECOND), PEAK_BURST);
+        for_frames.max(for_bytes).max(for_peak)
     }
 
     /// Charges a new connection to its address, which gets half of the node's rate.
@@ -121,9 +128,10 @@ mod tests {
             let user = UserId::parse(user).unwrap();
             rates.traffic(&user, traffic, &Limits::default(), Duration::ZERO).as_millis()
         };
-        assert_eq!(pause("greedy", 16_000, 128), 0);
+        assert_eq!(pause("greedy", 16_000, 2), 0);
         assert_eq!(pause("greedy", 1_000, 0), 500);
-        assert_eq!(pause("greedy", 1, 2), 2_000);
+        assert_eq!(pause("greedy", 1, 8), 2_000, "saved bytes are read at the peak rate");
+        assert_eq!(pause("greedy", 1, 218), 100_000);
         assert_eq!(pause("ann", 1, 1), 0);
     }
 

@@ -11,8 +11,8 @@ use crate::figures::{Columns, Figure, Found, Goal};
 use crate::generator::{number, report};
 use crate::nodes::{Nodes, token};
 
-/// Maximum wait for the end of the burst.
-const BURST_WITHIN: Duration = Duration::from_secs(60);
+/// Time in which an account uses up its reserve of bytes, with the default limits.
+const BURST: Duration = Duration::from_secs(45);
 
 pub(super) async fn greed(stage: &Stage) -> anyhow::Result<Found> {
     let arguments = format!("--pairs 50 --rate 1000 --warmup 1 --seconds {}", 2.0 * stage.seconds);
@@ -27,9 +27,7 @@ pub(super) async fn greed(stage: &Stage) -> anyhow::Result<Found> {
         let greedy = GreedyAccount { user: "greedy", token: &token("greedy")?, victim: "victim" };
         let measure = async {
             let first = p99(&report(stage, &nodes, &arguments).await?);
-            if tokio::time::timeout(BURST_WITHIN, end_of_burst(&nodes)).await.is_err() {
-                stage.say("the greedy account has not used up its burst");
-            }
+            tokio::time::sleep(BURST).await;
             anyhow::Ok((first, p99(&report(stage, &nodes, &arguments).await?)))
         };
         let (times, tally) = greedy.beside(&urls, measure).await;
@@ -54,13 +52,4 @@ pub(super) async fn greed(stage: &Stage) -> anyhow::Result<Found> {
         Figure::new("refused", "requests", columns.take(5)),
     ];
     Ok(Found { figures, ..Found::default() })
-}
-
-/// Waits until each node has paused a socket.
-async fn end_of_burst(nodes: &Nodes) {
-    for index in 0..nodes.count() {
-        while !nodes.metric(index, "rookery_socket_pauses_total").await.is_ok_and(|it| it > 0.0) {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    }
 }
