@@ -132,6 +132,10 @@ export class OwnDevice {
     });
   }
 
+  async renewKeys() {
+    this.keys = await this.#loadKeys(true);
+  }
+
   /** Shows a state in all tabs, also at the next start. @param {DeviceState} state */
   async #show(state) {
     if (this.isOver || JSON.stringify(state) === JSON.stringify(this.state.peek())) return;
@@ -203,7 +207,7 @@ export class OwnDevice {
     }
     // A chain accepts each key once: after its removal, a device needs another one.
     if (own?.all.has(keys.publicKey)) {
-      this.keys = await this.#loadKeys(true);
+      await this.renewKeys();
       return this.#join();
     }
     if (this.#isPublic && admitsVisitors(own)) return this.#joinAsVisitor(own);

@@ -156,6 +156,7 @@ export type SealReasonCode =
   | "seal_wrong_digits"
   | "seal_code_length"
   | "seal_code_mistyped"
+  | "seal_spare_replaced" // of an earlier device chain, and another device has begun the present one
   | "seal_spare_unknown" // of another account, or of an earlier device chain
   | "seal_spare_removed"
   | "seal_spares_off"

@@ -9,6 +9,9 @@ export const REASONS = {
   seal_code_mistyped: t("This code has a typing error. Compare it with your copy."),
   seal_spare_unknown: t("This code or passkey does not belong to the present backup of this account. Try another one."),
   seal_spare_removed: t("This code or passkey was removed from your backup. Use another one."),
+  seal_spare_replaced: t(
+    "Another device has begun anew without your chats. If it is yours, restore them there. If not, log it out, change your password, sign in with another browser, and begin anew there.",
+  ),
   seal_spares_off: t("This server keeps no backups. Ask its operator."),
   seal_too_many_spares: t("You can have up to 4 codes and passkeys. Remove one first."),
   seal_too_many_devices: t("You already have 8 devices. Log one out under Settings, Devices, and try again."),

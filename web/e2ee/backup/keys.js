@@ -1,7 +1,8 @@
 // Backup keys of this device: they come from a spare key, or in encrypted messages of the user's other devices.
 
-import { devicesOf, isSpare } from "../device-chain.js";
+import { devicesOf, isSpare, readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
+import { SealError } from "../error.js";
 import { checkHead, createKey, openRoot, unwrapKey } from "./head.js";
 
 /** @import { SpareSecret } from "../recovery/spare-key.js" */
@@ -102,6 +103,10 @@ export class BackupKeys {
       }
     }
     if (!opened.length) return false;
+    // Whoever has begun the present chain can approve this device unasked, and would get all that it loads.
+    const ownKeys = own.map((entry) => readEntry(entry).key);
+    if (ownKeys[0] !== device.keys.publicKey && !ownKeys.includes(spare.keys.publicKey))
+      throw new SealError("seal_spare_replaced", "only the device that has begun anew can open the earlier backup");
     const present = opened.find(({ isPresent }) => isPresent);
     const replaced = opened.filter((each) => each !== present).map(({ root, isTrusted }) => ({ root, isTrusted }));
     if (present) await this.#add(present.key, directory.clock.now());

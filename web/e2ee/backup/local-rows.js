@@ -6,6 +6,7 @@ import { TIMER } from "../../client/disappearing/timer.js";
 import { isSilent, placeOf, timeOf } from "../../client/kinds.js";
 import { opened, show, storedRow, unmarked } from "../chat-rows.js";
 import { forgetContent } from "../content-copies.js";
+import { SEGMENT_LENGTH } from "./layout.js";
 import { deletionOf, isUnreadable, keyOf, lineOf, rowOf } from "./lines.js";
 
 /** @import { Conv, Store } from "../../client/rookery.js" */
@@ -126,7 +127,9 @@ export class LocalRows {
       if (row.mid && isUnreadable(row) && this.#inventory.find(row.mid, row.conv)) this.unreadable.add(row.mid);
       const line = lineOf(row, log);
       // A deleted line would be written and removed again in each run.
-      return line && this.#isUnsaved(line) && !this.deletions.has(row) ? [line] : [];
+      if (!line || !this.#isUnsaved(line) || this.deletions.has(row)) return [];
+      // No message is this long, but another user can pass one on in a file. It would make its whole segment unreadable.
+      return JSON.stringify(line).length > SEGMENT_LENGTH ? [] : [line];
     });
   }
 

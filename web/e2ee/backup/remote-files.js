@@ -70,6 +70,9 @@ export class RemoteFiles {
 
   /** Uploads an expired attachment if this device has its content. The same key gives the same id. @param {MediaFile} file */
   async uploadAgain(file) {
+    // Another user has written the key.
+    const key = await importKey(file.key).catch(() => undefined);
+    if (!key) return;
     try {
       const content = await this.#chat.openFile(file, { signal: this.#signal });
       const packed = file.pack ? await gzip(content) : content;
@@ -79,7 +82,7 @@ export class RemoteFiles {
       const late = new AbortController();
       const timer = setTimeout(() => late.abort("pause"), UPLOAD_TIME);
       const signal = AbortSignal.any([this.#signal, late.signal]);
-      const sealed = new SealedFile(packed, await importKey(file.key));
+      const sealed = new SealedFile(packed, key);
       await uploadFile(this.#chat, sealed, digest, { signal }).finally(() => clearTimeout(timer));
     } catch (error) {
       if (!isPermanent(error) && Object(error).code !== "forbidden") throw error;

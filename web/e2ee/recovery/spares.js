@@ -71,8 +71,10 @@ export class Spares {
   async records() {
     await this.refresh();
     const own = await this.#directory.known(this.#device.user);
+    // A node can serve an invented chain at any moment, and its spare keys would get the backup key.
+    if (!own || !this.#device.isIn(own)) throw new SealError("seal_device_not_approved", "this device is not approved");
     const { spares } = await this.#row();
-    const records = own ? await Promise.all(spares.map(({ record }) => checkRecord(record, own))) : [];
+    const records = await Promise.all(spares.map(({ record }) => checkRecord(record, own)));
     return records.filter((record) => !!record);
   }
 
@@ -113,6 +115,8 @@ export class Spares {
           : new SealError("seal_spare_unknown", `the device chain of ${user} does not have this spare key`);
       }
       if (this.#device.isIn(own)) return;
+      // The earlier chain may be invented, and have these keys. A node could serve it again, and get the restored messages.
+      if (own.isNew) await this.#device.renewKeys();
       // After its removal, a device gets other keys with its next look.
       if (own.all.has(this.#device.keys.publicKey)) await this.#device.lookAgain();
       else await this.#device.append(await sign(await this.#nextEntry(own), name, keys));

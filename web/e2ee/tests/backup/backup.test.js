@@ -295,6 +295,57 @@ test("an old code opens the history after somebody has begun anew", { skip }, as
   assert.match((await next.inspect()).text, /"mine"/);
 });
 
+test("a chain that is replaced during a write gets no backup key", { skip }, async () => {
+  const bob = await withBackup();
+  const stranger = await bob.another();
+  const path = `/v1/users/${bob.user}/devices`;
+  const chain = await bob.chat.call("GET /v1/users/{user}/devices", { user: bob.user });
+  const { served } = await bob.inspect();
+  await stranger.encryption.beginAnew();
+  await (await stranger.protect()).stop();
+  await bob.encryption.checkSpares();
+  const heads = [];
+  let stale = [];
+  intercept((call, body) => {
+    if (call === "PUT /v1/backup") heads.push(body);
+    if (call === `GET ${path}`) return stale.pop();
+    if (call !== "GET /v1/backup") return;
+    stale = [Response.json(chain)];
+    return Response.json(served);
+  });
+  const error = await bob.save().catch((reason) => reason);
+  assert.deepEqual([heads, error.reasonCode], [[], "seal_device_not_approved"]);
+});
+
+test("an old code loads nothing into a chain that another device has begun", { skip }, async () => {
+  const bob = await withBackup();
+  await bob.stop();
+  const stranger = await bob.another();
+  await stranger.encryption.beginAnew();
+  const next = await (await stranger.protect()).recovered();
+  await assert.rejects(next.encryption.openBackup({ code: bob.code }), { reasonCode: "seal_spare_replaced" });
+});
+
+test("a device that has seen another chain recovers with keys that this chain lacks", { skip }, async () => {
+  const phone = await join();
+  const readKey = async () => (await phone.vault.read("self", { from: "keys", to: "keys" }))[0].publicKey;
+  const old = await readKey();
+  const laptop = await phone.another();
+  await laptop.encryption.beginAnew();
+  await phone.encryption.recover({ code: (await laptop.protect()).code });
+  assert.notEqual(await readKey(), old);
+  await laptop.encryption.checkSpares();
+  await laptop.chat.talk(laptop.conv).send("note");
+  await phone.sees(phone, "note");
+});
+
+test("an overlong message does not spoil its segment", { skip }, async () => {
+  const bob = await withBackup();
+  await addOld(bob, "long".padEnd(4 * 2 ** 20), "short");
+  await bob.save();
+  assert.match((await bob.inspect()).text, /"short"/);
+});
+
 test("a new device warns of a contact's keys that have changed since the backup", { skip }, async () => {
   const { bob, ann, his } = await pair();
   await his.send("hello");
@@ -338,7 +389,8 @@ test("a file that only this device still has is uploaded again", { skip }, async
     if (call.includes("/v1/uploads")) uploaded.push(response.headers.get("media-id"));
     return call === "PUT /v1/backup" ? Response.json({ ...(await response.json()), missing: [id] }) : response;
   });
-  await addOld(bob, "change");
+  // A wrong description of the same file must not stop the backup.
+  await addOld(bob, { kind: "media", body: JSON.stringify({ id, key: "no key", size: 1, type: "a/b" }) });
   await bob.save();
   assert.ok(uploaded.includes(id));
 });
