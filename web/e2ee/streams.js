@@ -32,7 +32,7 @@ const BLOCK = 128;
 /** Content of a message, in bytes. */
 export const CONTENT_MAX = 20 * 1_024;
 /** Kinds that travel in the body of a kind that all clients hide. The chat in the terminal prints unknown ones as text. */
-const WRAPPED = [".history", ".shared"];
+const WRAPPED = [".history", ".shared", ".backup"];
 const WRAPPER = ".welcome";
 
 /** Whether a message from a node is encrypted. @param {{ kind?: string }} message */

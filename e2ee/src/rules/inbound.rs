@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::backup::BACKUP;
 use super::earlier_messages::{EARLIER, MISSING, is_about_keys};
 use super::groups::user_of;
-use super::outbound::digest;
+use super::outbound::{INVITATION, digest};
 use super::{Approval, Group, KEPT, Kept, Need, Rules, name_of};
 use crate::body::Body;
 use crate::chain::is_spare;
@@ -205,6 +205,10 @@ impl Rules {
         }
         let Ok(Content { kind, body }) = serde_json::from_slice(&decrypted.content) else {
             return Opened::Unreadable(Unreadable::Malformed);
+        };
+        let (kind, body) = match body.split_once(' ') {
+            Some((BACKUP, inner)) if kind == INVITATION.0 => (BACKUP.to_owned(), inner.to_owned()),
+            _ => (kind, body),
         };
         let device = device_of(&decrypted.sender.0).to_owned();
         match kind.as_str() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use serde_json::json;
 
+use super::backup::BACKUP;
 use super::earlier_messages::is_about_keys;
 use super::groups::long_welcome;
 use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, identity};
@@ -215,8 +216,13 @@ pub(super) fn digest(body: &str) -> String {
 
 /// Returns the content to encrypt: a JSON object, followed by spaces.
 pub(super) fn padded(kind: &str, body: &str) -> Result<Vec<u8>, Refusal> {
-    let content = json!({"kind": kind, "body": body}).to_string();
-    let mut content = content.into_bytes();
+    // Older clients print unknown kinds as text.
+    let content = if kind == BACKUP {
+        json!({"kind": INVITATION.0, "body": format!("{kind} {body}")})
+    } else {
+        json!({"kind": kind, "body": body})
+    };
+    let mut content = content.to_string().into_bytes();
     if content.len() > CONTENT_MAX {
         return Err(Refusal::TooLong);
     }

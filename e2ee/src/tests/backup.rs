@@ -55,6 +55,20 @@ fn only_own_devices_share_the_key_and_a_removed_one_opens_no_newer_head() {
 }
 
 #[test]
+fn a_chain_that_is_replaced_during_a_write_gets_no_key() {
+    let [mut world, mut invented] = [World::new(), World::new()];
+    let mut phone = world.approved("bob", "phone", &mut []);
+    world.add_code(&mut phone);
+    let mut open = phone.open_backup(None, 0).unwrap();
+    phone.renew_backup_key(&mut open);
+    let mut stranger = invented.approved("bob", "pc", &mut []);
+    invented.add_code(&mut stranger);
+    invented.tell_chain(&mut phone, "bob");
+    phone.learn_spares(&[stranger.spares().remove(0).record]);
+    assert_eq!(phone.sign_head(&open, &json!(1), "list", DAY), Err(BackupError::NotActive));
+}
+
+#[test]
 fn damaged_foreign_and_older_heads_are_named() {
     let [(mut phone, first), (_, foreign)] = [World::new(), World::new()].map(|mut world| {
         let mut phone = world.approved("bob", "phone", &mut []);

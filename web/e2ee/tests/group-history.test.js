@@ -67,8 +67,8 @@ async function gotNothing({ chat }, admin) {
   assert.deepEqual(messages, []);
 }
 
-test("the setting and the history have a kind that older clients hide", () => {
-  for (const kind of [".history", ".shared"]) {
+test("the setting, the history and the backup key have a kind that older clients hide", () => {
+  for (const kind of [".history", ".shared", ".backup"]) {
     const packed = pack({ kind, body: "{}" });
     assert.deepEqual(JSON.parse(new TextDecoder().decode(packed)), { kind: ".welcome", body: `${kind} {}` });
     assert.deepEqual(unpack(packed), { kind, body: "{}" });

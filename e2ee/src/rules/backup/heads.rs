@@ -158,6 +158,8 @@ impl Rules {
         list: &str,
         now: Duration,
     ) -> Result<String, BackupError> {
+        // A node can serve an invented chain at any moment, and its spare keys would get the key.
+        self.active_chain().map_err(|_| BackupError::NotActive)?;
         self.check_spares()?;
         let head = Head {
             user: self.user.clone(),
