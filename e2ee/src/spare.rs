@@ -38,6 +38,9 @@ pub enum CodeError {
     /// The code opens only replaced backups.
     #[error("this recovery code was removed: it opens your backup after this device is approved")]
     Removed,
+    /// The code belongs to an earlier chain, and another device has begun the present one.
+    #[error("another device has begun anew: enter this code there, or begin anew on a new device")]
+    Replaced,
 }
 
 /// Private keys of a spare key.

@@ -20,6 +20,8 @@ import { limiter } from "./concurrency-limit.js";
  * @property {number} [served] Number of entries that the nodes have, if they have lost some.
  * @property {boolean} [compared] Whether the user of this device has compared the safety number.
  * @property {boolean} [isNew] Whether the keys have changed unexpectedly.
+ * @property {string[]} [expected] With `isNew`: the last own chain that this device has followed.
+ * @property {string[]} [begun] First entries of the earlier chains that this device has begun.
  * @property {boolean} [isHeld] Whether nothing is sent before the user has agreed with the new keys.
  * @property {string} [withheldUpTo] Id of the newest message that the user of this device does not send again for these keys.
  */
@@ -187,7 +189,9 @@ export class Directory {
     if (known && this.#isOwn(known) && readEntry(known.chain[0]).before === (await hashOf(chain.at(-1) ?? "")))
       chain = [];
     return this.#vault.locked(async () => {
-      const row = accept(await this.#vault.get("chains", user), user, chain, Date.now());
+      const before = await this.#vault.get("chains", user);
+      let row = accept(before, user, chain, Date.now());
+      if (row?.isNew) row = judgeOwn(before, row, (await this.#vault.get("self", "keys"))?.publicKey);
       if (!row) return void this.#without.set(user, Date.now());
       await this.#vault.write(chainRows([row]));
       return this.#check(row);
@@ -223,6 +227,11 @@ export class Directory {
     return changed.length ? chainRows(changed) : [];
   }
 
+  /** Agrees with new keys, unless the nodes have served yet another chain. @param {ChainRow} agreed */
+  async agree({ user, chain }) {
+    await this.change(user, (row) => (continues(row.chain, chain) ? { isNew: false, isHeld: false } : {}));
+  }
+
   /** Changes the trust in a user. @param {string} user @param {(row: ChainRow) => Partial<ChainRow>} change */
   async change(user, change) {
     await this.#vault.locked(async () => {
@@ -250,4 +259,23 @@ export function accept(known, user, chain, at) {
   // An older state, for example after the loss of a node's disk. Removed devices stay removed.
   if (continues(known.chain, chain)) return { ...known, at, served: chain.length };
   return { user, chain, at, isNew: true, isHeld: known.compared || known.isHeld };
+}
+
+/**
+ * Follows an own chain that this device has just begun, or a branch with all known removals, as a restore can cause it. Leaves any
+ * other to the user: a node can replay old entries and requests for approval. Changes nothing for contacts, whose chains lack the key.
+ *
+ * @param {ChainRow} known @param {ChainRow} row Row with `isNew`. @param {string} [key] Of this device. @returns {ChainRow}
+ */
+function judgeOwn(known, row, key) {
+  const hasKey = (/** @type {string} */ entry) => readEntry(entry).key === key;
+  const { chain } = row;
+  const expected = known.isNew ? (known.expected ?? []) : known.chain;
+  const begun = [...new Set([...(known.begun ?? []), known.chain[0]])].filter(hasKey);
+  if (![...chain, ...expected, ...begun].some(hasKey)) return row;
+  const isBegun = hasKey(chain[0]) && !begun.includes(chain[0]);
+  const isBranch =
+    chain[0] === expected[0] && expected.every((entry) => readEntry(entry).verb === "add" || chain.includes(entry));
+  const follows = isBegun || (isBranch && chain.some(hasKey));
+  return { ...row, begun, ...(follows ? { isNew: false, isHeld: false } : { expected }) };
 }

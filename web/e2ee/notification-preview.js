@@ -89,7 +89,7 @@ export class Preview {
       {
         user,
         keys,
-        isIn: (chain) => chain?.active.get(device) === keys.publicKey,
+        isIn: (chain) => chain?.active.get(device) === keys.publicKey && !chain?.isNew,
         // The tab that opens the invitation replaces the key package.
         used() {},
       },

@@ -78,9 +78,9 @@ export class OwnDevice {
     this.started = this.#start();
   }
 
-  /** Whether this device is active in a chain of its user. @param {Devices} [chain] */
+  /** Whether this device is active in a chain of its user, and follows it. @param {Devices} [chain] */
   isIn(chain) {
-    return chain?.active.get(this.device) === this.keys.publicKey;
+    return chain?.active.get(this.device) === this.keys.publicKey && !chain.isNew;
   }
 
   /** Resolves when it is known whether this device can encrypt. */
@@ -197,7 +197,6 @@ export class OwnDevice {
       // The nodes accept no chain that follows one which they never had. Only a restore explains that.
       const isLost = own?.served === 0 && !(await this.#directory.served(user)).length;
       if (isLost && (await oncePerRestore(this.#vault, () => this.#begin([])))) return this.#join();
-      if (own?.isNew) await this.#directory.change(user, () => ({ isNew: false, isHeld: false }));
       return true;
     }
     // Another device has begun anew. A request would let it approve this one, so the user decides.
@@ -240,6 +239,10 @@ export class OwnDevice {
         await this.#directory.call("DELETE /v1/devices/{device}", { device: displaced });
       }
       own = await this.#directory.devices(user, 0);
+      if (own?.isNew && admitsVisitors(own)) {
+        await this.#directory.agree(own);
+        own = await this.#directory.known(user);
+      }
       if (this.isIn(own) || !admitsVisitors(own)) break;
     }
     return this.isIn(own);

@@ -126,13 +126,14 @@ export class Readers {
    * @returns {Promise<Audience>}
    */
   async of(conv, maxAge, isNew) {
-    const { user: me, id, keys, state } = this.#device;
+    const { user: me, keys, state } = this.#device;
     const { reason, reasonCode } = state.peek();
     const failure = reason === undefined ? undefined : { reason, reasonCode };
     /** @type {Audience} */
     const audience = { users: await this.#users(conv), devices: new Map(), newKeys: [], held: [] };
     // Without keys, this browser cannot check any chain. Other devices of the user may still encrypt.
     if (!keys) return { ...audience, ...failure, isOpen: !(await this.#directory.served(me)).length };
+    let isActive = false;
     const open = (/** @type {Cause} */ cause) => ({ ...audience, ...cause, isOpen: true });
     if (audience.users.length > DEVICES) return open(TOO_MANY);
     /** @type {string[]} */
@@ -154,13 +155,13 @@ export class Readers {
           if (!isShared(key) && !isSpare(device)) audience.devices.set(`${user}/${device}`, key);
         if (!chain?.active.size) without.push(user);
         if (chain?.isNew && user !== me) audience.newKeys.push(user);
+        if (user === me) isActive = this.#device.isIn(chain);
         if (chain?.isHeld && user !== me) audience.held.push(user);
       }),
     );
     const others = without.filter((user) => user !== me);
     const hasOthers = others.length + errors.length < audience.users.length - 1;
     if (errors.length && !hasOthers) throw errors[0];
-    const isActive = audience.devices.get(id) === keys.publicKey;
     if (others.length) {
       const isForSome = isActive && hasOthers && audience.devices.size <= DEVICES;
       return { ...open(withoutKeys(others)), isForSome };

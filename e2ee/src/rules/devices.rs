@@ -84,7 +84,12 @@ impl Rules {
         entries: &[String],
         now: Duration,
     ) -> Result<Keys, ChainError> {
-        let entries = if user == self.user { self.own_served(entries) } else { entries };
+        let entries = if user == self.user {
+            self.remember_own_chain();
+            self.own_served(entries)
+        } else {
+            entries
+        };
         let mut chain = Chain::verify(user, entries);
         let mut keys = if entries.is_empty() { Keys::None } else { Keys::Expected };
         if let (Ok(valid), Some(trust)) = (&chain, self.trust.get_mut(user)) {
@@ -107,11 +112,7 @@ impl Rules {
         self.chains.insert(user.to_owned(), LoadedChain { chain, served: entries.len(), at: now });
         if user == self.user {
             self.renew_removed_key();
-            if self.approval() == Approval::Active
-                && let Some(trust) = self.trust.get_mut(user)
-            {
-                trust.new_keys = false;
-            }
+            self.judge_own_chain();
         }
         result
     }
@@ -127,7 +128,7 @@ impl Rules {
             return served;
         }
         let has_device = |chain: Chain| chain.key(&self.device) == Some(&self.key.public());
-        if !Chain::verify(&self.user, known).is_ok_and(has_device) {
+        if self.has_new_own_keys() || !Chain::verify(&self.user, known).is_ok_and(has_device) {
             return served;
         }
         if Chain::verify(&self.user, served).is_ok_and(|chain| chain.precedes(known)) {
@@ -146,10 +147,14 @@ impl Rules {
         };
         let key = self.key.public();
         if chain.key(&self.device) != Some(&key) && chain.has_had(&key) {
-            self.key = Arc::new(DeviceKey::generate());
-            self.packages.clear();
-            self.upload = None;
+            self.renew_key();
         }
+    }
+
+    pub(super) fn renew_key(&mut self) {
+        self.key = Arc::new(DeviceKey::generate());
+        self.packages.clear();
+        self.upload = None;
     }
 
     /// Returns entries of the user's own chain that the node has lost, for `POST /v1/devices`.
@@ -169,7 +174,7 @@ impl Rules {
         let Some(LoadedChain { chain: Ok(chain), .. }) = self.chain(&self.user) else {
             return Approval::Unknown;
         };
-        if chain.key(&self.device) == Some(&self.key.public()) {
+        if chain.key(&self.device) == Some(&self.key.public()) && !self.has_new_own_keys() {
             return Approval::Active;
         }
         if chain.approvers().next().is_none() {
@@ -196,7 +201,7 @@ impl Rules {
     /// accept its keys first ([`Rules::accept_keys`]).
     #[must_use]
     pub fn request_approval(&self) -> Option<String> {
-        if self.trust.get(&self.user).is_some_and(|trust| trust.new_keys) {
+        if self.has_new_own_keys() {
             return None;
         }
         let chain = self.chain(&self.user)?.chain.as_ref().ok()?;

@@ -19,6 +19,7 @@ mod inbound;
 mod key_packages;
 mod memberships;
 mod outbound;
+mod own_chain;
 mod readers;
 mod state_diff;
 
@@ -73,6 +74,9 @@ pub struct Rules {
     key: Arc<DeviceKey>,
     /// Expected device chains by user.
     trust: BTreeMap<String, Trust>,
+    /// Earlier device chains of the own user.
+    #[serde(default)]
+    own: own_chain::OwnChains,
     /// MLS groups by id.
     groups: BTreeMap<String, Group>,
     /// Private keys of this device's key packages, by their reference.
@@ -203,6 +207,7 @@ impl Rules {
             device: device.to_owned(),
             key: Arc::new(DeviceKey::generate()),
             trust: BTreeMap::new(),
+            own: own_chain::OwnChains::default(),
             groups: BTreeMap::new(),
             packages: BTreeMap::new(),
             upload: None,

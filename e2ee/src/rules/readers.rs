@@ -71,7 +71,9 @@ impl Rules {
         match reason {
             Some(reason) if was_encrypted => Err(Refusal::Downgrade(reason)),
             Some(reason) => Ok(Readers::Unencrypted(reason)),
-            None if devices.get(&self.identity_name()) != Some(&self.key.public()) => {
+            None if self.has_new_own_keys()
+                || devices.get(&self.identity_name()) != Some(&self.key.public()) =>
+            {
                 Err(Refusal::NotApproved)
             }
             None => Ok(Readers::Devices { without: self.left_out(conv, users, &devices), devices }),

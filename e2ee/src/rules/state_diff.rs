@@ -82,7 +82,7 @@ impl Rules {
         #[rustfmt::skip]
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
-            backup, requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
+            backup, own, requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
         } = self;
         let mut changes = Changes::default();
         changes.field(&["user"], &old.user, user)?;
@@ -91,6 +91,7 @@ impl Rules {
             changes.set(&["key"], key)?;
         }
         changes.map(&["trust"], &old.trust, trust)?;
+        changes.field(&["own"], &old.own, own)?;
         // A message changes few of the values that openmls stores for a group.
         let mut before = old.groups.clone();
         for (id, group) in groups {

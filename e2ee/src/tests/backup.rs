@@ -6,7 +6,7 @@ use super::{DAY, World};
 use crate::{BACKUP, BackupError, Rules, SavedMessage};
 
 /// Returns the head after the one with the number `n`. Its root is its own number.
-fn write(rules: &mut Rules, before: Option<&str>, n: u64) -> String {
+pub(super) fn write(rules: &mut Rules, before: Option<&str>, n: u64) -> String {
     let mut open = rules.open_backup(before, n).unwrap();
     rules.renew_backup_key(&mut open);
     let head = rules.sign_head(&open, &json!(n + 1), "list", DAY).unwrap();

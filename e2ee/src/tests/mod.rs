@@ -10,6 +10,7 @@ mod groups;
 mod large_groups;
 mod members;
 mod messages;
+mod own_chain;
 mod recorded_streams;
 mod restore;
 mod spares;

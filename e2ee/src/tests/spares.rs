@@ -37,7 +37,7 @@ impl World {
         let mut rules = Rules::new("bob", name);
         self.tell_chain(&mut rules, "bob");
         assert!(matches!(rules.approval(), Approval::Waiting { .. }));
-        assert!(rules.unlock_backup(code, head, &[], &[]));
+        rules.unlock_backup(code, head, &[], &[]).unwrap();
         while let Some(entry) = rules.recover(code, &["d0".to_owned()]).unwrap() {
             self.append(&mut rules, entry);
         }

@@ -116,7 +116,10 @@ export class Spares {
       }
       if (this.#device.isIn(own)) return;
       // The earlier chain may be invented, and have these keys. A node could serve it again, and get the restored messages.
-      if (own.isNew) await this.#device.renewKeys();
+      if (own.isNew) {
+        await this.#device.renewKeys();
+        await this.#directory.agree(own);
+      }
       // After its removal, a device gets other keys with its next look.
       if (own.all.has(this.#device.keys.publicKey)) await this.#device.lookAgain();
       else await this.#device.append(await sign(await this.#nextEntry(own), name, keys));

@@ -188,3 +188,43 @@ test("a node that hides the own chain gets a new one only after a restore, and o
   assert.equal(await look(), 1 + length, "one new chain, and the known entries again");
   assert.equal(await look(), 0);
 });
+
+/** Returns a function that serves a chain to a device of ann, and tells whether it is active then. @param {Device} device */
+function follower(device) {
+  device.stop();
+  const vault = new Vault(device.store);
+  return async (/** @type {string[]} */ entries) => {
+    const directory = new Directory(vault, /** @type {any} */ (async () => ({ entries })));
+    const own = new OwnDevice("ann", (await keysOf(device)).device, vault, directory);
+    own.stop();
+    await own.started;
+    return own.isIn(await directory.devices("ann", 0));
+  };
+}
+
+/** @param {Device} device */
+const keysOf = (device) => new Vault(device.store).get("self", "keys");
+
+test("a device follows a branch of its chain only if that has all removals", async (t) => {
+  const { node, ann, laptop } = await setUp(t);
+  const [follows, phone] = [follower(ann), await keysOf(ann)];
+  const first = node.chains.get("ann") ?? [];
+  const both = [...first, await sign(await added("ann", first, "laptop", laptop), "phone", phone)];
+  const removed = [...both, await sign(await nextEntry("ann", both, { remove: "laptop" }), "phone", phone)];
+  const branch = [...both, await sign(await added("ann", both, "pc", await createKeys()), "laptop", laptop)];
+  const invented = [await added("ann", [], "laptop", laptop)];
+  for (const chain of [branch, removed]) assert.equal(await follows(chain), true);
+  for (const chain of [branch, invented, first, both, branch]) assert.equal(await follows(chain), false);
+  assert.equal(await follows(removed), true);
+});
+
+test("a device that has begun anew is not approved by its earlier request", async (t) => {
+  const { node, ann } = await setUp(t);
+  const laptop = await new Device(node, "ann", "laptop").is("waiting");
+  const request = await eventually(() => node.messages.find(({ kind }) => kind === ".device"));
+  const approved = [...(node.chains.get("ann") ?? []), await sign(request.body, "phone", await keysOf(ann))];
+  await laptop.seal.beginAnew();
+  const follows = follower(laptop);
+  assert.equal(await follows(approved), false);
+  assert.equal(await follows(node.chains.get("ann") ?? []), true);
+});

@@ -102,7 +102,8 @@ impl Encryption {
     }
 
     /// Approves this device with a recovery code, and unlocks the backup. The safety numbers stay.
-    /// On an active device, a removed code still opens its backups of the last 30 days.
+    /// On an active device, a removed code still opens its backups of the last 30 days. The code of
+    /// a replaced chain does so only on the device that has begun anew.
     ///
     /// # Errors
     /// `encryption` with a text for the user, or the error of the node.
@@ -202,9 +203,7 @@ impl EncryptionState {
         let chains: Vec<_> = chains.into_iter().map(|replaced| replaced.entries).collect();
         let unlock =
             |rules: &mut Rules| rules.unlock_backup(code, present.as_deref(), &heads, &chains);
-        if !self.change(unlock)? {
-            return Err(refused(&CodeError::Unknown));
-        }
+        self.change(unlock)?.map_err(|error| refused(&error))?;
         let can_approve = self.lock().rules().recover(code, &[]).is_ok();
         if can_approve { Ok(()) } else { Err(refused(&CodeError::Removed)) }
     }

@@ -123,7 +123,7 @@ async fn the_recorded_backup_of_a_browser_is_read_and_continued() {
     let mut chain: Vec<String> = from_value(recorded["chain"].take()).unwrap();
     let (mut rules, now) = (Rules::new("bob", "phone"), Duration::from_millis(AT + 99));
     rules.learn_chain("bob", &chain, now).unwrap();
-    assert!(rules.unlock_backup(&code, recorded["head"].as_str(), &[], &[]));
+    rules.unlock_backup(&code, recorded["head"].as_str(), &[], &[]).unwrap();
     while let Some(entry) = rules.recover(&code, &[]).unwrap() {
         chain.push(entry);
         rules.learn_chain("bob", &chain, now).unwrap();

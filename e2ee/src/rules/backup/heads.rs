@@ -12,7 +12,7 @@ use crate::backup_head::{BackupError, BackupKey, Head};
 use crate::chain::{Chain, Signed};
 use crate::rules::outbound::digest;
 use crate::rules::{Incoming, Rules};
-use crate::spare::RecoveryCode;
+use crate::spare::{CodeError, RecoveryCode};
 
 /// Kind of a message to the own user with the backup key. With the body `{}`, it asks for the key.
 pub const BACKUP: &str = ".backup";
@@ -97,20 +97,35 @@ impl Rules {
     }
 
     /// Opens the present head and the replaced ones with a code. `chains` are the replaced chains.
-    /// Returns whether the code opens any head, or is an active spare key.
+    /// Call it before [`Rules::recover`].
+    ///
+    /// # Errors
+    /// The code opens no head and is no active spare key, or another device has replaced its chain.
     pub fn unlock_backup(
         &mut self,
         code: &RecoveryCode,
         present: Option<&str>,
         replaced: &[String],
         chains: &[Vec<String>],
-    ) -> bool {
+    ) -> Result<(), CodeError> {
         let (user, spare) = (self.user.clone(), code.secret(&self.user));
         self.learn_spares(&[spare.record(&user)]);
         let chains = chains.iter().filter_map(|entries| Chain::verify(&user, entries).ok());
         let mut chains: Vec<Chain> = self.own_chain().cloned().into_iter().chain(chains).collect();
         // Only the signature of the spare key shows that no node has invented a chain.
         chains.retain(|chain| chain.has_had(&spare.sign.public()));
+        let own = self.own_chain().filter(|_| !chains.is_empty()).ok_or(CodeError::Unknown)?;
+        // The author of the present chain can approve this device unasked, and would get all
+        // that it loads.
+        let has_begun = own.first().is_some_and(|first| self.adds_this_device(first));
+        if !has_begun && !own.has_had(&spare.sign.public()) {
+            return Err(CodeError::Replaced);
+        }
+        if self.has_new_own_keys() && own.key(&spare.name) == Some(&spare.sign.public()) {
+            // The earlier chain may be invented, and have the present key.
+            self.renew_key();
+            self.accept_keys(&user, false);
+        }
         let open = |text: &str| {
             let mut checked = chains.iter().filter_map(|it| Head::check(text, &user, it).ok());
             let (head, is_signer_active) = checked.next()?;
@@ -127,7 +142,7 @@ impl Rules {
             self.backup.rescue(root);
             is_known = true;
         }
-        is_known
+        is_known.then_some(()).ok_or(CodeError::Unknown)
     }
 
     /// Returns the roots of other heads. Add their lines to the next head, unless they are erased.

@@ -123,7 +123,7 @@ impl Rules {
         signed_in.map(SpareChange::SignedIn).chain(changes).collect()
     }
 
-    pub(super) fn own_chain(&self) -> Option<&Chain> {
+    pub(in crate::rules) fn own_chain(&self) -> Option<&Chain> {
         self.chain(&self.user)?.chain.as_ref().ok()
     }
 }
