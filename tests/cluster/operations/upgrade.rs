@@ -297,7 +297,7 @@ async fn file_services_answer(cluster: &Cluster, user: &User) {
 }
 
 #[tokio::test]
-async fn uploads_go_on_during_an_upgrade_and_their_files_have_no_owner() {
+async fn uploads_go_on_beside_the_previous_release_and_their_files_have_no_owner() {
     let Some(previous) = previous() else { return };
     let cluster = Cluster::prepared(ROOKERY, 3, "[process]\ndrain_notice_s = 0");
     start_all(&cluster, || Command::new(&previous)).await;
