@@ -232,7 +232,11 @@ async fn every_http_call_answers_as_the_openapi_document_says() {
             if let Some(tag) = answer.headers.get("etag") {
                 let again =
                     walk.ask(Some(&token), None, &[("if-none-match", tag.to_str().unwrap())]).await;
-                assert_eq!((again.status, again.text.as_str()), (304, ""), "{call}");
+                // The credentials for the relay change each second.
+                let is_renewed =
+                    walk.path == "/v1/turn" && again.status == 200 && again.text != answer.text;
+                let is_same = (again.status, again.text.as_str()) == (304, "");
+                assert!(is_same || is_renewed, "{call}: {} {}", again.status, again.text);
             }
         }
         let promised =
