@@ -12,7 +12,7 @@ import { t } from "../i18n/translation.js";
  */
 export function errorOf(error, user, creates) {
   /** @type {Partial<import("../../client/rookery.js").Refusal>} */
-  const { code, message = "", retryAfterMs = 0 } = Object(error);
+  const { code, limit, message = "", retryAfterMs = 0 } = Object(error);
   const aboutPasskey = passkeyErrorOf(error);
   if (aboutPasskey) return [aboutPasskey];
   if (Object(error).fault?.reason === "reserved")
@@ -35,6 +35,7 @@ export function errorOf(error, user, creates) {
         }),
       ];
     case "unavailable":
+      if (limit === "disk_space") return [t("The disk of the server is full. Tell its operator.")];
       return [t("The server cannot be reached. Check your connection and try again.")];
     default:
       return [message || t("This did not work. Try again.")];
