@@ -103,7 +103,7 @@ export class BackupKeys {
       }
     }
     if (!opened.length) return false;
-    // Whoever has begun the present chain can approve this device unasked, and would get all that it loads.
+    // The author of the present chain can approve this device unasked, and would get all that it loads.
     const ownKeys = own.map((entry) => readEntry(entry).key);
     if (ownKeys[0] !== device.keys.publicKey && !ownKeys.includes(spare.keys.publicKey))
       throw new SealError("seal_spare_replaced", "only the device that has begun anew can open the earlier backup");
