@@ -1,11 +1,12 @@
 // Browser test of exports and imports: a chat moves to another user with everything in it.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { listZip, unzip } from "../chat/archive/zip-reader.js";
+import { AXE, checkAccessibility } from "./support/axe.js";
 import { browserTest, messages, say } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
@@ -142,4 +143,63 @@ browserTest("an import of a closed tab goes on without doubling a message", asyn
     written.map((/** @type {{ text: string }} */ { text }) => text),
     texts,
   );
+});
+
+browserTest("the preview shows warnings, asks about dates, and opens a folder of Telegram", async (visit) => {
+  const context = await visit.profile({ viewport: { width: 390, height: 800 } });
+  await context.addInitScript({ path: AXE });
+  const page = await context.newPage();
+  await page.goto(visit.url);
+  await page.getByLabel("User name").waitFor();
+  await visit.register(page, "Ann");
+  const button = (name) => page.getByRole("button", { name, exact: true });
+  const openSheet = async () => {
+    await button("New conversation").click();
+    await page.getByRole("button", { name: "Import a chat" }).click();
+  };
+  const preview = async (text) => {
+    await openSheet();
+    await page
+      .getByLabel("Choose the file")
+      .setInputFiles({ name: "a.txt", mimeType: "text/plain", buffer: Buffer.from(text) });
+  };
+
+  await preview("A <b>title</b>\n03/04/2024, 7:05 in the evening - Tom: Hello");
+  await page.getByRole("listitem").filter({ hasText: "1 line not understood" }).getByText("Show").click();
+  await page.getByText("A <b>title</b>").waitFor();
+  await page.getByRole("radio", { name: "Tom" }).check();
+  await page.getByLabel("Name of the chat").fill("Old times");
+  await button(/4 March 2024.*19:05/).click();
+  await page.getByText("4 March 2024", { exact: true }).waitFor();
+  assert.equal(await page.getByLabel("Name of the chat").inputValue(), "Old times");
+  assert.ok(await button("Import").isEnabled());
+  await checkAccessibility(page, "preview with a warning");
+
+  await page.reload();
+  await preview("9:07 PM, May 28 - Ann: Hello");
+  await page.getByLabel("Day of the first message").fill("2014-05-28");
+  assert.ok(await button("Import").isDisabled());
+  await button("Use this date").click();
+  await page.getByText("28 May 2014").waitFor();
+  await checkAccessibility(page, "preview with an unknown date");
+
+  const folder = await mkdtemp(join(tmpdir(), "rookery-telegram-"));
+  const entry = { id: 1, type: "message", date: "2024-03-15T10:00:00", from: "Ann", photo: "photos/a.png" };
+  const list = ["Lake", "Work"].map((name, id) => ({ id, name, messages: [{ ...entry, text: `At ${name}` }] }));
+  await writeFile(join(folder, "result.json"), JSON.stringify({ chats: { list } }));
+  await cp(PHOTO, join(folder, entry.photo));
+  await page.reload();
+  await openSheet();
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button("Choose a folder").click()]);
+  await chooser.setFiles(folder);
+  await page.getByLabel("Chat to import").selectOption("Work");
+  await eventually(async () => (await page.getByLabel("Name of the chat").inputValue()) === "Work");
+  await checkAccessibility(page, "preview with several chats");
+  await button("Import").click();
+  await button("Open the chat").click();
+  await messages(page)
+    .filter({ hasText: "At Work" })
+    .getByRole("button", { name: /Open photo/ })
+    .waitFor();
+  await rm(folder, { recursive: true });
 });

@@ -208,14 +208,14 @@ async function visitApproval(ann, laptop, visit) {
 async function visitImport(ann) {
   const textFile = (text) => ({ name: "_chat.txt", mimeType: "text/plain", buffer: Buffer.from(text) });
   const photo = { name: "icon-192.png", mimeType: "image/png", buffer: await readFile(PHOTO) };
-  const lines = ["Bob joined", "Ann: α", "Bob: icon-192.png (file attached)", "Bob: <省略>"];
+  const lines = ["Bob joined", "Ann: α", "Bob: icon-192.png (file attached)", "Bob: <省略>", "ψ"];
   await click(ann, "New conversation");
   await click(ann, /Import a chat/);
   await field(ann, "Choose the file").setInputFiles(textFile("ω"));
   await ann.getByRole("dialog").getByRole("alert").waitFor();
   const chat = textFile(lines.map((line) => `03/04/2024, 10:00 - ${line}\n`).join(""));
   await field(ann, "Choose the file").setInputFiles([chat, photo]);
-  await ann.getByRole("group", { name: phrase("Order of day and month") }).waitFor();
+  await ann.getByRole("group", { name: phrase("Dates of the export") }).waitFor();
   await see(ann, "Import a chat");
   await field(ann, "Name of the chat").fill("αρχείο");
   await click(ann, "Import");

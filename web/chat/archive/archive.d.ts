@@ -30,7 +30,7 @@ export interface ArchivedMessage {
 
 /** Chat of an export. */
 export interface Archive {
-  readonly source: "WhatsApp" | "Rookery";
+  readonly source: "WhatsApp" | "Telegram" | "Rookery";
   /** Same for every export of this chat. */
   readonly id: string;
   /** Empty if the export has none. */
@@ -45,12 +45,35 @@ export interface Archive {
   readonly notes: number;
   /** Messages whose file is not in the export. */
   readonly missing: number;
-  /** Set if the order of day and month is uncertain: the one that was taken, and the other one. */
-  readonly dates?: readonly [DateOrder, DateOrder];
+  /** Counts of everything else that is left out or uncertain, with the first examples. */
+  readonly warnings: Partial<Record<WarningKind, { count: number; examples: string[] }>>;
+  /** Set if the dates are uncertain. */
+  readonly dates?: DateQuestion;
+  /** Titles of all chats, if the export has several. */
+  readonly chats?: readonly string[];
 }
 
-/** Order of day, month and year. */
-export type DateOrder = "dmy" | "mdy" | "ymd";
+/** `import-warnings.js` explains each kind. */
+export type WarningKind = "unread" | "joined" | "undated" | "marked" | "author" | "partial" | "unused";
+
+export interface DateQuestion {
+  /** Time stamp of the export. */
+  readonly written: string;
+  /** Times that it can mean, the most likely one first. Empty for an unknown form, which needs `firstDay`. */
+  readonly options: readonly number[];
+  /** Index of the option that the messages follow. */
+  readonly chosen?: number;
+}
+
+/** Answers of the user to the questions of the preview. */
+export interface Answers {
+  /** Index in `dates.options`. */
+  readonly reading?: number;
+  /** Day of the first time stamp: `2024-03-15`. */
+  readonly firstDay?: string;
+  /** Index in `chats`. */
+  readonly chat?: number;
+}
 
 /** File that is read when it is needed. */
 export interface Source {

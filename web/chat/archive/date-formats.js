@@ -13,6 +13,7 @@ export const dateWithWeekday = new Intl.DateTimeFormat(locale, {
   month: "long",
   year: "numeric",
 });
+export const dateWithTime = new Intl.DateTimeFormat(locale, { dateStyle: "long", timeStyle: "short" });
 export const month = new Intl.DateTimeFormat(locale, { month: "short" });
 export const clock = new Intl.DateTimeFormat(locale, { hour: "2-digit", minute: "2-digit" });
 

@@ -1,20 +1,17 @@
-// Sheet that brings a chat from WhatsApp or from an export: choose the file, look at what is in it, import.
+// Sheet that brings a chat from WhatsApp, Telegram or this app: choose the file, look at what is in it, import.
 
-import { date, periodText } from "./date-formats.js";
+import { previewOf } from "./import-preview.js";
 import { openArchive } from "./reader.js";
 import { current, Import } from "./import.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
+import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { toast, reasonOf } from "../ui/toast.js";
 import { t, tNodes } from "../i18n/translation.js";
 
 /** @typedef {import("./archive.js").Archive} Archive */
-/** @typedef {import("./archive.js").DateOrder} DateOrder */
-
-/** @param {number} count */
-const messagesText = (count) => t("{count, plural, one {# message} other {# messages}}", { count });
+/** @typedef {import("./import-preview.js").Choices} Choices */
 
 export class ImportSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -64,6 +61,9 @@ export class ImportSheet extends HTMLElement {
       class: "unseen",
       onchange: () => input.files?.length && void this.#read([...input.files]),
     });
+    const folder = el("input", { type: "file" });
+    folder.webkitdirectory = true;
+    folder.addEventListener("change", () => folder.files?.length && void this.#read([...folder.files]));
     const step = (/** @type {string} */ system, /** @type {string} */ text) =>
       el("li", {}, el("b", { text: system }), el("span", { text }));
     this.#showPage(
@@ -73,25 +73,43 @@ export class ImportSheet extends HTMLElement {
           { class: "transfer" },
           el("span", { class: "round-icon large" }, icon("import")),
           el("h3", { text: t("Bring your chats with you") }),
-          el("p", { text: t("Messages, photos and voice messages from WhatsApp, or from an export of this app.") }),
+          el("p", {
+            text: t("Messages, photos and voice messages from WhatsApp, Telegram, or an export of this app."),
+          }),
           problem
             ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: problem }))
             : undefined,
           el(
             "ol",
-            { class: "steps" },
+            // The list scrolls on phones, and keyboards scroll only where the focus is.
+            { class: "steps", tabIndex: 0 },
             step(t("WhatsApp on iPhone"), t("Open the chat, tap its name, then “Export chat”.")),
             step(t("WhatsApp on Android"), t("Open the chat, then ⋮, “More”, “Export chat”.")),
+            step(
+              t("Telegram Desktop"),
+              t("Open the chat, then ⋮, “Export chat history”, format JSON. Choose its folder here."),
+            ),
             step(t("This app"), t("Open the menu of the chat, then “Export chat”.")),
           ),
         ),
       ],
-      [el("label", { class: "button primary wide" }, t("Choose the file"), input)],
+      [
+        el("label", { class: "button primary wide" }, t("Choose the file"), input),
+        el("button", {
+          type: "button",
+          class: "button plain wide",
+          text: t("Choose a folder"),
+          onclick: () => folder.click(),
+        }),
+      ],
     );
   }
 
-  /** @param {readonly File[]} files @param {DateOrder} [order] */
-  async #read(files, order) {
+  /** @param {readonly File[]} files @param {Choices} [choices] */
+  async #read(files, choices = {}) {
+    const focused = this.querySelector(":focus")?.id;
+    // The preview on the screen has the earlier answers.
+    this.#foot.querySelector("button.primary")?.setAttribute("disabled", "");
     this.#reading.abort();
     this.#reading = new AbortController();
     const { signal } = this.#reading;
@@ -111,8 +129,10 @@ export class ImportSheet extends HTMLElement {
       200,
     );
     try {
-      const archive = await openArchive(files, { order, signal });
-      if (!signal.aborted) this.#showPreview(archive, files);
+      const archive = await openArchive(files, { ...choices, signal });
+      if (signal.aborted) return;
+      this.#showPreview(archive, files, choices);
+      if (focused) document.getElementById(focused)?.focus();
     } catch (error) {
       if (!signal.aborted) this.#showFileChoice(reasonOf(error));
     } finally {
@@ -120,140 +140,21 @@ export class ImportSheet extends HTMLElement {
     }
   }
 
-  /** @param {Archive} archive @param {readonly File[]} files */
-  #showPreview(archive, files) {
-    const { source, title, people, messages, missing, notes, dates } = archive;
+  /** @param {Archive} archive @param {readonly File[]} files @param {Choices} choices */
+  #showPreview(archive, files, choices) {
+    const { source, people } = archive;
     const me = this.chat.me.value?.user ?? "";
     const own = this.chat.person(me).value.name?.toLowerCase();
     const known = people.find(({ id, name }) => (source === "Rookery" && id === me) || name.toLowerCase() === own);
-    const first = messages.reduce((least, { at }) => Math.min(least, at), Infinity);
-    const last = messages.reduce((most, { at }) => Math.max(most, at), 0);
-    const size = [...archive.files.values()].reduce((sum, file) => sum + file.size, 0);
-    // Without a title, the chat is named after the others.
-    const titleFor = (/** @type {string | undefined} */ self) =>
-      title ||
-      people
-        .filter(({ id }) => id !== self)
-        .slice(0, 3)
-        .map((each) => each.name)
-        .join(", ")
-        .slice(0, 80) ||
-      t("Imported chat");
-    const name = el("input", {
-      name: "title",
-      required: true,
-      maxLength: 80,
-      autocomplete: "off",
-      value: titleFor(known?.id),
+    const given = { ...choices, me: choices.me ?? known?.id };
+    const { body, button } = previewOf(archive, given, {
+      reread: (changed) => void this.#read(files, changed),
+      start: (options) => {
+        this.#follow(new Import(this.chat, archive, options));
+        void this.#running?.start();
+      },
     });
-    let isOwnTitle = false;
-    name.addEventListener("input", () => {
-      isOwnTitle = true;
-    });
-    const start = el("button", { type: "button", class: "button primary wide", text: t("Import"), disabled: !known });
-    const fact = (/** @type {string} */ image, /** @type {string} */ text, /** @type {string} */ detail = "") =>
-      el(
-        "li",
-        {},
-        icon(image),
-        el("span", { class: "item-text wrap" }, el("b", { text }), detail && el("small", { text: detail })),
-      );
-    const person = (/** @type {string} */ id, /** @type {string} */ label, /** @type {string} */ detail) =>
-      el(
-        "label",
-        { class: "item" },
-        id
-          ? avatar({ title: label, id: `~${label}`, size: 40 })
-          : el("span", { class: "round-icon small" }, icon("block")),
-        el("span", { class: "item-text" }, el("b", {}, bdi(label)), el("small", { text: detail })),
-        el("input", {
-          type: "radio",
-          name: "me",
-          class: "pick",
-          value: id,
-          checked: id !== "" && id === known?.id,
-          onchange: () => {
-            start.disabled = false;
-            if (!isOwnTitle) name.value = titleFor(id);
-          },
-        }),
-      );
-    start.addEventListener("click", () => {
-      if (!isFilled(name)) return;
-      const chosen = /** @type {HTMLInputElement | null} */ (this.querySelector("[name=me]:checked"))?.value;
-      this.#follow(new Import(this.chat, archive, { title: name.value, me: chosen || undefined }));
-      void this.#running?.start();
-    });
-    this.#showPage(
-      [
-        el(
-          "ul",
-          { class: "facts" },
-          fact("message", messagesText(messages.length), periodText(first, last)),
-          archive.files.size
-            ? fact(
-                "copy",
-                t("{count, plural, one {# file} other {# files}}", { count: archive.files.size }),
-                sizeText(size),
-              )
-            : "",
-          missing
-            ? fact(
-                "info",
-                t("{count, plural, one {# file missing} other {# files missing}}", { count: missing }),
-                source === "WhatsApp"
-                  ? t("WhatsApp exports them only if you choose “Attach media” or “Include media”.")
-                  : t("They are not in this export."),
-              )
-            : "",
-          notes
-            ? fact(
-                "info",
-                t("{count, plural, one {# line left out} other {# lines left out}}", { count: notes }),
-                t("Deleted messages, and notes such as “Ann joined”."),
-              )
-            : "",
-        ),
-        dates && this.#dateOrderChoice(archive, files),
-        el(
-          "fieldset",
-          { class: "card plain" },
-          el("legend", { text: t("Which of these are you?") }),
-          ...people.slice(0, 200).map(({ id, name: label, count: amount }) => person(id, label, messagesText(amount))),
-          person("", t("None of them"), t("All messages keep their authors.")),
-        ),
-        el(
-          "div",
-          { class: "inset" },
-          el("label", { class: "field" }, el("span", { text: t("Name of the chat") }), name),
-          el("p", { class: "note", text: t("Only you see the imported chat. You can invite others to it later.") }),
-        ),
-      ],
-      [start],
-    );
-  }
-
-  /** Asks for the order of day and month. @param {Archive} archive @param {readonly File[]} files */
-  #dateOrderChoice({ dates, messages }, files) {
-    const times = messages.map(({ at }) => new Date(at));
-    const taken = times.find((each) => each.getDate() !== each.getMonth() + 1) ?? new Date();
-    const other = new Date(taken.getFullYear(), taken.getDate() - 1, taken.getMonth() + 1);
-    return el(
-      "div",
-      { class: "inset", role: "group", "aria-label": t("Order of day and month") },
-      el("p", { text: t("Which date is right? The export does not say which number is the month.") }),
-      el(
-        "div",
-        { class: "segments" },
-        el("button", { type: "button", "aria-pressed": true, text: date.format(taken) }),
-        el("button", {
-          type: "button",
-          "aria-pressed": false,
-          text: date.format(other),
-          onclick: () => void this.#read(files, dates?.[1]),
-        }),
-      ),
-    );
+    this.#showPage(body, [button]);
   }
 
   /** @param {Import} running */
@@ -365,13 +266,3 @@ export class ImportSheet extends HTMLElement {
   }
 }
 customElements.define("import-sheet", ImportSheet);
-
-/** @param {number} bytes */
-function sizeText(bytes) {
-  const size = bytes / 1_048_576;
-  return size < 1
-    ? t("{size} KB", { size: Math.ceil(bytes / 1_024) })
-    : size < 1_000
-      ? t("{size} MB", { size: Math.round(size) })
-      : t("{size} GB", { size: (size / 1_024).toFixed(1) });
-}

@@ -94,3 +94,11 @@ export function draftFor(message, { people, me, file, replyTo, now }) {
     ttl: expiresAt ? Math.min(Math.max(Math.round((expiresAt - now) / 1_000), 5), 2_592_000) : 0,
   };
 }
+
+/** Whether a message has more votes or reactions than its draft can hold. @param {ArchivedMessage} message @param {Archive["people"]} people */
+export function losesReactions(message, people) {
+  const { reactions = [], poll, at } = message;
+  if (!reactions.length && !poll) return false;
+  const kept = Object(draftFor(message, { people, now: at }).client).import;
+  return Boolean((reactions.length && !kept.reactions) || (poll && !kept.votes));
+}

@@ -1,5 +1,7 @@
 // Exports of this chat: reads `messages.json`. `docs/export.md` describes the format.
 
+import { list, parse, text, texts } from "./json-values.js";
+import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
 
 /** @import { Archive, ArchivedMessage, Source } from "./archive.js" */
@@ -9,7 +11,7 @@ export const FORMAT = "rookery-chat";
 
 /**
  * Reads an export. Returns `undefined` for other files. Other programs can have written it, so every field can have any
- * form: what does not fit is left out.
+ * form: a message that does not fit gives a warning.
  *
  * @param {string} json
  * @param {{ files?: ReadonlyMap<string, Source>, now?: number }} [options]
@@ -19,47 +21,28 @@ export function readOwnFormat(json, { files = new Map(), now = Date.now() } = {}
   const { format, conversation, exported_by: exporter, people, messages } = Object(parse(json));
   if (format !== FORMAT || !Array.isArray(messages)) return undefined;
   const names = new Map(list(people).map(({ user, name }) => [text(user), text(name)]));
-  /** @type {Map<string, number>} */
-  const counts = new Map();
-  /** @type {Map<string, Source>} */
-  const used = new Map();
-  /** @type {ArchivedMessage[]} */
-  const read = [];
-  let notes = 0;
-  let missing = 0;
-  for (const each of list(messages)) {
-    const message = messageOf(each);
+  const tally = new Tally();
+  for (const each of messages) {
+    const message = messageOf(Object(each));
     if (!message || Number(message.expiresAt) <= now) {
-      notes++;
+      if (message || ["note", "call"].includes(each?.kind)) tally.notes++;
+      else tally.warn("unread", JSON.stringify(each));
       continue;
     }
     const path = text(Object(each.file).path).normalize("NFC");
     const source = files.get(path);
-    if (source) used.set(path, source);
-    else if (each.file) missing++;
-    counts.set(message.from, (counts.get(message.from) ?? 0) + 1);
-    read.push({
+    if (each.file && !source) tally.missing++;
+    const read = {
       ...message,
       text: message.text || (each.file && !source ? `${text(each.file.name) || "File"} (not in the export)` : ""),
       ...(source && { file: path, about: aboutOf(each.file) }),
-    });
+    };
+    tally.add(read, names.get(read.from) || read.from, source);
   }
-  if (!read.length) return undefined;
   const { id, title } = Object(conversation);
   // Both sides of a conversation name the other one.
   const sides = text(id).startsWith("u:") ? [text(id).slice(2), text(exporter)].sort().join(" ") : text(id);
-  return {
-    source: "Rookery",
-    id: nameFor(`Rookery\n${sides}`),
-    title: text(title),
-    people: [...counts]
-      .sort((a, b) => b[1] - a[1])
-      .map(([user, count]) => ({ id: user, name: names.get(user) || user, count })),
-    messages: read,
-    files: used,
-    notes,
-    missing,
-  };
+  return tally.archive({ source: "Rookery", id: nameFor(`Rookery\n${sides}`), title: text(title) });
 }
 
 /** @param {Record<string, any>} given @returns {ArchivedMessage | undefined} */
@@ -95,22 +78,3 @@ function aboutOf({ name, type, ms, wave }) {
     ...(ms > 0 && text(wave) && { voice: { ms, wave } }),
   };
 }
-
-/** @param {string} json */
-function parse(json) {
-  try {
-    return JSON.parse(json);
-  } catch {
-    // The caller reports that the file is no export.
-    return undefined;
-  }
-}
-
-/** @param {unknown} value */
-const text = (value) => (typeof value === "string" ? value : "");
-
-/** @param {unknown} value @returns {Record<string, any>[]} */
-const list = (value) => (Array.isArray(value) ? value.filter((item) => item && typeof item === "object") : []);
-
-/** @param {unknown} value @returns {string[]} */
-const texts = (value) => (Array.isArray(value) ? value.filter((item) => typeof item === "string") : []);

@@ -1,12 +1,17 @@
 // Opens the files that the user has chosen: a ZIP file, or the files in it. Finds the chat and the files of its messages.
 
-import { readOwnFormat } from "./own-format.js";
+import { parse } from "./json-values.js";
+import { losesReactions } from "./outgoing-messages.js";
+import { FORMAT, readOwnFormat } from "./own-format.js";
+import { addWarning } from "./tally.js";
+import { readTelegram } from "./telegram.js";
 import { decodeText } from "./text-file.js";
 import { ArchiveError, listZip, unzip } from "./zip-reader.js";
 import { readWhatsApp } from "./whatsapp.js";
+import { MARKS } from "./whatsapp-lines.js";
 import { t } from "../i18n/translation.js";
 
-/** @import { Archive, DateOrder, Source } from "./archive.js" */
+/** @import { Answers, Archive, Source } from "./archive.js" */
 
 /** Largest text of a chat, in bytes. 20,000 long messages have a few megabytes. */
 const TEXT_MAX = 128 * 1_048_576;
@@ -17,24 +22,22 @@ const SYSTEM_FILE = /(^|\/)(__MACOSX\/|\._|\.DS_Store$|Thumbs\.db$|desktop\.ini$
 
 /**
  * @param {readonly File[]} chosen
- * @param {{ order?: DateOrder, signal?: AbortSignal }} [options]
+ * @param {Answers & { signal?: AbortSignal }} [options]
  * @returns {Promise<Archive>}
  */
-export async function openArchive(chosen, { order, signal } = {}) {
+export async function openArchive(chosen, { signal, ...answers } = {}) {
   const [first] = chosen;
-  const isZip = chosen.length === 1 && first && !/\.(txt|json)$/i.test(first.name);
+  const isZip = chosen.length === 1 && first && !/\.(txt|json|html)$/i.test(first.name);
   const sources = isZip
     ? await sourcesOf(first)
     : chosen.map((file) => ({
-        name: file.name.normalize("NFC"),
+        name: (file.webkitRelativePath || file.name).normalize("NFC"),
         size: file.size,
         open: async () => file,
       }));
   const all = sources.filter(({ name }) => !SYSTEM_FILE.test(name));
-  /** @type {Archive[]} */
-  const found = [];
   const texts = textsIn(all);
-  const same = texts.filter((source) => rankOf(source) === rankOf(texts[0]) && rankOf(source) < 3);
+  const same = texts.filter((source) => rankOf(source) === rankOf(texts[0]) && rankOf(source) < NAMES.length - 1);
   if (same.length > 1)
     throw new ArchiveError(
       t("{count, plural, other {Here are # chats. Unpack the ZIP file, and choose the files of one chat.}}", {
@@ -43,7 +46,7 @@ export async function openArchive(chosen, { order, signal } = {}) {
     );
   for (const source of texts) {
     signal?.throwIfAborted();
-    const isOnly = all.length === 1 || /messages\.json$|(^|\/)_chat\.txt$|whatsapp[^/]*\.txt$/i.test(source.name);
+    const isOnly = all.length === 1 || rankOf(source) < NAMES.length - 1;
     // A large file among others is probably an attachment.
     if (source.size > TEXT_MAX && !isOnly) continue;
     if (source.size > TEXT_MAX) {
@@ -56,16 +59,29 @@ export async function openArchive(chosen, { order, signal } = {}) {
     }
     const text = decodeText(new Uint8Array(await (await source.open(signal)).arrayBuffer()));
     const files = filesFor(source, all);
-    const archive = /json$/i.test(source.name)
-      ? readOwnFormat(text, { files })
-      : readWhatsApp(text, { name: nameFor(source, first), files, order });
-    if (archive) found.push(archive);
+    const archive = /^\s*\{/.test(text)
+      ? readJson(text, { ...answers, files })
+      : readWhatsApp(text, { ...answers, name: nameFor(source, first), files });
+    if (!archive) continue;
+    for (const message of archive.messages) {
+      if (losesReactions(message, archive.people))
+        addWarning(archive.warnings, "partial", message.poll?.question ?? message.text);
+    }
     // The texts after it are attachments of this chat.
-    if (archive && isOnly) break;
+    return archive;
   }
-  const [archive] = found;
-  if (!archive) throw new ArchiveError(reasonFor(all));
-  return archive;
+  throw new ArchiveError(reasonFor(all));
+}
+
+/** @param {string} text @param {Answers & { files: Map<string, Source> }} options */
+function readJson(text, options) {
+  const json = parse(text);
+  if (!json && text.includes('"messages"')) {
+    throw new ArchiveError(
+      t("This JSON file is damaged or incomplete. Export the chat again, and wait until the export has ended."),
+    );
+  }
+  return json?.format === FORMAT ? readOwnFormat(text, options) : readTelegram(json, options);
 }
 
 /** @param {File} file @returns {Promise<Source[]>} */
@@ -78,7 +94,13 @@ async function sourcesOf(file) {
 }
 
 /** Names of chats, the most probable first. The last one can be any text. */
-const NAMES = [/(^|\/)messages\.json$/, /(^|\/)_chat\.txt$/, /whatsapp[^/]*\.txt$/i, /\.(txt|json)$/i];
+const NAMES = [
+  /(^|\/)messages\.json$/,
+  /(^|\/)_chat\.txt$/,
+  /whatsapp[^/]*\.txt$/i,
+  /(^|\/)result\.json$/,
+  /\.(txt|json)$/i,
+];
 
 /** @param {Source | undefined} source */
 const rankOf = (source) => NAMES.findIndex((pattern) => pattern.test(source?.name ?? ""));
@@ -104,7 +126,7 @@ function filesFor(chat, all) {
   for (const source of all) {
     if (source === chat || !source.name.startsWith(folder)) continue;
     const path = source.name.slice(folder.length);
-    files.set(path, source);
+    files.set(path, source).set(path.replace(MARKS, ""), source);
     if (!folder && !path.includes("/")) files.set(`files/${path}`, source);
   }
   return files;
@@ -113,7 +135,7 @@ function filesFor(chat, all) {
 /** Name that has the title of the chat. @param {Source} source @param {File | undefined} chosen */
 function nameFor({ name }, chosen) {
   const own = name.slice(name.lastIndexOf("/") + 1);
-  return /whatsapp/i.test(own) ? own : (chosen?.name ?? own);
+  return /whatsapp/i.test(own) ? own : chosen?.webkitRelativePath?.split("/")[0] || (chosen?.name ?? own);
 }
 
 /** Reason why no chat was found. @param {readonly Source[]} all */
@@ -122,7 +144,10 @@ function reasonFor(all) {
   if (all.length > 0 && all.every(({ name }) => /\.zip$/i.test(name))) {
     return t("This ZIP file contains other ZIP files. Unpack it, and choose one of them.");
   }
+  if (all.some(({ name }) => /(^|\/)messages\d*\.html$/.test(name))) {
+    return t("This export of Telegram has the format HTML. Export the chat again, and choose the format JSON.");
+  }
   return t(
-    "No chat was found here. Choose an export of WhatsApp or of this app: the whole ZIP file, or the text file with its photos.",
+    "No chat was found here. Choose an export of WhatsApp, Telegram or this app: the whole ZIP file, or the text file with its photos.",
   );
 }

@@ -1,124 +1,102 @@
-// Lines of a WhatsApp export: the time at the start of each message, in the forms of many countries.
+// Lines of a WhatsApp export: finds the time stamps that begin its entries.
 
-/** @typedef {import("./archive.js").DateOrder} DateOrder */
+import { stampOf, withAsciiDigits } from "./time-stamp.js";
+
+/** @import { Tally } from "./tally.js" */
+/** @import { Stamp } from "./time-stamp.js" */
 
 /**
- * Start of a message.
+ * Message or note.
  *
- * @typedef {object} Head
- * @property {string} text The start as it was written.
- * @property {string} rest Everything after it.
- * @property {readonly [number, number, number]} date Its three numbers, in the order of the export.
- * @property {boolean} isYearFirst
- * @property {readonly [number, number, number]} time Hour of 24, minute and second.
- * @property {string} separator
+ * @typedef {object} Entry
+ * @property {string} head Time stamp with its brackets or dash. Part of the message's id, so its form must not change.
+ * @property {Stamp} stamp
+ * @property {string} text Author and text, with all lines.
  */
 
 /** Invisible marks for the direction of a text. */
-export const MARKS = /[\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g;
+export const MARKS = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g;
 
-const DATE = String.raw`(\d{1,4})([./-]) ?(\d{1,2})\2 ?(\d{1,4})\.?[,،]? ?`;
-// Some countries write `2:05 PM`, others `下午2:05`, `14.05` or `kl. 14.05`.
-const TIME = String.raw`([^\d\[\]]{0,10}?)(\d{1,2})[:.](\d{2})(?:[:.](\d{2}))? ?([^\d\[\]]{0,10}?)`;
-/** `[24.12.20, 14:05:33] Ann: …`, as iPhones write it. */
-const IN_BRACKETS = new RegExp(String.raw`^\[${DATE}${TIME}\] ?`);
-/** `24/12/20, 14:05 - Ann: …`, as Android writes it. */
-const WITH_DASH = new RegExp(String.raw`^${DATE}${TIME} [-–] `);
+/** `[24.12.20, 14:05:33] Ann: …` */
+const IPHONE = /^\s*\[([^\]]{8,80})\](?: -(?= )|:)? ?/;
+/** `24/12/20, 14:05 - Ann: …` */
+const ANDROID = /^\s*(.{8,80}?)\s[-–—]\s/;
+/** `24.12.20 14:05:33: Ann: …` */
+const OLD_IPHONE = /^\s*(.{8,80}?)[:;]\s/;
+/** `24.12.20 - 14:05 - Ann: …` */
+const TWO_DASHES = /^\s*([\d./-]{6,10} - .{4,30}?) - /;
+/** `24.12.20 14:05 Ann: …`. Lines of the other frames often fit this one, too. */
+const BARE = /^\s*(\d.{5,30}?\d:\d\d(?::\d\d)?(?: ?[ap]\.? ?m\.?)?),?\s/i;
+const FRAMES = [IPHONE, ANDROID, OLD_IPHONE, TWO_DASHES, BARE];
 
-const AFTERNOON = /^(p(?!g)|μ|م|ب|下午|晚上|中午|午後|오후|ös|ch|nachm)/i;
-const MORNING = /^(a|pg|π|ص|ق|上午|凌晨|清晨|早上|午前|오전|öö|sa|vorm)/i;
+/** Lines at the start that decide the form of the export. */
+const SAMPLE_LINES = 1_000;
+/** Start of a line with the numbers of a date and a time, and then an author. */
+const LIKE_A_MESSAGE = /^\P{Nd}{0,12}(?:\p{Nd}{1,4}\P{Nd}{1,12}){3}\p{Nd}.{1,100}?: /u;
 
 /**
- * Finds the time at the start of a line. Returns `undefined` for a line that continues a message.
+ * Divides an export into entries. Counts the lines whose place is uncertain.
  *
- * @param {string} line
- * @param {boolean} [isBracketed] Form of the first message. All others have the same one.
- * @returns {Head | undefined}
+ * @param {string} text
+ * @param {Tally} tally
+ * @returns {{ entries: Entry[], isAndroid: boolean }}
  */
-export function headOf(line, isBracketed) {
-  const plain = line
-    .slice(0, 80)
+export function entriesOf(text, tally) {
+  const lines = text.split("\n");
+  const form = formOf(lines.slice(0, SAMPLE_LINES));
+  /** @type {Entry[]} */
+  const entries = [];
+  if (!form) return { entries, isAndroid: false };
+  for (const full of lines) {
+    const line = full.trimEnd();
+    const entry = entryOf(line, form.frame);
+    const last = entries.at(-1);
+    if (entry && isLike(entry, form.usual)) entries.push(entry);
+    else if (last) {
+      last.text += `\n${line}`;
+      if (LIKE_A_MESSAGE.test(line)) tally.warn("joined", line);
+    } else if (line) tally.warn("unread", line);
+  }
+  return { entries, isAndroid: form.frame === ANDROID };
+}
+
+/** Finds the frame of the export, and a stamp of its usual shape. @param {string[]} lines */
+function formOf(lines) {
+  const forms = FRAMES.map((frame) => {
+    const all = lines.map((line) => entryOf(line, frame));
+    const stamps = all.flatMap((entry) => (entry && hasAuthor(entry) ? [entry.stamp] : []));
+    // The first line cannot have been pasted from another chat.
+    const weight = frame === BARE ? 0.5 : all[0] && frame !== OLD_IPHONE ? SAMPLE_LINES : 1;
+    return { frame, stamps, score: stamps.length * weight };
+  });
+  const [{ frame, stamps }] = forms.sort((a, b) => b.score - a.score);
+  const counts = new Map();
+  for (const { shape } of stamps) counts.set(shape, (counts.get(shape) ?? 0) + 1);
+  const usual = stamps.sort((a, b) => counts.get(b.shape) - counts.get(a.shape)).at(0);
+  return usual && { frame, usual };
+}
+
+/** @param {Entry} entry */
+const hasAuthor = ({ text }) => /:(?:\s|$|\u200e)|：/.test(text);
+
+/** Tells entries from dates that people have typed into a text. @param {Entry} entry @param {Stamp} usual */
+function isLike(entry, usual) {
+  const { shape, date } = entry.stamp;
+  if (shape === usual.shape) return true;
+  return hasAuthor(entry) && shape[0] === usual.shape[0] && (date.length === 3 || usual.date.length < 3);
+}
+
+/** @param {string} line @param {RegExp} frame @returns {Entry | undefined} */
+function entryOf(line, frame) {
+  const visible = line
+    .slice(0, 100)
     .replace(MARKS, "")
-    .replace(/[\u00a0\u2009\u202f]/g, " ")
-    .replace(/[\u0660-\u0669\u06f0-\u06f9]/g, (digit) => String(digit.charCodeAt(0) % 16));
-  const found = (isBracketed !== false && IN_BRACKETS.exec(plain)) || (isBracketed !== true && WITH_DASH.exec(plain));
-  if (!found) return undefined;
-  const [start, first = "", separator = "", second, third, before = "", hour, minute, seconds = "0", after = ""] =
-    found;
-  const half = before.trim() || after.trim();
-  const end = endOf(line, start.length);
-  const time = /** @type {const} */ ([hourOf(Number(hour), half), Number(minute), Number(seconds)]);
-  if (time[0] > 23 || time[1] > 59 || time[2] > 60) return undefined;
-  return {
-    text: start,
-    rest: line.slice(end),
-    separator,
-    time,
-    date: [Number(first), Number(second), Number(third)],
-    isYearFirst: first.length === 4,
-  };
-}
-
-/** Whether the line begins with a bracket, as all messages of an iPhone do. @param {Head} head */
-export const isBracketed = ({ text }) => text.startsWith("[");
-
-/** Place in a line behind some visible characters. @param {string} line @param {number} count */
-function endOf(line, count) {
-  let end = 0;
-  for (let visible = 0; visible < count; end++) {
-    if (!/[\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/.test(line.charAt(end))) visible++;
-  }
-  return end;
-}
-
-/** @param {number} hour @param {string} half Half of the day, such as `PM`. Empty with 24 hours. */
-function hourOf(hour, half) {
-  if (AFTERNOON.test(half) && hour < 12) return hour + 12;
-  return MORNING.test(half) && hour === 12 ? 0 : hour;
-}
-
-/**
- * Time of a message in milliseconds, or `NaN` if the date does not exist in this order.
- *
- * @param {Head} head
- * @param {DateOrder} order
- */
-export function timeOf({ date: [a, b, c], time }, order) {
-  const [day, month, short] = order === "dmy" ? [a, b, c] : order === "mdy" ? [b, a, c] : [c, b, a];
-  // Thailand counts the years from 543 BC.
-  const year = short < 100 ? 2000 + short : short > 2500 ? short - 543 : short;
-  const date = new Date(year, month - 1, day, ...time);
-  return date.getMonth() === month - 1 && date.getDate() === day ? date.getTime() : NaN;
-}
-
-/**
- * Finds the order of day, month and year: the one in which all dates exist, none is in the future, and the messages are
- * in the order of their times. Returns two orders if both are possible.
- *
- * @param {readonly Head[]} heads
- * @param {number} now
- * @returns {DateOrder[]}
- */
-export function ordersOf(heads, now) {
-  if (heads[0]?.isYearFirst) return ["ymd"];
-  if (heads[0]?.separator === ".") return ["dmy"];
-  /** @type {Map<DateOrder, number>} */
-  const faults = new Map();
-  for (const order of /** @type {const} */ (["dmy", "mdy", "ymd"])) {
-    let last = 0;
-    let count = 0;
-    for (const head of heads) {
-      const at = timeOf(head, order);
-      if (!(at < now + 2 * 86_400_000)) count += 100;
-      // A message that was sent late can be a few minutes out of its order.
-      else if (at < last - 3_600_000) count++;
-      if (at) last = at;
-    }
-    faults.set(order, count);
-  }
-  const least = Math.min(...faults.values());
-  const best = [...faults.keys()].filter((order) => faults.get(order) === least);
-  const isSame = best.length > 1 && heads.every((head) => timeOf(head, "dmy") === timeOf(head, "mdy"));
-  // Two digits of a year come first only where nothing else is possible.
-  return isSame ? ["dmy"] : best.slice(0, 2).filter((order, index) => !index || order !== "ymd");
+    .replace(/[\u00a0\u2009\u202f]/g, " ");
+  const found = frame.exec(withAsciiDigits(visible));
+  const stamp = found && stampOf(found[1]);
+  if (!found || !stamp) return undefined;
+  if (/[۰-۹]/.test(visible.slice(0, found[0].length))) stamp.hasPersianDigits = true;
+  let end = found[0].length;
+  for (const { index } of line.slice(0, 100).matchAll(MARKS)) if (index < end) end++;
+  return { head: found[0].trimStart(), stamp, text: line.slice(end) };
 }

@@ -1,43 +1,32 @@
 // WhatsApp exports: messages, people and files in `_chat.txt` or `WhatsApp Chat with ….txt`.
 
+import { datesOf } from "./chat-dates.js";
+import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
-import { headOf, isBracketed, MARKS, ordersOf, timeOf } from "./whatsapp-lines.js";
+import { withAuthors } from "./whatsapp-authors.js";
+import { entriesOf, MARKS } from "./whatsapp-lines.js";
+import { DELETED, EDITED, FILE_LABEL, MEMBER_VERB, NOTE_PHRASE, OMITTED } from "./whatsapp-phrases.js";
 
-/** @import { Archive, ArchivedMessage, DateOrder, Source } from "./archive.js" */
-/** @import { Head } from "./whatsapp-lines.js" */
+/** @import { Answers, Archive, ArchivedMessage, Source } from "./archive.js" */
+/** @import { Authored } from "./whatsapp-authors.js" */
+
+/**
+ * @typedef {object} Content
+ * @property {Pick<ArchivedMessage, "text" | "file" | "about" | "edited">} fields
+ * @property {string} key Part of the message's id. Another key would double the message in a chat that is imported again.
+ * @property {boolean} isMissing Whether its file is not in the export.
+ * @property {boolean} [isMarked] Whether the text begins like the notes of an iPhone.
+ */
 
 /** `<attached: photo.jpg>` of an iPhone, in any language. */
-const ATTACHED = /[\u200e\u200f]*<[^<>:\n]{2,40}: ?([^<>/\\\n]+\.\w{1,8})>/;
-/** `photo.jpg (file attached)` of Android, in any language. A caption follows in the next line. */
-const FILE_FIRST = /^[\u200e\u200f]*([^<>/\\\n]+\.\w{1,8}) \([^()\n]{3,60}\)(?:\n|$)/;
+const ATTACHED = /<[^<>:：\n]{1,40}[:：]\s?([^<>/\\\n]{1,255}\.\w{1,8})\s?>/;
+/** `<photo.jpg eklendi>` in languages with the verb at the end. */
+const LABEL_LAST = /<\s?(\d{8}-[^<>/\\\n]{1,255}\.\w{1,8})\s[^<>\n]{1,40}>/;
+/** `photo.jpg (file attached)` of Android, `photo.jpg <attached>` of older iPhones. A caption follows in the next line. */
+const FILE_FIRST = /^([^<>/\\\n]{1,255}\.\w{1,8})\s?[(（<]([^()\n]{2,60})[)）>](?:\n|$)/;
 /** Names that WhatsApp gives to photos, videos, voice messages and stickers. */
 const OWN_NAME = /^(?:(?:IMG|VID|AUD|PTT|STK|DOC)-\d{8}-WA\d+|\d{8}-[A-Z]+-\d{4}-)/;
-const OMITTED =
-  /omi[st]|omess|omesso|weggelassen|ausgeschlossen|weggelaten|ocult|пропущ|отсутств|pomini|edilmedi|省略|略去|생략|除外|محذوف|excluid/i;
-const EDITED =
-  /[\s\u200e]+<[^<>:\n]*(?:edit|bearbeitet|modifi|bewerkt|изменен|düzenlendi|编辑|編輯|edytowa)[^<>\n]*>$/i;
-const DELETED = new RegExp(
-  `^(?:${[
-    "this message was deleted",
-    "you deleted this message",
-    "diese nachricht wurde gelöscht",
-    "du hast diese nachricht gelöscht",
-    "se eliminó este mensaje",
-    "eliminaste este mensaje",
-    "este mensaje fue eliminado",
-    "ce message a été supprimé",
-    "vous avez supprimé ce message",
-    "(?:essa |esta )?mensagem (?:foi )?apagada",
-    "você apagou esta mensagem",
-    "apagaste esta mensagem",
-    "questo messaggio è stato eliminato",
-    "hai eliminato questo messaggio",
-    "dit bericht is verwijderd",
-    "(?:je|u) hebt dit bericht verwijderd",
-  ].join("|")})\\.?$`,
-  "i",
-);
-/** Invisible mark before a text that WhatsApp itself has written, on iPhones. */
+/** Invisible mark before a text that WhatsApp itself has written, on iPhones. Keyboards and pasted texts have it, too. */
 const BY_PROGRAM = /^\u200e/;
 /** Polls and places have such a text, too: `POLL:`, `Location: https://…`. */
 const WITH_LABEL = /^\u200e+[^\n:]{2,24}:/;
@@ -46,133 +35,110 @@ const WITH_LABEL = /^\u200e+[^\n:]{2,24}:/;
  * Reads an export. Returns `undefined` if the text is none.
  *
  * @param {string} text Lines end with `\n`.
- * @param {{ name?: string, files?: ReadonlyMap<string, Source>, order?: DateOrder, now?: number }} [options] `name`: name
- *   of the file, which usually has the title of the chat.
+ * @param {Answers & { name?: string, files?: ReadonlyMap<string, Source>, now?: number }} [options] `name`: name of the
+ *   file, which usually has the title of the chat.
  * @returns {Archive | undefined}
  */
-export function readWhatsApp(text, { name = "", files = new Map(), order, now = Date.now() } = {}) {
-  const parts = divide(text);
-  if (!parts.length) return undefined;
-  const heads = parts.map(({ head }) => head);
-  const orders = ordersOf(heads, now);
-  const chosen = order ?? orders[0] ?? "dmy";
-  /** @type {ArchivedMessage[]} */
-  const messages = [];
-  /** @type {Map<string, number>} */
-  const counts = new Map();
+export function readWhatsApp(text, { name = "", files = new Map(), now = Date.now(), ...answers } = {}) {
+  const tally = new Tally();
+  const { entries, isAndroid } = entriesOf(text, tally);
+  if (!entries.length) return undefined;
+  const title = titleOf(name);
+  const stamps = entries.map(({ stamp }) => stamp);
+  const { times, unread, question } = datesOf(stamps, { ...answers, now });
+  const texts = entries.map((entry) => entry.text);
+  const unused = new Set(files.values());
   /** @type {Map<string, number>} */
   const seen = new Map();
-  const used = new Map();
-  let notes = 0;
-  let missing = 0;
-  let last = 0;
-  for (const { head, lines } of parts) {
-    const message = messageOf(lines.join("\n"), files);
-    const at = timeOf(head, chosen) || last;
-    last = at;
-    if (!message) {
-      notes++;
+  /** Ids of the first messages that cannot be notes. They name the chat. @type {string[]} */
+  const firstIds = [];
+  for (const [index, authored] of withAuthors(texts, title).entries()) {
+    const { head } = entries[index];
+    const line = head + texts[index];
+    const content = authored && (attachmentOf(authored.body, files) ?? textOf(authored.body));
+    const mayBeNote = !isAndroid && content?.isMarked;
+    if (!authored || !content?.key || DELETED.test(content.key) || (mayBeNote && isMarkedNote(authored))) {
+      countLeftOut(line, authored ? Boolean(content?.key) : isNote(texts[index]), tally);
       continue;
     }
-    const { from, content, isMissing, file, ...others } = message;
-    if (isMissing) missing++;
-    const source = file === undefined ? undefined : files.get(file);
-    if (source) used.set(file, source);
-    // Equal messages of one minute are told apart by their number.
-    const id = nameFor(`${head.text}\n${from}\n${content}${file ?? ""}`);
-    const count = (seen.get(id) ?? 0) + 1;
-    seen.set(id, count);
-    counts.set(from, (counts.get(from) ?? 0) + 1);
-    messages.push({
-      id: count > 1 ? `${id}-${count}` : id,
-      from,
-      at,
-      text: content,
-      ...(source && { file }),
-      ...others,
-    });
+    const { from } = authored;
+    const id = idOf(head, from, content.key, seen);
+    const source = files.get(content.fields.file ?? "");
+    tally.add({ id, from, at: times[index], ...content.fields }, from, source);
+    if (source) unused.delete(source);
+    if (firstIds.length < 3 && !content.isMarked) firstIds.push(id);
+    if (content.isMissing) tally.missing++;
+    if (mayBeNote) tally.warn("marked", line);
+    if (authored.isUncertain) tally.warn("author", line);
+    if (unread.has(index)) tally.warn("undated", line);
+    if (texts[index].includes("\ufffd")) tally.warn("partial", line);
   }
-  if (!messages.length) return undefined;
-  const people = [...counts].sort((a, b) => b[1] - a[1]).map(([id, count]) => ({ id, name: id, count }));
-  return {
+  for (const source of unused) tally.warn("unused", source.name);
+  const written = entries[question?.index ?? 0].head.replace(/^\[|[\]\s:;–—-]+$/g, "");
+  return tally.archive({
     source: "WhatsApp",
-    id: nameFor(
-      `WhatsApp\n${messages
-        .slice(0, 3)
-        .map(({ id }) => id)
-        .join("\n")}`,
-    ),
-    title: titleOf(name),
-    people,
-    messages,
-    files: used,
-    notes,
-    missing,
-    ...(orders.length > 1 && {
-      dates: /** @type {[DateOrder, DateOrder]} */ (chosen === orders[0] ? orders : orders.reverse()),
-    }),
-  };
+    id: nameFor(`WhatsApp\n${firstIds.join("\n") || tally.messages[0]?.id}`),
+    title,
+    ...(question && { dates: { written, options: question.options, chosen: question.chosen } }),
+  });
 }
 
-/** Divides a text into messages. @param {string} text */
-function divide(text) {
-  /** @type {{ head: Head, lines: string[] }[]} */
-  const parts = [];
-  /** @type {boolean | undefined} */
-  let bracketed;
-  for (const full of text.split("\n")) {
-    const line = full.trimEnd();
-    const head = headOf(line, bracketed);
-    if (head) {
-      bracketed ??= isBracketed(head);
-      parts.push({ head, lines: [head.rest] });
-    } else if (parts.length) parts[parts.length - 1]?.lines.push(line);
-    // A chat begins near the start. Other long texts are not searched to their end.
-    else if (line.length > 10_000) return parts;
-  }
-  return parts;
+/** @param {string} head @param {string} from @param {string} key @param {Map<string, number>} seen Uses of each id. */
+function idOf(head, from, key, seen) {
+  // The id divides at the first colon, because a longer export can show that the name ends elsewhere.
+  const id = nameFor(`${head}\n${`${from}: ${key}`.replace(": ", "\n")}`);
+  // Equal messages of one minute are told apart by their number.
+  const count = (seen.get(id) ?? 0) + 1;
+  seen.set(id, count);
+  return count > 1 ? `${id}-${count}` : id;
 }
 
-/**
- * Returns `undefined` for a line about the chat itself, and for a deleted message.
- *
- * @param {string} text Author and text.
- * @param {ReadonlyMap<string, Source>} files
- */
-function messageOf(text, files) {
-  const colon = text.search(/:(?=\s|$|\u200e)/);
-  const name = text.slice(0, Math.max(colon, 0));
-  // `Ann changed the subject to “Lake: Sunday”` has no author.
-  if (!name || name.length > 100 || /["“”„«»\n]/.test(name)) return undefined;
-  // People who are not in the address book have a `~` before the name that they chose.
-  const from = name.replace(MARKS, "").replace(/^~\s*/u, "").trim();
-  const body = text
-    .slice(colon + 1)
-    .replace(/^ /, "")
-    .trimEnd();
-  const found = ATTACHED.exec(body) ?? FILE_FIRST.exec(body);
-  const file = found?.[1]?.normalize("NFC");
-  if (found && file !== undefined && (files.has(file) || OWN_NAME.test(file) || found[0].includes("<"))) {
-    const isMissing = !files.has(file);
-    const rest = body.replace(found[0], "").replace(MARKS, "").trim();
-    const own = file.replace(/^\d{8}-/, "");
-    // The name of a document stands before it a second time, sometimes with its number of pages.
-    const caption = rest.startsWith(own) ? "" : rest;
-    return {
-      from,
-      content: isMissing ? body.replace(MARKS, "").trim() : caption,
-      file,
-      isMissing,
-      about: { name: own },
-    };
+/** Counts each line of an entry that is not imported. @param {string} entry @param {boolean} isKnown @param {Tally} tally */
+function countLeftOut(entry, isKnown, tally) {
+  if (isKnown) tally.notes++;
+  for (const line of entry.split("\n").slice(isKnown ? 1 : 0)) if (line) tally.warn("unread", line);
+}
+
+/** @param {string} text Entry without an author. */
+function isNote(text) {
+  const [line] = text.slice(0, 500).replace(MARKS, "").split("\n");
+  return NOTE_PHRASE.test(line) || MEMBER_VERB.test(line);
+}
+
+/** An iPhone writes a note about a member as a message of this member. @param {Authored} authored */
+function isMarkedNote({ from, body }) {
+  if (body.length > 500 || body.includes("\n")) return false;
+  const line = body.replace(MARKS, "");
+  return NOTE_PHRASE.test(line) || (line.includes(from) && MEMBER_VERB.test(line));
+}
+
+/** @param {string} body @param {ReadonlyMap<string, Source>} files @returns {Content | undefined} */
+function attachmentOf(body, files) {
+  const plain = body.replace(MARKS, "").trim();
+  const found = ATTACHED.exec(plain) ?? LABEL_LAST.exec(plain) ?? FILE_FIRST.exec(plain);
+  if (!found) return undefined;
+  const [whole, written, label] = found;
+  const file = written.normalize("NFC");
+  if (!files.has(file)) {
+    if (!label || OWN_NAME.test(file)) return { fields: { text: plain }, key: plain + file, isMissing: true };
+    return FILE_LABEL.test(label) ? { ...textOf(body), isMissing: true, isMarked: false } : undefined;
   }
+  const name = file.replace(/^\d{8}-/, "");
+  const rest = plain.replace(whole, "").trim();
+  // The name of a document stands there a second time, sometimes with its number of pages.
+  const isRepeated = rest.startsWith(name);
+  const text = isRepeated ? rest.slice(name.length).replace(/^(\s•\s\S+(\s\S+)?)?\s*/, "") : rest;
+  return { fields: { text, file, about: { name } }, key: isRepeated ? file : rest + file, isMissing: false };
+}
+
+/** @param {string} body @returns {Content} */
+function textOf(body) {
   const plain = body.replace(/^[\u200e\u200f]+/, "");
-  const isMissing = OMITTED.test(plain) && (BY_PROGRAM.test(body) || /^<[^<>\n]+>$/.test(plain));
-  if (DELETED.test(plain)) return undefined;
-  if (BY_PROGRAM.test(body) && !isMissing && !WITH_LABEL.test(body)) return undefined;
-  const edited = EDITED.test(plain);
-  const content = (edited ? plain.replace(EDITED, "") : plain).replace(/(^|\n)\u200e+/g, "$1");
-  return content ? { from, content, isMissing, ...(edited && { edited }) } : undefined;
+  const isMissing = (BY_PROGRAM.test(body) || /^<[^<>\n]+>$/.test(plain)) && OMITTED.test(plain);
+  const mark = plain.endsWith(">") && EDITED.exec(plain.slice(-200))?.[0];
+  const text = (mark ? plain.slice(0, -mark.length) : plain).replace(/(^|\n)\u200e+/g, "$1");
+  const isMarked = BY_PROGRAM.test(body) && !isMissing && !WITH_LABEL.test(body);
+  return { fields: { text, ...(mark && { edited: true }) }, key: text, isMissing, isMarked };
 }
 
 /** Title of the chat in the name of its file: `WhatsApp Chat with Ann.txt`. @param {string} name */

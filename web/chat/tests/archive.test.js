@@ -73,7 +73,7 @@ test("texts of an export stay texts", () => {
   assert.match(page, /default-src &#39;none&#39;/);
 });
 
-test("damaged fields of an export are left out", () => {
+test("damaged fields of an export are left out and counted", () => {
   const good = { id: "1", from: "ann", at: 1e12, kind: "text", text: "hi" };
   const messages = [
     null,
@@ -92,6 +92,7 @@ test("damaged fields of an export are left out", () => {
     archive?.messages.map(({ text }) => text),
     ["hi", "hi"],
   );
+  assert.deepEqual([archive?.notes, archive?.warnings.unread?.count], [1, 7]);
   assert.equal(readOwnFormat("[]"), undefined);
   assert.equal(readOwnFormat("{"), undefined);
 });
@@ -133,6 +134,8 @@ test("files without a chat are refused with the reason", async () => {
     [await zipFile({ "a.zip": "x" }), /contains other ZIP files/],
     [await zipFile({ "a/_chat.txt": CHAT, "b/_chat.txt": CHAT }), /2 chats/],
     [new File(["hello"], "a.txt"), /No chat was found/],
+    [new File(['{"messages": [{"id"'], "result.json"), /damaged or incomplete/],
+    [new File(["<html>"], "messages.html"), /choose the format JSON/],
     [new File(["hello"], "a.pdf"), /no exported chat/],
   ]);
   for (const [file, reason] of cases)

@@ -52,8 +52,8 @@ test("the order of day and month follows from the whole chat", () => {
   assert.equal(times(read(lines("11/2", "12/2", "1/3")))[0], "2024-02-11 10:00");
   assert.equal(times(read(lines("2/11", "2/12", "3/1")))[0], "2024-02-11 10:00");
   const unclear = read(lines("1/2"));
-  assert.deepEqual(unclear.dates, ["dmy", "mdy"]);
-  assert.equal(times(read(lines("1/2"), { order: "mdy" }))[0], "2024-01-02 10:00");
+  assert.deepEqual(unclear.dates?.options, [+new Date(2024, 1, 1, 10), +new Date(2024, 0, 2, 10)]);
+  assert.equal(times(read(lines("1/2"), { reading: 1 }))[0], "2024-01-02 10:00");
   assert.equal(read(lines("2/2")).dates, undefined);
 });
 
@@ -159,4 +159,79 @@ test("texts are read in the encodings of all systems", () => {
   for (const bytes of cases) assert.equal(decodeText(bytes), text);
   assert.equal(decodeText(Buffer.from("Grüße", "latin1")), "Grüße");
   assert.match(decodeText(Buffer.concat([Buffer.from(text), Buffer.from([0xff])])), /^Grüße, Ann 🎂/);
+});
+
+const android = (...lines) => lines.map((line) => `28/12/2020, 14:05 - ${line}`).join("\n");
+const iphone = (...lines) => lines.map((line) => `\u200e[12/28/20, 2:05:33\u202fPM] ${line}`).join("\n");
+const said = ({ messages }) => messages.map(({ from, text }) => `${from}|${text}`);
+
+test("each line is a message, a known note or a counted warning", () => {
+  const pasted = "[27/12/2020, 10:00] Bob: old";
+  const text = android("Ann added Bob\nstray", "Ann did a new thing", `Ann: see\n${pasted}`, "Bob: ", "Bob: a\ufffd");
+  const archive = read(`My chat\n\n${text}`, { files: files("lone.jpg") });
+  assert.deepEqual(said(archive), [`Ann|see\n${pasted}`, "Bob|a\ufffd"]);
+  assert.equal(archive.notes, 1);
+  assert.deepEqual(archive.warnings, {
+    unread: { count: 4, examples: ["My chat", "stray", android("Ann did a new thing"), android("Bob:")] },
+    joined: { count: 1, examples: [pasted] },
+    partial: { count: 1, examples: [android("Bob: a\ufffd")] },
+    unused: { count: 1, examples: ["lone.jpg"] },
+  });
+});
+
+test("a direction mark makes no text a note", () => {
+  const archive = read(iphone("Ann: \u200eI added salt", "Bob: \u200eAnn added Bob"));
+  assert.deepEqual([said(archive), archive.notes, archive.warnings.marked?.count], [["Ann|I added salt"], 1, 1]);
+  assert.deepEqual(said(read(android("Bob: \u200eAnn added Bob"))), ["Bob|Ann added Bob"]);
+});
+
+test("a name keeps its colon if the chat or its title shows that it has one", () => {
+  const text = android("Work: Bob: a", "Ann: PS: b", "Work: Bob: c: d", "Ann: e");
+  assert.deepEqual(said(read(text)), ["Work: Bob|a", "Ann|PS: b", "Work: Bob|c: d", "Ann|e"]);
+  assert.deepEqual(said(read(android("Gym: Li: a"), { name: "WhatsApp Chat with Gym_ Li.txt" })), ["Gym: Li|a"]);
+});
+
+test("a name that may have a colon gives a warning", () => {
+  const archive = read(android("Gym: Li: a", "Ann: b"));
+  assert.deepEqual(said(archive), ["Gym|Li: a", "Ann|b"]);
+  assert.deepEqual(archive.warnings.author?.examples, [android("Gym: Li: a")]);
+});
+
+test("attachments of all forms are found or counted as missing, and keep their captions", () => {
+  const name = "00000007-a b.pdf";
+  const forms = [
+    "< pièce jointe\u00a0: # >",
+    "<附件：#>",
+    "<# eklendi>",
+    "# <\u200eattached>",
+    "#（附件）",
+    "<مرفق: \u2068#\u2069>",
+    "a b.pdf • 2 pages <attached: #>",
+  ];
+  for (const form of forms) {
+    const text = iphone(`Ann: \u200e${form.replace("#", name)}\nPlease sign`);
+    const [message] = read(text, { files: files(name) }).messages;
+    assert.deepEqual([message.file, message.text, read(text).missing], [name, "Please sign", 1], form);
+  }
+});
+
+test("a chat has the ids that the release aa3ab08 gave it", () => {
+  const text = iphone(
+    "Ann: \u200eSomething new",
+    "Work: Bob: one",
+    "Work: Bob: two \u200e<This message was edited>",
+    "Ann: a.pdf • \u200e2 pages \u200e<attached: 00000001-a.pdf>",
+    "Ann: \u200e<attached: b.jpg>",
+  );
+  const archive = read(text, { files: files("00000001-a.pdf") });
+  assert.deepEqual(
+    [archive.id, ...archive.messages.slice(1).map(({ id }) => id)],
+    ["1maoop1dzojwo", "13120l21mk9cq5", "chkae507nov98", "6ji4s319u13p2", "1qxrkgk1ayq1f3"],
+  );
+});
+
+test("a chat of 200,000 messages is read, and its warnings keep few examples", () => {
+  const archive = read(`${android(...Array(100).fill("Ann: hello"), "unknown")}\n`.repeat(2_000));
+  assert.equal(new Set(archive.messages.map(({ id }) => id)).size, 200_000);
+  assert.deepEqual([archive.warnings.unread?.count, archive.warnings.unread?.examples.length], [2_000, 20]);
 });

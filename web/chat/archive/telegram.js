@@ -1,0 +1,149 @@
+// Telegram exports: `result.json` of Telegram Desktop, with one chat or with all chats of an account.
+
+import { list, text } from "./json-values.js";
+import { Tally } from "./tally.js";
+import { nameFor } from "./text-file.js";
+import { t } from "../i18n/translation.js";
+
+/** @import { Answers, Archive, Source } from "./archive.js" */
+/** Element of `messages`. Each field can have any form. @typedef {Record<string, any>} Entry */
+/**
+ * @typedef {object} Context
+ * @property {Tally} tally
+ * @property {ReadonlyMap<string, Source>} files
+ * @property {Map<unknown, string>} ids Ids of the messages so far, by Telegram's ids.
+ * @property {Set<string>} authors
+ * @property {string} title
+ */
+
+/** Content that the import cannot show. */
+const UNSUPPORTED = ["game_title", "giveaway_information", "inline_bot_buttons", "invoice_information", "todo_list"];
+
+/**
+ * Reads an export. Returns `undefined` for other files.
+ *
+ * @param {unknown} json Parsed file.
+ * @param {Answers & { files?: ReadonlyMap<string, Source> }} [options]
+ * @returns {Archive | undefined}
+ */
+export function readTelegram(json, { files = new Map(), chat = 0 } = {}) {
+  const root = Object(json);
+  const chats = [root, ...list(root.chats?.list), ...list(root.left_chats?.list)].filter(({ messages }) =>
+    list(messages).some((entry) => entry.type === "message" && timeOf(entry) && hasContent(entry)),
+  );
+  if (!chats[chat]) return undefined;
+  const { id, name, messages } = chats[chat];
+  const title = text(name);
+  const tally = new Tally();
+  const written = list(messages).filter(({ type }) => type === "message");
+  const context = { tally, files, title, ids: new Map(), authors: new Set(written.map(personOf)) };
+  let last = written.map(timeOf).find(Boolean) ?? 0;
+  for (const entry of messages) {
+    if (entry?.type === "service") tally.notes++;
+    else if (entry?.type === "message" && hasContent(entry)) {
+      const at = timeOf(entry);
+      if (at) last = at;
+      else tally.warn("undated", JSON.stringify(entry));
+      addMessage(entry, last, context);
+    } else tally.warn("unread", JSON.stringify(entry));
+  }
+  return tally.archive({
+    source: "Telegram",
+    id: nameFor(`Telegram\n${JSON.stringify(id ?? title)}`),
+    title,
+    ...(chats.length > 1 && { chats: chats.map((each) => text(each.name) || t("Chat without a name")) }),
+  });
+}
+
+/** @param {Entry} entry @param {number} at @param {Context} context */
+function addMessage(entry, at, { tally, files, title, ids, authors }) {
+  const path = pathOf(entry);
+  const fileName = path.slice(path.lastIndexOf("/") + 1);
+  // Files that were chosen one by one have lost their folder.
+  const source = files.get(path) ?? files.get(fileName);
+  // A reason in brackets stands for a file that was not exported.
+  const name = text(entry.file_name) || (path.startsWith("(") ? "File" : fileName);
+  const lines = [textOf(entry)];
+  if (path && !source) {
+    tally.missing++;
+    lines.unshift(text(entry.sticker_emoji) || `${name} (not in the export)`);
+  }
+  const body = lines.filter(Boolean).join("\n");
+  const author = text(entry.from) || (entry.from === undefined && title) || t("Deleted account");
+  const { reactions, isComplete } = reactionsOf(entry, authors);
+  if (!isComplete || UNSUPPORTED.some((field) => field in entry)) tally.warn("partial", `${author}: ${body || name}`);
+  const replyTo = entry.reply_to_message_id && !entry.reply_to_peer_id && ids.get(entry.reply_to_message_id);
+  // Telegram numbers the messages of each account, so the number alone can repeat in the export of another account.
+  const id = nameFor(JSON.stringify([entry.id, at, ids.has(entry.id) && tally.messages.length]));
+  ids.set(entry.id, id);
+  const type = /^[\w.+-]+\/[\w.+-]+$/.exec(text(entry.mime_type))?.[0];
+  const message = {
+    id,
+    from: personOf(entry) || author,
+    at,
+    text: body,
+    ...(source && { file: path, about: { name, ...(type && { type }) } }),
+    ...(replyTo && { replyTo }),
+    // Older exports write 1970 for a message that was never edited.
+    ...(text(entry.edited).startsWith("2") && { edited: true }),
+    ...("forwarded_from" in entry && { forwarded: true }),
+    ...(reactions.length && { reactions }),
+  };
+  tally.add(message, author, source);
+}
+
+/** @param {Entry} entry */
+const hasContent = (entry) => Boolean(pathOf(entry) || textOf(entry));
+
+/** @param {Entry} entry */
+const pathOf = (entry) => text(entry.photo ?? entry.file ?? entry.contact_vcard).normalize("NFC");
+
+/** @param {Entry} entry */
+const personOf = (entry) => scalar(entry.from_id) || text(entry.from);
+
+/** @param {unknown} value */
+const scalar = (value) => (typeof value === "number" ? String(value) : text(value));
+
+/** Returns 0 for an unreadable time. Older exports have only `date`, in local time. @param {Entry} entry */
+function timeOf({ date, date_unixtime: seconds }) {
+  const local = /^\d{4}-\d\d-\d\d[T ]\d/.test(text(date)) ? Date.parse(date) : 0;
+  return [Number(scalar(seconds)) * 1_000, local].find((at) => at > 1e12 && at < 1e13) ?? 0;
+}
+
+/** Text of a message, with its poll, place or contact. A poll has no voters in the export, only counts. @param {Entry} entry */
+function textOf(entry) {
+  const { poll, location_information: place, contact_information: contact } = entry;
+  return [
+    plainText(entry.text ?? entry.text_entities),
+    plainText(poll?.question),
+    ...list(poll?.answers).map((answer) => `• ${plainText(answer.text)} (${scalar(answer.voters) || 0})`),
+    text(entry.place_name),
+    text(entry.address),
+    place && `📍 ${scalar(place.latitude)}, ${scalar(place.longitude)}`,
+    contact && [contact.first_name, contact.last_name, contact.phone_number].map(scalar).filter(Boolean).join(" "),
+  ]
+    .filter(Boolean)
+    .join("\n");
+}
+
+/** Joins the pieces of a formatted text. The address of a link follows its words. @param {any} pieces */
+function plainText(pieces) {
+  const address = (/** @type {any} */ piece) =>
+    text(piece?.href) && piece.href !== piece.text ? ` (${piece.href})` : "";
+  return [pieces]
+    .flat()
+    .map((piece) => scalar(piece?.text ?? piece) + address(piece))
+    .join("");
+}
+
+/** Reactions with an emoji and a person. The export names only the latest people. @param {Entry} entry @param {Set<string>} authors */
+function reactionsOf(entry, authors) {
+  const given = list(entry.reactions);
+  const all = given.map(({ emoji, recent }) => ({
+    emoji: text(emoji),
+    people: list(recent).map((person) => (authors.has(personOf(person)) ? personOf(person) : text(person.from))),
+  }));
+  const reactions = all.filter(({ emoji, people }) => emoji && people.length);
+  const isComplete = all.every(({ emoji, people }, index) => emoji && people.length >= given[index].count);
+  return { reactions, isComplete };
+}

@@ -1,0 +1,67 @@
+// Authors in a WhatsApp export. A colon ends the name, but names, texts and notes can contain colons, too.
+
+import { MARKS } from "./whatsapp-lines.js";
+import { NOTE_PHRASE } from "./whatsapp-phrases.js";
+
+/** @typedef {{ from: string, body: string, isUncertain?: boolean }} Authored */
+
+const AUTHOR = /^(.{1,200}?):(?: |(?=\s|$|\u200e))/;
+const AUTHOR_WITH_WIDE_COLON = /^(.{1,100}?)： ?/;
+/** Rest of a name behind its colon. Labels of attachments, polls and places do not fit. */
+const SECOND_PART = /^([^\u200e<:\n]{1,40}): (?!https:\/\/maps)/;
+const QUOTES = /["“”„«»「」]/;
+
+/**
+ * Divides each entry into author and body. An entry without an author gives `undefined`.
+ *
+ * @param {readonly string[]} texts
+ * @param {string} title Title of the chat: the name of the other person, unless it is a group.
+ */
+export function withAuthors(texts, title) {
+  const all = texts.map(divide);
+  /** @type {Map<string, Authored[]>} */
+  const byName = new Map();
+  for (const each of all) {
+    if (!each) continue;
+    if (!byName.has(each.from)) byName.set(each.from, []);
+    byName.get(each.from)?.push(each);
+  }
+  for (const entries of byName.values()) completeNames(entries, title);
+  return all;
+}
+
+/** @param {string} text @returns {Authored | undefined} */
+function divide(text) {
+  const found = AUTHOR.exec(text) ?? AUTHOR_WITH_WIDE_COLON.exec(text);
+  if (!found) return undefined;
+  const name = found[1].replace(MARKS, "").trim();
+  const body = text.slice(found[0].length).trimEnd();
+  // In `Ann changed the subject to “Lake: Sunday”`, the colon is inside a quotation.
+  const parts = name.split(QUOTES);
+  const isQuoted = parts.length % 2 === 0 && body.split(QUOTES).length % 2 === 0;
+  if (isQuoted && (NOTE_PHRASE.test(name) || parts[0].trim().split(" ").length > 2)) return undefined;
+  // People who are not in the address book have a `~` before the name that they chose.
+  return { from: name.replace(/^~\s*/, "") || name || "?", body };
+}
+
+/**
+ * Finds names such as `Work: Bob`: all texts of `Work` begin with a second part, which repeats or is in the title.
+ *
+ * @param {Authored[]} entries Entries with the same first part.
+ * @param {string} title
+ */
+function completeNames(entries, title) {
+  if (!entries.every(({ body }) => SECOND_PART.test(body))) return;
+  const parts = entries.map(({ body }) => body.slice(0, body.indexOf(":")));
+  // Names of files have no colons.
+  const letters = (/** @type {string} */ text) => text.replace(/[\s:_-]/g, "");
+  if (letters(entries[0].from) === letters(title)) return;
+  const isTitle = letters(entries[0].from + parts[0]) === letters(title);
+  const isName = isTitle || new Set(parts).size <= parts.length / 2;
+  for (const [index, entry] of entries.entries()) {
+    entry.isUncertain = !isName;
+    if (!isName) continue;
+    entry.from += `: ${parts[index]}`;
+    entry.body = entry.body.slice(parts[index].length + 2);
+  }
+}

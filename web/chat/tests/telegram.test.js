@@ -1,0 +1,91 @@
+// Tests of reading chats that Telegram Desktop has exported.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openArchive } from "../archive/reader.js";
+
+const AT = 1_710_500_000_000;
+const USUAL = {
+  type: "message",
+  date: "2020-01-02T03:04:05",
+  date_unixtime: `${AT / 1_000}`,
+  from: "Ann",
+  from_id: "user1",
+  text: "",
+};
+
+const chatOf = (...entries) => ({
+  name: "Lake",
+  id: 7,
+  messages: entries.map((entry, index) => entry && { id: index + 1, ...USUAL, ...entry }),
+});
+const open = (json, { files = [], ...answers } = {}) =>
+  openArchive([new File([`\ufeff${JSON.stringify(json)}`], "result.json"), ...files], answers);
+
+test("texts keep their authors, times, links, replies and reactions", async () => {
+  const recent = [
+    { from: "Ann", from_id: "user1" },
+    { from: "Kim", from_id: "user9" },
+  ];
+  const { title, messages, people, warnings } = await open(
+    chatOf(
+      {
+        text: ["See ", { type: "text_link", text: "this", href: "https://example.org" }],
+        edited: "1970-01-01T01:00:00",
+      },
+      { text: "ok", from_id: "user2", reply_to_message_id: 1, edited: "2024-03-16T10:00:00", forwarded_from: null },
+      { text: "old", from: null, from_id: 3, date_unixtime: undefined, reactions: [{ emoji: "👍", count: 2, recent }] },
+    ),
+  );
+  assert.deepEqual([title, people.map(({ name }) => name), warnings], ["Lake", ["Ann", "Ann", "Deleted account"], {}]);
+  assert.deepEqual(
+    messages.map(({ id, ...others }) => others),
+    [
+      { from: "user1", at: AT, text: "See this (https://example.org)" },
+      { from: "user2", at: AT, text: "ok", replyTo: messages[0].id, edited: true, forwarded: true },
+      { from: "3", at: Date.parse(USUAL.date), text: "old", reactions: [{ emoji: "👍", people: ["user1", "Kim"] }] },
+    ],
+  );
+});
+
+test("files, polls, places and contacts are kept", async () => {
+  const chat = chatOf(
+    { photo: "photos/a.jpg", text: "Sun" },
+    { file: "(File not included.)", file_name: "b.pdf", text: "Sign" },
+    { poll: { question: "When?", answers: [{ text: "Now", voters: 2 }] } },
+    { place_name: "Pier", location_information: { latitude: 1.5, longitude: 0 } },
+    { contact_information: { first_name: "Kim", last_name: "", phone_number: "+1 555" } },
+  );
+  const { messages, files, missing } = await open(chat, { files: [new File(["photo"], "a.jpg")] });
+  assert.deepEqual(
+    messages.map(({ text }) => text),
+    ["Sun", "b.pdf (not in the export)\nSign", "When?\n• Now (2)", "Pier\n📍 1.5, 0", "Kim +1 555"],
+  );
+  assert.deepEqual([await (await files.get(messages[0].file).open()).text(), missing], ["photo", 1]);
+});
+
+test("each entry is a message, a note or a counted warning", async () => {
+  const recent = Array(90).fill({ from: "A person with a long name" });
+  const { messages, notes, warnings } = await open(
+    chatOf(
+      { type: "service" },
+      { type: "unsupported" },
+      null,
+      { game_title: "Chess" },
+      { text: "a", date: "5", date_unixtime: "0" },
+      { text: "b", reactions: [{ emoji: "👍", count: 40 }] },
+      { text: "c", id: 6, reactions: [{ emoji: "👍", count: 90, recent }] },
+    ),
+  );
+  assert.deepEqual([new Set(messages.map(({ id }) => id)).size, messages[0].at, notes], [3, AT, 1]);
+  assert.deepEqual([warnings.unread.count, warnings.undated.count, warnings.partial.count], [3, 1, 2]);
+});
+
+test("an export of an account offers its chats, with the ids of their own exports", async () => {
+  const work = { ...chatOf({ text: "b" }), id: 8, name: "Work" };
+  const account = { chats: { list: [chatOf({ text: "a" }), chatOf()] }, left_chats: { list: [work] } };
+  const { chats, ...chosen } = await open(account, { chat: 1 });
+  assert.deepEqual(chats, ["Lake", "Work"]);
+  assert.deepEqual(chosen, await open(work));
+  assert.notEqual(chosen.id, (await open(account)).id);
+});
