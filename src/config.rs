@@ -13,6 +13,7 @@ mod backup;
 mod check;
 mod dev;
 mod http;
+mod lookalikes;
 mod media;
 mod node;
 mod node_names;

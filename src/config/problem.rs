@@ -7,7 +7,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error};
 
 use super::reader::{ReadError, ReadOutcome};
-use super::{node_names, ranges};
+use super::{lookalikes, node_names, ranges};
 
 /// Keys whose values are secret and never shown.
 const SECRETS: [&str; 6] =
@@ -133,6 +133,7 @@ impl<'a> Page<'a> {
         if what.starts_with("duplicate key") && self.text[..span.end].ends_with("[node") {
             "each node needs a section that begins with [[node]], not [node]".clone_into(&mut what);
         }
+        let (what, span) = lookalikes::cause(self.text, span.start).unwrap_or((what, span));
         let problem = self.problem("(syntax)".to_owned(), what, span);
         Err(ConfigError::Refused { problems: vec![problem] })
     }
@@ -275,7 +276,7 @@ fn allowed(key: &str) -> Option<String> {
         "demo_accounts" => {
             Some("a list such as [{ user = \"mia\", name = \"Mia\", password = \"…\" }]".to_owned())
         }
-        "chat" | "web" => Some("true or false".to_owned()),
+        "chat" | "previews" | "web" => Some("true or false".to_owned()),
         _ if is_secret(key) => Some("text in quotes".to_owned()),
         _ if key.starts_with("node[") && !key.contains('.') || key == "node" => {
             Some("a section that begins with [[node]]".to_owned())
