@@ -27,6 +27,7 @@
 //! | [`audit`] | log of logins, refusals and actions of operators |
 //! | [`pages`] | serves the web chat, the JavaScript client library and the operator's page |
 //! | [`push`] | notifies a push service about devices with unacknowledged messages |
+//! | `previews` | fetches web pages for link previews |
 //! | [`relay`] | STUN and TURN for calls |
 //! | [`auth`] | passwords, passkeys, tokens, single sign-on, external token issuers |
 //! | [`acme`] | gets and renews certificates |
@@ -62,6 +63,7 @@ pub mod http;
 pub mod media;
 pub mod node;
 pub mod pages;
+mod previews;
 #[doc(hidden)]
 pub mod private_file;
 mod protocol;

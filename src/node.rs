@@ -109,7 +109,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
         tokio::spawn(disk_watch::start(&config.storage, &own.data, node.router())),
         tokio::spawn(recorder.upkeep()),
     ];
-    let rest = Arc::new(rest(&config, &own, node.router(), &tokens).with_relay(&config, &own));
+    let rest = Arc::new(rest(&config, &own, node.router(), &tokens, &senders));
     let files =
         Files::start(&config, &own, &rest, node.router(), files, listeners.client_settings())?;
     view.add_media(files.media());
@@ -161,13 +161,21 @@ async fn failure(node: &chat::Node, own: &config::Node) -> Result<(), NodeError>
     NodeError::after(health, own.data.clone())
 }
 
-fn rest(config: &Config, own: &config::Node, router: &Router, tokens: &Arc<Tokens>) -> Rest {
+fn rest(
+    config: &Config,
+    own: &config::Node,
+    router: &Router,
+    tokens: &Arc<Tokens>,
+    senders: &Senders,
+) -> Rest {
     let cluster = router.clone();
     let urls =
         move || cluster.nodes().nodes.values().map(|node| node.contact.url.clone()).collect();
     let nodes = config.http.chat.then(|| Arc::new(urls) as rest::NodeUrls);
     Rest::new(config, Arc::new(router.clone()), Arc::clone(tokens))
         .with_nodes(nodes)
+        .with_relay(config, own)
+        .with_web_push(senders.web.clone())
         .with_chat_url(config.auth.page_url(own))
         .with_abort_after(test_faults::registration())
 }

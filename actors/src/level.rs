@@ -71,6 +71,7 @@
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).
 //! Sealed runs of ledgers and `cid`s have summaries with filters (`mailbox/paged_queue/mod.rs`).
 //! Mailboxes store more privacy settings, and withhold receipts (`mailbox/user_settings.rs`).
+//! Mailboxes store muted conversations (`mailbox/user_settings/mutes.rs`).
 //! Groups store the block lists that come with receipts (`group/blocks.rs`).
 //! Silent messages make no contact (`mailbox/peer_counters.rs`).
 //! The head of a shard has registers (`register.rs`).

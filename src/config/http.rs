@@ -29,6 +29,8 @@ pub struct Http {
     pub chat_files: Option<PathBuf>,
     /// Accounts that the sign-in page of the chat offers to each visitor, for demonstrations.
     pub demo_accounts: Vec<DemoAccount>,
+    /// Whether the node fetches web pages for link previews.
+    pub previews: bool,
     /// Time after which an HTTP connection without a request is closed.
     #[serde(rename = "idle_timeout_s", deserialize_with = "units::seconds")]
     pub idle_timeout: Duration,
@@ -55,6 +57,7 @@ impl Default for Http {
             chat: false,
             chat_files: None,
             demo_accounts: Vec::new(),
+            previews: false,
             idle_timeout: Duration::from_secs(620),
         }
     }

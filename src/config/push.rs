@@ -7,8 +7,9 @@ use serde::Deserialize;
 use super::{Config, Secret, units};
 
 /// Push services of the common browsers. `*.` stands for all names below a domain.
-const BROWSERS: [&str; 4] = [
+const BROWSERS: [&str; 5] = [
     "fcm.googleapis.com",
+    "jmt17.google.com",
     "updates.push.services.mozilla.com",
     "*.push.apple.com",
     "*.notify.windows.com",

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use actors::clock;
-use actors::shard::leader::Notice;
+use actors::shard::leader::{Notice, Services};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use rand::Rng;
@@ -33,7 +33,7 @@ use tokio::sync::mpsc;
 use rules::{Answer, Decision, NextStep, Queue};
 
 pub use subscription::BadSubscription;
-pub use web::{EndedSubscription, NoWebPush, WebPush, WebSettings};
+pub use web::{EndedSubscription, NoWebPush, TestResult, WebPush, WebSettings};
 pub use webhook::BadAddress;
 
 /// Capacity of the channel from the workers to a queue. Further notices are dropped.
@@ -90,25 +90,31 @@ impl Service {
 /// # Errors
 /// [`BadAddress`] if the URL is invalid.
 pub fn start(settings: &Settings) -> Result<Notifier, BadAddress> {
-    Ok(run(Service::Operator(Box::new(webhook::Service::new(settings)?))))
+    let service = Service::Operator(Box::new(webhook::Service::new(settings)?));
+    let send = run(service, Queue::default());
+    Ok(Arc::new(move |notice| {
+        if notice.services != Services::Browser {
+            send(notice);
+        }
+    }))
 }
 
 /// Starts a task on the current runtime that sends notices to browsers, until the returned function
 /// is dropped.
 #[must_use]
 pub fn start_web(service: Arc<WebPush>) -> Notifier {
-    let send = run(Service::Browsers(service));
+    let send = run(Service::Browsers(service), Queue::with_ring_life(web::RING_LIFE));
     Arc::new(move |notice| {
-        if WebPush::takes(&notice) {
+        if WebPush::takes(&notice, clock::wall()) {
             send(notice);
         }
     })
 }
 
-fn run(service: Service) -> Notifier {
+fn run(service: Service, queue: Queue) -> Notifier {
     let service = Arc::new(service);
     let (notifier, notices) = mpsc::channel(UNDER_WAY_MAX);
-    tokio::spawn(tell(Arc::clone(&service), notices));
+    tokio::spawn(tell(Arc::clone(&service), queue, notices));
     Arc::new(move |notice| {
         if notifier.try_send(notice).is_err() {
             service.count("dropped");
@@ -117,9 +123,8 @@ fn run(service: Service) -> Notifier {
 }
 
 /// Sends notices until the channel is closed.
-async fn tell(service: Arc<Service>, mut notices: mpsc::Receiver<Notice>) {
+async fn tell(service: Arc<Service>, mut queue: Queue, mut notices: mpsc::Receiver<Notice>) {
     let started = clock::monotonic();
-    let mut queue = Queue::default();
     let mut in_flight = FuturesUnordered::new();
     loop {
         let wait = loop {
@@ -159,7 +164,7 @@ fn answered(queue: &mut Queue, ticket: u64, answer: Answer, now: Duration) -> Op
             tracing::warn!(status, user = %notice.user, device = %notice.device, "push service refused a notice: notice dropped");
         }
         Decision::GiveUp => {
-            tracing::warn!(user = %notice.user, device = %notice.device, "push service unavailable for an hour: notice dropped");
+            tracing::warn!(user = %notice.user, device = %notice.device, "push service unavailable for too long: notice dropped");
         }
         Decision::Forget => {
             tracing::debug!(user = %notice.user, device = %notice.device, "push service does not know the device: notice dropped");

@@ -84,6 +84,8 @@ struct QueuedNotice {
 /// Notices that are waiting or being sent.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
+    /// Age after which the notice of a signal is not repeated, if shorter than for messages.
+    ring_life: Option<Duration>,
     tickets: u64,
     /// Waiting notices by ticket, the oldest first.
     waiting: BTreeMap<u64, QueuedNotice>,
@@ -123,6 +125,11 @@ impl Activity {
 }
 
 impl Queue {
+    /// Returns a queue that does not repeat the notice of a signal after this time.
+    pub(super) fn with_ring_life(life: Duration) -> Self {
+        Self { ring_life: Some(life), ..Self::default() }
+    }
+
     /// Adds a notice. If that drops a notice, returns the reason as a metric label.
     pub(super) fn take(&mut self, notice: Notice, now: Duration) -> Option<&'static str> {
         if self.is_gone(&notice) {
@@ -176,7 +183,9 @@ impl Queue {
         let notice = sent.notice.clone();
         let age = now.saturating_sub(sent.since);
         let mut then = decide(answer, sent.tries, age, chance);
+        let life = notice.signal.and(self.ring_life).unwrap_or(GIVE_UP_AFTER);
         match then {
+            Decision::Again(wait) if age + wait > life => then = Decision::GiveUp,
             Decision::Again(_) if self.of.contains_key(&key(&notice)) => then = Decision::Replaced,
             Decision::Again(_) if self.is_gone(&notice) => then = Decision::Forget,
             Decision::Again(wait) => {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use actors::ids::{Conversation, DeviceId, Epoch, Kind, Number, Timestamp, UserId};
-use actors::shard::leader::Notice;
+use actors::shard::leader::{Notice, Services};
 use http_body_util::BodyExt;
 use hyper::HeaderMap;
 use proptest::prelude::*;
@@ -32,7 +32,8 @@ pub(super) fn notice(user: &str, from: &str, n: u64) -> Notice {
         seen: Timestamp(1_000),
         acked: Number(3),
         subscription: None,
-        is_reminder: false,
+        muted_until: Timestamp(0),
+        services: Services::Both,
     }
 }
 
@@ -344,5 +345,16 @@ proptest! {
                 flying.insert(ticket, *notice);
             }
         }
+    }
+}
+
+#[test]
+fn a_ring_is_not_repeated_after_the_caller_has_given_up() {
+    for (signal, decision) in [(Some(1), Decision::GiveUp), (None, Decision::Again(secs(50)))] {
+        let mut queue = Queue::with_ring_life(secs(45));
+        queue.take(Notice { signal, ..notice("bob", "ann", 5) }, secs(0));
+        let (ticket, _) = sent(&mut queue, secs(0));
+        let busy = Answer::Status(429, Some(secs(50)));
+        assert_eq!(queue.answered(ticket, busy, secs(0), 0).unwrap().1, decision);
     }
 }

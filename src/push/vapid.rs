@@ -3,6 +3,8 @@
 //! The key pair is derived from the secret of the tokens. So all nodes have the same one, without any
 //! exchange, and it lasts as long as that secret.
 
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use actors::ids::Timestamp;
@@ -18,6 +20,10 @@ use web_push_native::p256::pkcs8::EncodePrivateKey;
 
 /// Life of a signature. The standard permits 24 hours, and clocks differ.
 const LIFE: Duration = Duration::from_secs(12 * 3_600);
+/// Time for which a signature is used again. Apple asks for at least an hour.
+const REUSED_FOR: Duration = Duration::from_secs(2 * 3_600);
+/// Maximum number of push services with a cached signature.
+const CACHED_MAX: usize = 1_024;
 
 /// Claims of a signature.
 #[derive(Serialize)]
@@ -31,6 +37,8 @@ struct Claims<'a> {
 /// Key pair of the cluster.
 pub(super) struct VapidKey {
     signing: EncodingKey,
+    /// Time and value of the last header for each push service.
+    cache: Mutex<BTreeMap<String, (Timestamp, String)>>,
     /// Public key as browsers expect it: an uncompressed point in base64url.
     pub(super) public: String,
 }
@@ -48,7 +56,7 @@ impl VapidKey {
         })?;
         let signing = EncodingKey::from_ec_der(key.to_pkcs8_der().ok()?.as_bytes());
         let public = URL_SAFE_NO_PAD.encode(key.public_key().to_encoded_point(false));
-        Some(Self { signing, public })
+        Some(Self { signing, cache: Mutex::default(), public })
     }
 
     /// Returns the header `Authorization` for a request to this endpoint.
@@ -59,8 +67,18 @@ impl VapidKey {
         now: Timestamp,
     ) -> Option<String> {
         let aud = format!("{}://{}", endpoint.scheme()?, endpoint.authority()?);
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_fresh = |at: Timestamp| (at..at.after(REUSED_FOR)).contains(&now);
+        if let Some((_, header)) = cache.get(&aud).filter(|(at, _)| is_fresh(*at)) {
+            return Some(header.clone());
+        }
         let claims = Claims { aud, exp: now.after(LIFE).0 / 1_000, sub: contact };
         let token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &self.signing);
-        Some(format!("vapid t={}, k={}", token.ok()?, self.public))
+        let header = format!("vapid t={}, k={}", token.ok()?, self.public);
+        cache.retain(|_, (at, _)| is_fresh(*at));
+        if cache.len() < CACHED_MAX {
+            cache.insert(claims.aud, (now, header.clone()));
+        }
+        Some(header)
     }
 }

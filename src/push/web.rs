@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::clock;
-use actors::ids::UserId;
-use actors::shard::leader::Notice;
+use actors::ids::{Conversation, Timestamp, UserId};
+use actors::shard::leader::{Notice, Services};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -27,6 +27,10 @@ use crate::http::client::{self, HttpsClient};
 
 /// Time for which a push service keeps a notice for a browser that is not running.
 const KEPT: Duration = Duration::from_secs(7 * 86_400);
+/// The same for a call: the time that a caller waits.
+pub(super) const RING_LIFE: Duration = Duration::from_secs(45);
+/// Result for a subscription to which no request can be sent.
+const UNUSABLE: Answer = Answer::Status(403, None);
 
 const URGENCY: HeaderName = HeaderName::from_static("urgency");
 const TOPIC: HeaderName = HeaderName::from_static("topic");
@@ -58,6 +62,43 @@ pub enum NoWebPush {
 
 /// Push subscription that has ended, and its user.
 pub type EndedSubscription = (UserId, Box<str>);
+
+/// Answer of a browser's push service to a test notification.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, utoipa::ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = PushTestResult)]
+pub enum TestResult {
+    /// The service passes the notification on.
+    Accepted,
+    /// The service does not know the subscription.
+    Ended,
+    /// The service has answered with another error.
+    Refused,
+    /// The service has not answered.
+    Unreachable,
+}
+
+/// Message to one browser.
+struct Push<'a> {
+    user: &'a UserId,
+    subscription: &'a str,
+    /// Input of the topic.
+    subject: String,
+    kept: Duration,
+    body: Vec<u8>,
+}
+
+impl<'a> Push<'a> {
+    fn of(notice: &'a Notice) -> Option<Self> {
+        // A short-lived ring must not replace the notice of a message.
+        let (subject, kept) = match notice.signal {
+            Some(_) => (format!("call {}", notice.conv), RING_LIFE),
+            None => (notice.conv.to_string(), KEPT),
+        };
+        let subscription = notice.subscription.as_deref()?;
+        Some(Self { user: &notice.user, subscription, subject, kept, body: body(notice)? })
+    }
+}
 
 /// Sender of notices to browsers.
 pub struct WebPush {
@@ -94,48 +135,72 @@ impl WebPush {
         Subscription::parse(subscription, &self.settings.hosts).map(drop)
     }
 
-    /// Returns whether a notice is for a browser. A browser shows a notice until the user removes it,
-    /// so reminders would only disturb.
-    pub(super) fn takes(notice: &Notice) -> bool {
-        notice.subscription.is_some() && !notice.is_reminder
+    /// Returns whether a notice is for a browser. Browsers punish a push that shows nothing, so they
+    /// get none for muted or read conversations. The call of a muted person still rings.
+    pub(super) fn takes(notice: &Notice, now: Timestamp) -> bool {
+        let is_muted = now < notice.muted_until;
+        let is_shown = match notice.signal {
+            Some(_) => !is_muted || matches!(notice.conv, Conversation::User(_)),
+            None => !is_muted && notice.unread > 0,
+        };
+        is_shown && notice.subscription.is_some() && notice.services != Services::Operator
+    }
+
+    /// Sends a test notification once.
+    pub async fn test(
+        &self,
+        user: &UserId,
+        subscription: &str,
+    ) -> Result<TestResult, BadSubscription> {
+        self.check(subscription)?;
+        let body = serde_json::json!({"user": user.as_str(), "kind": "test"}).to_string().into();
+        let push = Push { user, subscription, subject: "test".to_owned(), kept: RING_LIFE, body };
+        Ok(match self.send(&push).await {
+            Answer::Status(200..=299, _) => TestResult::Accepted,
+            Answer::Status(410, _) => TestResult::Ended,
+            Answer::Status(..) => TestResult::Refused,
+            Answer::Nothing => TestResult::Unreachable,
+        })
     }
 
     /// Sends a notice and waits for the response until the timeout.
     pub(super) async fn post(&self, notice: &Notice) -> Answer {
-        let mut answer = Answer::Status(403, None);
+        let Some(push) = Push::of(notice) else { return UNUSABLE };
+        self.send(&push).await
+    }
+
+    async fn send(&self, push: &Push<'_>) -> Answer {
+        let mut answer = UNUSABLE;
         for key in &self.keys {
-            let Some(request) = self.request(notice, key) else { return answer };
+            let Some(request) = self.request(push, key) else { return answer };
             answer = exchange(&self.client, request, self.settings.timeout).await;
             // The browser may have subscribed with the next key.
             if !matches!(answer, Answer::Status(400 | 401 | 403, _)) {
                 break;
             }
         }
-        match (answer, &notice.subscription) {
-            (Answer::Status(404 | 410, _), Some(subscription)) => {
-                // Without a receiver, the node is stopping.
-                let _ = self.ended.send((notice.user.clone(), subscription.clone()));
-                Answer::Status(410, None)
-            }
-            _ => answer,
+        if let Answer::Status(404 | 410, _) = answer {
+            // Without a receiver, the node is stopping.
+            let _ = self.ended.send((push.user.clone(), push.subscription.into()));
+            return Answer::Status(410, None);
         }
+        answer
     }
 
-    /// Returns the request for a notice. `None` if the subscription cannot be used.
-    pub(super) fn request(&self, notice: &Notice, key: &VapidKey) -> Option<Request<Full<Bytes>>> {
-        let subscription = notice.subscription.as_deref()?;
+    /// Returns the request for a push. `None` if the subscription cannot be used.
+    fn request(&self, push: &Push<'_>, key: &VapidKey) -> Option<Request<Full<Bytes>>> {
         let Subscription { endpoint, public, auth } =
-            Subscription::parse(subscription, &self.settings.hosts).ok()?;
+            Subscription::parse(push.subscription, &self.settings.hosts).ok()?;
         let authorization = self.authorization(&endpoint, key)?;
-        let topic = topic(&auth, notice);
-        let builder = WebPushBuilder::new(endpoint, public, auth).with_valid_duration(KEPT);
-        let mut request = builder.build(body(notice)?).ok()?;
+        let topic = topic(&auth, push);
+        let builder = WebPushBuilder::new(endpoint, public, auth).with_valid_duration(push.kept);
+        let mut request = builder.build(push.body.clone()).ok()?;
         let headers = request.headers_mut();
         headers.insert(AUTHORIZATION, authorization);
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(TOPIC, topic.try_into().ok()?);
-        let urgency = if notice.urgent { "high" } else { "normal" };
-        headers.insert(URGENCY, HeaderValue::from_static(urgency));
+        // A dozing phone gets pushes of a lower urgency many minutes late.
+        headers.insert(URGENCY, HeaderValue::from_static("high"));
         Some(request.map(|body| Full::new(body.into())))
     }
 
@@ -150,8 +215,8 @@ impl WebPush {
 
 /// Returns the topic of a notice. The push service keeps only the newest notice of a topic. Without
 /// the secret of the subscription, the service cannot guess the conversation.
-fn topic(auth: &[u8], notice: &Notice) -> String {
+fn topic(auth: &[u8], push: &Push<'_>) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, auth);
-    let tag = hmac::sign(&key, format!("{}\n{}", notice.user, notice.conv).as_bytes());
+    let tag = hmac::sign(&key, format!("{}\n{}", push.user, push.subject).as_bytes());
     URL_SAFE_NO_PAD.encode(&tag.as_ref()[..24])
 }

@@ -83,6 +83,7 @@ impl Documents {
         (name = "groups", description = "Groups, their members, roles and messages."),
         (name = "users", description = "Profiles, presence, privacy settings and blocking."),
         (name = "calls", description = "Relay for voice and video calls."),
+        (name = "push", description = "Notifications for browsers (Web Push)."),
         (name = "socket", description = "WebSocket for real-time clients."),
         (name = "documents", description = "API documentation for developers and code generators."),
         (name = "health", description = "Health checks for load balancers and operators."),

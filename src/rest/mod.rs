@@ -20,6 +20,7 @@ mod directory;
 mod documents;
 mod etag;
 mod explain;
+mod fuzzing;
 mod groups;
 mod health;
 mod history;
@@ -35,7 +36,9 @@ mod operators;
 mod passkeys;
 mod people;
 mod presence;
+mod previews;
 mod problem;
+mod push;
 mod rate_limits;
 mod request_shares;
 mod sign_in;
@@ -60,10 +63,9 @@ use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::header::AUTHORIZATION;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode};
+use axum::http::{HeaderName, Request, StatusCode};
 use axum::middleware::{from_fn, from_fn_with_state};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use utoipa_axum::router::OpenApiRouter;
@@ -73,6 +75,7 @@ use crate::auth::passkeys::RelyingParty;
 use crate::auth::{AccessCache, Passwords, Tokens};
 use crate::config::{Config, Inviters, origin_of};
 use crate::protocol::group_links::GroupLinks;
+use crate::push::WebPush;
 use documents::Documents;
 use rate_limits::RateLimits;
 use request_shares::RequestShares;
@@ -99,6 +102,7 @@ pub(crate) use accounts::registration::RegistrationStep;
 pub(crate) use audit_events::audited;
 pub(crate) use departure::files::FileStorage;
 pub(crate) use documents::openapi_with;
+pub(crate) use fuzzing::fuzz;
 pub(crate) use health::routes as health_routes;
 pub(crate) use input::bearer;
 pub(crate) use keys::recovery::{BACKUP_LINES_MAX, BackupFiles, CheckedFiles};
@@ -229,6 +233,8 @@ pub struct Rest {
     links: GroupLinks,
     recovery: keys::recovery::Recovery,
     turn: Option<turn::Turn>,
+    web_push: Option<Arc<WebPush>>,
+    previews: Option<previews::Previews>,
 }
 
 impl Rest {
@@ -269,6 +275,8 @@ impl Rest {
             links: GroupLinks::new(config.http.group_link_url.as_deref()),
             recovery: keys::recovery::Recovery::new(config),
             turn: turn::Turn::new(config, None),
+            web_push: None,
+            previews: previews::Previews::of(config),
         }
     }
 
@@ -399,6 +407,9 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(keys::take))
         .merge(keys::recovery::calls())
         .routes(routes!(turn::get))
+        .routes(routes!(push::mute))
+        .routes(routes!(push::test))
+        .routes(routes!(previews::create))
 }
 
 /// Route of the WebSocket upgrade, with its OpenAPI description.
@@ -469,27 +480,4 @@ pub(crate) fn finish(routes: Router) -> Router {
 #[must_use]
 pub fn peer_of(request: &Request<Body>) -> Option<SocketAddr> {
     request.extensions().get::<Peer>().map(|peer| peer.0)
-}
-
-/// Fuzz target: parses bytes as the body of each request and as each request header. Returns
-/// whether any parser accepted them.
-pub(crate) fn fuzz(bytes: &[u8]) -> bool {
-    let Ok(from) = UserId::parse("bob") else { return false };
-    let mut headers = HeaderMap::new();
-    headers.extend(HeaderValue::from_bytes(bytes).map(|value| (AUTHORIZATION, value)));
-    let tokens = Tokens::new("0123456789abcdef0123456789abcdef", "chat");
-    let token = input::bearer(&headers).is_ok_and(|token| tokens.verify(token).is_ok());
-    headers.extend(HeaderValue::from_bytes(bytes).map(|value| (input::IDEMPOTENCY_KEY, value)));
-    headers
-        .extend(HeaderValue::from_bytes(bytes).map(|value| (self::middleware::REQUEST_ID, value)));
-    let named = self::middleware::request_id(&headers).as_bytes() == bytes;
-    let login = accounts::login_of(bytes).map(|_| ()).map_err(IntoResponse::into_response);
-    let change = accounts::change_of(bytes).map(|_| ()).map_err(IntoResponse::into_response);
-    let key = input::idempotency_key(&headers).ok().flatten();
-    let profile = people::profile_in(bytes).map_err(IntoResponse::into_response);
-    let settings = people::settings_in(bytes).map_err(IntoResponse::into_response);
-    let send = messages::compose(bytes.len(), from, key, bytes);
-    let send = send.map_err(IntoResponse::into_response);
-    let known = login.is_ok() || change.is_ok() || send.is_ok();
-    token || named || known || profile.is_ok() || settings.is_ok()
 }

@@ -49,6 +49,13 @@ const BACKUPS_AT_ONCE: u32 = 120;
 /// Time between two further uploads of key packages, and between two further chain entries.
 const KEY_CHANGES_EVERY: Duration = Duration::from_secs(1);
 
+/// Link previews of a user in a minute.
+const PREVIEWS_PER_MINUTE: u32 = 20;
+/// Test notifications of a user in a minute.
+const PUSH_TESTS_PER_MINUTE: u32 = 6;
+/// Requests of a user with mutes in a minute.
+const MUTES_PER_MINUTE: u32 = 120;
+
 /// Refused links and passkeys of an address in a minute. A party of 30 can open an expired link twice.
 const REFUSALS_PER_MINUTE: u32 = 60;
 /// Registrations with invitations of users that an address can make at once. Each new user can
@@ -103,6 +110,9 @@ pub(super) struct RateLimits {
     chain_entries: RateLimiter,
     /// Writes of a backup and reads of its replaced heads, by user.
     backups: RateLimiter,
+    previews: RateLimiter,
+    push_tests: RateLimiter,
+    mutes: RateLimiter,
     requests: RateLimiter,
     requests_of_address: RateLimiter,
 }
@@ -189,6 +199,9 @@ impl RateLimits {
             key_uploads: RateLimiter::new(KEY_CHANGES_EVERY, KEY_UPLOADS_AT_ONCE),
             chain_entries: RateLimiter::new(KEY_CHANGES_EVERY, CHAIN_ENTRIES_AT_ONCE),
             backups: RateLimiter::new(KEY_CHANGES_EVERY, BACKUPS_AT_ONCE),
+            previews: per_minute(PREVIEWS_PER_MINUTE),
+            push_tests: per_minute(PUSH_TESTS_PER_MINUTE),
+            mutes: per_minute(MUTES_PER_MINUTE),
             requests: per_second(limits.http_requests_per_second),
             requests_of_address: per_second(limits.http_requests_per_address_per_second),
         }
@@ -353,6 +366,25 @@ impl RateLimits {
     pub(super) fn backup(&self, user: &UserId) -> Result<(), Problem> {
         let slowed = |wait| limited("too many requests about the backup; try again later", wait);
         self.backups.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("backup_rate"))
+    }
+
+    /// Counts a link preview.
+    pub(super) fn preview(&self, user: &UserId) -> Result<(), Problem> {
+        let slowed = |wait| limited("too many link previews; try again later", wait);
+        self.previews.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("previews"))
+    }
+
+    /// Counts a test notification.
+    pub(super) fn push_test(&self, user: &UserId) -> Result<(), Problem> {
+        let slowed = |wait| limited("too many test notifications; try again later", wait);
+        self.push_tests.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("push_tests"))
+    }
+
+    /// Counts a request with mutes.
+    pub(super) fn mute(&self, user: &UserId) -> Result<(), Problem> {
+        let slowed =
+            |wait| limited("too many changes of muted conversations; try again later", wait);
+        self.mutes.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("mute_rate"))
     }
 
     /// Counts a message that a user sends.

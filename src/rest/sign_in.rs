@@ -31,6 +31,8 @@ pub(super) struct SignInOptions {
     invite: &'static str,
     /// Whether users can search the directory of people.
     directory: bool,
+    /// Whether this node fetches link previews.
+    previews: bool,
     /// Settings of single sign-on, or `null` if it is disabled.
     #[schema(required = true)]
     sso: Option<SsoOptions>,
@@ -66,6 +68,7 @@ pub(super) async fn options(State(rest): State<Arc<Rest>>) -> Json<SignInOptions
         password: rest.login,
         recover: rest.recovery.has_login(),
         directory: rest.directory,
+        previews: rest.previews.is_some(),
         sso: SignOn::of(&rest.tokens).ok().map(|it| SsoOptions { label: it.label().to_owned() }),
         passkeys: domain.map(|domain| PasskeyOptions { domain }),
         invite: match rest.inviters {

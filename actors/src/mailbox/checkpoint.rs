@@ -289,12 +289,14 @@ fn save_head(
 }
 
 /// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,
-/// and from level 3 on its long-lived packages, sign-in data, attachments, uploaders, reports and
-/// recovery data.
+/// and from level 3 on its long-lived packages, sign-in data, attachments, uploaders, reports,
+/// recovery data and mutes.
 fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     let keys = mailbox.keys();
     let attachments = mailbox.devices.attachments();
-    let needs_reports = !keys.recovery.is_unused() || !mailbox.reports.is_unused();
+    let mutes = &mailbox.user_settings.mutes;
+    let needs_recovery = !mutes.is_empty() || !keys.recovery.is_unused();
+    let needs_reports = needs_recovery || !mailbox.reports.is_unused();
     let needs_uploaders = needs_reports || !mailbox.uploaders.is_unused();
     let needs_attachments = needs_uploaders || !attachments.is_empty();
     let needs_sign_in = needs_attachments || !mailbox.sign_in.is_unused();
@@ -321,8 +323,11 @@ fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
     if needs_reports {
         codec::append(bytes, mailbox.reports());
     }
-    if !keys.recovery.is_unused() {
+    if needs_recovery {
         codec::append(bytes, &keys.recovery);
+    }
+    if !mutes.is_empty() {
+        codec::append(bytes, mutes);
     }
 }
 
@@ -420,6 +425,9 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     }
     if mailbox.user_settings.options != privacy::Options::default() {
         codec::append(&mut bytes, &mailbox.user_settings.options);
+    }
+    if !mailbox.user_settings.mutes.is_empty() {
+        codec::append(&mut bytes, &mailbox.user_settings.mutes);
     }
     mailbox.peers.standings().for_each(|row| codec::append(&mut bytes, &row));
     let group_access = group_access(mailbox);

@@ -15,6 +15,8 @@
 //! | presence, typing | `shard::worker::presence` |
 //! | receipts | `mailbox::receipts`, `group::blocks` |
 
+mod mutes;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
@@ -32,6 +34,8 @@ use crate::message::privacy::{self, GroupAdd, Options};
 use crate::message::{EntryKind, Refusal};
 use crate::packet::{Answer, Signal};
 
+pub(super) use mutes::Mutes;
+
 /// Settings of a mailbox owner. Most owners never change them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UserSettings {
@@ -41,6 +45,9 @@ pub(super) struct UserSettings {
     /// Stored separately from the other fields.
     #[serde(skip)]
     pub(super) options: Options,
+    /// Stored separately, too.
+    #[serde(skip)]
+    pub(super) mutes: Mutes,
 }
 
 impl Empty for UserSettings {
@@ -49,6 +56,7 @@ impl Empty for UserSettings {
         last_seen: LastSeen::Everyone,
         profile: Profile { name: None, about: None, avatar: None },
         options: Options { group_add: GroupAdd::Everyone, hides_reading: false },
+        mutes: Mutes::NONE,
     };
 
     fn is_unused(&self) -> bool {
@@ -57,9 +65,9 @@ impl Empty for UserSettings {
 }
 
 impl UserSettings {
-    /// Completes decoded settings with the separately stored options.
-    pub(super) fn with_options(self, options: Options) -> Self {
-        Self { options, ..self }
+    /// Completes decoded settings with the separately stored parts.
+    pub(super) fn with_parts(self, options: Options, mutes: Mutes) -> Self {
+        Self { options, mutes, ..self }
     }
 
     fn apply(
@@ -96,6 +104,7 @@ impl UserSettings {
                 self.update(new, effects);
             }
             Call::Privacy(new) => self.update(new, effects),
+            Call::Mute(changes) => self.mutes = std::mem::take(&mut self.mutes).with(changes)?,
             Call::Describe(profile) => {
                 let before = self.profile.clone();
                 self.profile.update(profile);
@@ -152,7 +161,7 @@ impl UserSettings {
 
     pub(super) fn weight(&self) -> usize {
         const NAME: usize = 48;
-        size_of::<Self>() + self.blocked.len() * NAME + self.profile.weight()
+        size_of::<Self>() + self.blocked.len() * NAME + self.profile.weight() + self.mutes.weight()
     }
 }
 

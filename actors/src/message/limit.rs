@@ -47,6 +47,9 @@ pub enum Limit {
     /// Unfinished uploads through all nodes.
     #[error("you have too many unfinished uploads; complete or cancel one, or wait two days")]
     OpenUploads,
+    /// Conversations about which browsers get no notifications.
+    #[error("you have too many muted and archived conversations; unmute some")]
+    Mutes,
 }
 
 impl Limit {
@@ -63,6 +66,7 @@ impl Limit {
             Self::Contacts => "contacts",
             Self::StoredFiles => "stored_files",
             Self::OpenUploads => "open_uploads",
+            Self::Mutes => "mutes",
         }
     }
 

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::privacy;
-use crate::ids::UserId;
+use crate::ids::{Conversation, Timestamp, UserId};
 
 /// Maximum number of users that a user may block.
 pub const BLOCKED_MAX: usize = 1_000;
+/// Maximum number of conversations that a user may mute.
+pub const MUTES_MAX: usize = 2_000;
 /// Maximum length of a display name in bytes.
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of the "about" text in bytes.
@@ -32,6 +34,8 @@ pub enum Call {
     Privacy(privacy::Update),
     /// Make a user a contact. Since level 3.
     Accept(UserId),
+    /// Stop Web Push about conversations until these times. The time 0 ends a mute. Since level 3.
+    Mute(Vec<(Conversation, Timestamp)>),
 }
 
 impl Call {
@@ -40,6 +44,7 @@ impl Call {
     pub fn weight(&self) -> usize {
         match self {
             Self::Describe(profile) => profile.weight(),
+            Self::Mute(mutes) => size_of_val(mutes.as_slice()),
             Self::Block(_)
             | Self::Unblock(_)
             | Self::LastSeen(_)
@@ -53,7 +58,7 @@ impl Call {
     pub const fn level(&self) -> u8 {
         match self {
             Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) | Self::Describe(_) => 1,
-            Self::Privacy(_) | Self::Accept(_) => privacy::LEVEL,
+            Self::Privacy(_) | Self::Accept(_) | Self::Mute(_) => privacy::LEVEL,
         }
     }
 }

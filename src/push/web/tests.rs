@@ -4,6 +4,8 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use actors::ids::{Conversation, GroupId, Timestamp};
+use actors::shard::leader::{Notice, Services};
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -18,6 +20,7 @@ use tokio::net::TcpListener;
 use web_push_native::p256::SecretKey;
 use web_push_native::p256::elliptic_curve::sec1::ToEncodedPoint;
 
+use super::Push;
 use crate::push::rules::Answer;
 use crate::push::tests::notice;
 use crate::push::vapid::VapidKey;
@@ -95,11 +98,15 @@ async fn a_request_is_encrypted_and_signed() {
     let (web, _ended) = WebPush::new(settings(&["push.example.org"])).unwrap();
     let mut one = notice("bob", "ann", 5);
     one.subscription = Some(subscription("https://push.example.org/v1/b0b").into());
-    let request = web.request(&one, &VapidKey::derive(SECRET).unwrap()).unwrap();
+    let request_for = |notice| web.request(&Push::of(&notice).unwrap(), &web.keys[0]).unwrap();
+    let ring = request_for(Notice { signal: Some(1), ..one.clone() });
+    let request = request_for(one);
+    assert_eq!(ring.headers()["ttl"], "45");
+    assert_ne!(ring.headers()["topic"], request.headers()["topic"]);
     assert_eq!(request.uri(), "https://push.example.org/v1/b0b");
     let header = |name: &str| request.headers()[name].to_str().unwrap().to_owned();
     assert_eq!((header("ttl"), header("content-encoding")), ("604800".into(), "aes128gcm".into()));
-    assert_eq!((header("urgency"), header("topic").len()), ("normal".into(), 32));
+    assert_eq!((header("urgency"), header("topic").len()), ("high".into(), 32));
 
     let authorization = header("authorization");
     let (token, key) = authorization.strip_prefix("vapid t=").unwrap().split_once(", k=").unwrap();
@@ -122,13 +129,30 @@ async fn a_request_is_encrypted_and_signed() {
 }
 
 #[test]
-fn reminders_are_not_for_browsers() {
-    let mut one = notice("bob", "ann", 5);
-    assert!(!WebPush::takes(&one), "the device is no browser");
-    one.subscription = Some("{}".into());
-    assert!(WebPush::takes(&one));
-    one.is_reminder = true;
-    assert!(!WebPush::takes(&one));
+fn a_browser_gets_only_notices_that_it_shows() {
+    let takes = |notice: Notice| WebPush::takes(&notice, Timestamp(100));
+    assert!(!takes(notice("bob", "ann", 5)), "the device is no browser");
+    let one = || Notice { subscription: Some("{}".into()), ..notice("bob", "ann", 5) };
+    assert!(takes(Notice { muted_until: Timestamp(100), ..one() }));
+    assert!(!takes(Notice { services: Services::Operator, ..one() }));
+    assert!(!takes(Notice { unread: 0, ..one() }));
+    let muted = || Notice { muted_until: Timestamp(101), ..one() };
+    assert!(!takes(Notice { urgent: true, ..muted() }));
+    assert!(takes(Notice { signal: Some(1), unread: 0, ..muted() }));
+    let conv = Conversation::Group(GroupId::parse("club").unwrap());
+    assert!(!takes(Notice { signal: Some(1), conv, ..muted() }));
+}
+
+#[test]
+fn a_signature_is_used_for_two_hours_at_one_service() {
+    let key = VapidKey::derive(SECRET).unwrap();
+    let header = |url: &str, minute: u64| {
+        key.authorization(&url.parse().unwrap(), None, Timestamp(minute * 60_000)).unwrap()
+    };
+    let first = header("https://a.example/1", 0);
+    assert_ne!(header("https://b.example/1", 0), first);
+    assert_eq!(header("https://a.example/2", 119), first);
+    assert_ne!(header("https://a.example/1", 120), first);
 }
 
 /// Starts a push service that knows the browser of one key. Returns its address, and the keys of the

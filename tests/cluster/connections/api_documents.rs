@@ -207,8 +207,9 @@ async fn every_http_call_answers_as_the_openapi_document_says() {
         if !token.is_empty() {
             walk.refusals().await;
         }
-        if walk.path.starts_with("/v1/sso/") {
-            // This cluster has no provider. `accounts/sign_on.rs` checks the other answers.
+        if ["/v1/sso/", "/v1/push/test", "/v1/previews"].iter().any(|it| walk.path.starts_with(it))
+        {
+            // These calls need other servers. Their own tests check the other answers.
             assert_eq!(walk.examples().await[0].status, 404, "{}", walk.call);
             continue;
         }

@@ -97,6 +97,7 @@ http.cors_origins = ["*"]
 http.trusted_proxies = []
 http.group_link_url = "https://127.0.0.1/#join="
 http.chat = true
+http.previews = true
 http.chat_files = "DIR"
 http.demo_accounts = [{ user = "mia", name = "Mia", password = "for everybody" }]
 http.idle_timeout_s = 1

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
-use hyper::{Request, Response};
+use hyper::{Method, Request, Response};
 use serde_json::{Value, json};
 use testkit::client::mock_server;
 use testkit::client::socket::Socket;
@@ -182,7 +182,7 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     let fields = (&text["conv"], &text["user"], &text["message_kind"], &text["unread"]);
     assert_eq!(fields, (&json!(ann.conv()), &json!(bob.name), &json!("text"), &json!(1)));
     assert!(!text.to_string().contains("secret"), "{text}");
-    assert_eq!(first.urgency, "normal");
+    assert_eq!(first.urgency, "high");
 
     // The subscription and the key survive a crash of all nodes.
     drop(a);
@@ -193,7 +193,7 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     let seen = service.at("/bob").len();
     ring(&mut a, &bob, "m2").await;
     let mut after = service.next("/bob", seen).await;
-    if after.urgency != "high" {
+    if browser.open(&after.body)["urgent"] != true {
         // The new leader repeats the recent notification.
         after = service.next("/bob", seen + 1).await;
     }
@@ -220,4 +220,39 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     let last = service.next("/bob", seen).await;
     assert_eq!(browser.open(&last.body)["n"], 5);
     assert_eq!(service.at("/gone/bob").len(), 1);
+}
+
+#[tokio::test]
+async fn a_muted_conversation_causes_no_push_and_a_test_causes_one() {
+    let (service, browser) = (Service::start(), Browser::new());
+    let hosts = format!("web_hosts = [\"{}\"]", service.address);
+    let cluster = Cluster::with(ROOKERY, 1, &format!("[push]\nweb = true\n{hosts}")).await;
+    let (ann, bob, url) = (cluster.user("ann").await, cluster.user("bob").await, cluster.url("a"));
+    let call = async |method, path: &str, body: Value| {
+        let url = format!("{url}/v1/push/{path}");
+        web::call(method, &url, Some(&bob.token), Some(&body)).await.unwrap()
+    };
+    let mute = async |ms: i64| {
+        call(Method::PATCH, "mutes", json!({"until": {ann.conv(): ms}})).await.status
+    };
+    let subscription = |path: &str| browser.subscription(&format!("{}{path}", service.address));
+    visit(&url, &bob, Some(&subscription("/bob"))).await;
+    assert_eq!((mute(-1).await, mute(1 << 52).await), (400, 204));
+    let mut a = Socket::login(&url, &ann.token, "phone").await;
+    ring(&mut a, &bob, "m1").await;
+    assert_eq!(mute(0).await, 204);
+    ring(&mut a, &bob, "m2").await;
+    assert_eq!(browser.open(&service.next("/bob", 0).await.body)["unread"], 2);
+
+    let test =
+        async |text: String| call(Method::POST, "test", json!({"subscription": text})).await.body;
+    assert_eq!(test(subscription("/test")).await["result"], "accepted");
+    assert_eq!(
+        browser.open(&service.at("/test")[0].body),
+        json!({"user": bob.name, "kind": "test"})
+    );
+    assert_eq!(test(subscription("/gone/bob")).await["result"], "ended");
+    assert_eq!(test("{}".to_owned()).await["field"], "subscription");
+    let limited = || async { (test(String::new()).await["limit"] == "push_tests").then_some(()) };
+    eventually("tests should reach their limit", limited).await;
 }

@@ -33,7 +33,7 @@ use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
 use crate::mailbox::sign_in::SignIn;
 use crate::mailbox::time_index::TimeIndex;
 use crate::mailbox::uploaders::UploaderTable;
-use crate::mailbox::user_settings::UserSettings;
+use crate::mailbox::user_settings::{Mutes, UserSettings};
 use crate::message::access::Access;
 use crate::message::people::VisibleProfile;
 use crate::message::{Entry, privacy};
@@ -71,6 +71,7 @@ struct OptionalParts {
     attachments: Attachments,
     uploaders: UploaderTable,
     reports: Reports,
+    mutes: Mutes,
 }
 
 impl OptionalParts {
@@ -88,10 +89,19 @@ impl OptionalParts {
         let attachments = take_optional(&mut bytes)?;
         let uploaders = take_optional(&mut bytes)?;
         let reports = take_optional(&mut bytes)?;
-        if !bytes.is_empty() {
-            keys.recovery = codec::decode(bytes)?;
-        }
-        Ok(Self { lists, privacy, subscriptions, keys, sign_in, attachments, uploaders, reports })
+        keys.recovery = take_optional(&mut bytes)?;
+        let mutes = if bytes.is_empty() { Mutes::default() } else { codec::decode(bytes)? };
+        Ok(Self {
+            lists,
+            privacy,
+            subscriptions,
+            keys,
+            sign_in,
+            attachments,
+            uploaders,
+            reports,
+            mutes,
+        })
     }
 }
 
@@ -342,7 +352,7 @@ impl FullHead {
             conversations: conversations.into(),
             erasures: ErasedIds::restore(removed.first, removals),
             erased,
-            user_settings: settings.with_options(optional.privacy).into(),
+            user_settings: settings.with_parts(optional.privacy, optional.mutes).into(),
             access: access.into(),
             subscriptions: optional.subscriptions,
             uploaders: optional.uploaders.into(),

@@ -5,12 +5,13 @@
 //!           notification. While the conversation stays unread, more notifications follow after
 //!           growing pauses. Notifications are never early, and late by at most an eighth of that
 //!           time plus one tick, unless `block_filter` must fetch messages. Urgent messages do not
-//!           wait (`urgent`).
+//!           wait (`urgent`). Browsers hear of newer messages without these pauses.
 //! Never     names a sender, contains message text, or reports a blocked user (`block_filter`).
 //! Fails by  forgetting. The next leader checks the users with unacknowledged messages. A repeated
 //!           notification has the same entry number.
 
 mod block_filter;
+mod notices;
 mod urgent;
 
 use std::collections::BTreeMap;
@@ -18,13 +19,15 @@ use std::time::Duration;
 
 use super::pending_cursors::PendingCursors;
 use super::{Output, ShardLeader, Source};
-use crate::ids::{Conversation, DeviceId, Epoch, Kind, Number, Timestamp, UserId, millis};
+use crate::ids::{Conversation, DeviceId, Number, Timestamp, UserId, millis};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
 use crate::packet::Fetch;
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::shard::state::{PUSH_LOOK_BACK as LOOK_BACK, State};
+
+pub use notices::{Notice, Services};
 
 /// Pause after the first notification of a conversation. It doubles with each further notification
 /// until the device acknowledges the messages.
@@ -47,41 +50,6 @@ const NOTICES_MAX: usize = 50_000;
 /// with many messages is checked a few times and not once per message.
 const STEPS: u32 = 8;
 
-/// Push notification: a device has not acknowledged messages of one conversation.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Notice {
-    /// Owner of the device.
-    pub user: UserId,
-    /// Device to wake.
-    pub device: DeviceId,
-    /// Conversation that contains the messages.
-    pub conv: Conversation,
-    /// Sender of the signal or of the message in entry `n`. The group, if that is not in memory.
-    pub sender: UserId,
-    /// Entry number of one unreported message, usually the first.
-    pub n: Number,
-    /// Kind of the message in entry `n`. `None` if the message is not in memory.
-    pub kind: Option<Kind>,
-    /// Whether that message is urgent.
-    pub urgent: bool,
-    /// Signal that causes the notification. Then `n` is the newest entry of the log.
-    pub signal: Option<u64>,
-    /// Number of messages in this conversation that the user has not read on any device.
-    pub unread: u64,
-    /// Time at which entry `n` was logged.
-    pub since: Timestamp,
-    /// Epoch of the log to which `n` belongs.
-    pub epoch: Epoch,
-    /// Time of the device's last activity.
-    pub seen: Timestamp,
-    /// Newest entry that the device has acknowledged.
-    pub acked: Number,
-    /// Push subscription of the device, if it is a browser that has one.
-    pub subscription: Option<Box<str>>,
-    /// Whether an earlier notification had the same `n`.
-    pub is_reminder: bool,
-}
-
 /// Range of log entries: after `after`, up to and including `last`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Span {
@@ -100,6 +68,8 @@ struct Check {
     span: Span,
 }
 
+type Key = (UserId, DeviceId, Conversation);
+
 /// Last notification about a conversation to a device.
 #[derive(Debug, Clone, Copy)]
 struct LastNotice {
@@ -107,6 +77,8 @@ struct LastNotice {
     n: Number,
     /// Newest message that it covered.
     upto: Number,
+    /// Newest message of which a browser has heard, also during the pause.
+    shown: Number,
     at: Duration,
     /// Number of notifications since the device last acknowledged the conversation.
     count: u32,
@@ -137,7 +109,7 @@ pub(super) struct PushScheduler {
     after: Option<Duration>,
     /// Pending checks, by time step, user and scope.
     marks: BTreeMap<(u64, UserId, Scope), Span>,
-    last_notices: BTreeMap<(UserId, DeviceId, Conversation), LastNotice>,
+    last_notices: BTreeMap<Key, LastNotice>,
     /// Progress of a new leader's scan: the last user checked. `None` when it is
     /// complete.
     scan: Option<Option<UserId>>,
@@ -324,6 +296,8 @@ impl PushScheduler {
                 match Self::verdict(last_notice.as_ref(), acked, newest, now) {
                     Verdict::Nothing => continue,
                     Verdict::Later(at) => {
+                        let early = notice(user, mailbox, &device, conv, newest);
+                        notices.extend(self.for_browser(&key, early));
                         let span = Span { after: upto.max(span.after), last: newest };
                         let scope = Some((key.1, key.2));
                         self.mark(user.clone(), Check { scope, span }, at);
@@ -333,16 +307,28 @@ impl PushScheduler {
                 }
                 let n = if first > upto { first } else { newest };
                 let count = last_notice.filter(|last| acked < last.upto).map_or(0, |l| l.count);
-                let last = LastNotice { n, upto: newest, at: now, count: count + 1, reminders: 0 };
+                let shown = last_notice.map_or(Number(0), |last| last.shown);
+                let services = if newest > shown { Services::Both } else { Services::Operator };
+                let shown = shown.max(newest);
+                let last =
+                    LastNotice { n, upto: newest, shown, at: now, count: count + 1, reminders: 0 };
                 self.note(key, last);
-                notices.push(notice(user, mailbox, &device, conv, n));
+                notices.push(Notice { services, ..notice(user, mailbox, &device, conv, n) });
             }
         }
         notices
     }
 
+    /// Returns a notification during a pause, if the device is a browser that has not heard of it.
+    fn for_browser(&mut self, key: &Key, notice: Notice) -> Option<Notice> {
+        let last = self.last_notices.get_mut(key).filter(|_| notice.subscription.is_some())?;
+        let is_new = notice.n > last.shown;
+        last.shown = last.shown.max(notice.n);
+        is_new.then_some(Notice { services: Services::Browser, ..notice })
+    }
+
     /// Records a notification, and schedules the check whether the conversation stays unread.
-    fn note(&mut self, key: (UserId, DeviceId, Conversation), last: LastNotice) {
+    fn note(&mut self, key: Key, last: LastNotice) {
         if self.last_notices.len() < NOTICES_MAX || self.last_notices.contains_key(&key) {
             let (user, device, conv) = key.clone();
             // The span is empty. Newer messages that must wait extend it.
@@ -375,7 +361,7 @@ impl PushScheduler {
         (last.at, last.count, last.reminders) = (now, last.count + 1, last.reminders + 1);
         self.note(key, last);
         let notice = notice(user, mailbox, device, conv, last.n);
-        Some(Notice { is_reminder: true, ..notice })
+        Some(Notice { services: Services::Operator, ..notice })
     }
 
     /// Returns the recent entries that a new leader must check, and the age of the newest one.
@@ -432,7 +418,8 @@ fn notice(
         seen: device.last_seen,
         acked: device.acked,
         subscription: mailbox.subscription(&device.device).map(Into::into),
-        is_reminder: false,
+        muted_until: mailbox.muted_until(conv),
+        services: Services::Both,
     }
 }
 

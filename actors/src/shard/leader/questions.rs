@@ -7,7 +7,7 @@ use crate::ids::{Epoch, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::Mailbox;
 use crate::map::ClusterMap;
-use crate::message::{Limit, Refusal, sign_in, uploaders};
+use crate::message::{Limit, Refusal, people, sign_in, uploaders};
 use crate::packet::{
     Answer, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
 };
@@ -302,6 +302,11 @@ fn answer_at_once(
     }
     if let Question::Uploaders(uploaders::Request::Charge(charge)) = question {
         return Some(mailbox?.result_of_charge(charge)?.map(|()| Answer::Done));
+    }
+    if let (Question::People(people::Call::Mute(mutes)), Some(mailbox)) = (question, mailbox) {
+        // Pages repeat their mutes at each start.
+        let is_stored = mutes.iter().all(|(conv, until)| mailbox.muted_until(conv) == *until);
+        return is_stored.then_some(Ok(Answer::Done));
     }
     is_subscribed(question, mailbox).then_some(Ok(Answer::Done))
 }

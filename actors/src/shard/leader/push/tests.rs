@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::*;
-use crate::ids::{Cid, GroupId, Kind, MessageId, Seq};
+use crate::ids::{Cid, Epoch, GroupId, Kind, MessageId, Seq};
 use crate::mailbox::rules::{Effect, Now, Policy};
 use crate::message::group::News;
 use crate::message::{Content, Extra, Send, people};
@@ -458,4 +458,18 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn a_browser_hears_of_each_message_once_and_the_operator_after_pauses() {
+    let mut bench = Bench::new(&["web"]);
+    bench.mailbox.subscribe(device("web"), Some("{}".into())).unwrap();
+    for _ in 0..3 {
+        bench.message("ann");
+        bench.pass(Duration::from_secs(10));
+    }
+    bench.pass(FIRST_PAUSE + AFTER);
+    let sent: Vec<_> = bench.notices.iter().map(|(it, _)| (it.n.0, it.services)).collect();
+    let early = Services::Browser;
+    assert_eq!(sent, [(1, Services::Both), (2, early), (3, early), (2, Services::Operator)]);
 }

@@ -72,7 +72,7 @@ impl PushScheduler {
             let key = (user.clone(), device.device.clone(), conv.clone());
             let before = self.last_notices.get(&key).filter(|last| device.acked < last.upto);
             let count = before.map_or(1, |last| last.count + 1);
-            self.note(key, LastNotice { n, upto: n, at: now, count, reminders: 0 });
+            self.note(key, LastNotice { n, upto: n, shown: n, at: now, count, reminders: 0 });
             notices.push(notice(user, mailbox, device, conv, n));
         }
         Some(notices)
