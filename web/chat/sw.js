@@ -1,6 +1,7 @@
 // Service worker: serves the files of the page without a network. Requests below `/v1` are never stored.
 
 import { showPush } from "./notifications/push-notification.js";
+import { renewSubscription } from "./notifications/subscription-renewal.js";
 
 /* Paths and hashes of the files. The node writes them above this script when it serves it, so each version of the page
    has a worker of its own. */
@@ -174,6 +175,10 @@ async function streamVideo({ clientId, request }, video) {
 
 worker.addEventListener("push", (event) => event.waitUntil(showPush(worker.registration, event.data.json())));
 
+worker.addEventListener("pushsubscriptionchange", (event) =>
+  event.waitUntil(chatWindow().then((tab) => renewSubscription(worker.registration, tab))),
+);
+
 worker.addEventListener("notificationclick", (event) => {
   event.notification.close();
   event.waitUntil(showConversation(event.notification.data?.conv));
@@ -186,9 +191,14 @@ worker.addEventListener("notificationclick", (event) => {
  */
 async function showConversation(conv) {
   const address = `/chat/#${conv ?? ""}`;
-  const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
-  const chat = windows.find((/** @type {{ url: string }} */ { url }) => new URL(url).pathname === "/chat/");
+  const chat = await chatWindow();
   if (!chat) return void (await worker.clients.openWindow(address));
   await chat.focus();
   chat.postMessage({ open: conv });
+}
+
+/** Returns an open window of the chat. */
+async function chatWindow() {
+  const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
+  return windows.find((/** @type {{ url: string }} */ { url }) => new URL(url).pathname === "/chat/");
 }

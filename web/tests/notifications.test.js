@@ -68,8 +68,6 @@ async function pushesTo(page, user) {
     await notified(() =>
       session.send("ServiceWorker.deliverPushMessage", { origin: new URL(page.url()).origin, registrationId, data }),
     );
-    // The worker closes the notification of a stranger's call at once.
-    if (kind === "signal") return eventually(async () => !(await shown(page, conv)));
     return (await eventually(() => shown(page, conv))).text;
   };
 }
@@ -109,7 +107,7 @@ browserTest(
     const [eve, toEve] = [await visit.plainClient("Eve"), `u:${visit.user("eve")}`];
     await eve.talk(`u:${visit.user("bob")}`).send("My new number");
     assert.equal(await push(toEve), `Eve (@${visit.user("eve")}) | Message request`);
-    await push(toEve, 1, "signal");
+    assert.match(await push(toEve, 1, "signal"), /Message request$/);
     // An older node has no requests.
     const worker = await eventually(() => bob.context().serviceWorkers().at(-1));
     await worker.evaluate(() => {
@@ -154,6 +152,14 @@ browserTest(
     assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
     await tab.close();
     assert.equal(await push(group, 7), "Lake | 7 new messages");
+
+    await bob.goto(visit.url);
+    await ready(bob);
+    await bob.getByRole("link", { name: /Lake/ }).click();
+    await eventually(async () => !(await shown(bob, group)));
+    assert.ok(await shown(bob, toEve), "an unread conversation keeps its notification");
+    await bob.locator("talk-list").evaluate((/** @type {any} */ { chat }) => chat.signOut({ evenUnsent: true }));
+    await eventually(async () => !(await shown(bob, toEve)));
   },
   { allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/, hasServiceWorker: true },
 );

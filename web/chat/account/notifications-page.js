@@ -1,11 +1,25 @@
 // Page of the settings for notifications and their sound.
 
 import { t } from "../i18n/translation.js";
-import { ring, setSound, setTextShown, soundIsOn, textIsShown } from "../notifications/notifications.js";
+import {
+  installHint,
+  ring,
+  setSound,
+  setTextShown,
+  showPushError,
+  soundIsOn,
+  subscribeToPush,
+  textIsShown,
+  turnOnNotifications,
+  unsubscribe,
+} from "../notifications/notifications.js";
 import { el } from "../ui/element.js";
 import { refill } from "../ui/sheet-page.js";
+import { icon } from "../ui/icon.js";
+import { toast } from "../ui/toast.js";
 import { switchRow } from "./settings-controls.js";
 
+/** @import { Chat } from "../../client/rookery.js" */
 /** @import { SettingsSheet } from "./settings-sheet.js" */
 
 /** @param {SettingsSheet} sheet */
@@ -21,9 +35,9 @@ export function openNotificationsPage(sheet) {
     const allowed = switchRow(
       "bell",
       t("Notifications"),
-      texts[state],
+      installHint() || texts[state],
       state === "granted",
-      () => void Notification.requestPermission().then(show, show),
+      () => void turnOnNotifications(sheet.chat).then(show, show),
     );
     const box = /** @type {HTMLInputElement} */ (allowed.querySelector("input"));
     box.disabled = state !== "default";
@@ -39,12 +53,43 @@ export function openNotificationsPage(sheet) {
       allowed,
       text,
       switchRow("sound", t("Sound"), "", soundIsOn(), (on) => {
-        setSound(on);
+        void setSound(sheet.chat, on);
         if (on) void ring();
       }),
+      ...(state === "granted" ? [testButton(sheet.chat)] : []),
       el("p", { class: "note padded", text: t("To mute one conversation, open its menu.") }),
     );
   };
   show();
   sheet.showPage(t("Notifications"), page);
+}
+
+/** @param {Chat} chat */
+function testButton(chat) {
+  const label = t("Send a test notification");
+  return el(
+    "button",
+    { type: "button", class: "item", "data-for": label, onclick: () => void sendTest(chat).catch(showPushError) },
+    icon("send"),
+    el("span", { class: "item-text" }, el("b", { text: label })),
+  );
+}
+
+/** Sends a push through the node and the browser's push service, and tells how far it has come. @param {Chat} chat */
+async function sendTest(chat) {
+  const send = async () => {
+    const subscription = await subscribeToPush(chat);
+    return subscription ? (await chat.call("POST /v1/push/test", { subscription })).result : "off";
+  };
+  let result = await send();
+  if (result === "ended") result = await unsubscribe().then(send);
+  const refused = t("The push service of your browser has refused the test. Tell the operator of this server.");
+  const texts = {
+    accepted: t("Test sent. If nothing appears, check the notification settings of your device."),
+    ended: refused,
+    refused,
+    unreachable: t("This server cannot reach the push service of your browser. Tell its operator."),
+    off: t("Here, notifications appear only while Rookery is open."),
+  };
+  toast(texts[result]);
 }

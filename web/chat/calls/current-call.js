@@ -7,6 +7,7 @@ import { CallSession } from "./direct-call.js";
 import { ring } from "./sounds.js";
 import { CallView } from "./view.js";
 import { soundIsOn } from "../notifications/notifications.js";
+import { callTag, ICONS } from "../notifications/tray.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
@@ -124,12 +125,11 @@ export class CallControl {
       ?.then(async (registration) => {
         await registration?.showNotification(title, {
           body: video ? t("Incoming video call") : t("Incoming voice call"),
-          tag: conv,
+          tag: callTag(conv),
           silent: true,
           requireInteraction: true,
           data: { conv },
-          icon: "icon-192.png",
-          badge: "badge.png",
+          ...ICONS,
         });
         return registration;
       })
@@ -140,7 +140,7 @@ export class CallControl {
       isOver = true;
       quiet();
       void showing?.then(async (registration) => {
-        for (const shown of (await registration?.getNotifications({ tag: conv })) ?? []) shown.close();
+        for (const shown of (await registration?.getNotifications({ tag: callTag(conv) })) ?? []) shown.close();
       });
     };
   }

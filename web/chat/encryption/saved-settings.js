@@ -8,6 +8,6 @@ import { setTheme, theme } from "../ui/theme.js";
 export const savedSettings = (chat) => ({
   theme: { get: () => theme() || undefined, set: setTheme },
   language: { get: languageSetting, set: setLanguageSetting },
-  sound: { get: () => (soundIsOn() ? undefined : false), set: setSound },
+  sound: { get: () => (soundIsOn() ? undefined : false), set: (on) => setSound(chat, on) },
   notificationText: { get: () => (textIsShown(chat) ? undefined : false), set: (on) => setTextShown(chat, on) },
 });

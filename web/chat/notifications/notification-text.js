@@ -13,6 +13,9 @@ export const TEXT_HIDDEN = "notification-text-hidden";
 /** Key of the copy of the language setting, in the same table. */
 export const LANGUAGE_SETTING = "language";
 
+/** Key of the copy of the sound setting, in the same table. */
+export const SOUND_OFF = "sound-off";
+
 /** Text of a notification that tells nothing of the content. @param {number} unread */
 export const countText = (unread) =>
   t("{count, plural, =1 {New message} other {{count, number, ::group-off} new messages}}", {

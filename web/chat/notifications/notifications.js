@@ -4,8 +4,11 @@ import { languageSetting } from "../i18n/language.js";
 import { t } from "../i18n/translation.js";
 import { emit } from "../ui/element.js";
 import { callOf } from "../messages/message-text.js";
-import { countText, LANGUAGE_SETTING, notificationText, TEXT_HIDDEN } from "./notification-text.js";
-import { toast } from "../ui/toast.js";
+import { reportMutes } from "./mutes.js";
+import { closeInTray, ICONS, showInTray } from "./tray.js";
+import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
+import { isInstalled, isIos } from "../ui/platform.js";
+import { toast, toastError } from "../ui/toast.js";
 import { fullName, fullTitle, isRequest } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -22,10 +25,11 @@ export function soundIsOn() {
   return localStorage.getItem(SOUND) !== "off";
 }
 
-/** @param {boolean} on */
-export function setSound(on) {
+/** @param {Chat} chat @param {boolean} on */
+export function setSound(chat, on) {
   if (on) localStorage.removeItem(SOUND);
   else localStorage.setItem(SOUND, "off");
+  return copySettings(/** @type {Client} */ (chat));
 }
 
 /** Whether notifications of this account show the text of messages in this browser. @param {Chat} chat */
@@ -53,6 +57,7 @@ export function startNotifications(chat) {
     if (!(await isFocused())) await showNotification(chat, message);
   });
   chat.unread.subscribe(showUnread);
+  reportMutes(/** @type {Client} */ (chat));
   let before = "";
   chat.conversations.subscribe((conversations) => {
     const read = conversations.filter(({ unread }) => !unread).map(({ conv }) => `${conv}`);
@@ -64,13 +69,24 @@ export function startNotifications(chat) {
   /** @type {Client} */ (chat).on("deleted", (mids) => void closeNotifications(({ data }) => mids.includes(data?.mid)));
   navigator.serviceWorker?.addEventListener("message", ({ data }) => {
     if (data?.open) emit(document.body, "open-talk", { conv: data.open });
+    if (data?.subscribe) subscribed();
   });
-  document.addEventListener("visibilitychange", offerNotifications);
+  document.addEventListener("visibilitychange", () => offerNotifications(chat));
   const subscribed = () => void subscribeToPush(chat).catch((error) => console.warn("no push subscription:", error));
   chat.link.subscribe(({ state }) => {
-    if (state === "live") subscribed();
-    if (state === "signed-out") void closeNotifications(() => true);
+    if (state === "live") {
+      subscribed();
+      // A call that still rings does so in the tab.
+      void closeNotifications(({ tag, data }) => tag === "read" || data?.rangAt !== undefined);
+    }
+    if (state === "signed-out") {
+      void closeNotifications(() => true);
+      // The push service may hold further pushes.
+      unsubscribe().catch((error) => console.warn("push subscription not ended:", error));
+    }
   });
+  // At the first visit, the connection is there before the service worker.
+  void navigator.serviceWorker?.ready.then(subscribed);
   navigator.permissions?.query({ name: "notifications" }).then(
     (permission) => {
       permission.addEventListener("change", subscribed);
@@ -81,30 +97,65 @@ export function startNotifications(chat) {
   );
 }
 
-/** Copies the language setting to the database, where the service worker can read it. @param {Client} chat */
-async function copyLanguageSetting({ data, tables }) {
-  const row = languageSetting();
-  if (tables.self.get(LANGUAGE_SETTING) !== row) await data.commit([{ table: "self", key: LANGUAGE_SETTING, row }]);
+/** Copies the settings of this browser to the database, where the service worker can read them. @param {Client} chat */
+async function copySettings({ data, tables }) {
+  const settings = { [LANGUAGE_SETTING]: languageSetting(), [SOUND_OFF]: soundIsOn() ? undefined : true };
+  for (const [key, row] of Object.entries(settings))
+    if (tables.self.get(key) !== row) await data.commit([{ table: "self", key, row }]);
+}
+
+/** Asks for the permission, and subscribes: Safari reports no change of a permission. Call it in a click. @param {Chat} chat */
+export async function turnOnNotifications(chat) {
+  await Notification.requestPermission();
+  await subscribeToPush(chat).catch(showPushError);
+}
+
+/** @param {unknown} error */
+export function showPushError(error) {
+  if (error instanceof DOMException)
+    toast(t("This browser cannot notify you while Rookery is closed. Check its settings."));
+  else if (Object(error).code === "bad_request")
+    toast(t("This server does not permit the push service of your browser. Tell its operator."));
+  else toastError(error);
+}
+
+/** Returns the advice for a tab on an iPhone or iPad, where only installed apps have notifications. */
+export const installHint = () =>
+  isIos() && !isInstalled() ? t("To get notifications, install Rookery: tap Share, then Add to Home Screen.") : "";
+
+/** Ends the push subscription of this browser. */
+export async function unsubscribe() {
+  const registration = await navigator.serviceWorker?.getRegistration();
+  await (await registration?.pushManager?.getSubscription())?.unsubscribe();
 }
 
 /**
- * Subscribes this browser to notifications while no tab is open. The service worker shows them.
+ * Subscribes this browser to notifications while no tab is open. Returns the JSON text of the subscription, if one is
+ * possible.
  *
  * @param {Chat} chat
  */
-async function subscribeToPush(chat) {
+export async function subscribeToPush(chat) {
+  // Without the lock, one attempt could end the new subscription of another.
+  return navigator.locks?.request(SUBSCRIBED, () => subscribe(chat));
+}
+
+/** @param {Chat} chat */
+async function subscribe(chat) {
   const device = chat.me.value?.device;
   if (!device || !("Notification" in window) || Notification.permission !== "granted") return;
-  const { pushManager } = (await navigator.serviceWorker?.getRegistration()) ?? {};
-  const { key } = pushManager ? await chat.ask("device.push", {}) : {};
+  const { pushManager, active } = (await navigator.serviceWorker?.getRegistration()) ?? {};
+  const { key } = pushManager && active ? await chat.ask("device.push", {}) : {};
   if (!pushManager || !key) return;
-  await copyLanguageSetting(/** @type {Client} */ (chat));
+  await copySettings(/** @type {Client} */ (chat));
   // A subscription belongs to one account: the browser can have another one now.
   const owner = `${device} ${key}`;
-  if (localStorage.getItem(SUBSCRIBED) !== owner) await (await pushManager.getSubscription())?.unsubscribe();
+  if (localStorage.getItem(SUBSCRIBED) !== owner) await unsubscribe();
   const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });
   localStorage.setItem(SUBSCRIBED, owner);
-  await chat.ask("device.push", { subscription: JSON.stringify(subscription) });
+  const text = JSON.stringify(subscription);
+  await chat.ask("device.push", { subscription: text });
+  return text;
 }
 
 /**
@@ -156,16 +207,14 @@ async function showNotification(chat, message) {
   const title = conversation ? fullTitle(chat, conv) : nameOf(from);
   const options = {
     body: isRequest(chat, conv) ? t("Message request") : (text ?? countText(conversation?.unread ?? 1)),
-    // A notification replaces the earlier one of its conversation. The sound is our own.
     tag: conv,
-    silent: true,
+    // The page makes its own sound if it may.
+    silent: !soundIsOn() || isRequest(chat, conv) || !!navigator.userActivation?.hasBeenActive,
     data: { conv, mid },
-    icon: "icon-192.png",
-    badge: "badge.png",
   };
   const registration = await navigator.serviceWorker?.getRegistration();
-  if (registration?.active) return registration.showNotification(title, options);
-  const notification = new Notification(title, options);
+  if (registration?.active) return showInTray(registration, title, options);
+  const notification = new Notification(title, { ...ICONS, ...options });
   notification.addEventListener("click", () => {
     window.focus();
     notification.close();
@@ -179,9 +228,7 @@ async function showNotification(chat, message) {
  * @param {(notification: Notification) => boolean} isOutdated
  */
 async function closeNotifications(isOutdated) {
-  const registration = await navigator.serviceWorker?.getRegistration();
-  const shown = (await registration?.getNotifications()) ?? [];
-  for (const notification of shown) if (isOutdated(notification)) notification.close();
+  await closeInTray(await navigator.serviceWorker?.getRegistration(), isOutdated);
 }
 
 /** Two short soft notes. Browsers allow sounds once the user has clicked or typed on the page. */
@@ -209,13 +256,15 @@ export async function ring() {
   }
 }
 
-/** Offers notifications once, when the user comes back to this tab. */
-function offerNotifications() {
-  if (document.hidden || !("Notification" in window) || Notification.permission !== "default") return;
+/** Offers notifications once, when the user comes back to this tab. @param {Chat} chat */
+function offerNotifications(chat) {
+  const hint = installHint();
+  if (document.hidden || (!hint && window.Notification?.permission !== "default")) return;
   if (localStorage.getItem(ASKED) || document.querySelector("sign-in")) return;
   localStorage.setItem(ASKED, "yes");
+  if (hint) return void toast(hint);
   toast(t("Show a notification for new messages?"), {
     label: t("Turn on"),
-    run: () => void Notification.requestPermission(),
+    run: () => void turnOnNotifications(chat),
   });
 }

@@ -8,7 +8,8 @@ import { readSnapshot } from "../../e2ee/row-snapshot.js";
 import { chooseLanguage } from "../i18n/language.js";
 import { t, useLanguage } from "../i18n/translation.js";
 import { isUnreadable } from "../messages/message-text.js";
-import { countText, LANGUAGE_SETTING, notificationText, TEXT_HIDDEN } from "./notification-text.js";
+import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
+import { callTag, closeInTray, showInTray } from "./tray.js";
 import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
@@ -24,55 +25,82 @@ const PAGES = [20, 200, 200, 200, 200, 200];
 /** Number of the author's silent messages about a message that are read. One of them can be an edit. */
 const NOTES = 10;
 
+/** Content of a push. A test has only `user` and `kind`. @typedef {{ user: string, conv: Conv, unread: number, kind?: string, since_ms?: number }} News */
+
 /**
- * @param {ServiceWorkerRegistration} registration
- * @param {{ user: string, conv: Conv, unread: number, kind?: string }} news
+ * Shows a notification and leaves it visible: browsers end a subscription whose pushes show nothing.
+ *
+ * @param {ServiceWorkerRegistration} registration @param {News} news
  */
-export async function showPush(registration, { user, conv, unread, kind }) {
+export async function showPush(registration, news) {
+  const settings = readRows(news.user, [
+    ["self", LANGUAGE_SETTING],
+    ["self", SOUND_OFF],
+  ]);
+  const [language, silent = false] = (await optional(settings, LOAD_WITHIN)) ?? [];
+  await optional(useLanguage(chooseLanguage(language)), LOAD_WITHIN);
+  if (news.kind !== "test") return showNews(registration, news, silent);
+  await showInTray(registration, "Rookery", { body: t("Notifications work on this device."), tag: "test", silent });
+}
+
+/** @param {ServiceWorkerRegistration} registration @param {News} news @param {boolean} isSilenced */
+async function showNews(registration, { user, conv, unread, kind, since_ms: since = 0 }, isSilenced) {
   const isCall = kind === "signal";
   const name = conv.slice(2);
-  const [session, position, isHidden, language, talk, person, request] =
+  const [session, position, isHidden, talk, person, request] =
     (await optional(
       readRows(user, [
         ["self", "session"],
         ["self", "position"],
         ["self", TEXT_HIDDEN],
-        ["self", LANGUAGE_SETTING],
         ["talks", conv],
         ["people", conv[0] === "g" ? conv : name],
         ["requests", conv],
       ]),
       LOAD_WITHIN,
     )) ?? [];
-  await optional(useLanguage(chooseLanguage(language)), LOAD_WITHIN);
   const nameOf = (await optional(readNames(user), LOAD_WITHIN)) ?? ((each, given = each) => given);
   // Another device may have accepted a stored request.
   const mayBeRequest = !!session && conv[0] === "u" && (!!request || !talk?.at);
   const isRequest = mayBeRequest && (await optional(isStranger(session, name), LOAD_WITHIN)) !== false;
   // The caller does not wait long, so a call does not load the conversation.
   const isLoaded = session && !isCall;
-  const present = isLoaded ? await optional(conversationOf(session, conv), LOAD_WITHIN) : undefined;
+  const newest = (isLoaded ? await optional(newestConversations(session), LOAD_WITHIN) : undefined) ?? [];
+  const present = newest.find((each) => each.conv === conv);
+  const closeOutdated = () =>
+    closeInTray(registration, ({ tag, data }) =>
+      // The message about a missed call follows its ring.
+      tag === callTag(conv)
+        ? !isCall && data.rangAt <= since
+        : newest.some((each) => each.conv === tag && !each.unread),
+    );
+  if (present?.unread === 0) {
+    // The push has waited while this device was offline. All such pushes share one notification.
+    await showInTray(registration, "Rookery", {
+      body: t("Messages were read on another device, or deleted."),
+      tag: "read",
+      silent: true,
+    });
+    return closeOutdated();
+  }
+  // Nodes below level 3 know no mutes. Another device may also have ended this one, so the text is shown.
   const { muted_until: mutedUntil = 0, archived = false } = talk?.state ?? {};
-  const isQuiet = isCall ? isRequest : archived || mutedUntil > Date.now() || present?.unread === 0;
+  const isMuted = (!isCall || conv[0] === "g") && (archived || mutedUntil > Date.now());
   const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
-  const hasText = isLoaded && !isQuiet && !isHidden && !isRequest;
+  const hasText = isLoaded && !isHidden && !isRequest;
   const message = hasText ? await optional(newestUnread(session, conv, known), TEXT_WITHIN) : undefined;
   const text = isCall
     ? t("Incoming call")
     : ((message && notificationText(message, nameOf, user)) ?? countText(unread));
   const title = present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name;
-  // After a missed call, its message replaces the notification.
-  await registration.showNotification(conv[0] === "g" ? title : (isRequest ? withUserName : nameOf)(name, title), {
+  await showInTray(registration, conv[0] === "g" ? title : (isRequest ? withUserName : nameOf)(name, title), {
     body: isRequest ? t("Message request") : text,
     requireInteraction: isCall && !isRequest,
-    tag: conv,
-    data: { conv, mid: message?.mid },
-    icon: "icon-192.png",
-    badge: "badge.png",
-    silent: isQuiet || isRequest,
+    tag: isCall && !isRequest ? callTag(conv) : conv,
+    data: { conv, mid: message?.mid, ...(isCall && { rangAt: since }) },
+    silent: isSilenced || isMuted || isRequest,
   });
-  // Browsers end a subscription that shows nothing.
-  if (isQuiet) for (const shown of await registration.getNotifications({ tag: conv })) shown.close();
+  await closeOutdated();
 }
 
 /**
@@ -80,7 +108,7 @@ export async function showPush(registration, { user, conv, unread, kind }) {
  *
  * @template T @param {Promise<T>} work @param {number} ms @returns {Promise<T | undefined>}
  */
-async function optional(work, ms) {
+export async function optional(work, ms) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   try {
@@ -99,10 +127,10 @@ async function optional(work, ms) {
 }
 
 /** Name of the library's database. @param {string} user */
-const databaseOf = (user) => `rookery ${location.host} ${user}`;
+export const databaseOf = (user) => `rookery ${location.host} ${user}`;
 
 /** Reads rows of the library's database. @param {string} user @param {[table: string, key: string][]} keys @returns {Promise<any[]>} */
-async function readRows(user, keys) {
+export async function readRows(user, keys) {
   const copy = await readSnapshot(databaseOf(user), keys);
   return Promise.all(
     keys.map(async ([table, key]) => /** @type {any[]} */ (await copy.read(table, { from: key, to: key }))[0]?.[1]),
@@ -118,10 +146,10 @@ async function isDeleted(user, { conv, mid = "", n = 0, at }) {
   return !!single || cuts.some((/** @type {Cut} */ cut) => n <= cut.n && at <= cut.at);
 }
 
-/** Gets a conversation. It is one of the newest. @param {SessionRow} session @param {Conv} conv */
-async function conversationOf({ token }, conv) {
+/** @param {SessionRow} session */
+async function newestConversations({ token }) {
   const { conversations } = await new Nodes(location.origin).call("GET /v1/conversations", { limit: 20 }, token);
-  return conversations.find((each) => each.conv === conv);
+  return conversations;
 }
 
 /** Whether the user has neither accepted the sender nor written to them. @param {SessionRow} session @param {string} sender */

@@ -44,9 +44,18 @@ function browser(languages = ["en-GB"]) {
       path === "/chat/" ? readFileSync(new URL("../index.html", import.meta.url), "utf8") : `${path} ${hash}`;
     return new Response(text, { status: hash ? 200 : 404, headers: { etag: `"${hash}"` } });
   };
-  /** Shown notifications: title and options. @type {[title: string, options: { body: string, tag: string, requireInteraction: boolean }][]} */
+  /** Shown notifications: title and options. @type {[title: string, options: { body: string, renotify: boolean, silent: boolean }][]} */
   const notices = [];
-  const registration = { showNotification: async (/** @type {[any, any]} */ ...notice) => void notices.push(notice) };
+  /** Visible notifications. As in Safari, none replaces another. @type {Set<any>} */
+  const tray = new Set();
+  const registration = {
+    async showNotification(/** @type {string} */ title, /** @type {any} */ options) {
+      notices.push([title, options]);
+      const shown = { ...options, close: () => void tray.delete(shown) };
+      tray.add(shown);
+    },
+    getNotifications: async ({ tag = "" } = {}) => [...tray].filter((each) => !tag || each.tag === tag),
+  };
   /** Starts the worker of a version. @param {Record<string, string>} files */
   const start = (files) => {
     /** @type {Record<string, (event: any) => void>} */
@@ -63,6 +72,7 @@ function browser(languages = ["en-GB"]) {
       fetch,
       Response,
       URL,
+      Date: { now: () => notices.length },
       TextDecoder,
       TextEncoder,
       setTimeout,
@@ -87,7 +97,7 @@ function browser(languages = ["en-GB"]) {
       return answer;
     };
   };
-  return { served, fetched, start, stored, notices };
+  return { served, fetched, start, stored, notices, tray };
 }
 
 /** @param {string} path */
@@ -154,19 +164,20 @@ test("a version is not installed while the node has files of another one", async
   await assert.rejects(start({ "/chat/index.html": "a1", "/chat/app.js": "b2" })("install"), /another version/);
 });
 
-test("a call is announced until the user reacts, and its message replaces the notification", async () => {
-  const { start, notices } = browser();
+test("each push makes a sound and leaves one notification, and only a later message ends that of a call", async () => {
+  const { start, notices, tray } = browser();
   const tell = start({});
-  const news = { user: "bob", conv: "u:ann", unread: 1 };
-  for (const kind of ["signal", "message"]) await tell("push", { data: { json: () => ({ ...news, kind }) } });
-  const [call, message] = notices.map(([title, { body, tag, requireInteraction }]) => [
-    title,
-    body,
-    tag,
-    requireInteraction,
-  ]);
-  assert.deepEqual(call, ["ann", "Incoming call", "u:ann", true]);
-  assert.deepEqual(message, ["ann", "New message", "u:ann", false]);
+  const push = async (/** @type {string} */ kind, /** @type {number} */ since_ms) => {
+    await tell("push", { data: { json: () => ({ user: "bob", conv: "u:ann", unread: 1, kind, since_ms }) } });
+    return [...tray].map(({ tag, body, requireInteraction }) => [tag, body, !!requireInteraction]);
+  };
+  const call = ["call u:ann", "Incoming call", true];
+  const message = ["u:ann", "New message", false];
+  assert.deepEqual(await push("signal", 2), [call]);
+  assert.deepEqual(await push("message", 1), [call, message]);
+  assert.deepEqual(await push("message", 3), [message]);
+  assert.deepEqual(await push("test", 4), [message, ["test", "Notifications work on this device.", false]]);
+  assert.ok(notices.every(([, { renotify, silent }]) => renotify && !silent));
 });
 
 test("a notification has the language of the browser, and a missing phrase stays English", async () => {
