@@ -12,7 +12,7 @@ const ROWS = [
   ["people"],
   ["archive"],
   ["calls", "stories", "payments"],
-  ["media"],
+  ["media", "previews"],
   ["encryption"],
   ["notifications"],
   ["messages"],

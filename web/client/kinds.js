@@ -4,7 +4,7 @@
 import { timerIn } from "./disappearing/timer.js";
 import { Refusal } from "./http.js";
 
-/** @import { Conv, Draft, Events, Message } from "./rookery.js" */
+/** @import { Conv, Draft, Events, LinkPreview, Message } from "./rookery.js" */
 /** @import { Fault } from "./http.js" */
 /** @import { Letter } from "./rules/effects.js" */
 
@@ -24,6 +24,7 @@ import { Refusal } from "./http.js";
  * @property {string} [key] First `cid` of a message that was sent again with another one.
  * @property {string} [kind]
  * @property {string} [body]
+ * @property {LinkPreview} [preview] Part of the encrypted content. Nodes never get this field.
  * @property {string} [reply_to]
  * @property {{ kind: string, body: string }} [sealed] Encrypted content of an unsent message.
  * @property {number} [progress] Uploaded part of a file, 0 to 1. The message is sent after the upload.
@@ -134,6 +135,25 @@ function parse(text) {
   }
 }
 
+/** Maximum size of the picture of a link preview, in bytes. */
+export const PREVIEW_PICTURE_MAX = 8_192;
+
+/**
+ * Returns the field `preview` of a content, without invalid parts. Empty if the content has none.
+ *
+ * @param {{ preview?: unknown }} content @returns {{ preview?: LinkPreview }}
+ */
+export function previewIn({ preview }) {
+  if (!preview) return {};
+  const { url, title, description, picture } = Object(preview);
+  const fits = (/** @type {unknown} */ text, /** @type {number} */ max) =>
+    typeof text === "string" && text.length <= max;
+  if (!fits(url, 2_048) || !fits(title, 300)) return {};
+  const hasPicture =
+    fits(picture, PREVIEW_PICTURE_MAX * 1.4) && /^data:image\/(jpeg|webp);base64,[\w+/=]+$/.test(picture);
+  return { preview: { url, title, ...(fits(description, 600) && { description }), ...(hasPicture && { picture }) } };
+}
+
 /** @param {unknown} value @returns {string[]} */
 const texts = (value) => (Array.isArray(value) ? value.filter((item) => typeof item === "string") : []);
 
@@ -232,6 +252,7 @@ export function project(row, notes, context) {
     edited: !!(edit || edited),
     erased,
     mentions: texts(client?.mentions),
+    ...(!erased && previewIn(row)),
     starred: isStarred(row, context),
     blocked: !change && isBlocked(row, context),
     gapAfter: false,

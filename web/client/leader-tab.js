@@ -130,7 +130,7 @@ export class Leader {
   }
 
   /** Sends a row of the outbox. @param {OutboxRow} row */
-  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, ...letter }) {
+  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, preview, ...letter }) {
     const wire = this.#wire;
     if (!wire || refusal || seq < UNSENT) return;
     if (read !== undefined) {

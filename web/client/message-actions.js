@@ -124,7 +124,7 @@ export async function sendAgain(talk, message, { unencrypted } = {}) {
   const { refusal, cid, sealed, ...row } = old;
   const { kind = "", body = "", client } = old;
   if (unencrypted && refusal.isDowngrade)
-    Object.assign(row, { sealed: { kind, body }, client: { ...client, unencrypted } });
+    Object.assign(row, { sealed: { kind, body }, preview: undefined, client: { ...client, unencrypted } });
   else if (client?.unencrypted) row.client = { ...client, unencrypted: undefined };
   // The cluster may remember that it has refused the old `cid`.
   await chat.enqueue({ ...row, key: message.key, cid: newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);

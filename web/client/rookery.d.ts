@@ -370,6 +370,8 @@ export interface Message {
   readonly expiresAt?: number;
   /** Mentioned users. */
   readonly mentions: readonly string[];
+  /** Preview of a link. The sender can invent it: show its real host, and only if `body` has the link. */
+  readonly preview?: LinkPreview;
   /** Question, and the options with the users who chose them. Set if `kind` is `poll`. */
   readonly poll?: {
     readonly question: string;
@@ -411,8 +413,19 @@ export interface Draft {
   ttl?: number;
   /** Mentioned users. They are notified although they have muted the conversation. */
   mentions?: readonly string[];
+  /** Preview of a link in `body`. Only encrypted messages carry it. */
+  preview?: LinkPreview;
   /** Wakes sleeping devices at once. At most 10 messages a minute to one user. */
   urgent?: boolean;
+}
+
+/** Preview of a web page, from `POST /v1/previews`. */
+export interface LinkPreview {
+  url: string;
+  title: string;
+  description?: string;
+  /** `data:` URL of a JPEG or WebP picture of at most 8 KiB. */
+  picture?: string;
 }
 
 /** Description of a file: the JSON in the `body` of a message whose `kind` is `media`. */
@@ -599,7 +612,10 @@ export interface Seal {
    * stored first, so that a message is sent twice with the same content. After an error, the message is `refused`.
    * Content that was returned unchanged is given again at the next start, if no node has confirmed it.
    */
-  close(conv: Conv, content: { kind: string; body: string }): Promise<{ kind: string; body: string }>;
+  close(
+    conv: Conv,
+    content: { kind: string; body: string; preview?: LinkPreview },
+  ): Promise<{ kind: string; body: string }>;
   /**
    * Returns the content for the user, or `undefined` for a message of the encryption itself, which is not shown. Called
    * for received messages in their order, and for older ones when they are loaded. After an error, the message is
@@ -607,7 +623,7 @@ export interface Seal {
    */
   open(
     message: Events["message"],
-  ): Promise<{ kind: string; body: string; client?: Record<string, unknown> } | undefined>;
+  ): Promise<{ kind: string; body: string; preview?: LinkPreview; client?: Record<string, unknown> } | undefined>;
   /** For an encryption that is loaded later: resolves when it has started. Events of the log that concern it wait for this. */
   readonly ready?: Promise<unknown>;
 }

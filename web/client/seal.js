@@ -1,6 +1,7 @@
 // Seal: the places where the application's encryption gets the content of messages, and gives it back.
 
 import { DELETE } from "./deletion/rules.js";
+import { previewIn } from "./kinds.js";
 
 /** @import { Events } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -67,7 +68,9 @@ async function encrypt(chat, cid) {
   let result;
   try {
     const { conv, kind = "", body = "" } = wanted;
-    result = { sealed: await seal.close(conv, { kind, body }) };
+    const { preview, ...sealed } = Object(await seal.close(conv, { kind, body, ...previewIn(wanted) }));
+    // A message that stays clear text goes without its preview.
+    result = { sealed, ...(preview && { preview: undefined }) };
   } catch (error) {
     // The end of the chat has interrupted the encryption. The next start repeats it.
     if (!chat.leader || chat.data !== data) return;
@@ -116,6 +119,8 @@ export async function open(chat, received, areRows) {
       if (row.conv[0] === "g") await notify(chat, "placed", row);
       continue;
     }
+    // Only the encryption can give a message a preview, not a node.
+    delete row.preview;
     if (row.erased) {
       // The encryption does not check an erased message, so it must have no content.
       delete row.kind;

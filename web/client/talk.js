@@ -6,7 +6,7 @@ import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 import { History } from "./history.js";
 import { Refusal } from "./http.js";
 import { unreadOf } from "./inbox.js";
-import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, sharedBy, stateOf } from "./kinds.js";
+import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, sharedBy, stateOf, previewIn } from "./kinds.js";
 import { live } from "./live.js";
 import * as actions from "./message-actions.js";
 
@@ -294,7 +294,7 @@ export class Talk extends History {
   /** @param {string | Draft} text */
   send(text) {
     this.write("");
-    return this.post(text);
+    return this.post(text, this.chat.options.seal && previewIn(Object(text)));
   }
 
   /** @param {string | Draft} draft @param {object} [more] Further fields of the stored row. */

@@ -2,7 +2,16 @@
 
 import { Deletions } from "../client/deletion/rules.js";
 import { replaces, timerIn } from "../client/disappearing/timer.js";
-import { isBefore, isSilent, isUnencrypted, isValidEdit, placeOf, sharedBy, timeOf } from "../client/kinds.js";
+import {
+  isBefore,
+  isSilent,
+  isUnencrypted,
+  isValidEdit,
+  placeOf,
+  sharedBy,
+  timeOf,
+  previewIn,
+} from "../client/kinds.js";
 import { withRetry } from "./device-directory.js";
 import { isInternal } from "./earlier-messages/rules.js";
 
@@ -24,9 +33,11 @@ const REQUEST_PAGE = 200;
  *
  * @param {Row} row @param {Content} content @returns {Row | undefined}
  */
-export function opened(row, { kind, body }) {
+export function opened(row, { kind, body, preview }) {
   const isSilent = kind[0] === ".";
-  return !row.erased && row.kind === (isSilent ? ".mls" : "mls") ? { ...row, kind, body } : undefined;
+  return !row.erased && row.kind === (isSilent ? ".mls" : "mls")
+    ? { ...row, kind, body, ...previewIn({ preview }) }
+    : undefined;
 }
 
 /**
@@ -51,7 +62,7 @@ export const unmarked = (row, own) =>
  * @param {Row} row @param {number} now @param {number} [present] Era of the present log.
  */
 export function earlierOf(
-  { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal },
+  { mid, kind, body, preview, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal },
   now,
   present = 0,
 ) {
@@ -74,6 +85,7 @@ export function earlierOf(
     mid,
     kind,
     body,
+    ...previewIn({ preview }),
     conv,
     from,
     at,
@@ -152,7 +164,7 @@ export async function readableContent(chat, place) {
   const { kind = "", body = "" } = row ?? {};
   // A shared row, or one without encryption, could be a forged one.
   return row && !row.erased && !isUnencrypted(row) && !sharedBy(row) && kind && !isInternal(kind)
-    ? { kind, body }
+    ? { kind, body, ...previewIn(row) }
     : undefined;
 }
 

@@ -1,11 +1,12 @@
 // Content copies: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
 
+import { previewIn } from "../client/kinds.js";
 import { hashOf } from "./encoding.js";
 import { KEEP_FOR } from "./streams.js";
 
-/** @import { Key } from "../client/rookery.js" */
+/** @import { Key, LinkPreview } from "../client/rookery.js" */
 /** @import { Change, Vault } from "./vault.js" */
-/** @typedef {{ kind: string, body: string }} Content */
+/** @typedef {{ kind: string, body: string, preview?: LinkPreview }} Content */
 /**
  * Stored content. An own message has no `mid` until it arrives from a node. `until`: time at which the message disappears.
  * Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
@@ -90,7 +91,7 @@ export async function storedContent(vault, stream, body, mid, expires = Infinity
       ...(until ? [endRow(key, until)] : []),
     ]);
   }
-  return { kind: row.kind, body: row.body };
+  return { kind: row.kind, body: row.body, ...previewIn(row) };
 }
 
 /** Returns the id of the newest message with a stored content. Ids begin with their time. @param {Vault} vault */

@@ -250,7 +250,7 @@ class Encryption {
     throw new Error("the encryption has ended");
   }
 
-  /** @param {Conv} conv @param {{ kind: string, body: string }} content */
+  /** @param {Conv} conv @param {import("./content-copies.js").Content} content */
   async close(conv, content) {
     const { device, restores, outbound } = await this.#ready();
     await device.ready();

@@ -1,5 +1,6 @@
 // Streams: one direction of a conversation, with the MLS groups for its messages. Pure rules: no storage and no network.
 
+import { previewIn } from "../client/kinds.js";
 import { random, textOf, toHex, utf8 } from "./encoding.js";
 import { SealError } from "./error.js";
 
@@ -96,10 +97,11 @@ export function lackingIn({ since, seen }, members, devices, { now, own }) {
 export const canWait = ({ since, at }, now) =>
   Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - since));
 
-/** @param {{ kind: string, body: string }} content */
-export function pack({ kind, body }) {
-  const content = WRAPPED.includes(kind) ? { kind: WRAPPER, body: `${kind} ${body}` } : { kind, body };
+/** A long text goes without its link preview. @param {import("./content-copies.js").Content} content @returns {Uint8Array} */
+export function pack({ kind, body, preview }) {
+  const content = WRAPPED.includes(kind) ? { kind: WRAPPER, body: `${kind} ${body}` } : { kind, body, preview };
   const plain = utf8(JSON.stringify(content));
+  if (plain.length > CONTENT_MAX && preview) return pack({ kind, body });
   if (plain.length > CONTENT_MAX) throw new SealError("seal_text_too_long", "the text is too long. Send it as a file");
   const padded = new Uint8Array(Math.ceil(plain.length / BLOCK) * BLOCK).fill(0x20);
   padded.set(plain);
@@ -108,11 +110,11 @@ export function pack({ kind, body }) {
 
 /** @param {Uint8Array} bytes */
 export function unpack(bytes) {
-  const { kind, body } = Object(JSON.parse(textOf(bytes)));
+  const { kind, body, preview } = Object(JSON.parse(textOf(bytes)));
   if (typeof kind !== "string" || typeof body !== "string")
     throw new Error("an encrypted message has an unknown content");
   const inner = kind === WRAPPER && WRAPPED.find((each) => body.startsWith(`${each} `));
-  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body };
+  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body, ...previewIn({ preview }) };
 }
 
 /** @param {readonly GroupRow[]} rows @returns {Change[]} */

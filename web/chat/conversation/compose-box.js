@@ -10,6 +10,7 @@ import { MentionList, mentionsIn } from "../messages/mention-list.js";
 import { previewNodes } from "../messages/message-nodes.js";
 import { duration } from "../messages/duration.js";
 import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
+import { PreviewBar } from "../previews/preview-bar.js";
 import { toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -41,6 +42,7 @@ export class ComposeBox extends LiveElement {
   /** @type {import("../media/voice-recorder.js").VoiceRecorder | undefined} */
   #recorder;
   #form = el("form");
+  #previews = new PreviewBar(this);
 
   connectedCallback() {
     const { talk } = this.context;
@@ -102,6 +104,7 @@ export class ComposeBox extends LiveElement {
     this.#input.addEventListener("keydown", (event) => this.#key(event));
     const closed = el("p", { class: "closed", hidden: true });
     this.replaceChildren(...[this.#mentions?.element, this.#banner, form, closed].filter((node) => node !== undefined));
+    form.before(this.#previews.element);
 
     const refuse = (/** @type {string} */ reason, /** @type {(Node | string)[]} */ ...more) => {
       closed.replaceChildren(reason, ...more);
@@ -341,6 +344,7 @@ export class ComposeBox extends LiveElement {
       ...(about && { replyTo: about.message }),
       ...(mentions.length && { mentions }),
       ...(ttl && { ttl }),
+      preview: this.#previews.preview,
     });
     this.#clear();
     emit(this, "message-sent");
@@ -397,6 +401,7 @@ export class ComposeBox extends LiveElement {
   }
 
   #resize() {
+    void this.#previews.update(this.#about?.edit ? "" : this.#input.value);
     this.classList.toggle("filled", this.#input.value.trim() !== "");
     this.#showButton();
     // Browsers with `field-sizing` do this themselves.

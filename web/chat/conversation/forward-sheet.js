@@ -6,6 +6,7 @@ import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { inOrder, placeOf } from "../messages/message-blocks.js";
 import { mediaOf } from "../messages/message-text.js";
+import { previewOf } from "../messages/preview-card.js";
 import { knownPeople } from "../people/people-picker.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -92,7 +93,7 @@ export class ForwardSheet extends HTMLElement {
       const { album, place } = placeOf(message);
       const client = { forwarded: true, ...(album && { album, place }) };
       if (mediaOf(message)) void talk.sendFile(message, { client }).catch(toastError);
-      else void talk.send({ body: message.body, client });
+      else void talk.send({ body: message.body, preview: previewOf(message), client });
     }
     closeSheet(this);
     toast(tNodes("Forwarded to {name}", { name: bdi(title) }), {

@@ -10,6 +10,7 @@ import { changeNodes } from "./change-text.js";
 import { authorPrefix, previewNodes, textNodes } from "./message-nodes.js";
 import { authorOf, callOf, formOf, isFewEmoji, isUnreadable, mediaOf, preview } from "./message-text.js";
 import { pollNode } from "./poll.js";
+import { previewCard, previewOf } from "./preview-card.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -269,9 +270,11 @@ export class MessageRow extends HTMLElement {
     if (message.kind !== "text") {
       return el("div", { class: "text erased" }, icon("info"), t("This kind of message cannot be shown here"), meta);
     }
+    const linked = !request && previewOf(message);
     return el(
       "div",
       { class: "text", dir: "auto" },
+      linked ? previewCard(linked) : null,
       ...textNodes(message.body, message.mentions, nameOf, request),
       meta,
     );

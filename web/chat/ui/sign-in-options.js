@@ -10,6 +10,7 @@
  * @property {boolean} [recover] Whether users can sign in with a recovery code.
  * @property {"operators" | "users"} invite
  * @property {boolean} [directory] Whether people can be found by a part of their name.
+ * @property {boolean} [previews] Whether the node fetches link previews.
  * @property {{ label: string, [setting: string]: unknown } | null} [sso] Identity provider.
  */
 

@@ -2,7 +2,7 @@
 
 import { readDeletion } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { isSilent } from "../../client/kinds.js";
+import { isSilent, previewIn } from "../../client/kinds.js";
 import { fileOf } from "../../client/media/file.js";
 import { storedLength } from "../../client/media/format.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
@@ -45,7 +45,8 @@ export function lineOf(row, log) {
   const place = { conv, from, at, seq, n, epoch: log.epoch, restores: log.era - era || undefined };
   if (row.erased) return isSilent(row) ? undefined : { erased: mid, ...place };
   if (change) return { change, id: mid, ...place };
-  if (kind && body !== undefined && !isInternal(kind)) return { mid, kind, body, ...place, reply_to, client };
+  if (kind && body !== undefined && !isInternal(kind))
+    return { mid, kind, body, ...previewIn(row), ...place, reply_to, client };
 }
 
 /** Returns the row for a line. Undefined for other and damaged lines. @param {Line} line @param {Log} log @returns {Row | undefined} */

@@ -2,6 +2,7 @@
 
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
+import { previewIn } from "../../client/kinds.js";
 import { loadAll, opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
 import { endRow } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
@@ -88,7 +89,7 @@ export class AnswerReader {
           // The chat asks for the content when it loads the message.
           const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
           changes.push(
-            { table: "contents", key: [mid, from], row: { by: from, kind, body } },
+            { table: "contents", key: [mid, from], row: { by: from, kind, body, ...previewIn(message) } },
             endRow([mid, from], until),
           );
           return;
@@ -121,7 +122,7 @@ export class AnswerReader {
     const answer = answers.find(({ by }) => isAccepted(by, this.#me, from));
     // Only the message itself tells when it disappears.
     if (answer && ttl) await this.#vault.write([endRow([mid, answer.by], at + ttl * 1_000)]);
-    return answer && { kind: answer.kind, body: answer.body };
+    return answer && { kind: answer.kind, body: answer.body, ...previewIn(answer) };
   }
 
   /** Shows an answer that was there before its message. Returns whether the message is readable. @param {Wanted} wanted */

@@ -1,5 +1,6 @@
 // Answer writer: sends messages to devices that cannot read them.
 
+import { previewIn } from "../../client/kinds.js";
 import { DELETE, Deletions } from "../../client/deletion/rules.js";
 import { readable } from "../chat-rows.js";
 import { isSpare } from "../device-chain.js";
@@ -109,7 +110,7 @@ export class AnswerWriter {
     const row = key && (await this.#vault.get("contents", key));
     if (!row || !isFor(question, this.#device.user, row, this.#directory.clock.now())) return;
     streams.add(row.stream);
-    return { mid, kind: row.kind, body: row.body };
+    return { mid, kind: row.kind, body: row.body, ...previewIn(row) };
   }
 
   /** Adds messages that only the chat has stored. @param {Earlier[]} messages @param {readonly string[]} mids */

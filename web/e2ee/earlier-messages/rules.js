@@ -1,6 +1,7 @@
 // Rules for earlier messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
 // rules: no storage and no network.
 
+import { previewIn } from "../../client/kinds.js";
 import { EARLIER, INVITATION, SHARED } from "../content-copies.js";
 import { utf8 } from "../encoding.js";
 import { CONTENT_MAX } from "../streams.js";
@@ -17,7 +18,8 @@ import { CONTENT_MAX } from "../streams.js";
  * messages. `restores`: number of restores of the cluster since the message got `seq` and `n`.
  *
  * @typedef {{ mid: string, kind: string, body: string, conv?: Conv, from?: string, at?: number, seq?: number, n?: number,
- *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number }} Earlier
+ *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number,
+ *   preview?: import("../../client/rookery.js").LinkPreview }} Earlier
  */
 
 /** Kind of a question for messages. */
@@ -106,11 +108,10 @@ export function readEarlier(value) {
   const { mid, kind, body, conv, from, at, seq, n, reply_to: target, client, ttl_s: ttl, restores } = Object(value);
   if (![mid, kind, body].every((text) => typeof text === "string") || !mid || isInternal(kind)) return;
   const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
-  if (!isPlaced) return { mid, kind, body };
+  const content = { mid, kind, body, ...previewIn(Object(value)) };
+  if (!isPlaced) return content;
   return {
-    mid,
-    kind,
-    body,
+    ...content,
     conv,
     from,
     at,

@@ -66,6 +66,8 @@ export function lineOf(row, notes, era) {
   const newest = [...new Map(valid.map((note) => [`${note.kind} ${note.from}`, note])).values()];
   const kept = newest.flatMap((note) => formOf(note) ?? []);
   const body = kept.find(({ kind }) => kind === ".edit")?.body ?? message.body;
+  // The edit may have removed the link.
+  if (body !== message.body) delete message.preview;
   const line = JSON.stringify({ ...message, body, ...(kept.length && { notes: kept }) });
   return `${line.length > LINE_MAX ? JSON.stringify({ ...message, body }) : line}\n`;
 }

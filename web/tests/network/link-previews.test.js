@@ -1,0 +1,73 @@
+// Browser tests of link previews. The test answers in place of the node, so no site is asked.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { AXE, checkAccessibility } from "../support/axe.js";
+import { browserTest, isStored, makeContacts, messages, talkTo } from "../support/browser.js";
+import { eventually } from "../support/eventually.js";
+
+const picture = readFileSync(new URL("../../chat/icon-192.png", import.meta.url), "base64");
+const PAGE = {
+  title: "Rooks <b>remember</b> faces",
+  description: "The birds know their friends after years.",
+  picture,
+};
+const LINK = "https://birds.example/rooks#secret";
+
+browserTest(
+  "only the sender fetches a preview, after a tap, and it travels and ends with the encrypted text",
+  async (visit) => {
+    const context = await visit.profile({ viewport: { width: 390, height: 700 } });
+    await context.addInitScript({ path: AXE });
+    const ann = await context.newPage();
+    let frames = "";
+    ann.on("websocket", (socket) => socket.on("framesent", ({ payload }) => (frames += payload)));
+    await ann.goto(visit.url);
+    const [bob] = await Promise.all([visit.join("Bob"), visit.register(ann, "Ann"), visit.plainClient("Eve")]);
+    await makeContacts(ann, bob);
+    const refusal = await ann
+      .locator("talk-list")
+      .evaluate((/** @type {any} */ { chat }) => chat.call("POST /v1/previews", { url: "no link" }).catch(String));
+    assert.match(refusal, /must be an https link/);
+    /** @type {string[]} */
+    const asked = [];
+    await context.route("**/v1/previews", (route) => {
+      asked.push(route.request().postDataJSON().url);
+      return route.fulfill({ json: PAGE });
+    });
+    await Promise.all([talkTo(ann, visit.user("bob")), talkTo(bob, visit.user("ann"))]);
+    await ann.getByRole("textbox", { name: "Message" }).fill(`Look: ${LINK}`);
+    await ann.getByRole("button", { name: "Add preview" }).click();
+    const consent = ann
+      .getByRole("dialog", { name: "Add a link preview?" })
+      .getByRole("button", { name: "Add preview" });
+    await consent.waitFor();
+    assert.equal(asked.length, 0);
+    await consent.click();
+    await ann.getByRole("button", { name: "Remove preview" }).waitFor();
+    await ann.keyboard.press("Enter");
+    const card = messages(bob).getByRole("link", { name: PAGE.title });
+    await card.getByText("birds.example").waitFor();
+    assert.equal(await card.locator("img").count(), 1);
+    assert.deepEqual(asked, ["https://birds.example/rooks"]);
+    await ann.getByRole("textbox", { name: "Message" }).fill(LINK);
+    await ann.getByRole("button", { name: "Add preview" }).click();
+    await ann.getByRole("button", { name: "Remove preview" }).waitFor();
+    await checkAccessibility(ann, "link previews");
+
+    await ann.locator("talk-list").evaluate(
+      async (/** @type {any} */ { chat }, [toBob, toEve, url]) => {
+        await chat.talk(toEve).send({ body: url, preview: { url, title: "Rooks in clear text" } });
+        const talk = chat.talk(toBob);
+        await talk.erase(talk.messages.value.at(-1));
+        await talk.send({ body: "https://bank.example", preview: { url, title: "Invented" } });
+      },
+      [`u:${visit.user("bob")}`, `u:${visit.user("eve")}`, LINK],
+    );
+    await messages(bob).getByText("bank.example").waitFor();
+    assert.equal(await bob.locator(".preview-card").count(), 0);
+    assert.doesNotMatch(frames, /Rooks |"preview"/);
+    await eventually(async () => !(await isStored(bob, PAGE.title)) && !(await isStored(ann, PAGE.title)));
+  },
+  { settings: "previews = true" },
+);
