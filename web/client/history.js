@@ -13,6 +13,8 @@ import { isSilent, placeOf, project, timeOf } from "./kinds.js";
 const LAST = "\uffff";
 /** Number of messages in a request. */
 const PAGE = 50;
+/** Largest `limit` that nodes accept. */
+const PAGE_MAX = 200;
 
 /** Base of a conversation. */
 export class History {
@@ -88,6 +90,7 @@ export class History {
    * @param {number} count
    */
   async rowsBefore(row, count) {
+    const limit = Math.min(Math.max(count, PAGE), PAGE_MAX);
     let n = row?.n ?? Infinity;
     for (;;) {
       if (n >= this.floor) {
@@ -95,11 +98,7 @@ export class History {
         if (page.length || !this.floor) return page;
         n = this.floor;
       }
-      const {
-        rows,
-        more,
-        next = 0,
-      } = await this.fetch({ ...(n < Infinity && { before: n }), limit: Math.max(count, PAGE) });
+      const { rows, more, next = 0 } = await this.fetch({ ...(n < Infinity && { before: n }), limit });
       if (n < this.floor && (rows.length || !more)) return rows;
       n = next;
     }

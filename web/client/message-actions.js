@@ -48,6 +48,19 @@ async function rowsAfter(talk, { n = 0, mid = "" }) {
   return rows.slice(rows.findIndex((row) => row.mid === mid) + 1);
 }
 
+/** Loads the newest messages of the gap before a message, if there is one. @param {Talk} talk @param {string} mid */
+async function narrowGapBefore(talk, mid) {
+  const index = talk.entries.findIndex(({ row }) => row.mid === mid);
+  const previous = talk.entries[index - 1];
+  if (!previous || !talk.gaps.has(previous.row.mid)) return;
+  const rows = await talk.rowsBefore(talk.entries[index].row, PAGE);
+  if (rows.some((row) => row.mid === previous.row.mid) || rows.every((row) => talk.known.has(row.mid))) {
+    talk.gaps.delete(previous.row.mid);
+    previous.item = undefined;
+  }
+  talk.insert(rows);
+}
+
 /** @param {Talk} talk @param {Message} message */
 export async function loadAround(talk, { mid = "" }) {
   await talk.loading;
@@ -56,7 +69,10 @@ export async function loadAround(talk, { mid = "" }) {
     const row = await rowOf(talk, mid);
     if (!row) return;
     talk.insert([...(await talk.rowsBefore(row, PAGE / 2)), row]);
-  } else if (!gaps.has(mid)) return;
+  } else {
+    await narrowGapBefore(talk, mid);
+    if (!gaps.has(mid)) return;
+  }
   const entry = /** @type {Entry} */ (known.get(mid));
   const rows = await rowsAfter(talk, entry.row);
   // The gap moves behind the loaded messages, unless they reach the next loaded one.

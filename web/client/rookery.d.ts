@@ -302,7 +302,7 @@ export interface Talk {
 
   /** Finds a message by its `mid`, for example the answered one. Undefined if it does not exist. */
   find(mid: string): Promise<Message | undefined>;
-  /** Adds a message and its neighbours to `messages`, for a jump to it. */
+  /** Adds a message and its neighbours to `messages`, for a jump to it. At either end of a gap, loads a part of the gap. */
   around(message: Message): Promise<void>;
 
   /**

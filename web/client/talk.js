@@ -19,7 +19,7 @@ import * as actions from "./message-actions.js";
 /** Number of messages that are loaded at once. */
 const PAGE = 50;
 /** Maximum number of unread messages that are loaded to find the first one. */
-const UNREAD_MAX = 500;
+const UNREAD_MAX = 5_000;
 /** Time after which a typing user counts as stopped. All times are in milliseconds. */
 const TYPING_FOR = 10_000;
 /** Interval in which the others learn that the user is still typing. */
@@ -43,6 +43,8 @@ export class Talk extends History {
   gaps = new Set();
   /** While the conversation is opened: `seq` of the last message that the user had read. */
   #lineAfter = Infinity;
+  /** Number of messages to load before any is shown. With a part of the unread ones, `firstUnread` would be wrong. */
+  #awaited = 0;
   #isOpen = false;
   /** @type {Promise<unknown>} */
   loading = Promise.resolve();
@@ -88,7 +90,9 @@ export class Talk extends History {
 
   async #load() {
     await this.chat.ready;
-    const wanted = Math.min(Math.max(unreadOf(this.#talk) + PAGE / 2, PAGE), UNREAD_MAX);
+    const unread = Math.min(unreadOf(this.#talk), UNREAD_MAX);
+    const wanted = Math.max(unread + PAGE / 2, PAGE);
+    this.#awaited = unread > PAGE ? unread : 0;
     this.#lineAfter = this.#talk.readUpTo;
     try {
       while (this.entries.length < wanted && (await this.#earlier(wanted - this.entries.length)));
@@ -96,6 +100,8 @@ export class Talk extends History {
       // Without a connection, the stored part is shown.
       this.#isOpen = false;
     }
+    this.#awaited = 0;
+    this.#show();
     this.#lineAfter = Infinity;
   }
 
@@ -146,6 +152,7 @@ export class Talk extends History {
 
   /** Shows all messages, and hides those whose time is over. */
   #show() {
+    if (this.entries.length < this.#awaited) return;
     const { user, tables } = this.chat;
     if (this.#lineAfter < Infinity) {
       const first = this.entries.find(

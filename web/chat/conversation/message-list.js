@@ -368,9 +368,10 @@ export class MessageList extends LiveElement {
     if (this.#loading) return;
     const { talk } = this.#context;
     const edge = this.#window.list[direction === "up" ? this.#window.from : this.#window.to - 1];
-    if (direction === "up" && this.#complete) return;
+    const isOldest = direction === "up" && !(this.#window.from && edge?.mid);
+    if (isOldest && this.#complete) return;
     this.#loading = true;
-    const load = direction === "up" ? talk.earlier(100) : edge ? talk.around(edge) : Promise.resolve();
+    const load = isOldest ? talk.earlier(100) : edge ? talk.around(edge) : Promise.resolve();
     load.then(
       (found) => {
         this.#loading = false;

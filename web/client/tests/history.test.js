@@ -1,0 +1,74 @@
+// Tests of long conversations on a new device, with the pages of a simulated node.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Data } from "../data.js";
+import { Inbox } from "../inbox.js";
+import { memoryStore } from "../rookery.js";
+import { Talk } from "../talk.js";
+
+const conv = "u:bob";
+const midOf = (n) => `${n}`.padStart(10, "0") + "0".repeat(16);
+const numbers = (length) => Array.from({ length }, (_, index) => index + 1);
+
+/** Returns a conversation whose messages only the node has. It answers a limited number of `requests`. */
+function talkOf(count, unread = 0, requests = 100) {
+  const log = numbers(count).map((n) => ({
+    conv,
+    mid: midOf(n),
+    n,
+    seq: n,
+    at: n,
+    from: "bob",
+    kind: "text",
+    body: `${n}`,
+  }));
+  const call = async (_route, { mid, before = Infinity, after, limit }) => {
+    if (mid) return log.find((row) => row.mid === mid);
+    if (limit > 200 || requests-- <= 0) throw new Error("refused");
+    const all = log.filter(({ n }) => n < before && n > (after ?? 0));
+    const messages = after ? all.slice(0, limit) : all.slice(-limit);
+    return { messages, more: all.length > limit, next: messages.at(after ? -1 : 0)?.n };
+  };
+  const data = new Data(memoryStore());
+  const { tables } = data;
+  tables.talks.set(conv, { ...data.talk(conv), unread, received: count, readUpTo: count - unread });
+  return new Talk(
+    { user: "ann", data, tables, call, unseal: (rows) => rows, inbox: () => new Inbox(data, "ann") },
+    conv,
+  );
+}
+
+async function open(talk) {
+  talk.messages.subscribe(() => {});
+  await talk.loading;
+}
+
+for (const unread of [10, 176, 300, 3_000]) {
+  test(`a conversation with ${unread} unread messages opens at the first one`, async () => {
+    const talk = talkOf(unread + 100, unread);
+    const firsts = new Set();
+    talk.firstUnread.subscribe((first) => first && firsts.add(first.body));
+    await open(talk);
+    assert.deepEqual([...firsts], ["101"]);
+  });
+}
+
+test("the loaded part of the unread messages is shown when the connection ends", async () => {
+  const talk = talkOf(600, 500, 1);
+  await open(talk);
+  assert.equal(talk.messages.value.length, 200);
+});
+
+test("the gaps after jumps close from their newer ends", async () => {
+  const talk = talkOf(600);
+  await open(talk);
+  for (const n of [20, 300, 360]) await talk.around(await talk.find(midOf(n)));
+  const afterGap = () => talk.messages.value.findLast((_, index, all) => all[index - 1]?.gapAfter);
+  for (let step = 0; step < 20 && afterGap(); step++) await talk.around(afterGap());
+  assert.equal(afterGap(), undefined);
+  assert.deepEqual(
+    talk.messages.value.map(({ body }) => Number(body)),
+    numbers(600),
+  );
+});
