@@ -2,6 +2,7 @@
 
 import { t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
+import { isNamed, searchWords } from "../people/search-words.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { inOrder, placeOf } from "../messages/message-blocks.js";
@@ -58,10 +59,8 @@ export class ForwardSheet extends HTMLElement {
   }
 
   #show() {
-    const words = this.#search.value.toLowerCase().split(/\s+/).filter(Boolean);
-    const found = this.#places().filter(({ conv, title }) =>
-      words.every((word) => `${title} ${conv.slice(2)}`.toLowerCase().includes(word)),
-    );
+    const words = searchWords(this.#search.value);
+    const found = this.#places().filter(({ conv, title }) => isNamed({ conv, title }, words));
     this.#list.replaceChildren(
       ...found.map((place) => {
         const { conv, title, avatar: image } = place;

@@ -2,6 +2,7 @@
 
 import { Deletions } from "../../client/deletion/rules.js";
 import { fileOf } from "../../client/media/file.js";
+import { hasAll, wordsOf } from "../../client/search.js";
 import { importOf } from "../messages/imported-messages.js";
 import { authorOf } from "../messages/message-text.js";
 
@@ -37,11 +38,11 @@ export class OlderMessages {
    * @param {string} text
    */
   async *search(text) {
-    const words = plain(text).split(/\s+/);
+    const words = wordsOf(text);
     for (let index = 0; ; index++) {
       if (index === this.#read.length && !(await this.#readPage())) return;
       const message = this.#read[index];
-      if (message && words.every((word) => plain(message.body).includes(word))) yield message;
+      if (message && hasAll(message.body, words)) yield message;
     }
   }
 
@@ -69,13 +70,4 @@ export class OlderMessages {
     }
     return this.#read.length > known;
   }
-}
-
-/**
- * Text without case and accents.
- *
- * @param {string} text
- */
-export function plain(text) {
-  return text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
 }

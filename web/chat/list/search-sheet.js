@@ -1,5 +1,6 @@
 // Sheet that searches conversations, people and messages. Without a connection, it finds those stored on this device.
 
+import { hasAll, wordsOf } from "../../client/search.js";
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
@@ -7,9 +8,11 @@ import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { authorPrefix } from "../messages/message-nodes.js";
-import { preview } from "../messages/message-text.js";
+import { preview, writtenText } from "../messages/message-text.js";
 import { OlderMessages } from "./older-messages.js";
 import { knownPeople } from "../people/people-picker.js";
+import { hasWords, isNamed, searchWords } from "../people/search-words.js";
+import { excerptOf, isSearchable } from "./search-excerpt.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
 import { fullName, fullTitle } from "../ui/names.js";
 
@@ -79,9 +82,9 @@ export class SearchSheet extends HTMLElement {
     const text = this.#input.value.trim();
     const turn = ++this.#turn;
     clearTimeout(this.#timer);
-    this.#places.replaceChildren(...(this.detail.conv ? [] : this.#findPlaces(text.toLowerCase())));
+    this.#places.replaceChildren(...(this.detail.conv ? [] : this.#findPlaces(text)));
     this.#status.textContent = "";
-    if (text.length < 2) {
+    if (!isSearchable(text)) {
       this.#messages.replaceChildren();
       return;
     }
@@ -90,10 +93,9 @@ export class SearchSheet extends HTMLElement {
 
   /** @param {string} text */
   #findPlaces(text) {
-    const words = text.split(/\s+/).filter(Boolean);
+    const words = searchWords(text);
     const { chat } = this;
-    const fits = (/** @type {string} */ name) => words.every((word) => ` ${name}`.toLowerCase().includes(` ${word}`));
-    const conversations = chat.conversations.value.filter(({ title, conv }) => fits(`${title} ${conv.slice(2)}`));
+    const conversations = chat.conversations.value.filter((each) => isNamed(each, words));
     const rows = conversations
       .slice(0, words.length ? 20 : 8)
       .map(({ conv, title, avatar: image }) =>
@@ -102,7 +104,7 @@ export class SearchSheet extends HTMLElement {
     const known = new Set(conversations.map(({ conv }) => conv));
     const people = words.length
       ? [...knownPeople(chat).values()]
-          .filter(({ user, title }) => !known.has(`u:${user}`) && fits(`${title} ${user}`))
+          .filter(({ user, title }) => !known.has(`u:${user}`) && hasWords({ user, title }, words))
           .slice(0, 10)
       : [];
     return [
@@ -142,7 +144,9 @@ export class SearchSheet extends HTMLElement {
     for await (const message of chat.search(text, this.detail.conv)) {
       if (isOver()) return;
       const { conv, from, at, mid } = asWritten(message);
-      hits.set(mid, { conv, from, at, mid, text: preview(message, (user) => this.#nameOf(user), me) });
+      const beginning = preview(message, (user) => this.#nameOf(user), me);
+      const shown = hasAll(beginning, wordsOf(text)) ? beginning : writtenText(message) || beginning;
+      hits.set(mid, { conv, from, at, mid, text: shown });
       if (hits.size === PAGE) break;
     }
     if (isOver()) return;
@@ -182,7 +186,7 @@ export class SearchSheet extends HTMLElement {
    * @param {string} text
    */
   #showHits(hits, text) {
-    const words = text.toLowerCase().split(/\s+/);
+    const words = wordsOf(text);
     const sorted = [...hits.values()].sort((a, b) => b.at - a.at);
     this.#messages.replaceChildren(
       ...section(
@@ -216,7 +220,7 @@ export class SearchSheet extends HTMLElement {
           "small",
           { dir: "auto" },
           ...(this.detail.conv || author === title ? [] : authorPrefix(author)),
-          ...marked(text, words),
+          ...excerptOf(text, words).map((part) => (part.isFound ? el("mark", { text: part.text }) : part.text)),
         ),
       ),
     );
@@ -241,20 +245,4 @@ function section(title, rows) {
         el("ul", { class: "list" }, ...rows.map((row) => el("li", {}, row))),
       ]
     : [];
-}
-
-/**
- * The part of a text around the first found word, with all found words marked.
- *
- * @param {string} text
- * @param {readonly string[]} words
- */
-function marked(text, words) {
-  const lower = text.toLowerCase();
-  const places = words.map((word) => lower.indexOf(word)).filter((index) => index >= 0);
-  const first = places.length ? Math.min(...places) : 0;
-  const start = first > 40 ? text.lastIndexOf(" ", first - 20) + 1 : 0;
-  const pattern = new RegExp(`(${words.map((word) => word.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|")})`, "giu");
-  const parts = text.slice(start).split(pattern);
-  return [start ? "… " : "", ...parts.map((part, index) => (index % 2 ? el("mark", { text: part }) : part))];
 }

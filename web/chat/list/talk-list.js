@@ -5,6 +5,7 @@ import { avatar } from "../ui/avatar.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { signInOptions } from "../ui/sign-in-options.js";
+import { isNamed, searchWords } from "../people/search-words.js";
 import { unseen } from "../stories/inbox.js";
 import { RequestSection } from "./request-section.js";
 import { TalkRow } from "./talk-row.js";
@@ -79,7 +80,7 @@ export class TalkList extends LiveElement {
       emit(this, "open-story", { user: row.conversation.conv.slice(2) });
     });
     this.#search.addEventListener("input", () => {
-      this.#filter = this.#search.value.trim().toLowerCase();
+      this.#filter = this.#search.value.trim();
       this.#show();
     });
     this.#search.addEventListener("keydown", (event) => this.#searchKey(event));
@@ -162,11 +163,11 @@ export class TalkList extends LiveElement {
   }
 
   #sections() {
-    const words = this.#filter;
+    const words = searchWords(this.#filter);
     const blocked = this.chat.blocked.value;
     const isWaiting = (/** @type {Conversation} */ { conv, request }) => request && !blocked.has(conv.slice(2));
     const found = this.chat.conversations.value.filter(({ title, conv, archived }) =>
-      words ? title.toLowerCase().includes(words) || conv.slice(2).startsWith(words) : archived === this.#archive,
+      words.length ? isNamed({ conv, title }, words) : archived === this.#archive,
     );
     return { requests: found.filter(isWaiting), chats: found.filter((each) => !isWaiting(each)) };
   }

@@ -1,5 +1,6 @@
 // Completion of `@` and the beginning of a name, above the input of a group.
 
+import { fold } from "../../client/search.js";
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";
@@ -7,6 +8,14 @@ import { bdi, el } from "../ui/element.js";
 /** @typedef {{ user: string, name?: string }} Member */
 
 const MOST = 6;
+/** Unfinished mention. Chinese and Japanese have no space before it, and their keyboards write a wide `@`. */
+const BEGUN = /(?<![\p{sc=Latin}\w@./-])[@＠]([\p{L}\p{M}\p{N}._-]*)$/u;
+
+/** Whether a text begins a name of a member. Chinese and Japanese names have no spaces. @param {string} typed @param {Member} member */
+function beginsName(typed, { user, name = "" }) {
+  const text = fold(typed);
+  return fold(` ${user} ${name}`).includes(/^[\p{sc=Han}\p{sc=Hiragana}]/u.test(text) ? text : ` ${text}`);
+}
 
 export class MentionList {
   /** @type {Member[]} */
@@ -36,22 +45,15 @@ export class MentionList {
   /** Looks for a name before the cursor. Called after each change of the input. */
   update() {
     const { value, selectionStart, selectionEnd } = this.input;
-    const before = /(?:^|[\s(])@([\p{L}\p{N}._-]*)$/u.exec(value.slice(0, selectionStart));
+    const before = BEGUN.exec(value.slice(0, selectionStart));
     if (!before || selectionStart !== selectionEnd || document.activeElement !== this.input) {
       this.#close();
       return;
     }
-    const typed = (before[1] ?? "").toLowerCase();
+    const typed = before[1] ?? "";
     this.#start = selectionStart - typed.length - 1;
     this.#found = this.members()
-      .filter(
-        ({ user, name }) =>
-          user.startsWith(typed) ||
-          name
-            ?.toLowerCase()
-            .split(/\s+/)
-            .some((word) => word.startsWith(typed)),
-      )
+      .filter((member) => beginsName(typed, member))
       .slice(0, MOST);
     this.#chosen = 0;
     this.#show();
