@@ -183,7 +183,7 @@ function quoteNode({ id, from, text, poll, file }, nameOf) {
 /** @param {string} text @param {readonly string[]} mentions @param {Exported["nameOf"]} nameOf */
 function textNode(text, mentions, nameOf) {
   const parts = partsOf(text, mentions).map((part) => {
-    if (part.link) return markup`<a href="${part.text}" rel="noreferrer">${part.text}</a>`;
+    if (part.link) return markup`<a href="${part.link}" rel="noreferrer">${part.text}</a>`;
     return part.user ? markup`<b>@${nameOf(part.user)}</b>` : part.text;
   });
   return markup`<p dir="auto">${parts}</p>`;

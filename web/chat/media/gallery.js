@@ -6,7 +6,8 @@ import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { factsOf, saveFile } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
-import { formOf, mediaOf, partsOf } from "../messages/message-text.js";
+import { formOf, mediaOf } from "../messages/message-text.js";
+import { webLinksIn } from "../messages/preview-card.js";
 import { showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
 import { language, t } from "../i18n/translation.js";
@@ -180,14 +181,14 @@ class Gallery extends LiveElement {
 
   /** @param {Message} message */
   #linksOf(message) {
-    const links = message.kind === "text" ? partsOf(message.body, []).filter(({ link }) => link) : [];
+    const links = message.kind === "text" ? webLinksIn(message.body) : [];
     if (!links.length) return undefined;
     const { nameOf, me } = this.context;
     const author = message.from === me ? t("You") : nameOf(message.from);
     return el(
       "div",
       {},
-      ...links.map(({ text }) =>
+      ...links.map((text) =>
         el(
           "a",
           { class: "item", href: text, target: "_blank", rel: "noopener noreferrer" },

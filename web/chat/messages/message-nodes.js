@@ -16,6 +16,7 @@ import {
   partsOf,
   preview,
 } from "./message-text.js";
+import { paragraphsOf } from "./paragraphs.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 /** @import { NameOf } from "./message-text.js" */
@@ -30,11 +31,26 @@ import {
  * @returns {(Node | string)[]}
  */
 export function textNodes(body, mentions, nameOf, isInert) {
+  const inline = (/** @type {string} */ text) => inlineNodes(text, mentions, nameOf, isInert);
+  return paragraphsOf(body).flatMap((paragraph) => {
+    if (typeof paragraph === "string") return inline(paragraph);
+    const { tag, lines } = paragraph;
+    const children =
+      tag === "blockquote"
+        ? inline(lines.map(({ text }) => text).join("\n"))
+        : lines.map(({ text, value }) => el("li", { value }, ...inline(text)));
+    return el(tag, { class: "paragraph", dir: "auto" }, ...children);
+  });
+}
+
+/** Creates the links, mentions and marks of one paragraph. @type {typeof textNodes} */
+function inlineNodes(body, mentions, nameOf, isInert) {
   const parts = partsOf(body, mentions);
   let end = 0;
   const placed = parts.map((part) => ({ ...part, from: end, to: (end += part.text.length) }));
-  const nodes = (/** @type {{ text: string, link?: true, user?: string }} */ { text, link, user }) => {
-    if (link && !isInert) return el("a", { href: text, target: "_blank", rel: "noopener noreferrer", text });
+  const nodes = (/** @type {{ text: string, link?: string, user?: string }} */ { text, link, user }) => {
+    if (link && !isInert)
+      return el("a", { href: link, dir: "ltr", target: "_blank", rel: "noopener noreferrer", text });
     if (!user) return text;
     const open = (/** @type {Event} */ event) =>
       emit(/** @type {Element} */ (event.currentTarget), "open-sheet", { name: "person", user });

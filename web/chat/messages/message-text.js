@@ -4,48 +4,36 @@
 import { fileOf } from "../../client/media/file.js";
 import { t } from "../i18n/translation.js";
 import { changeText } from "./change-text.js";
+import { LINK, linkOf } from "./links.js";
 
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {(user: string) => string} NameOf Display name of a user. */
 
-const LINK_OR_MENTION = /https?:\/\/[^\s<>"]+|(?<![\w@.])@[a-z0-9._-]{1,64}/giu;
+const LINK_OR_MENTION = new RegExp(String.raw`${LINK}|(?<![\w@.])@[a-z0-9._-]{1,64}`, "giu");
 // `RGI_Emoji` covers flags, families and skin colours. The flag `v` exists since 2023.
 const FEW_EMOJI = new RegExp("^(?:\\p{RGI_Emoji}\\s*){1,3}$", "v");
 
 /**
- * Divides a text into plain parts, links and mentions. Links are made only of text that begins with `http://` or
- * `https://`, and mentions only of users in `mentions`.
+ * Divides a text into plain parts, links and mentions. `link` is the target, with the scheme `http`, `https`, `mailto` or
+ * `tel`. Mentions are made only of users in `mentions`.
  *
  * @param {string} body
  * @param {readonly string[]} mentions
- * @returns {{ text: string, link?: true, user?: string }[]}
+ * @returns {{ text: string, link?: string, user?: string }[]}
  */
 export function partsOf(body, mentions) {
   const parts = [];
   let end = 0;
-  for (const { 0: found, index } of body.matchAll(LINK_OR_MENTION)) {
-    const part = found.startsWith("@") ? mention(found, mentions) : link(found);
+  for (const match of body.matchAll(LINK_OR_MENTION)) {
+    const { 0: found, index } = match;
+    const part = found.startsWith("@") ? mention(found, mentions) : linkOf(match);
     if (!part) continue;
     parts.push({ text: body.slice(end, index) }, part);
     end = index + part.text.length;
   }
   parts.push({ text: body.slice(end) });
   return parts.filter(({ text }) => text);
-}
-
-/** @param {string} found */
-function link(found) {
-  // A full stop or a closing bracket after a link belongs to the sentence, unless the link has the opening bracket.
-  let text = found;
-  for (;;) {
-    const last = text.at(-1) ?? "";
-    const opening = { ")": "(", "]": "[", "}": "{" }[last];
-    const closes = opening && text.split(last).length > text.split(opening).length;
-    if (!closes && !/[.,;:!?'*_~`]/.test(last)) break;
-    text = text.slice(0, -1);
-  }
-  return URL.canParse(text) ? { text, link: /** @type {const} */ (true) } : undefined;
 }
 
 /**
@@ -65,8 +53,9 @@ export const ELEMENTS = /** @type {const} */ ({ "*": "strong", _: "em", "~": "s"
 /** @typedef {keyof typeof ELEMENTS} Mark */
 /** @typedef {{ mark: Mark, start: number, end: number }} Marked Places of both marks. */
 
-// A mark begins a word: it follows white space, an opening character, a dash, an emoji or another mark.
-const OPENING = /```|(?<=^|[\s\p{Ps}\p{Pi}\p{Pd}"'¿¡*_~`\p{Extended_Pictographic}\u{FE0F}])([*_~`])(?!\s|\1)/gu;
+// A mark begins a word: it follows white space, an opening character, a dash, wide punctuation, an emoji or another mark.
+const OPENING =
+  /```|(?<=^|[\s\p{Ps}\p{Pi}\p{Pd}"'¿¡，。、：！？*_~`\p{Extended_Pictographic}\u{FE0F}])([*_~`])(?!\s|\1)/gu;
 const CLOSED = /^[\p{L}\p{N}]/u;
 
 /**

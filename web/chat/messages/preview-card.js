@@ -6,10 +6,7 @@ import { partsOf } from "./message-text.js";
 /** @import { LinkPreview, Message } from "../../client/rookery.js" */
 
 /** Returns the addresses of the web pages that a text links to. @param {string} body */
-export const webLinksIn = (body) =>
-  partsOf(body, [])
-    .flatMap(({ link, text }) => (link ? text.replace(/^(?=www\.)/i, "https://") : []))
-    .filter((url) => /^https?:\/\//i.test(url) && URL.canParse(url));
+export const webLinksIn = (body) => partsOf(body, []).flatMap(({ link = "" }) => (/^http/i.test(link) ? link : []));
 
 /** A sender can invent a preview, so the card names the real host. @param {LinkPreview} preview */
 export function previewCard({ url, title, description, picture }) {

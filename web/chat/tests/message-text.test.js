@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { changeText } from "../messages/change-text.js";
 import { isFewEmoji, partsOf, preview, withoutMarks } from "../messages/message-text.js";
+import { paragraphsOf } from "../messages/paragraphs.js";
 
 /** @param {string} body @param {string[]} mentions */
 const special = (body, ...mentions) =>
@@ -27,7 +28,82 @@ test("a link keeps a closing bracket that it has opened", () => {
   assert.deepEqual(special(`(${link})`), [link]);
 });
 
-test("only web addresses become links", () => {
+test("a link ends before the sentence goes on, in each script", () => {
+  const link = "https://example.org/map";
+  const sentences = [
+    "看%，明天见。",
+    "看%明天见",
+    "地図%を見て",
+    "「%」",
+    "（%）",
+    "“%”",
+    "‘%’",
+    "„%“",
+    "«%»",
+    "¿%?",
+    "%…",
+  ];
+  for (const sentence of [
+    ...sentences,
+    "هنا %، شكرا",
+    "%؟",
+    "%\u200f",
+    "%\u202egpj",
+    "देखो %।",
+    "%👍",
+    "_see %_.",
+    "*_%_*",
+  ]) {
+    assert.deepEqual(special(sentence.replace("%", link)), [link], sentence);
+  }
+  assert.deepEqual(special(`${link}和${link}、${link}`), [link, link, link]);
+});
+
+test("a link keeps its own letters and signs", () => {
+  const paths = [
+    "lake_fan_",
+    "__a/_b_/c*d*e.pdf",
+    "?a=1.+b",
+    "東京2020タワー",
+    "Москва",
+    "القاهرة",
+    "दिल्ली",
+    "L’été_1–2",
+  ];
+  for (const link of [...paths.map((path) => `https://example.org/${path}`), "https://例え.example"]) {
+    assert.deepEqual(special(`_see_ ${link}, yes`), [link]);
+  }
+});
+
+test("www, mail addresses and international phone numbers are links", () => {
+  const targets = (/** @type {string} */ body) => partsOf(body, []).flatMap(({ link }) => link ?? []);
+  for (const [body, target] of [
+    ["见www.example.org/map。", "https://www.example.org/map"],
+    ["_ann_o'b+x@mail.example.org_.", "mailto:ann_o'b+x@mail.example.org"],
+    ["连络ann@example.org吧", "mailto:ann@example.org"],
+    ["(+1 (202) 555-0100)", "tel:+12025550100"],
+    ["+44 (0)20 7946 0000 2 times", "tel:+442079460000"],
+    ["+١٢٠٢٥٥٥٠١٠٠", "tel:+12025550100"],
+  ]) {
+    assert.deepEqual(targets(body), [target]);
+  }
+  assert.deepEqual(targets("awww.so.cute www.no www... a@b 2024-01-02 +1 000 000, 1+234567890 +12345678901234567"), []);
+});
+
+test("lines with a sign become quotes and lists, and keep their numbers", () => {
+  const line = (/** @type {string} */ text, /** @type {number=} */ value) => ({ text, value });
+  assert.deepEqual(paragraphsOf("> What?\nBuy:\n- 2 eggs\n* tea\n3. a\n7. b"), [
+    { tag: "blockquote", lines: [line("What?")] },
+    "Buy:\n",
+    { tag: "ul", lines: [line("2 eggs"), line("tea")] },
+    { tag: "ol", lines: [line("a", 3), line("b", 7)] },
+  ]);
+  for (const plain of ["3. Mai", "- 5 °C", ">_<", "*a*\n*b*", "```\n- a\n- b\n> c\n```"]) {
+    assert.deepEqual(paragraphsOf(plain), [plain]);
+  }
+});
+
+test("other schemes and broken addresses stay text", () => {
   assert.deepEqual(special("javascript:alert(1) data:text/html,x ftp://example.org https:// http://[x"), []);
 });
 
