@@ -5,6 +5,7 @@ import { t } from "./i18n/translation.js";
 import { forgetSmallAvatars } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
 import { el } from "./ui/element.js";
+import { hideComposingKeys, shortcutOf } from "./ui/keys.js";
 import { SignIn } from "./account/sign-in.js";
 import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
@@ -273,11 +274,12 @@ document.addEventListener("click", (event) => {
   if (conv) open(conv);
 });
 
+hideComposingKeys(window);
 document.addEventListener("keydown", (event) => {
   if (!app.isConnected || document.querySelector("dialog:modal")) return;
   const { key, altKey, shiftKey } = event;
   const command = event.ctrlKey || event.metaKey;
-  if (command && !altKey && key.toLowerCase() === "k") list.search();
+  if (command && !altKey && shortcutOf(event) === "k") list.search();
   else if (altKey && !command && (key === "ArrowUp" || key === "ArrowDown")) {
     const next = list.neighbour(key === "ArrowUp" ? -1 : 1, shiftKey);
     if (next) open(next);

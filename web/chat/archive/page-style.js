@@ -23,7 +23,7 @@ article.next { margin-top: 3px; }
 article.own { margin-inline-start: auto; background: var(--own); }
 article:target { outline: 2px solid var(--accent); }
 article > b { display: block; color: light-dark(hsl(var(--hue) 65% 34%), hsl(var(--hue) 75% 76%)); font-size: .875rem; }
-article p { margin: 0; white-space: pre-wrap; }
+article p { margin: 0; white-space: pre-wrap; unicode-bidi: plaintext; }
 article.large p { font-size: 2.5rem; line-height: 1.2; }
 .note { margin: 10px auto 0; color: var(--muted); font-size: .8125rem; text-align: center; }
 small { color: var(--muted); font-size: .75rem; }

@@ -376,8 +376,6 @@ export class ComposeBox extends LiveElement {
 
   /** @param {KeyboardEvent} event */
   #key(event) {
-    // During the composition of a Chinese or Japanese word, all keys belong to it.
-    if (event.isComposing) return;
     if (this.#mentions?.key(event)) {
       event.preventDefault();
       event.stopPropagation();

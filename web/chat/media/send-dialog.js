@@ -104,7 +104,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     if (chosen) chosen.caption = caption.value;
   });
   caption.addEventListener("keydown", (event) => {
-    if (event.key !== "Enter" || event.shiftKey || event.isComposing || matchMedia("(pointer: coarse)").matches) return;
+    if (event.key !== "Enter" || event.shiftKey || matchMedia("(pointer: coarse)").matches) return;
     event.preventDefault();
     form.requestSubmit();
   });

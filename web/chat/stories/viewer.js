@@ -279,8 +279,7 @@ class Viewer {
       el("button", { type: "submit", class: "send", "aria-label": t("Send") }, icon("send")),
     );
     input.addEventListener("keydown", (event) => {
-      if (event.key !== "Enter" || event.shiftKey || event.isComposing || matchMedia("(pointer: coarse)").matches)
-        return;
+      if (event.key !== "Enter" || event.shiftKey || matchMedia("(pointer: coarse)").matches) return;
       event.preventDefault();
       form.requestSubmit();
     });

@@ -1,0 +1,31 @@
+// Tests of differences between browsers, keyboards and time zones that the browser tests do not meet.
+
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { hideComposingKeys, shortcutOf } from "../ui/keys.js";
+
+test("no handler gets the keys of an input method, in the order of Chrome or of Safari", () => {
+  const page = new EventTarget();
+  const heard = [];
+  hideComposingKeys(page);
+  page.addEventListener("keydown", ({ keyCode }) => heard.push(keyCode));
+  for (const key of [{ keyCode: 27, isComposing: true }, { keyCode: 229 }, { keyCode: 13 }]) {
+    page.dispatchEvent(Object.assign(new Event("keydown"), key));
+  }
+  assert.deepEqual(heard, [13]);
+});
+
+test("a shortcut works on keyboards of other scripts, and follows other Latin layouts", () => {
+  const letters = ["K", "л", "ن", "क", "t"].map((key) => shortcutOf({ key, code: "KeyK" }));
+  assert.equal(letters.join(""), "kkkkt");
+});
+
+test("each `user-select` has the prefix that Safari needs", () => {
+  for (const folder of ["../", "../../operator/"].map((path) => new URL(path, import.meta.url))) {
+    for (const name of readdirSync(folder, { recursive: true }).filter((each) => each.endsWith(".css"))) {
+      const styles = readFileSync(new URL(name, folder), "utf8");
+      assert.equal(styles.split(" user-select:").length, styles.split(" -webkit-user-select:").length, name);
+    }
+  }
+});
