@@ -60,13 +60,14 @@ export class Data {
    * - `people`: profiles, with the time of their request. Groups are stored by their conversation.
    * - `requests`: conversations that are message requests.
    * - `drafts`: unsent text of each conversation.
+   * - `replies`: `mid` of the message that the draft of a conversation answers.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
    * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead` and `deletionHints`.
    * - `deleted`, `cuts`, `purges`: messages that the user has deleted, by `mid` and by conversation. See `deletion/rules.js`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, requests: Map<Conv, true>, self: Map<string, any>,
-   *   deleted: Map<string, Conv>, cuts: Map<string, Cut[]>, purges: Map<string, Purge> }}
+   *   deleted: Map<string, Conv>, cuts: Map<string, Cut[]>, purges: Map<string, Purge>, replies: Map<string, string> }}
    */
   tables = {
     talks: new Map(),
@@ -74,6 +75,7 @@ export class Data {
     people: new Map(),
     requests: new Map(),
     drafts: new Map(),
+    replies: new Map(),
     floors: new Map(),
     self: new Map(),
     deleted: new Map(),

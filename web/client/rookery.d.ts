@@ -314,6 +314,8 @@ export interface Talk {
    * as often as the protocol allows.
    */
   write(text: string): void;
+  /** `mid` of the message that the draft answers. The application sets and clears it, and this device stores it. */
+  draftReplyTo: string | undefined;
 }
 
 export interface GroupTalk extends Talk {

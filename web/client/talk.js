@@ -419,6 +419,14 @@ export class Talk extends History {
     if (!this.chat.requests.has(this.conv)) this.#reportTyping(text);
   }
 
+  get draftReplyTo() {
+    return this.chat.tables.replies.get(this.conv);
+  }
+
+  set draftReplyTo(mid) {
+    if (mid !== this.draftReplyTo) void this.chat.data.commit([{ table: "replies", key: this.conv, row: mid }]);
+  }
+
   /** @param {string} text */
   #saveDraft(text) {
     clearTimeout(this.#draftTimer);

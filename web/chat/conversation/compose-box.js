@@ -6,6 +6,7 @@ import { tintOf } from "../ui/avatar.js";
 import { disappearing } from "../messages/disappearing.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { asWritten } from "../messages/imported-messages.js";
 import { MentionList, mentionsIn } from "../messages/mention-list.js";
 import { previewNodes } from "../messages/message-nodes.js";
 import { duration } from "../messages/duration.js";
@@ -148,14 +149,34 @@ export class ComposeBox extends LiveElement {
       this.#input.value = draft;
       this.#resize();
     });
-    this.watch(talk.messages, (messages) => {
-      const quoted = this.#about?.message.mid;
-      // The user has deleted the message that the banner shows.
-      if (quoted && !messages.some(({ mid }) => mid === quoted)) this.#end();
+    void this.#restoreReply();
+    this.watch(talk.messages, () => {
+      void this.#refreshBanner();
       this.#label();
     });
     this.watch(talk.timer, () => this.#label());
     this.#resize();
+  }
+
+  /** Shows the quote of a draft again. */
+  async #restoreReply() {
+    const { talk } = this.context;
+    const mid = talk.draftReplyTo;
+    // Without a connection, only a stored message can be quoted.
+    const message = mid && (await talk.find(mid).catch(() => undefined));
+    if (this.#about || mid !== talk.draftReplyTo) return;
+    if (message && !message.erased) this.#showBanner(asWritten(message), false);
+    else talk.draftReplyTo = undefined;
+  }
+
+  /** Follows edits, deletion and expiry of the message in the banner. */
+  async #refreshBanner() {
+    const about = this.#about;
+    if (!about?.message.mid) return;
+    const message = await this.context.talk.find(about.message.mid).catch(() => about.message);
+    if (about !== this.#about) return;
+    if (!message || message.erased) this.#end();
+    else if (message.body !== about.message.body) this.#showBanner(asWritten(message), about.edit);
   }
 
   /** Puts the cursor into the input. @override */
@@ -282,6 +303,13 @@ export class ComposeBox extends LiveElement {
    * @param {boolean} edit
    */
   #begin(message, edit) {
+    if (!edit) this.context.talk.draftReplyTo = message.mid;
+    this.#showBanner(message, edit);
+    this.focus();
+  }
+
+  /** @param {Message} message @param {boolean} edit */
+  #showBanner(message, edit) {
     const { me, nameOf } = this.context;
     this.#about = { message, edit };
     const title = edit
@@ -314,10 +342,10 @@ export class ComposeBox extends LiveElement {
     );
     this.#banner.hidden = false;
     this.#resize();
-    this.focus();
   }
 
   #end() {
+    this.context.talk.draftReplyTo = undefined;
     if (!this.#about) return;
     if (this.#about.edit) this.#input.value = this.#before;
     this.#about = undefined;

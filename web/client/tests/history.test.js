@@ -72,3 +72,14 @@ test("the gaps after jumps close from their newer ends", async () => {
     numbers(600),
   );
 });
+
+test("the message that a draft answers is stored until it is cleared", async () => {
+  const talk = talkOf(1);
+  for (const mid of [midOf(1), undefined]) {
+    talk.draftReplyTo = mid;
+    await talk.chat.data.idle;
+    const reloaded = new Data(talk.chat.data.store);
+    await reloaded.load();
+    assert.equal(new Talk(reloaded, conv).draftReplyTo, mid);
+  }
+});
