@@ -129,6 +129,7 @@ export class TalkView extends LiveElement {
     this.watch(chat.link, ({ state }) => {
       this.#list.busy = state === "opening" || state === "catching-up";
     });
+    this.onNewDay(() => (this.#list.context = { ...this.#compose.context }));
     this.repeat(60_000, () => this.#showStatus());
 
     this.addEventListener("reply-to", (event) => this.#compose.reply(/** @type {CustomEvent} */ (event).detail));

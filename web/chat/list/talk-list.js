@@ -117,7 +117,7 @@ export class TalkList extends LiveElement {
     setRole();
     this.listen(narrow, "change", setRole);
     // `14:05` becomes `Yesterday` at midnight.
-    this.repeat(600_000, () => this.#rows.forEach((row) => row.showTime()));
+    this.onNewDay(() => this.#rows.forEach((row) => row.showTime()));
   }
 
   /** The open conversation. @param {Conv | undefined} conv */

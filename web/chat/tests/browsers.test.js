@@ -29,3 +29,12 @@ test("each `user-select` has the prefix that Safari needs", () => {
     }
   }
 });
+
+test("a day of 25 hours is one day", async () => {
+  process.env.TZ = "Europe/Berlin";
+  // Node.js 20 has no navigator.
+  globalThis.navigator ??= { languages: [] };
+  const { sameDay } = await import("../ui/dates.js");
+  const isSame = (time) => sameDay(Date.parse("2025-10-26T00:10"), Date.parse(time));
+  assert.deepEqual(["2025-10-26T23:50", "2025-10-27T00:00", "2025-11-26T00:10"].map(isSame), [true, false, false]);
+});

@@ -43,7 +43,8 @@ export function daysAgo(at) {
  * @param {number} b
  */
 export function sameDay(a, b) {
-  return Math.abs(a - b) < DAY && new Date(a).getDate() === new Date(b).getDate();
+  // The last day of summer time has 25 hours.
+  return Math.abs(a - b) < 2 * DAY && new Date(a).getDate() === new Date(b).getDate();
 }
 
 /**

@@ -82,6 +82,16 @@ export class LiveElement extends HTMLElement {
     this.#ends.push(() => clearInterval(timer));
   }
 
+  /** Calls `run` when the date has changed. A timer for midnight would miss sleep and a new time zone. @param {() => void} run */
+  onNewDay(run) {
+    let day = new Date().toDateString();
+    this.repeat(10_000, () => {
+      const before = day;
+      day = new Date().toDateString();
+      if (day !== before) run();
+    });
+  }
+
   disconnectedCallback() {
     for (const end of this.#ends.splice(0)) end();
   }
