@@ -1,5 +1,6 @@
 // Approval form: approves a new device of the user by its QR code, or by its digits.
 
+import { asciiDigits } from "../../client/search.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el } from "../ui/element.js";
 import { isMissingModule, reasonOf, toast } from "../ui/toast.js";
@@ -48,7 +49,9 @@ export class ApprovalForm {
       "data-for": `digits ${request.device}`,
       class: "digits-input",
       dir: "ltr",
-      oninput: () => this.#formatDigits(),
+      // A new value would break the composition of an input method.
+      oninput: (/** @type {InputEvent} */ event) => event.isComposing || this.#formatDigits(),
+      oncompositionend: () => this.#formatDigits(),
     });
     this.#scanButton.dataset.for = `scan ${request.device}`;
     this.#scanButton.addEventListener("click", () => void this.#toggleScanner());
@@ -108,7 +111,7 @@ export class ApprovalForm {
   }
 
   #formatDigits() {
-    const digits = this.#input.value.replace(/\D/g, "").slice(0, DIGITS);
+    const digits = asciiDigits(this.#input.value).replace(/\D/g, "").slice(0, DIGITS);
     this.#input.value = digits.replace(/(\d{4})(?=\d)/g, "$1 ");
     this.#approveButton.disabled = digits.length !== DIGITS;
     this.#approveButton.classList.toggle("primary", digits.length === DIGITS);

@@ -1,5 +1,6 @@
 // Pure rules of payment requests: amounts, account numbers, and the text of the QR codes of banks (EPC069-12).
 
+import { asciiDigits } from "../../client/search.js";
 import { t } from "../i18n/translation.js";
 
 /** Request for a payment. `link` opens the payer's own app, and `epc` is the text of a QR code. @typedef {{ amount: string, currency: string, note?: string, link?: URL, transfer?: Transfer }} Payment */
@@ -72,10 +73,9 @@ export function readAmount(text, currency, language) {
     new Intl.NumberFormat(language).formatToParts(1.5).find(({ type }) => type === "decimal")?.value === "."
       ? "."
       : ",";
-  const plain = text
-    .trim()
+  const plain = asciiDigits(text)
+    .replace(/[．，]/g, (sign) => sign.normalize("NFKC"))
     .replace(/[\s'’]/g, "")
-    .replace(/[٠-٩۰-۹]/g, (digit) => String((digit.codePointAt(0) ?? 0) % 16))
     .replaceAll("٫", point)
     .replaceAll("٬", point === "." ? "," : ".");
   const [, whole = "", sign = "", part = ""] = /^([\d.,]*?)(?:([.,])(\d+))?$/.exec(plain) ?? [];

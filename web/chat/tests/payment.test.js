@@ -22,6 +22,8 @@ const request = { amount: "12.50", currency: "EUR", link: "https://pay.example.o
 test("an amount is read as its language writes it", () => {
   /** @type {[text: string, currency: string, language: string, amount: string | undefined][]} */
   const cases = [
+    ["１，２５０", "JPY", "ja", "1250"],
+    ["१२.५०", "INR", "hi", "12.50"],
     ["12.50", "EUR", "en", "12.50"],
     ["12,50", "EUR", "de", "12.50"],
     ["12,50", "EUR", "en", "12.50"],
