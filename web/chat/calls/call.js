@@ -78,6 +78,8 @@ export class Call {
   leg = crypto.randomUUID();
   /** Addresses of the relay. @type {Promise<RTCIceServer[]>} */
   servers;
+  /** Whether the caller has vanished during the ringing, and so has written no line. */
+  isAbandoned = false;
   #sent = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #deadline;

@@ -7,9 +7,10 @@ import { CallSession } from "./direct-call.js";
 import { ring } from "./sounds.js";
 import { CallView } from "./view.js";
 import { soundIsOn } from "../notifications/notifications.js";
-import { callTag, ICONS } from "../notifications/tray.js";
+import { callTag, ICONS, showInTray } from "../notifications/tray.js";
 import { toast, toastError } from "../ui/toast.js";
-import { t } from "../i18n/translation.js";
+import { bdi } from "../ui/element.js";
+import { t, tNodes } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
@@ -33,6 +34,10 @@ export class CallControl {
     const leave = () => {
       if (this.#call?.phase !== "incoming") this.#call?.hangUp();
     };
+    // A closing page has no time to encrypt and send the line about its call.
+    window.addEventListener("beforeunload", (event) => {
+      if (this.#call && this.#call.phase !== "incoming") event.preventDefault();
+    });
     window.addEventListener("pagehide", leave);
     chat.link.subscribe(({ state }) => {
       if (state === "signed-out") leave();
@@ -70,8 +75,19 @@ export class CallControl {
       if (phase !== "ended" || this.#call !== call) return;
       this.#call = undefined;
       this.#forget(call.id);
+      if (call.isAbandoned) this.#reportMissed(call).catch(console.warn);
     });
     return call;
+  }
+
+  /** Tells of a missed call whose line comes only when the caller returns. @param {CallSession | GroupCall} call */
+  async #reportMissed({ conv, video }) {
+    const name = fullName(this.#chat, conv.slice(2));
+    const body = video ? t("Missed video call") : t("Missed voice call");
+    const run = () => void this.start(conv, video).catch(toastError);
+    toast(tNodes("{name}: {text}", { name: bdi(name), text: body }), { label: t("Call back"), run });
+    const registration = await trayIfAway();
+    if (registration) await showInTray(registration, name, { body, tag: conv, silent: true, data: { conv } });
   }
 
   /** @param {string} id */
@@ -114,14 +130,10 @@ export class CallControl {
   #announce({ conv, video, isGroup }) {
     const isMuted = (this.#chat.conversations.value.find((each) => each.conv === conv)?.mutedUntil ?? 0) > Date.now();
     const quiet = soundIsOn() && !(isGroup && isMuted) ? ring() : () => {};
-    const registering =
-      document.hasFocus() || !("Notification" in window) || Notification.permission !== "granted"
-        ? undefined
-        : navigator.serviceWorker?.getRegistration();
     const title = isGroup
       ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
       : fullName(this.#chat, conv.slice(2));
-    const showing = registering
+    const showing = trayIfAway()
       ?.then(async (registration) => {
         await registration?.showNotification(title, {
           body: video ? t("Incoming video call") : t("Incoming voice call"),
@@ -144,4 +156,10 @@ export class CallControl {
       });
     };
   }
+}
+
+/** Returns the registration for notifications, if they are allowed and the user does not look at the page. */
+function trayIfAway() {
+  const isWanted = !document.hasFocus() && "Notification" in window && Notification.permission === "granted";
+  return isWanted ? navigator.serviceWorker?.getRegistration() : undefined;
 }

@@ -151,6 +151,7 @@ export class CallSession extends Call {
     const { phase, since } = this.shown.peek();
     if (phase === "ended") return;
     clearTimeout(this.#repeat);
+    this.isAbandoned = phase === "incoming" && outcome === "missed" && tells;
     super.finish(outcome, tells, { ...(this.#other && { to: this.#other }), outcome });
     if (!this.isCaller || outcome === "elsewhere" || outcome === "refused") return;
     const shown = outcome === "insecure" ? "lost" : outcome === "answered" && !since ? "missed" : outcome;

@@ -145,7 +145,7 @@ export class CallView {
   }
 
   #show() {
-    const { chat, conv, shown, isGroup } = this.#call;
+    const { chat, conv, shown, isGroup, from } = this.#call;
     if (shown.peek().phase === "ended") return;
     document.body.prepend(this.#dialog);
     this.#place(shown.peek().phase === "incoming");
@@ -161,6 +161,11 @@ export class CallView {
             .subscribe(({ user, name, avatar: picture }) => this.#showName(fullName(chat, user, name), picture)),
       shown.subscribe((next) => this.#update(next)),
     );
+    // The profile of a group's caller can arrive after the ring.
+    const showCaller = () => {
+      if (shown.peek().phase === "incoming") this.#update(shown.peek());
+    };
+    if (from) this.#ends.push(chat.person(from).subscribe(showCaller));
     if (shown.peek().phase === "incoming") this.#takeFocus();
   }
 

@@ -1,5 +1,6 @@
 // Browser tests of calls, with the microphone and the camera that Chromium simulates.
 
+import assert from "node:assert/strict";
 import { browserTest, makeContacts, messages, signIn, talkTo } from "../support/browser.js";
 import { call, flows, open, pair, press } from "./call-pages.js";
 
@@ -68,6 +69,12 @@ browserTest("declined and missed calls are told apart, and can be answered later
     .getByRole("button", { name: /Missed voice call/ })
     .click();
   await ann.getByText("Incoming voice call").waitFor();
+
+  assert.equal(await bob.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))), false);
+  // The caller vanishes without a last signal.
+  await bob.evaluate(() => void (WebSocket.prototype.send = () => {}));
+  await bob.close();
+  await ann.getByRole("status").getByText("Bob: Missed voice call").waitFor();
 });
 
 browserTest("two people who call each other are connected, and a third one hears that they are busy", async (visit) => {
