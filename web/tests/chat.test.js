@@ -1,7 +1,7 @@
 // Tests of the chat as two people use it.
 
 import assert from "node:assert/strict";
-import { browserTest, makeContacts, messages, say, talkTo } from "./support/browser.js";
+import { browserTest, keeps, makeContacts, messages, say, talkTo, TICK } from "./support/browser.js";
 
 browserTest("two people chat, with check marks, typing and last seen", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
@@ -48,3 +48,42 @@ browserTest("marks make a text bold, and a link keeps its characters", async (vi
   assert.equal(await message.getByRole("link").getAttribute("href"), "https://example.org/_a_/b");
   assert.equal(await message.locator("code").textContent(), "*x*");
 });
+
+browserTest(
+  "texts of all scripts are shown and found, and a reply keeps its quote until that is deleted",
+  async (visit) => {
+    const [page, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+    await talkTo(page, visit.user("bob"));
+    await say(page, "Hello\n*سلام* Ann _خوبی_", "> Buy?\n- tea\n- www.example.org");
+    await messages(page).getByRole("img", { name: TICK }).first().waitFor();
+    const log = page.getByRole("log");
+    await log.locator("blockquote", { hasText: "Buy?" }).waitFor();
+    assert.equal(await log.locator("ul a").getAttribute("href"), "https://www.example.org");
+    const [first, last] = await log.evaluate((all) => ["strong", "em"].map((tag) => all.querySelector(tag).offsetLeft));
+    assert.ok(first > last, "the Persian line runs from right to left");
+
+    const talk = bob.talk(`u:${visit.user("ann")}`);
+    const sent = await talk.send("去北京");
+    await messages(page).filter({ hasText: "去北京" }).click({ button: "right" });
+    await page.getByRole("menuitem", { name: "Reply" }).click();
+    const input = page.getByRole("textbox", { name: "Message" });
+    await input.fill("好");
+    for (const key of ["Enter", "Escape"]) await input.dispatchEvent("keydown", { key, keyCode: 229 });
+    await keeps(page, "drafts", 1);
+    await page.clock.install();
+    await page.reload();
+    const banner = page.locator("compose-box .banner", { hasText: "Reply to" });
+    await banner.getByText("去北京").waitFor();
+    assert.equal(await input.inputValue(), "好");
+
+    await page.getByRole("button", { name: "Search in this conversation" }).click();
+    await page.locator("search-sheet input").fill("京");
+    await page.locator("search-sheet mark", { hasText: "京" }).click();
+    await talk.erase(sent);
+    await banner.waitFor({ state: "hidden" });
+
+    await page.clock.setSystemTime(new Date(sent.at).setHours(36));
+    await page.clock.fastForward(10_000);
+    await log.getByText("Yesterday", { exact: true }).waitFor();
+  },
+);
