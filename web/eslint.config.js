@@ -7,6 +7,7 @@ import globals from "globals";
 const ROWS = [
   ["conversation"],
   ["list", "requests"],
+  ["emoji", "cards"],
   ["recovery"],
   ["account"],
   ["people"],

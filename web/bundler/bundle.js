@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { catalogueFiles, readCatalogues } from "./catalogues.js";
 import { APP, Groups } from "./chunk-groups.js";
+import { EMOJI_SOURCES, emojiFiles } from "./emoji-lists.js";
 import { licencesOf } from "./licences.js";
 import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 
@@ -118,6 +119,14 @@ class Bundle {
   }
 }
 
+/** Adds the lists of emoji, and returns the hash in their names. @param {Bundle} bundle */
+function addEmojiLists(bundle) {
+  const { hash, files } = emojiFiles();
+  for (const { name, text } of files) bundle.files.set(`${ASSETS}/${name}`, text);
+  for (const source of EMOJI_SOURCES) bundle.inputs.add(source);
+  return hash;
+}
+
 /** Bundles the modules of the app. @param {Bundle} bundle */
 async function addApp(bundle) {
   const groups = await Groups.find(OPTIONS);
@@ -139,8 +148,14 @@ async function addApp(bundle) {
       });
     },
   };
+  const define = { "globalThis.EMOJI_HASH": JSON.stringify(addEmojiLists(bundle)) };
   // The client library declares that it has no side effects, so esbuild would report the imports of the groups.
-  return bundle.add(APP, { splitting: true, plugins: [plugin], logOverride: { "ignored-bare-import": "silent" } });
+  return bundle.add(APP, {
+    define,
+    splitting: true,
+    plugins: [plugin],
+    logOverride: { "ignored-bare-import": "silent" },
+  });
 }
 
 /** Returns the text of a module, with the built names of the files that it refers to. @param {Bundle} bundle @param {string} file */

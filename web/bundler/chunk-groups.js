@@ -15,7 +15,6 @@ const SESSION = [
     "conversation/compose-menu",
     "encryption/device-line",
     "messages/disappearing",
-    "ui/emoji-picker",
     "encryption/encryption",
     "ui/avatar-cache",
     "conversation/gestures",

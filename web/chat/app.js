@@ -25,6 +25,7 @@ const FORM_FIRST_MS = 1_000;
  */
 const SHEETS = {
   export: () => import("./archive/export-sheet.js"),
+  contact: () => import("./cards/contact-sheet.js"),
   forward: () => import("./conversation/forward-sheet.js"),
   group: () => import("./people/group-sheet.js"),
   import: () => import("./archive/import-sheet.js"),
@@ -315,7 +316,6 @@ async function loadModules() {
     // With these in memory, the first menu opens at once.
     import("./conversation/message-menu.js"),
     import("./conversation/compose-menu.js"),
-    import("./ui/emoji-picker.js"),
     import("./media/voice-recorder.js"),
   ]);
 }

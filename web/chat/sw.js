@@ -9,6 +9,8 @@ const { FILES } = /** @type {{ FILES: Record<string, string> }} */ (/** @type {u
 const PAGE = "/chat/";
 FILES[PAGE] = FILES["/chat/index.html"] ?? "";
 delete FILES["/chat/index.html"];
+// A user needs the emoji in one language, which the browser caches with its first use. English is the fallback.
+for (const path of Object.keys(FILES)) if (/\/emoji-(?!en-).*\.json$/.test(path)) delete FILES[path];
 
 /** Folder of the bundled files. */
 const ASSETS = "/chat/assets/";

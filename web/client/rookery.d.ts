@@ -453,6 +453,8 @@ export interface MediaFile {
   readonly ms?: number;
   /** Voice message: loudness of up to 64 equal parts, one byte each, in base64url. */
   readonly wave?: string;
+  /** Whether the picture is a sticker. */
+  readonly sticker?: boolean;
   /** Caption. */
   readonly text?: string;
 }
@@ -462,6 +464,8 @@ export function fileOf(message: Pick<Message, "kind" | "body">): MediaFile | und
 
 export interface FileOptions extends Omit<Draft, "kind" | "body">, Partial<Omit<PreparedFile, "file">> {
   caption?: string;
+  /** Marks a picture as a sticker. */
+  sticker?: boolean;
   /** Default: the type and the name of the given `File`. */
   type?: string;
   name?: string;

@@ -127,6 +127,22 @@ async function visitMessages(ann, bob) {
   await messages(ann).locator("payment-card").waitFor();
 }
 
+async function visitEmojiAndCards(ann) {
+  await click(ann, "Emoji");
+  await field(ann, "Search emoji").fill("قطة");
+  await ann.getByText("🐈", { exact: true }).waitFor();
+  await click(ann, "Stickers");
+  await ann.getByText(/Turn your pictures/).waitFor();
+  await ann.keyboard.press("Escape");
+  await choose(ann, "Add", "Location");
+  await see(ann, "Send location");
+  await field(ann, "Latitude and longitude").fill("30, 31");
+  await click(ann.getByRole("dialog"), "Send");
+  await choose(ann, "Add", "Contact");
+  await see(ann, "Send contacts");
+  await close(ann);
+}
+
 async function visitMedia(ann) {
   const chooser = ann.waitForEvent("filechooser");
   await choose(ann, "Add", "Photos and videos");
@@ -288,6 +304,7 @@ browserTest(
     await ann.getByText(/No groups in common/).waitFor();
     await see(ann, ".*is not in your contacts");
     await visitMessages(ann, bob);
+    await visitEmojiAndCards(ann);
     await visitMedia(ann);
     await visitCall(ann, bob);
     await visitInfo(ann, "Bob", ["Media, files and links", "Encryption"]);

@@ -17,6 +17,7 @@ const FOLDERS = [
   "tests",
   "tests/accounts",
   "tests/calls",
+  "tests/compose",
   "tests/network",
   "tests/recovery",
   "tests/safety",

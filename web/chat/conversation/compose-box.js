@@ -79,14 +79,7 @@ export class ComposeBox extends LiveElement {
         "div",
         { class: "input" },
         this.#input,
-        tool(
-          "smile",
-          t("Emoji"),
-          (at) =>
-            void import("../ui/emoji-picker.js").then(({ emojiPicker }) =>
-              emojiPicker(at, (emoji) => this.#insert(emoji)),
-            ),
-        ),
+        tool("smile", t("Emoji"), (at) => void this.#toggleEmoji(at).catch(toastError)),
       ),
       this.#send,
     );
@@ -144,7 +137,8 @@ export class ComposeBox extends LiveElement {
     this.watch(this.chat.conversations, (list) => {
       const draft = list.find(({ conv }) => conv === talk.conv)?.draft ?? "";
       // Another tab can change the draft. While the user types here, this input is right.
-      if ((document.activeElement === this.#input && this.#typed) || this.#about?.edit) return;
+      const isActive = document.activeElement === this.#input || this.querySelector("emoji-panel");
+      if ((isActive && this.#typed) || this.#about?.edit) return;
       if (draft === this.#input.value) return;
       this.#input.value = draft;
       this.#resize();
@@ -222,6 +216,19 @@ export class ComposeBox extends LiveElement {
       replyTo: about?.message,
       done: () => this.#clear(),
     });
+  }
+
+  /**
+   * Sends a sticker or a card, as the reply if one was begun. The typed text stays.
+   *
+   * @param {(talk: Context["talk"], options: { replyTo?: Message, ttl?: number }) => Promise<Message>} send
+   */
+  sendBeside(send) {
+    const { talk } = this.context;
+    const replyTo = this.#about?.edit ? undefined : this.#about?.message;
+    send(talk, { replyTo, ttl: disappearing(talk) || undefined }).catch(toastError);
+    if (replyTo) this.#end();
+    emit(this, "message-sent");
   }
 
   /** Whether the button records, because there is no text to send. */
@@ -388,11 +395,10 @@ export class ComposeBox extends LiveElement {
     this.#resize();
   }
 
-  /** @param {string} text */
-  #insert(text) {
-    this.#input.setRangeText(text, this.#input.selectionStart, this.#input.selectionEnd, "end");
-    this.#changed();
-    this.focus();
+  /** @param {Element} button */
+  async #toggleEmoji(button) {
+    const { toggleEmojiPanel } = await import("../emoji/panel.js");
+    toggleEmojiPanel(this, this.#input, button);
   }
 
   #changed() {

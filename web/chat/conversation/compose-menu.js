@@ -1,11 +1,12 @@
-// Further things to send: photos, files, a poll, and messages that disappear.
+// Attach menu: photos, files, a location, contacts, a poll and a payment request.
 
 import { t } from "../i18n/translation.js";
 import { chooseFiles } from "../media/file-input.js";
+import { locationText } from "../messages/card-text.js";
 import { el, emit } from "../ui/element.js";
 import { openMenu } from "../ui/menu.js";
 import { ask } from "../ui/sheet.js";
-import { askDisappearing } from "../messages/talk-menu.js";
+import { toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Talk} Talk */
 
@@ -19,20 +20,35 @@ const MOST_OPTIONS = 12;
 export function openComposeMenu(input, talk, at) {
   const choose = (/** @type {"media" | "camera" | "file"} */ source) =>
     chooseFiles(source, (files) => void input.attach(files, source === "file"));
+  const send = (/** @type {string} */ body) => input.sendBeside((to, options) => to.send({ ...options, body }));
   openMenu(at, [
-    { label: t("Photos and videos"), icon: "photo", run: () => choose("media") },
+    { label: t("Photos and videos"), icon: "photo", tint: 6, run: () => choose("media") },
     // On computers, the browser would only show its file chooser again.
-    matchMedia("(pointer: coarse)").matches && { label: t("Camera"), icon: "camera", run: () => choose("camera") },
-    { label: t("File"), icon: "file", run: () => choose("file") },
+    matchMedia("(pointer: coarse)").matches && {
+      label: t("Camera"),
+      icon: "camera",
+      tint: 0,
+      run: () => choose("camera"),
+    },
+    { label: t("File"), icon: "file", tint: 7, run: () => choose("file") },
     "-",
-    { label: t("Poll"), icon: "poll", run: () => void sendPoll(input, talk) },
+    { label: t("Location"), icon: "place", tint: 3, run: () => void sendLocation(send).catch(toastError) },
+    { label: t("Contact"), icon: "person", tint: 5, run: () => emit(input, "open-sheet", { name: "contact", send }) },
+    { label: t("Poll"), icon: "poll", tint: 1, run: () => void sendPoll(input, talk) },
     {
       label: t("Payment request"),
       icon: "money",
+      tint: 4,
       run: () => emit(input, "open-sheet", { name: "payment", conv: talk.conv }),
     },
-    { label: t("Disappearing messages"), icon: "timer", run: () => void askDisappearing(talk) },
   ]);
+}
+
+/** @param {(body: string) => void} send */
+async function sendLocation(send) {
+  const { askLocation } = await import("../cards/location-dialog.js");
+  const place = await askLocation();
+  if (place) send(locationText(place));
 }
 
 /**

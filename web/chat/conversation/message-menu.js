@@ -3,7 +3,6 @@
 import { t } from "../i18n/translation.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit } from "../ui/element.js";
-import { emojiPicker } from "../ui/emoji-picker.js";
 import { openMenu } from "../ui/menu.js";
 import { confirmDeleteMessage } from "../messages/deletion.js";
 import { TICKS } from "../messages/message-row.js";
@@ -106,7 +105,7 @@ export function openReactions(row, context, at) {
  * @param {Context} context
  * @param {Place} at
  */
-function quickReactions(row, { talk, me }, at) {
+function quickReactions(row, { chat, talk, me }, at) {
   const { message } = row;
   const mine = message.reactions.find(({ users }) => users.includes(me))?.emoji;
   const react = (/** @type {string} */ emoji) =>
@@ -130,7 +129,11 @@ function quickReactions(row, { talk, me }, at) {
       class: "more-emoji",
       "aria-label": t("Other emoji"),
       text: "+",
-      onclick: () => emojiPicker(at, react),
+      onclick: () =>
+        void import("../emoji/reaction-picker.js").then(
+          ({ pickReaction }) => pickReaction(chat, at, react),
+          toastError,
+        ),
     }),
   );
 }

@@ -2,12 +2,14 @@
 
 import { languageSetting, setLanguageSetting } from "../i18n/language.js";
 import { setSound, setTextShown, soundIsOn, textIsShown } from "../notifications/notifications.js";
+import { emojiChoices, saveEmojiChoices } from "../ui/emoji-choices.js";
 import { setTheme, theme } from "../ui/theme.js";
 
 /** @param {import("../../client/rookery.js").Chat} chat @returns {import("../../e2ee/seal.js").SealOptions["settings"]} */
 export const savedSettings = (chat) => ({
   theme: { get: () => theme() || undefined, set: setTheme },
   language: { get: languageSetting, set: setLanguageSetting },
+  emoji: { get: () => emojiChoices(chat), set: (choices) => saveEmojiChoices(chat, choices) },
   sound: { get: () => (soundIsOn() ? undefined : false), set: (on) => setSound(chat, on) },
   notificationText: { get: () => (textIsShown(chat) ? undefined : false), set: (on) => setTextShown(chat, on) },
 });

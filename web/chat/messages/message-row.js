@@ -6,9 +6,10 @@ import { avatar, tintOf } from "../ui/avatar.js";
 import { clockTime, dayName, exactTime } from "../ui/dates.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { cardNode } from "./card-node.js";
 import { changeNodes } from "./change-text.js";
 import { authorPrefix, previewNodes, textNodes } from "./message-nodes.js";
-import { authorOf, callOf, formOf, isFewEmoji, isUnreadable, mediaOf, preview } from "./message-text.js";
+import { authorOf, callOf, formOf, isFewEmoji, isSticker, isUnreadable, mediaOf, preview } from "./message-text.js";
 import { pollNode } from "./poll.js";
 import { previewCard, previewOf } from "./preview-card.js";
 import { reasonOf, toastError } from "../ui/toast.js";
@@ -139,6 +140,7 @@ export class MessageRow extends HTMLElement {
       large && "large",
       isLine && "change",
       all.some(({ state }) => state === "refused") && "refused",
+      media && isSticker(message) && "sticker",
       media && `with-${formOf(media)}`,
     ]
       .filter(Boolean)
@@ -267,6 +269,8 @@ export class MessageRow extends HTMLElement {
       card.dataset.body = message.body;
       return el("div", { class: "text" }, card, meta);
     }
+    const shared = cardNode(message, request);
+    if (shared) return el("div", { class: "text" }, shared, meta);
     if (message.kind !== "text") {
       return el("div", { class: "text erased" }, icon("info"), t("This kind of message cannot be shown here"), meta);
     }

@@ -3,6 +3,7 @@
 
 import { fileOf } from "../../client/media/file.js";
 import { t } from "../i18n/translation.js";
+import { locationOf } from "./card-text.js";
 import { changeText } from "./change-text.js";
 import { LINK, linkOf } from "./links.js";
 
@@ -190,6 +191,12 @@ export function formOf({ type, wave }) {
   return !type.startsWith("audio/") ? "file" : wave ? "voice" : "audio";
 }
 
+/** Whether a message is a sticker. With a caption, it is a photo. @param {Message} message */
+export function isSticker(message) {
+  const file = mediaOf(message);
+  return !!file?.sticker && !file.text && formOf(file) === "photo";
+}
+
 /**
  * The text that the author wrote: the message itself, or the caption of a file.
  *
@@ -296,6 +303,8 @@ export function preview(message, nameOf, me) {
   if (message.erased) return t("Message deleted");
   if (message.blocked) return t("Message from a blocked person");
   if (message.poll) return t("Poll: {question}", { question: message.poll.question });
+  if (isSticker(message)) return t("Sticker");
+  if (locationOf(message)) return `📍 ${t("Location")}`;
   const media = mediaOf(message);
   if (media) {
     const form = formOf(media);

@@ -116,6 +116,17 @@ test("the page and its files come from the cache, and calls of the API do not", 
   for (const path of ["/v1/profile", "/chat/demo.json"]) assert.equal(await tell("fetch", get(path)), undefined, path);
 });
 
+test("only the English emoji are stored in advance", async () => {
+  const { served, fetched, start } = browser();
+  Object.assign(served, {
+    "/chat/index.html": "a",
+    "/chat/assets/emoji-en-A.json": "b",
+    "/chat/assets/emoji-es-A.json": "c",
+  });
+  await start(served)("install");
+  assert.deepEqual(fetched.sort(), ["/chat/", "/chat/assets/emoji-en-A.json"]);
+});
+
 test("later visits load only the files of the first paint at once", async () => {
   const { served, start } = browser();
   const files = { "/chat/index.html": "a1" };

@@ -5,6 +5,7 @@ const PATHS = {
   add: "M12 5v14M5 12h14",
   archive: "M4 5h16v4H4zM5.5 9v10h13V9M10 13h4",
   back: "M15 5l-7 7 7 7",
+  backspace: "M9 5.5h11.5v13H9L3 12zM11.5 9.5l5 5M16.5 9.5l-5 5",
   bell: "M6 10a6 6 0 0112 0c0 5 2 6 2 7H4c0-1 2-2 2-7M10 20.5h4",
   "bell-off": "M8 5.6A6 6 0 0118 10c0 2.5.5 4 1 5M16 17H4c0-1 2-2 2-7 0-.7.1-1.3.3-2M10 20.5h4M4 4l16 16",
   block: "M12 3.5a8.5 8.5 0 100 17 8.5 8.5 0 000-17zM6 6l12 12",
@@ -28,6 +29,7 @@ const PATHS = {
   import: "M12 3.5v11M7.5 10.5l4.5 4.5 4.5-4.5M4 14.5V20h16v-5.5",
   info: "M12 3.5a8.5 8.5 0 100 17 8.5 8.5 0 000-17zM12 11v5.5M12 7.6v.3",
   key: "M8 19.5a4.5 4.5 0 100-9 4.5 4.5 0 000 9zM11.2 11.8L19 4M15.5 7.5L18 10",
+  keyboard: "M3 6h18v12H3zM7 10v.01M10.3 10v.01M13.7 10v.01M17 10v.01M8 14.5h8",
   leave: "M14 4H5v16h9M10 12h10.5M17 8l4 4-4 4",
   link: "M10 14a4 4 0 005.7 0l3-3A4 4 0 0013 5.3l-1 1M14 10a4 4 0 00-5.7 0l-3 3a4 4 0 005.7 5.7l1-1",
   lock: "M5.5 10.5h13v9.5h-13zM8.5 10.5V8a3.5 3.5 0 017 0v2.5",
@@ -50,6 +52,8 @@ const PATHS = {
   phone:
     "M5 4.5h3.6l1.7 4.3-2.1 1.5a12 12 0 005.5 5.5l1.5-2.1 4.3 1.7V19a1.6 1.6 0 01-1.7 1.6C10.4 20 4 13.6 3.4 6.2A1.6 1.6 0 015 4.5z",
   pin: "M9 4h6l-.5 6 3 3.5h-11l3-3.5zM12 13.5V20",
+  place:
+    "M12 21c-4.3-4.2-6.5-7.8-6.5-11a6.5 6.5 0 0113 0c0 3.2-2.2 6.8-6.5 11zM12 12.3a2.3 2.3 0 100-4.6 2.3 2.3 0 000 4.6z",
   play: "M8 5.5v13l10.5-6.5z",
   poll: "M5 20V10M12 20V4M19 20v-7",
   refresh: "M19 12a7 7 0 11-2-5l2 2M19 4.5V9h-4.5",
@@ -75,7 +79,7 @@ const PATHS = {
 };
 
 /** Icons that point along the text. They are mirrored where it runs from right to left. */
-const DIRECTIONAL = ["back", "forward", "leave", "reply", "send", "share"];
+const DIRECTIONAL = ["back", "backspace", "forward", "leave", "reply", "send", "share"];
 
 /**
  * Creates an icon that screen readers skip. Give the button around it an `aria-label`.

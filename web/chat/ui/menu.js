@@ -4,9 +4,9 @@ import { el, isRightToLeft } from "./element.js";
 import { icon } from "./icon.js";
 
 /**
- * An entry of a menu. `"-"` is a line between two groups of entries.
+ * An entry of a menu. `"-"` is a line between two groups of entries. Entries with a `tint` are coloured tiles on phones.
  *
- * @typedef {{ label: string, icon?: string, danger?: boolean, checked?: boolean, run: () => void }} Entry
+ * @typedef {{ label: string, icon?: string, danger?: boolean, checked?: boolean, tint?: number, run: () => void }} Entry
  */
 
 /** Closes the open menu. @type {(() => void) | undefined} */
@@ -61,7 +61,7 @@ export function openMenu(at, entries, dialog) {
         {
           type: "button",
           role: entry.checked === undefined ? "menuitem" : "menuitemradio",
-          class: entry.danger ? "danger" : "",
+          class: entry.danger ? "danger" : entry.tint === undefined ? "" : `tinted tint-${entry.tint}`,
           tabIndex: -1,
           "aria-checked": entry.checked,
           onclick: () => {
@@ -102,7 +102,7 @@ export function openMenu(at, entries, dialog) {
  * @param {HTMLElement} menu
  * @param {KeyboardEvent} event
  */
-function moveFocus(menu, event) {
+export function moveFocus(menu, event) {
   const { key, target } = event;
   if (!/^(Arrow|Home|End)/.test(key) || (target instanceof HTMLInputElement && key !== "ArrowDown")) return;
   event.preventDefault();

@@ -28,6 +28,7 @@ export function fileOf({ kind, body }) {
     if (Number.isSafeInteger(fields[name]) && fields[name] >= least) file[name] = fields[name];
   }
   for (const name of TEXTS) if (typeof fields[name] === "string") file[name] = fields[name];
+  if (fields.sticker === true) file.sticker = true;
   return "size" in file && "key" in file && "type" in file ? file : undefined;
 }
 

@@ -29,7 +29,7 @@ const HASH_PART = 0.1;
  * @param {Blob} content @param {FileOptions} options
  * @returns {Written}
  */
-function describe(content, { caption, type, name, voice, quality = "standard", w, h, thumb, ms }) {
+function describe(content, { caption, type, name, voice, quality = "standard", w, h, thumb, ms, sticker }) {
   const isPlain = w || thumb || voice || quality === "original" || !globalThis.document;
   return {
     key: toBase64url(crypto.getRandomValues(new Uint8Array(32))),
@@ -41,6 +41,7 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
     thumb,
     ms,
     ...(voice && { ms: voice.ms, wave: toBase64url(Uint8Array.from(voice.wave)) }),
+    sticker,
     text: caption || undefined,
     ...(!isPlain && { prepare: quality }),
   };
@@ -49,7 +50,7 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
 /** @param {Talk} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
 export async function sendFile(talk, file, options = {}) {
   const { chat } = talk;
-  const { caption, type, name, voice, quality, w, h, thumb, ms, ...draft } = options;
+  const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, ...draft } = options;
   await chat.ready;
   const isNew = file instanceof Blob;
   /** @type {MediaFile | undefined} */

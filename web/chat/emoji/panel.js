@@ -1,0 +1,111 @@
+// Emoji panel: emoji and stickers for the input. It floats above the input, or takes the place of a phone's keyboard.
+
+import { t } from "../i18n/translation.js";
+import { el, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { EmojiPicker } from "./picker.js";
+import { StickerPicker } from "./sticker-picker.js";
+
+/** @import { ComposeBox } from "../conversation/compose-box.js" */
+
+/** Opens the panel, or closes it. @param {ComposeBox} box @param {HTMLTextAreaElement} input @param {Element} button */
+export function toggleEmojiPanel(box, input, button) {
+  const open = box.querySelector("emoji-panel");
+  if (open instanceof EmojiPanel) open.returnToInput();
+  else box.append(new EmojiPanel(box, input, button));
+}
+
+class EmojiPanel extends LiveElement {
+  #box;
+  #input;
+  #button;
+  #isDocked = matchMedia("(pointer: coarse)").matches;
+
+  /** @param {ComposeBox} box @param {HTMLTextAreaElement} input @param {Element} button */
+  constructor(box, input, button) {
+    super();
+    this.#box = box;
+    this.#input = input;
+    this.#button = button;
+  }
+
+  connectedCallback() {
+    const emoji = new EmojiPicker(this.#box.chat, (text, click) => {
+      this.#replace(this.#input.selectionStart, text);
+      // After a choice with the mouse, Enter sends the message.
+      if (!this.#isDocked && click.detail > 0) this.#input.focus();
+    });
+    this.role = "group";
+    this.ariaLabel = t("Emoji and stickers");
+    this.replaceChildren(emoji.element, this.#bar(emoji.element));
+    this.#button.ariaExpanded = "true";
+    this.listen(this.#box, "keydown", (event) => {
+      if (event.key !== "Escape") return;
+      event.preventDefault();
+      event.stopPropagation();
+      this.returnToInput();
+    });
+    if (this.#isDocked) return this.#replaceKeyboard();
+    this.listen(document, "pointerdown", ({ target }) => target.closest("compose-box, dialog") || this.remove());
+    this.listen(this.#box, "message-sent", () => this.returnToInput());
+    emoji.search.focus();
+  }
+
+  /** @override */
+  disconnectedCallback() {
+    super.disconnectedCallback();
+    this.#input.removeAttribute("inputmode");
+    this.#button.ariaExpanded = "false";
+    this.#button.replaceChildren(icon("smile"));
+  }
+
+  returnToInput() {
+    this.remove();
+    // Phones show their keyboard only when the focus arrives.
+    this.#input.blur();
+    this.#input.focus();
+  }
+
+  #replaceKeyboard() {
+    this.className = "docked";
+    this.#input.inputMode = "none";
+    this.#input.blur();
+    this.#button.replaceChildren(icon("keyboard"));
+    this.listen(this.#input, "click", () => this.returnToInput());
+  }
+
+  /** Returns the switch between emoji and stickers. @param {HTMLElement} emoji */
+  #bar(emoji) {
+    const views = [
+      { text: t("Emoji"), create: () => emoji },
+      { text: t("Stickers"), create: () => new StickerPicker(this.#box) },
+    ];
+    const tabs = views.map(({ text }, index) => el("button", { type: "button", text, "aria-pressed": index === 0 }));
+    for (const [index, tab] of tabs.entries()) {
+      tab.addEventListener("click", () => {
+        for (const each of tabs) each.ariaPressed = String(each === tab);
+        this.firstElementChild?.replaceWith(views[index].create());
+      });
+    }
+    const backspace = el(
+      "button",
+      { type: "button", class: "icon-button", "aria-label": t("Backspace"), onclick: () => this.#deleteBackward() },
+      icon("backspace"),
+    );
+    return el("div", { class: "picker-bar picker-tabs" }, ...tabs, this.#isDocked && backspace);
+  }
+
+  #deleteBackward() {
+    const { value, selectionStart: start, selectionEnd: end } = this.#input;
+    // One emoji can consist of many characters: a flag, a family.
+    const last = new Intl.Segmenter().segment(value).containing(start - 1);
+    this.#replace(start === end && last ? last.index : start, "");
+  }
+
+  /** Replaces the text up to the end of the selection. @param {number} start @param {string} text */
+  #replace(start, text) {
+    this.#input.setRangeText(text, start, this.#input.selectionEnd, "end");
+    this.#input.dispatchEvent(new Event("input"));
+  }
+}
+customElements.define("emoji-panel", EmojiPanel);

@@ -1,0 +1,67 @@
+// Stickers: the user's collection. It consists of the stickers in the conversation with oneself, so it is encrypted,
+// reaches the other devices and is in the backup like all messages.
+
+import { allMessages } from "../../client/archive.js";
+import { keepFile } from "../../client/media/send.js";
+import { isSticker, mediaOf } from "../messages/message-text.js";
+
+/** @import { Chat, FileOptions, Message, Talk } from "../../client/rookery.js" */
+
+/** Maximum number of stickers in the collection. */
+export const STICKERS_MAX = 100;
+/** Width and height of a sticker, in pixels. */
+const SIDE = 512;
+/** Age of a sticker from which nodes are asked to keep its file, in milliseconds. */
+const KEEP_AFTER = 7 * 86_400_000;
+
+/** Keys of the stickers whose files this page has asked to keep. @type {Set<string>} */
+const kept = new Set();
+
+/** Returns the conversation with the collection. @param {Chat} chat */
+export const notesOf = (chat) => chat.talk(`u:${chat.me.value?.user ?? ""}`);
+
+/** Returns the messages of each sticker, the newest first. @param {Chat} chat */
+export async function readStickers(chat) {
+  /** @type {Map<string, Message[]>} */
+  const stickers = new Map();
+  try {
+    for await (const message of allMessages(notesOf(chat))) {
+      if (!isSticker(message) || message.state === "refused") continue;
+      const id = mediaOf(message)?.id ?? message.key;
+      stickers.set(id, [...(stickers.get(id) ?? []), message]);
+      if (stickers.size === STICKERS_MAX) break;
+    }
+  } catch (error) {
+    // Without a connection, the stickers on this device are enough.
+    if (!stickers.size) throw error;
+  }
+  return [...stickers.values()];
+}
+
+/** Extends the time for which nodes store the files. @param {Chat} chat @param {Message[]} stickers */
+export async function keepStickers(chat, stickers) {
+  for (const message of stickers) {
+    const file = mediaOf(message);
+    if (!file?.id || kept.has(message.key) || Date.now() - message.at < KEEP_AFTER) continue;
+    kept.add(message.key);
+    await keepFile(chat, file).catch((error) => console.warn("cannot keep a sticker:", error));
+  }
+}
+
+/** Draws a picture into a transparent square. Place, time and camera stay behind. @param {Blob} picture */
+export async function drawSticker(picture) {
+  const bitmap = await createImageBitmap(picture);
+  const scale = SIDE / Math.max(bitmap.width, bitmap.height);
+  const [width, height] = [bitmap.width * scale, bitmap.height * scale];
+  const canvas = new OffscreenCanvas(SIDE, SIDE);
+  const context = /** @type {OffscreenCanvasRenderingContext2D} */ (canvas.getContext("2d"));
+  context.imageSmoothingQuality = "high";
+  context.drawImage(bitmap, (SIDE - width) / 2, (SIDE - height) / 2, width, height);
+  bitmap.close();
+  // Safari writes PNG instead, which is transparent, too.
+  return canvas.convertToBlob({ type: "image/webp", quality: 0.85 });
+}
+
+/** @param {Talk} talk @param {Blob} sticker @param {FileOptions} [options] */
+export const sendSticker = (talk, sticker, options) =>
+  talk.sendFile(sticker, { ...options, sticker: true, quality: "original", w: SIDE, h: SIDE });

@@ -1,0 +1,98 @@
+// Browser test of emoji, stickers, locations and contacts. As in all tests, a request to another host is a failure.
+
+import assert from "node:assert/strict";
+import { photo } from "../support/attachments.js";
+import { AXE, checkAccessibility } from "../support/axe.js";
+import { browserTest, makeContacts, messages, ready, talkTo } from "../support/browser.js";
+
+const PHONE = {
+  viewport: { width: 390, height: 800 },
+  hasTouch: true,
+  isMobile: true,
+  permissions: ["geolocation"],
+  geolocation: { latitude: 48.8584, longitude: 2.2945, accuracy: 12 },
+};
+
+const button = (place, name) => place.getByRole("button", { name, exact: true });
+const panel = (page) => page.getByRole("group", { name: "Emoji and stickers" });
+const input = (page) => page.getByRole("textbox", { name: "Message" });
+
+async function sendEmoji(ann, bob) {
+  await button(ann, "Emoji").click();
+  await button(ann, "grinning face").waitFor();
+  assert.ok((await panel(ann).boundingBox()).y > (await input(ann).boundingBox()).y, "in place of the keyboard");
+  await ann.getByLabel("Skin tone").selectOption({ index: 3 });
+  await ann.getByLabel("Search emoji").fill("thumbs");
+  for (const name of ["thumbs up", "thumbs down", "Backspace"]) await button(ann, name).click();
+  assert.equal(await input(ann).inputValue(), "👍🏽");
+  await checkAccessibility(ann, "emoji");
+  await button(ann, "Send").click();
+
+  await messages(bob).getByText("👍🏽").click({ button: "right" });
+  await bob.getByRole("menuitem", { name: "Other emoji" }).click();
+  await button(bob, "Flags").click();
+  await button(bob, "Brazil").click();
+  await button(ann, "🇧🇷 Bob").waitFor();
+}
+
+async function sendSticker(ann, bob) {
+  await button(ann, "Stickers").click();
+  for (const file of [
+    { name: "bad.png", mimeType: "image/png", buffer: Buffer.from("bad") },
+    await photo(ann, "teal"),
+  ]) {
+    const chooser = ann.waitForEvent("filechooser");
+    await button(ann, "Create sticker").click();
+    await (await chooser).setFiles(file);
+    if (file.name === "bad.png") await ann.getByText("This picture cannot be read.").waitFor();
+  }
+  await button(ann, "Send sticker 1").click();
+  await bob.locator("message-row.sticker media-picture.loaded").waitFor();
+  await checkAccessibility(ann, "stickers");
+}
+
+async function findChoicesAfterReload(ann) {
+  await ann.reload();
+  await ready(ann);
+  await button(ann, "Emoji").click();
+  await ann.getByRole("group", { name: "Recently used" }).getByText("👍🏽").waitFor();
+  for (const name of ["Stickers", "Edit", "Remove sticker 1", "Remove"]) await button(ann, name).click();
+  await ann.getByText("Turn your pictures into stickers.").waitFor();
+  await input(ann).click();
+  await panel(ann).waitFor({ state: "detached" });
+}
+
+async function sendCards(ann, bob) {
+  await button(ann, "Add").click();
+  await ann.getByRole("menu").waitFor();
+  await checkAccessibility(ann, "attach menu");
+  await ann.getByRole("menuitem", { name: "Location" }).click();
+  await ann.getByText("Accurate to 12 metres").waitFor();
+  await checkAccessibility(ann, "location");
+  await button(ann.getByRole("dialog"), "Send").click();
+  const map = messages(bob).getByRole("link", { name: "Open in OpenStreetMap" });
+  assert.match(await map.getAttribute("href"), /mlat=48.85840&mlon=2.29450/);
+
+  await button(ann, "Add").click();
+  await ann.getByRole("menuitem", { name: "Contact" }).click();
+  await ann.getByRole("checkbox", { name: /Bob/ }).check();
+  await checkAccessibility(ann, "contacts");
+  await button(ann.getByRole("dialog"), "Send").click();
+  await button(bob, "View contact").click();
+  await bob.getByRole("heading", { name: "Info" }).waitFor();
+  await checkAccessibility(ann, "cards");
+}
+
+browserTest("a phone sends emoji, a sticker, a location and a contact", async (visit) => {
+  const context = await visit.profile(PHONE);
+  await context.addInitScript({ path: AXE });
+  const ann = await context.newPage();
+  await ann.goto(visit.url);
+  const [bob] = await Promise.all([visit.join("Bob"), visit.register(ann, "Ann")]);
+  await makeContacts(ann, bob);
+  await Promise.all([talkTo(ann, visit.user("bob")), talkTo(bob, visit.user("ann"))]);
+  await sendEmoji(ann, bob);
+  await sendSticker(ann, bob);
+  await findChoicesAfterReload(ann);
+  await sendCards(ann, bob);
+});
