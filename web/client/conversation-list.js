@@ -38,6 +38,7 @@ export class List {
       mutedUntil,
       pinned,
       archived,
+      ...(talk.state.unread && { markedUnread: true }),
       avatar: person?.avatar ?? person?.icon,
       last: last && talk.project(last),
       ...(this.#chat.requests.has(conv) && { request: true, avatar: undefined }),

@@ -25,7 +25,7 @@ import { WriteQueue } from "./storage/write-queue.js";
  * @property {number} readUpTo Newest `seq` that the user has read.
  * @property {number} delivered Newest own `seq` that reached the others.
  * @property {number} read Newest own `seq` that the others have read.
- * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, starred?: string[], timer?: Timer }} [state]
+ * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, unread?: boolean, starred?: string[], timer?: Timer }} [state]
  * @property {Timer} [timer] Setting for disappearing messages.
  * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.
  * @property {number} [missedAt] Time of the last message that has caused a repetition of the timer.

@@ -113,9 +113,13 @@ export async function setStarred(talk, { mid }, on) {
   await setState(talk, { starred: on && mid ? [...starred, mid] : starred });
 }
 
-/** @param {Talk} talk @param {Partial<Pick<Conversation, "mutedUntil" | "pinned" | "archived">> & { timer?: Timer }} state */
-export async function changeSettings(talk, { mutedUntil, ...state }) {
-  await setState(talk, { ...state, ...(mutedUntil !== undefined && { muted_until: mutedUntil }) });
+/** @param {Talk} talk @param {Partial<Pick<Conversation, "mutedUntil" | "pinned" | "archived" | "markedUnread">> & { timer?: Timer }} state */
+export async function changeSettings(talk, { mutedUntil, markedUnread, ...state }) {
+  await setState(talk, {
+    ...state,
+    ...(mutedUntil !== undefined && { muted_until: mutedUntil }),
+    ...(markedUnread !== undefined && { unread: markedUnread }),
+  });
 }
 
 /** @param {Talk} talk @param {object} changes */

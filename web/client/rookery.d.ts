@@ -229,6 +229,8 @@ export interface Conversation {
   readonly mutedUntil: number;
   readonly pinned: boolean;
   readonly archived: boolean;
+  /** Set by `Talk.set`, which also removes it. Has no effect on `unread` or on read receipts. */
+  readonly markedUnread?: boolean;
   /** Set for a message request, until any device accepts or answers it. A request has no `avatar`. Needs `ChatOptions.requests`. */
   readonly request?: boolean;
 }
@@ -295,7 +297,7 @@ export interface Talk {
   /** Marks a message for the user alone, on all devices. */
   star(message: Message, on: boolean): Promise<void>;
   /** Changes the settings of this conversation on all devices of the user. `mutedUntil` is in ms; 0 ends the muting. */
-  set(state: { mutedUntil?: number; pinned?: boolean; archived?: boolean }): Promise<void>;
+  set(state: { mutedUntil?: number; pinned?: boolean; archived?: boolean; markedUnread?: boolean }): Promise<void>;
 
   /** Makes the other user a contact, which ends a message request on all devices. Needs a connection. */
   accept(): Promise<void>;

@@ -44,8 +44,9 @@ export async function clear(talk, remove) {
   const stored = await talk.stored({ newestFirst: true, limit: NEWEST });
   const at = Math.max(last?.at ?? 0, ...[...shown, ...stored].map((row) => row.at));
 
-  const { starred, pinned, archived } = talk.state;
-  if (remove && (pinned || archived)) changeState(talk, { starred: [], pinned: false, archived: false });
+  const { starred, pinned, archived, unread } = talk.state;
+  if (remove && (pinned || archived || unread))
+    changeState(talk, { starred: [], pinned: false, archived: false, unread: undefined });
   else if (starred?.length) changeState(talk, { starred: [] });
   if (remove) talk.write("");
   await Promise.all([

@@ -19,7 +19,7 @@ export const HISTORY_MAX = 64 * PART_LENGTH;
 /** Longest message with its notes. */
 const LINE_MAX = 200_000;
 /** Kinds of the silent messages that go with their target. */
-const NOTES = [".edit", ".reaction", ".vote"];
+const NOTES = [".edit", ".reaction", ".vote", ".pin"];
 /** Time by which the clock of an admin can be ahead, in milliseconds. */
 const AHEAD_MAX = 60_000;
 
