@@ -24,12 +24,14 @@ const FORM_FIRST_MS = 1_000;
  * @type {Record<string, () => Promise<unknown>>}
  */
 const SHEETS = {
+  calls: () => import("./list/collection-sheets.js"),
   export: () => import("./archive/export-sheet.js"),
   contact: () => import("./cards/contact-sheet.js"),
   forward: () => import("./conversation/forward-sheet.js"),
   group: () => import("./people/group-sheet.js"),
   import: () => import("./archive/import-sheet.js"),
   invitations: () => import("./people/invitations-sheet.js"),
+  "message-info": () => import("./conversation/message-info-sheet.js"),
   "new-group": () => import("./people/new-group-sheet.js"),
   "new-talk": () => import("./list/new-talk-sheet.js"),
   payment: () => import("./payments/sheet.js"),
@@ -38,6 +40,7 @@ const SHEETS = {
   reset: () => import("./account/reset-sheet.js"),
   search: () => import("./list/search-sheet.js"),
   settings: () => import("./account/settings-sheet.js"),
+  starred: () => import("./list/collection-sheets.js"),
   "story-audience": () => import("./stories/audience-sheet.js"),
 };
 

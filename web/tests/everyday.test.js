@@ -72,7 +72,8 @@ browserTest("a message is forwarded to another conversation", async (visit) => {
   await ann.getByRole("link", { name: /Bob/ }).click();
   await messages(ann).filter({ hasText: "Good morning" }).click({ button: "right" });
   await ann.getByRole("menuitem", { name: "Forward" }).click();
-  await ann.getByRole("list", { name: "Forward to" }).getByRole("button", { name: "Bob" }).click();
+  await ann.getByRole("list", { name: "Forward to" }).getByRole("checkbox", { name: "Bob" }).check();
+  await ann.getByRole("dialog").getByRole("button", { name: "Send", exact: true }).click();
   await messages(bob)
     .filter({ hasText: /Forwarded.*Good morning/ })
     .waitFor();

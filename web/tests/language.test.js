@@ -83,6 +83,26 @@ async function visitStories(ann) {
   await ready(ann);
 }
 
+async function visitLists(ann, message) {
+  const act = async (entry) => {
+    await message.click({ button: "right" });
+    await click(ann, entry, "menuitem");
+  };
+  await act("Pin for everyone");
+  await act("Select");
+  await click(ann, "Cancel");
+  await act("Info");
+  await see(ann, "Message info");
+  await close(ann);
+  for (const title of ["Calls", "Starred messages"]) {
+    // A narrow window hides the list with its menu.
+    const detail = { name: title.split(" ")[0].toLowerCase() };
+    await ann.evaluate((given) => document.dispatchEvent(new CustomEvent("open-sheet", given)), { detail });
+    await see(ann, title);
+    await close(ann);
+  }
+}
+
 async function visitMessages(ann, bob) {
   await field(ann, "Message").fill("שלום");
   await ann.keyboard.press("Enter");
@@ -100,6 +120,7 @@ async function visitMessages(ann, bob) {
   await click(ann, "Forward", "menuitem");
   await ann.getByRole("list", { name: phrase("Forward to") }).waitFor();
   await close(ann);
+  await visitLists(ann, own);
   await own.click({ button: "right" });
   await click(ann, "Delete for me", "menuitem");
   await click(ann, "Cancel");

@@ -18,6 +18,7 @@ const FOLDERS = [
   "tests/accounts",
   "tests/calls",
   "tests/compose",
+  "tests/lists",
   "tests/network",
   "tests/recovery",
   "tests/safety",

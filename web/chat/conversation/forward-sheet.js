@@ -1,24 +1,25 @@
-// Sheet that sends the text or the file of a message to another conversation.
+// Sheet that sends copies of messages to the chosen conversations.
 
-import { t, tNodes } from "../i18n/translation.js";
+import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { isNamed, searchWords } from "../people/search-words.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { inOrder, placeOf } from "../messages/message-blocks.js";
-import { mediaOf } from "../messages/message-text.js";
-import { previewOf } from "../messages/preview-card.js";
 import { knownPeople } from "../people/people-picker.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
 import { toast, toastError } from "../ui/toast.js";
+import { forwardMessages } from "./forwarded-messages.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {{ conv: Conv, title: string, avatar?: string }} Place */
 
+/** Maximum number of conversations that get the messages at once. */
+const CHOSEN_MAX = 10;
+
 export class ForwardSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {{ messages: readonly import("../../client/rookery.js").Message[] }} */
+  /** @type {{ messages: readonly import("../../client/rookery.js").Message[], done?: () => void }} */
   detail = /** @type {any} */ (undefined);
   #search = el("input", {
     type: "search",
@@ -28,29 +29,41 @@ export class ForwardSheet extends HTMLElement {
     autofocus: matchMedia("(hover: hover)").matches,
   });
   #list = el("ul", { class: "list", "aria-label": t("Forward to") });
+  /** Titles of the chosen conversations. @type {Map<Conv, string>} */
+  #chosen = new Map();
+  #names = el("p", { class: "note", role: "status" });
+  #button = el("button", {
+    type: "button",
+    class: "button primary wide",
+    text: t("Send"),
+    disabled: true,
+    onclick: () => void this.#send(),
+  });
 
   connectedCallback() {
     this.#search.addEventListener("input", () => this.#show());
     this.addEventListener("keydown", (event) =>
-      moveInList(event, this.#search, [...this.#list.querySelectorAll("button")]),
+      moveInList(event, this.#search, [...this.#list.querySelectorAll("input")]),
     );
     this.replaceChildren(
       sheetBar(t("Forward to")),
       el("label", { class: "search-field search-top" }, icon("search"), this.#search),
       el("div", { class: "sheet-body" }, this.#list),
+      el("div", { class: "sheet-foot" }, this.#names, this.#button),
     );
     this.#show();
   }
 
   /** Conversations, the newest first, and then people without one. @returns {Place[]} */
   #places() {
-    const me = `u:${this.chat.me.value?.user ?? ""}`;
+    const me = /** @type {Conv} */ (`u:${this.chat.me.value?.user ?? ""}`);
     const places = new Map(
       this.chat.conversations.value.map(({ conv, title, avatar: image }) => [
         conv,
         { conv, title: conv === me ? t("Notes to yourself") : title, avatar: image },
       ]),
     );
+    if (!places.has(me)) places.set(me, { conv: me, title: t("Notes to yourself"), avatar: undefined });
     for (const { user, title, avatar: image } of knownPeople(this.chat).values()) {
       const conv = /** @type {Conv} */ (`u:${user}`);
       if (!places.has(conv)) places.set(conv, { conv, title, avatar: image });
@@ -65,12 +78,14 @@ export class ForwardSheet extends HTMLElement {
       ...found.map((place) => {
         const { conv, title, avatar: image } = place;
         const group = conv.startsWith("g:");
+        const box = el("input", { type: "checkbox", class: "pick", checked: this.#chosen.has(conv) });
+        box.addEventListener("change", () => this.#toggle(place, box));
         return el(
           "li",
           {},
           el(
-            "button",
-            { type: "button", class: "item", onclick: () => this.#send(place) },
+            "label",
+            { class: "item" },
             avatar({ title, id: conv.slice(2), avatar: image, size: 44, group }),
             el(
               "span",
@@ -78,23 +93,37 @@ export class ForwardSheet extends HTMLElement {
               el("b", { text: title, dir: "auto" }),
               el("small", {}, group ? t("Group") : bdi(`@${conv.slice(2)}`)),
             ),
+            box,
           ),
         );
       }),
     );
   }
 
-  /** @param {Place} place */
-  #send({ conv, title }) {
-    const talk = this.chat.talk(conv);
-    for (const message of inOrder(this.detail.messages)) {
-      // The pictures of an album stay together.
-      const { album, place } = placeOf(message);
-      const client = { forwarded: true, ...(album && { album, place }) };
-      if (mediaOf(message)) void talk.sendFile(message, { client }).catch(toastError);
-      else void talk.send({ body: message.body, preview: previewOf(message), client });
+  /** @param {Place} place @param {HTMLInputElement} box */
+  #toggle({ conv, title }, box) {
+    if (!box.checked) this.#chosen.delete(conv);
+    else if (this.#chosen.size < CHOSEN_MAX) this.#chosen.set(conv, title);
+    else toast(t("{count, plural, other {You can forward to up to # chats at once.}}", { count: CHOSEN_MAX }));
+    box.checked = this.#chosen.has(conv);
+    this.#names.replaceChildren(...listNodes([...this.#chosen.values()].map(bdi), "unit"));
+    this.#button.disabled = !this.#chosen.size;
+  }
+
+  async #send() {
+    const convs = [...this.#chosen.keys()];
+    const [[conv, title]] = this.#chosen;
+    // A second click would send all messages again.
+    this.inert = true;
+    try {
+      await forwardMessages(this.chat, this.detail.messages, convs);
+    } catch (error) {
+      this.inert = false;
+      return toastError(error);
     }
     closeSheet(this);
+    this.detail.done?.();
+    if (convs.length > 1) return toast(t("{count, plural, other {Forwarded to # chats}}", { count: convs.length }));
     toast(tNodes("Forwarded to {name}", { name: bdi(title) }), {
       label: t("Open"),
       run: () => emit(document.body, "open-talk", { conv }),

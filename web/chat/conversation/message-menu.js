@@ -1,4 +1,4 @@
-// Actions on one message: reactions, reply, copy, forward, edit, star, delete.
+// Actions on one message: reactions, reply, copy, forward, edit, star, pin, select, delete.
 
 import { t } from "../i18n/translation.js";
 import { exactTime } from "../ui/dates.js";
@@ -9,6 +9,7 @@ import { TICKS } from "../messages/message-row.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { ask } from "../ui/sheet.js";
 import { copy, toast, toastError } from "../ui/toast.js";
+import { SelectionBar } from "./selection-bar.js";
 
 /** @typedef {import("../messages/message-row.js").MessageRow} MessageRow */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -70,11 +71,7 @@ export function openMessageMenu(row, context, at) {
         icon: "edit",
         run: () => emit(row, "edit-message", message),
       },
-    {
-      label: message.starred ? t("Remove star") : t("Star", {}, "verb"),
-      icon: "star",
-      run: () => void talk.star(message, !message.starred).catch(toastError),
-    },
+    ...entriesOfAllKinds(row, context),
     "-",
     !own &&
       !message.sharedBy && {
@@ -87,6 +84,28 @@ export function openMessageMenu(row, context, at) {
     el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),
   ]);
   menu.addEventListener("close", () => row.classList.remove("held"));
+}
+
+/** @param {MessageRow} row @param {Context} context */
+function entriesOfAllKinds(row, context) {
+  const { message } = row;
+  const list = row.closest("message-list");
+  const pins = /** @type {import("./pin-bar.js").PinBar | null} */ (document.querySelector("pin-bar"));
+  const hasInfo = message.from === context.me || !!message.poll || message.reactions.length > 0;
+  return [
+    {
+      label: message.starred ? t("Remove star") : t("Star", {}, "verb"),
+      icon: "star",
+      run: () => void context.talk.star(message, !message.starred).catch(toastError),
+    },
+    pins?.menuEntry(message),
+    { label: t("Select"), icon: "check", run: () => row.isConnected && list?.after(new SelectionBar(row, context)) },
+    hasInfo && {
+      label: t("Info"),
+      icon: "info",
+      run: () => emit(row, "open-sheet", { name: "message-info", message }),
+    },
+  ];
 }
 
 /**

@@ -14,8 +14,10 @@ import { LeftOutNotice } from "../encryption/left-out-notice.js";
 import { icon } from "../ui/icon.js";
 import { fullName, isRequest, namesakesOf, needsUserName, shortName } from "../ui/names.js";
 import { cleanName } from "../ui/namesakes.js";
+import { toastError } from "../ui/toast.js";
 import { RequestCard } from "../requests/request-card.js";
 import { MessageList } from "./message-list.js";
+import { PinBar } from "./pin-bar.js";
 import { TimerButton } from "./timer-button.js";
 import "../payments/card.js";
 import "../stories/quote.js";
@@ -105,7 +107,13 @@ export class TalkView extends LiveElement {
     update();
     this.#compose.chat = chat;
     this.#list.chat = chat;
-    this.replaceChildren(bar, this.#list, Object.assign(new KeyNotice(), { chat, conv }), this.#compose);
+    this.replaceChildren(
+      bar,
+      new PinBar(chat, talk),
+      this.#list,
+      Object.assign(new KeyNotice(), { chat, conv }),
+      this.#compose,
+    );
 
     if (group) {
       this.#compose.before(Object.assign(new LeftOutNotice(), { chat, conv }));
@@ -139,10 +147,23 @@ export class TalkView extends LiveElement {
       if (last) this.#compose.reply(last);
     });
     this.addEventListener("message-sent", () => this.#list.newest());
+    this.#removeUnreadMark();
     this.#endDelays = showDelays(chat, conv);
     this.#endDrop = onDrop(this, {
       canDrop: () => this.#compose.isOpen,
       run: (files) => void this.#compose.attach(files),
+    });
+  }
+
+  /** Settings are sent as a whole, so a device that is not up to date would undo changes of the others. */
+  #removeUnreadMark() {
+    const { chat, conv } = this;
+    let isDue = true;
+    this.watch(chat.link, ({ state }) => {
+      if (state !== "live" || !isDue) return;
+      isDue = false;
+      if (chat.conversations.value.some((each) => each.conv === conv && each.markedUnread))
+        chat.talk(conv).set({ markedUnread: false }).catch(toastError);
     });
   }
 
@@ -174,9 +195,11 @@ export class TalkView extends LiveElement {
     this.#endDelays();
   }
 
-  /** Puts the cursor into the input. With an answer or a correction, it first ends this one. */
+  /** Puts the cursor into the input. With a selection, an answer or a correction, it first ends this one. */
   escape() {
-    this.#compose.cancel();
+    const selection = this.querySelector("selection-bar");
+    if (selection) selection.remove();
+    else this.#compose.cancel();
     this.#compose.focus();
   }
 

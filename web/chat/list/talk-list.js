@@ -9,6 +9,7 @@ import { isNamed, searchWords } from "../people/search-words.js";
 import { unseen } from "../stories/inbox.js";
 import { RequestSection } from "./request-section.js";
 import { TalkRow } from "./talk-row.js";
+import { isUnread, UnreadFilter } from "./unread-filter.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
@@ -35,6 +36,7 @@ export class TalkList extends LiveElement {
   });
   #back = el("button", { type: "button", class: "icon-button", "aria-label": t("Back to all chats") }, icon("back"));
   #requests = new RequestSection(() => this.#show());
+  #unread = new UnreadFilter(() => this.#show());
   #chats = el("ul", { class: "talks" });
   #list = el("div", {}, this.#requests.element, this.#chats);
   #more = el("div", { class: "more" });
@@ -63,10 +65,10 @@ export class TalkList extends LiveElement {
       },
       icon("pen"),
     );
-    const header = el("header", { class: "bar" }, this.#ownAvatar, this.#back, this.#title, add);
+    const header = el("header", { class: "bar" }, this.#ownAvatar, this.#back, this.#title, add, menuButton());
     this.replaceChildren(
       header,
-      el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search)),
+      el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search), this.#unread.element),
       el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more),
       this.footer,
     );
@@ -146,7 +148,7 @@ export class TalkList extends LiveElement {
     const now = list.findIndex(({ conv }) => conv === this.#current);
     const start = now < 0 && step < 0 ? list.length : now;
     for (let index = start + step; index >= 0 && index < list.length; index += step) {
-      if (!unread || list[index]?.unread) return list[index]?.conv;
+      if (!unread || isUnread(list[index])) return list[index]?.conv;
     }
     return undefined;
   }
@@ -169,7 +171,10 @@ export class TalkList extends LiveElement {
     const found = this.chat.conversations.value.filter(({ title, conv, archived }) =>
       words.length ? isNamed({ conv, title }, words) : archived === this.#archive,
     );
-    return { requests: found.filter(isWaiting), chats: found.filter((each) => !isWaiting(each)) };
+    // The open conversation stays while the user reads it.
+    const shown =
+      words || !this.#unread.isOn ? found : found.filter((each) => isUnread(each) || each.conv === this.#current);
+    return { requests: shown.filter(isWaiting), chats: shown.filter((each) => !isWaiting(each)) };
   }
 
   /** @param {HTMLElement} parent @param {readonly Conversation[]} conversations */
@@ -202,6 +207,8 @@ export class TalkList extends LiveElement {
     this.#ownAvatar.hidden = this.#archive;
     const archived = all.filter((each) => each.archived);
     const more = [];
+    this.#unread.element.hidden = !all.length || this.#filter !== "";
+    if (this.#unread.isOn && !this.#unread.element.hidden && !convs.size) more.push(this.#unread.empty);
     if (this.#filter) more.push(this.#searchEntry(), this.#peopleEntry());
     else if (!this.#archive && archived.length) more.push(this.#archiveEntry(archived));
     if (!all.length && !this.#filter && this.chat.link.value.state === "live")
@@ -249,7 +256,7 @@ export class TalkList extends LiveElement {
 
   /** @param {readonly Conversation[]} archived */
   #archiveEntry(archived) {
-    const unread = archived.reduce((sum, each) => sum + (each.unread ? 1 : 0), 0);
+    const unread = archived.reduce((sum, each) => sum + (isUnread(each) ? 1 : 0), 0);
     return el(
       "button",
       { type: "button", class: "item archive", onclick: () => this.#showArchive(true) },
@@ -325,3 +332,13 @@ export class TalkList extends LiveElement {
   }
 }
 customElements.define("talk-list", TalkList);
+
+function menuButton() {
+  const button = el(
+    "button",
+    { type: "button", class: "icon-button", "aria-label": t("Menu"), title: t("Menu") },
+    icon("more"),
+  );
+  button.addEventListener("click", async () => (await import("../messages/talk-menu.js")).openListMenu(button));
+  return button;
+}

@@ -144,7 +144,8 @@ export class TalkRow extends LiveElement {
           el("span", { class: "unseen" }, " ", t("{count, plural, other {unread}}", { count: unread })),
         ),
       );
-    }
+    } else if (this.conversation.markedUnread)
+      marks.append(el("span", { class: "badge" }, el("span", { class: "unseen", text: t("Marked as unread") })));
     const focused = this.contains(document.activeElement);
     this.classList.toggle("current", this.#current);
     this.replaceChildren(

@@ -22,6 +22,22 @@ export async function confirmDeleteMessage(talk, message, album) {
   if (answer) await carryOut(() => Promise.all(chosen.map((each) => talk.deleteForMe(each))));
 }
 
+/** Returns whether the messages were deleted. @param {Talk} talk @param {readonly Message[]} messages */
+export async function confirmDeleteMessages(talk, messages) {
+  const answer = await ask({
+    title: t("{count, plural, one {Delete # message for you?} other {Delete # messages for you?}}", {
+      count: messages.length,
+    }),
+    text: t("The selection is deleted on all your devices. Other people keep their copies. You cannot undo this."),
+    choices: [{ value: "delete", label: t("Delete"), danger: true }],
+  });
+  if (!answer) return false;
+  return carryOut(async () => {
+    // Each deletion can replace the list of stars.
+    for (const message of messages) await talk.deleteForMe(message);
+  });
+}
+
 /** @param {Talk} talk */
 export async function confirmClearChat(talk) {
   const answer = await ask({

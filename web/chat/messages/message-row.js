@@ -207,6 +207,11 @@ export class MessageRow extends HTMLElement {
     }
   }
 
+  /** @param {Message} message */
+  #openInfo(message) {
+    emit(this, "open-sheet", { name: "message-info", message });
+  }
+
   #foldedLine() {
     const reveal = () => {
       this.#isRevealed = true;
@@ -256,7 +261,8 @@ export class MessageRow extends HTMLElement {
     }
     if (message.poll) {
       const vote = (/** @type {number[]} */ options) => void talk.vote(message, options).catch(toastError);
-      return el("div", { class: "text" }, pollNode(message.poll, me, nameOf, vote), meta);
+      const poll = pollNode(message.poll, me, nameOf, vote, () => this.#openInfo(message));
+      return el("div", { class: "text" }, poll, meta);
     }
     const call = callOf(message);
     if (call) return el("div", { class: "text" }, this.#call(call), meta);
@@ -357,7 +363,11 @@ export class MessageRow extends HTMLElement {
             "aria-label": `${emoji} ${names}`,
             "aria-pressed": own,
             "data-for": emoji,
-            onclick: () => void talk.react(message, own ? "" : emoji).catch(toastError),
+            // A finger gets no tooltip.
+            onclick: () =>
+              matchMedia("(hover: none)").matches
+                ? this.#openInfo(message)
+                : void talk.react(message, own ? "" : emoji).catch(toastError),
           },
           el("span", { text: emoji }),
           users.length > 1 ? ` ${users.length}` : null,

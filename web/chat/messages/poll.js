@@ -13,8 +13,9 @@ import { icon } from "../ui/icon.js";
  * @param {string} me
  * @param {(user: string) => string} nameOf
  * @param {(options: number[]) => void} vote
+ * @param {() => void} showVotes
  */
-export function pollNode({ question, options, many, unencrypted }, me, nameOf, vote) {
+export function pollNode({ question, options, many, unencrypted }, me, nameOf, vote, showVotes) {
   const voters = new Set(options.flatMap(({ users }) => users));
   const mine = options.flatMap(({ users }, index) => (users.includes(me) ? [index] : []));
   const votes = t("{count, plural, =0 {No votes yet} one {# vote} other {{count, number, ::group-off} votes}}", {
@@ -49,6 +50,14 @@ export function pollNode({ question, options, many, unencrypted }, me, nameOf, v
         bar,
       );
     }),
+    voters.size > 0 &&
+      el("button", {
+        type: "button",
+        class: "view-votes",
+        "data-for": "votes",
+        text: t("View votes"),
+        onclick: showVotes,
+      }),
     el("small", { text: unencrypted ? t("{votes}, not all encrypted", { votes }) : votes }),
   );
 }

@@ -31,14 +31,14 @@ const DISAPPEAR = [0, 300, 3_600, 86_400, 604_800, 2_592_000];
 export function openTalkMenu(chat, conv, at, before = []) {
   const talk = chat.talk(conv);
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
-  const { pinned = false, archived = false, unread = 0 } = conversation ?? {};
+  const { pinned = false, archived = false } = conversation ?? {};
   const set = (/** @type {Parameters<typeof talk.set>[0]} */ state, /** @type {string} */ done) =>
     void talk.set(state).then(() => toast(done), toastError);
   const muted = isMuted(chat, conv);
   openMenu(at, [
     ...before,
     before.length > 0 && "-",
-    unread > 0 && { label: t("Mark as read"), icon: "ticks", run: () => talk.read() },
+    conversation && unreadEntry(talk, conversation),
     {
       label: pinned ? t("Unpin") : t("Pin"),
       icon: "pin",
@@ -71,6 +71,29 @@ export function openTalkMenu(chat, conv, at, before = []) {
       danger: true,
       run: () => void confirmDeleteChat(chat, conv),
     },
+  ]);
+}
+
+/** @param {Talk} talk @param {Conversation} conversation @returns {Entry} */
+function unreadEntry(talk, { conv, unread, markedUnread }) {
+  const markRead = () => {
+    talk.read();
+    if (markedUnread) talk.set({ markedUnread: false }).catch(toastError);
+  };
+  const markUnread = () => {
+    if (Object(document.querySelector("talk-view")).conv === conv) emit(document.body, "close-talk");
+    talk.set({ markedUnread: true }).catch(toastError);
+  };
+  return unread || markedUnread
+    ? { label: t("Mark as read"), icon: "ticks", run: markRead }
+    : { label: t("Mark as unread"), icon: "message", run: markUnread };
+}
+
+/** Opens the menu above the list of conversations. @param {Element} at */
+export function openListMenu(at) {
+  openMenu(at, [
+    { label: t("Calls"), icon: "phone", run: () => emit(at, "open-sheet", { name: "calls" }) },
+    { label: t("Starred messages"), icon: "star", run: () => emit(at, "open-sheet", { name: "starred" }) },
   ]);
 }
 

@@ -1,0 +1,114 @@
+// Sheet about one message: the people who have voted, reacted and read.
+
+import { recipientsOf } from "../../client/lists/queries.js";
+import { t, tNodes } from "../i18n/translation.js";
+import { asWritten } from "../messages/imported-messages.js";
+import { previewNodes } from "../messages/message-nodes.js";
+import { avatar } from "../ui/avatar.js";
+import { exactTime } from "../ui/dates.js";
+import { bdi, el, LiveElement } from "../ui/element.js";
+import { fullName } from "../ui/names.js";
+import { closeSheet, sheetBar } from "../ui/sheet.js";
+import { reasonOf } from "../ui/toast.js";
+
+/** @import { Chat, GroupTalk, Message } from "../../client/rookery.js" */
+
+/** Interval in which the readers are loaded, in milliseconds. No event tells of a single member of a group. */
+const READERS_EVERY = 10_000;
+
+export class MessageInfoSheet extends LiveElement {
+  /** @type {Chat} */
+  chat = /** @type {any} */ (undefined);
+  /** @type {{ message: Message }} */
+  detail = /** @type {any} */ (undefined);
+  /** @type {Message | undefined} */
+  #message;
+  #choices = el("div");
+  #readers = el("div");
+
+  connectedCallback() {
+    const { conv, key } = this.detail.message;
+    const body = el("div", { class: "sheet-body", tabIndex: 0 }, this.#choices, this.#readers);
+    this.replaceChildren(sheetBar(t("Message info")), body);
+    this.watch(this.chat.talk(conv).messages, (messages) => {
+      const old = this.#message;
+      this.#message = messages.findLast((each) => each.key === key && !each.erased);
+      if (!this.#message) return closeSheet(this);
+      if (this.#message !== old) this.#showChoices(asWritten(this.#message));
+      if (this.#message.state !== old?.state) void this.#showReaders();
+    });
+    this.repeat(READERS_EVERY, () => void this.#showReaders());
+  }
+
+  /** @param {Message} message */
+  #showChoices(message) {
+    const { poll, reactions, at } = message;
+    const text = previewNodes(message, (user) => this.#nameOf(user), this.chat.me.value?.user ?? "");
+    this.#choices.replaceChildren(
+      el(
+        "div",
+        { class: "padded" },
+        el("p", { dir: "auto" }, ...text),
+        el("p", { class: "note", text: exactTime(at) }),
+      ),
+      ...(poll?.options ?? []).flatMap(({ text: option, users }) => this.#section(option, users, poll?.unencrypted)),
+      ...reactions.flatMap(({ emoji, users, unencrypted }) => this.#section(emoji, users, unencrypted)),
+    );
+  }
+
+  async #showReaders() {
+    const message = this.#message;
+    if (!message || message.state === "received" || message.sharedBy) return;
+    const note = (/** @type {string} */ text) => el("p", { class: "note padded", text });
+    try {
+      const recipients = await recipientsOf(this.chat, message);
+      if (!recipients) return this.#readers.replaceChildren(note(t("The readers of this message are not known.")));
+      const titles = { read: t("Read by"), delivered: t("Delivered to"), sent: t("Not delivered yet") };
+      const nodes = Object.entries(titles).flatMap(([wanted, title]) => {
+        const users = recipients.filter(({ state }) => state === wanted).map(({ user }) => user);
+        return this.#section(title, users);
+      });
+      if (recipients.some(({ state }) => state === "delivered"))
+        nodes.push(note(t("People who have turned off read receipts never appear as readers.")));
+      // A screen reader would lose its place in new elements.
+      if (nodes.map((node) => node.textContent).join("") !== this.#readers.textContent)
+        this.#readers.replaceChildren(...nodes);
+    } catch (error) {
+      this.#readers.replaceChildren(note(reasonOf(error)));
+    }
+  }
+
+  /** @param {string} title @param {readonly string[]} users @param {boolean} [unencrypted] @returns {HTMLElement[]} */
+  #section(title, users, unencrypted) {
+    if (!users.length) return [];
+    const values = { title: bdi(title), count: users.length };
+    const heading = unencrypted
+      ? tNodes("{title} · {count, number}, not all encrypted", values)
+      : tNodes("{title} · {count, number}", values);
+    return [
+      el("h3", { class: "heading" }, ...heading),
+      el("ul", { class: "list", "aria-label": title }, ...users.map((user) => this.#row(user))),
+    ];
+  }
+
+  /** @param {string} user */
+  #row(user) {
+    const title = this.#nameOf(user);
+    // Reading a profile can cause a request, and a group can have a thousand members.
+    const picture = this.chat.conversations.value.find(({ conv }) => conv === `u:${user}`)?.avatar;
+    return el(
+      "li",
+      { class: "item" },
+      avatar({ title, id: user, avatar: picture, size: 40 }),
+      el("span", { class: "item-text" }, el("b", {}, user === this.chat.me.value?.user ? t("You") : bdi(title))),
+    );
+  }
+
+  /** @param {string} user */
+  #nameOf(user) {
+    if (user.startsWith("~")) return user.slice(1);
+    const { group } = /** @type {Partial<GroupTalk>} */ (this.chat.talk(this.detail.message.conv));
+    return fullName(this.chat, user, group?.value.members.find((member) => member.user === user)?.name);
+  }
+}
+customElements.define("message-info-sheet", MessageInfoSheet);

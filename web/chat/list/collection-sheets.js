@@ -1,0 +1,156 @@
+// Sheets that collect messages of all conversations: the starred ones, and the calls.
+
+import { recentCalls, starredMessages } from "../../client/lists/queries.js";
+import { t } from "../i18n/translation.js";
+import { asWritten } from "../messages/imported-messages.js";
+import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
+import { callOf } from "../messages/message-text.js";
+import { avatar } from "../ui/avatar.js";
+import { exactTime, shortTime } from "../ui/dates.js";
+import { el, emit, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
+import { fullName, fullTitle } from "../ui/names.js";
+import { closeSheet, sheetBar } from "../ui/sheet.js";
+import { toastError } from "../ui/toast.js";
+
+/** @import { Chat, Message } from "../../client/rookery.js" */
+
+/**
+ * @typedef {object} Collection
+ * @property {string} title
+ * @property {[icon: string, heading: string, hint: string]} empty
+ * @property {typeof recentCalls} find
+ * @property {(message: Message) => { icon: string, label: string, run: () => void }} action Button beside a message.
+ */
+
+/** Number of messages that are added at once. */
+const PAGE = 50;
+
+class CollectionSheet extends LiveElement {
+  /** @type {Chat} */
+  chat = /** @type {any} */ (undefined);
+  #collection;
+  #count = PAGE;
+  /** Time at which the first shown message disappears. */
+  #expiresAt = Infinity;
+  #body = el("div", { class: "sheet-body", tabIndex: -1, "aria-busy": true });
+
+  /** @param {Collection} collection */
+  constructor(collection) {
+    super();
+    this.#collection = collection;
+  }
+
+  connectedCallback() {
+    this.replaceChildren(sheetBar(this.#collection.title), this.#body);
+    this.repeat(1_000, () => this.#expiresAt <= Date.now() && this.refresh());
+    this.refresh();
+  }
+
+  refresh() {
+    this.#expiresAt = Infinity;
+    this.#show().catch(toastError);
+  }
+
+  async #show() {
+    const { title, find, empty } = this.#collection;
+    const { messages, hasMore, isPartial } = await find(this.chat, this.#count);
+    this.#expiresAt = Math.min(...messages.map(({ expiresAt = Infinity }) => expiresAt));
+    const more = () => {
+      this.#count += PAGE;
+      this.refresh();
+    };
+    const nodes = [
+      messages.length > 0 &&
+        el("ul", { class: "list", "aria-label": title }, ...messages.map((each) => this.#row(each))),
+      hasMore && el("button", { type: "button", class: "item accent", text: t("Show more"), onclick: more }),
+      !!isPartial &&
+        el("p", { class: "note padded", text: t("Without a connection, only messages on this device are found.") }),
+    ].filter((node) => node !== false);
+    const [name, heading, hint] = empty;
+    if (this.#body.contains(document.activeElement)) this.#body.focus({ preventScroll: true });
+    this.#body.replaceChildren(...nodes);
+    if (!nodes.length)
+      this.#body.append(
+        el("div", { class: "empty" }, icon(name), el("b", { text: heading }), el("span", { text: hint })),
+      );
+    this.#body.ariaBusy = "false";
+  }
+
+  /** @param {Message} message */
+  #row(message) {
+    const { chat } = this;
+    const { conv, mid, from, at } = asWritten(message);
+    const me = chat.me.value?.user ?? "";
+    const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? user.slice(1) : fullName(chat, user));
+    const title = conv === `u:${me}` ? t("Notes to yourself") : fullTitle(chat, conv);
+    const picture = chat.conversations.value.find((each) => each.conv === conv)?.avatar;
+    const author = conv === `u:${from}` ? [] : authorPrefix(from === me ? t("You") : nameOf(from));
+    const { icon: name, label, run } = this.#collection.action(message);
+    const open = () => {
+      closeSheet(this);
+      emit(document.body, "open-talk", { conv, mid });
+    };
+    const time = el("time", { text: shortTime(at), title: exactTime(at) });
+    const texts = el(
+      "span",
+      { class: "item-text" },
+      el("span", { class: "top" }, el("b", { text: title, dir: "auto" }), time),
+      el(
+        "small",
+        { class: callOf(message)?.isMissed ? "missed" : "", dir: "auto" },
+        ...author,
+        ...previewNodes(message, nameOf, me),
+      ),
+    );
+    const image = avatar({ title, id: conv.slice(2), avatar: picture, size: 44, group: conv[0] === "g" });
+    return el(
+      "li",
+      {},
+      el("button", { type: "button", class: "item found", onclick: open }, image, texts),
+      el(
+        "button",
+        { type: "button", class: "icon-button", title: label, "aria-label": label, onclick: run },
+        icon(name),
+      ),
+    );
+  }
+}
+
+export class StarredSheet extends CollectionSheet {
+  constructor() {
+    super({
+      title: t("Starred messages"),
+      empty: ["star", t("No starred messages"), t("Star a message in its menu to find it here.")],
+      find: starredMessages,
+      action: (message) => ({ icon: "close", label: t("Remove star"), run: () => this.#removeStar(message) }),
+    });
+  }
+
+  /** @param {Message} message */
+  #removeStar(message) {
+    this.chat.talk(message.conv).star(message, false).catch(toastError);
+    // The change is in the outbox by then. Its promise waits for a connection.
+    setTimeout(() => this.refresh());
+  }
+}
+customElements.define("starred-sheet", StarredSheet);
+
+export class CallsSheet extends CollectionSheet {
+  constructor() {
+    super({
+      title: t("Calls"),
+      empty: ["phone", t("No calls yet"), t("Start a call with the phone button in a chat.")],
+      find: recentCalls,
+      action: (message) => {
+        const { isVideo: video, isMissed } = callOf(message) ?? {};
+        const run = () => {
+          closeSheet(this);
+          emit(document.body, "start-call", { conv: message.conv, video });
+        };
+        return { icon: video ? "video" : "phone", label: isMissed ? t("Call back") : t("Call again"), run };
+      },
+    });
+  }
+}
+customElements.define("calls-sheet", CallsSheet);
