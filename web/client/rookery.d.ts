@@ -59,6 +59,8 @@ export interface ChatOptions {
   store?: Store;
   /** Encrypts and decrypts the content of messages. Without it, the content is sent as it is. */
   seal?: Seal;
+  /** Compresses each video of `sendFile` before its upload. The library itself has no codecs. */
+  compressVideo?: CompressVideo;
   /**
    * Whether a conversation that a stranger begins is a message request (`Conversation.request`). The stranger then gets no
    * read receipts and no typing events. Default: false.
@@ -451,6 +453,8 @@ export interface MediaFile {
   /** Thumbnail: JPEG or WebP in base64url, at most 8 KiB. */
   readonly thumb?: string;
   readonly pack?: "gzip";
+  /** Bytes of the content before `pack`, for display. */
+  readonly unpacked?: number;
   /** Length of a video or a voice message, in milliseconds. */
   readonly ms?: number;
   /** Voice message: loudness of up to 64 equal parts, one byte each, in base64url. */
@@ -475,8 +479,8 @@ export interface FileOptions extends Omit<Draft, "kind" | "body">, Partial<Omit<
   voice?: { ms: number; wave: ArrayLike<number> };
   /**
    * Pictures are sent with at most 1,600 pixels (`standard`, the default) or 2,560 (`best`), and without the place where
-   * they were taken. `original` sends the file as it is. Without effect for files from `prepareFile`, and outside of
-   * browsers.
+   * they were taken. Long pictures keep more pixels. `original` sends the file as it is. For files from `prepareFile`, and
+   * outside of browsers, only `compressVideo` uses the quality.
    */
   quality?: "standard" | "best" | "original";
 }
@@ -489,11 +493,19 @@ export interface PreparedFile {
   readonly h?: number;
   readonly thumb?: string;
   readonly ms?: number;
+  /** Set if the location could not be removed, because the format is unknown. Ask the user before you send the file. */
+  readonly mayHaveLocation?: boolean;
 }
+
+/** Returns a video in another form, or undefined to send it as it is. `part` is 0 to 1. */
+export type CompressVideo = (
+  file: Blob,
+  options: { best: boolean; signal: AbortSignal; onProgress(part: number): void },
+) => Promise<{ file: Blob; w: number; h: number } | undefined>;
 
 /**
  * Prepares a picture or a video in a browser, for example for a preview: pictures are made smaller, turned upright, and
- * lose the place where they were taken. Animated pictures, videos and other files keep their content.
+ * lose the place where they were taken. Videos, animations and HEIC lose only their metadata. Other files are unchanged.
  */
 export function prepareFile(file: Blob, options?: { best?: boolean }): Promise<PreparedFile>;
 

@@ -3,7 +3,7 @@
 /** @import { MediaFile, Message } from "../rookery.js" */
 
 /** Smallest values. A picture without a width has no shape. */
-const NUMBERS = { size: 0, w: 1, h: 1, ms: 0 };
+const NUMBERS = { size: 0, unpacked: 0, w: 1, h: 1, ms: 0 };
 const TEXTS = ["id", "key", "sha256", "type", "name", "thumb", "pack", "wave", "text"];
 
 /**

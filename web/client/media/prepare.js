@@ -1,12 +1,20 @@
 // Prepare: pictures and videos before they are sent. Needs a browser.
 
 import { toBase64url } from "./file.js";
+import { withoutMetadata } from "./metadata/removal.js";
+import { renamed, visualTypeOf } from "./visual-type.js";
 
 /** @import { PreparedFile } from "../rookery.js" */
 
 /** Longest side of a picture, in pixels. */
 const SIDE = 1_600;
 const BEST_SIDE = 2_560;
+/** Short side of a long picture, such as a screenshot or a panorama. */
+const SHORT_SIDE = 1_080;
+const BEST_SHORT_SIDE = 1_600;
+/** Longest side that WebP allows, and the most pixels of a canvas on an iPhone. */
+const SIDE_MAX = 16_383;
+const AREA_MAX = 16_000_000;
 const QUALITY = 0.82;
 /** Longest side of a thumbnail. */
 const THUMB_SIDE = 256;
@@ -21,36 +29,49 @@ const VIDEO_WAIT = 10_000;
 /** @param {Blob} file @param {{ best?: boolean }} [options] @returns {Promise<PreparedFile>} */
 export async function prepareFile(file, { best } = {}) {
   const name = /** @type {File} */ (file).name || undefined;
-  const plain = { file, ...(name && { name }) };
+  const type = visualTypeOf(file);
+  if (!type) return { file, ...(name && { name }) };
+  const head = String.fromCharCode(...new Uint8Array(await file.slice(0, HEAD).arrayBuffer()));
+  /** @type {Partial<PreparedFile>} */
+  let found = {};
   try {
-    if (file.type.startsWith("video/")) return { ...plain, ...(await describeVideo(file)) };
-    if (!/^image\/(?!svg)/.test(file.type)) return plain;
-    const bitmap = await createImageBitmap(file);
-    /** @type {Source} */
-    const source = {
-      width: bitmap.width,
-      height: bitmap.height,
-      draw: (context, w, h) => context.drawImage(bitmap, 0, 0, w, h),
-    };
-    try {
-      const { width: w, height: h } = source;
-      if (await isAnimated(file)) return { ...plain, w, h, thumb: await thumbOf(source) };
-      const side = best ? BEST_SIDE : SIDE;
-      const picture = await encode(source, side, QUALITY);
-      const type = picture.type.slice(6);
-      return {
-        file: picture,
-        ...sizeWithin(source, side),
-        thumb: await thumbOf(source),
-        ...(name && { name: name.replace(/(\.\w+)?$/, `.${type === "jpeg" ? "jpg" : type}`) }),
-      };
-    } finally {
-      bitmap.close();
-    }
+    found = await (type.startsWith("video/") ? describeVideo(file) : preparePicture(file, isAnimated(head), best));
   } catch {
     // The browser cannot show this format, such as HEIC. Others may be able to.
-    return plain;
   }
+  const clean = found.file ?? (await withoutMetadata(file));
+  const content = clean ?? file;
+  // Some programs give a HEIC file the name of a JPEG.
+  const newType = found.file?.type ?? (/^.{4}ftyphei[cx]/s.test(head) ? "image/heic" : type);
+  return {
+    ...found,
+    file: content.type === newType ? content : new Blob([content], { type: newType }),
+    ...(name && { name: found.file || newType !== type ? renamed(name, newType) : name }),
+    ...(!clean && { mayHaveLocation: true }),
+  };
+}
+
+/** Returns size and thumbnail, and a new file for a still picture. @param {Blob} file @param {boolean} moves @param {boolean} [best] */
+async function preparePicture(file, moves, best) {
+  const bitmap = await createImageBitmap(file);
+  const { width, height } = bitmap;
+  /** @type {Source} */
+  const source = { width, height, draw: (context, w, h) => context.drawImage(bitmap, 0, 0, w, h) };
+  try {
+    const thumb = await thumbOf(source);
+    if (moves) return { w: width, h: height, thumb };
+    const side = longSideOf(source, best);
+    return { file: await encode(source, side, QUALITY), ...sizeWithin(source, side), thumb };
+  } finally {
+    bitmap.close();
+  }
+}
+
+/** Returns the limit for the long side of a picture. @param {{ width: number, height: number }} picture @param {boolean} [best] */
+export function longSideOf({ width, height }, best) {
+  const ratio = Math.max(width, height) / Math.min(width, height);
+  if (ratio < 2) return best ? BEST_SIDE : SIDE;
+  return Math.round(Math.min((best ? BEST_SHORT_SIDE : SHORT_SIDE) * ratio, Math.sqrt(AREA_MAX * ratio), SIDE_MAX));
 }
 
 /** @param {Source} source @param {number} side */
@@ -83,10 +104,9 @@ async function thumbOf(source) {
   }
 }
 
-/** Whether a picture moves. Its frames would be lost. @param {Blob} file */
-async function isAnimated(file) {
-  if (file.type === "image/gif") return true;
-  const head = String.fromCharCode(...new Uint8Array(await file.slice(0, HEAD).arrayBuffer()));
+/** Whether a picture moves. Its frames would be lost. @param {string} head */
+function isAnimated(head) {
+  if (head.startsWith("GIF8")) return true;
   // WebP has a flag in its first part. PNG has a part `acTL` before the first picture.
   if (head.startsWith("VP8X", 12)) return (head.charCodeAt(20) & 2) > 0;
   return head.startsWith("\x89PNG") && head.split("IDAT")[0].includes("acTL");

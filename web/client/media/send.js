@@ -10,6 +10,7 @@ import { fingerprint, hashOf, toHex } from "./hash.js";
 import { atNode } from "./nodes.js";
 import { inTurn } from "./upload-queue.js";
 import { uploadFile } from "./upload.js";
+import { renamed } from "./visual-type.js";
 
 /** @import { Chat, Conv, FileOptions, MediaFile, Message } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
@@ -20,8 +21,16 @@ import { uploadFile } from "./upload.js";
 const SHOW_EVERY = 250;
 /** Part of the progress for the encryption. The rest is for the upload. */
 const HASH_PART = 0.1;
+/** Part of the progress for the compression of a video. */
+const COMPRESSION_PART = 0.5;
 
-/** Description of a file before its upload. `prepare` is the wanted quality of a picture. @typedef {MediaFile & { prepare?: string }} Written */
+/**
+ * Description of a file before its upload. `prepare` and `compress` are steps that remain, with the wanted quality.
+ *
+ * @typedef {MediaFile & { prepare?: string, compress?: string }} Written
+ */
+
+const newKey = () => toBase64url(crypto.getRandomValues(new Uint8Array(32)));
 
 /**
  * Describes a file that is not uploaded yet.
@@ -32,7 +41,7 @@ const HASH_PART = 0.1;
 function describe(content, { caption, type, name, voice, quality = "standard", w, h, thumb, ms, sticker }) {
   const isPlain = w || thumb || voice || quality === "original" || !globalThis.document;
   return {
-    key: toBase64url(crypto.getRandomValues(new Uint8Array(32))),
+    key: newKey(),
     size: content.size,
     type: type || content.type || "application/octet-stream",
     name: name ?? /** @type {File} */ (content).name,
@@ -50,12 +59,14 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
 /** @param {Talk} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
 export async function sendFile(talk, file, options = {}) {
   const { chat } = talk;
-  const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, ...draft } = options;
+  const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, mayHaveLocation, ...draft } = options;
   await chat.ready;
   const isNew = file instanceof Blob;
-  /** @type {MediaFile | undefined} */
+  /** @type {Written | undefined} */
   const info = isNew ? describe(file, options) : fileOf(file);
   if (!info) throw new Refusal({ code: "bad_request", reasonCode: "no_file", message: "this message has no file" });
+  if (isNew && !voice && quality !== "original" && info.type.startsWith("video/") && chat.options.compressVideo)
+    info.compress = quality ?? "standard";
   const body = JSON.stringify(isNew ? info : { ...info, text: caption ?? info.text });
   const cid = newCid();
   if (isNew) filesOf(chat).put(cid, file);
@@ -111,21 +122,9 @@ export async function upload(chat, cid) {
     let info = JSON.parse(written.body ?? "");
     if (info.id) await keepFile(chat, info, { signal: stop.signal, isEndless: true });
     else {
-      let content = await files.written(key);
-      if (!content)
-        throw new Refusal({
-          code: "gone",
-          reasonCode: "file_lost",
-          message: "the file is not on this device any more",
-        });
-      if (info.prepare) {
-        const prepared = await prepare(content, info);
-        ({ content, info } = prepared);
-        files.put(key, content);
-        await change({ body: JSON.stringify(info) });
-      }
-      info = await store(chat, content, info, {
+      info = await storeWritten(chat, key, info, {
         signal: stop.signal,
+        onChange: (changed) => change({ body: JSON.stringify(changed) }),
         onProgress: (now) => {
           part = now;
         },
@@ -155,6 +154,48 @@ export async function upload(chat, cid) {
   }
 }
 
+/**
+ * Prepares, compresses and uploads the content of an unsent message.
+ *
+ * @param {Client} chat @param {string} key @param {Written} written
+ * @param {{ signal: AbortSignal, onProgress(part: number): void, onChange(info: MediaFile): Promise<void> }} options
+ */
+async function storeWritten(chat, key, { compress, ...written }, { signal, onProgress, onChange }) {
+  const files = filesOf(chat);
+  const kept = await files.written(key);
+  if (!kept)
+    throw new Refusal({ code: "gone", reasonCode: "file_lost", message: "the file is not on this device any more" });
+  let { content, info } = written.prepare ? await prepare(kept, written) : { content: kept, info: written };
+  let done = 0;
+  if (compress) {
+    const video = await chat.options
+      .compressVideo?.(content, {
+        best: compress === "best",
+        signal,
+        onProgress: (part) => onProgress((done = part * COMPRESSION_PART)),
+      })
+      .catch((error) => console.warn("rookery: cannot compress a video:", error));
+    signal.throwIfAborted();
+    if (video) {
+      content = video.file;
+      info = {
+        ...info,
+        w: video.w,
+        h: video.h,
+        type: content.type,
+        name: info.name && renamed(info.name, content.type),
+      };
+    }
+  }
+  // A key must never encrypt two contents. The sizes differ if the page closed before the new content was stored.
+  if (written.prepare || compress || kept.size !== written.size) {
+    info = { ...info, key: newKey(), size: content.size };
+    if (content !== kept) files.put(key, content);
+    await onChange(info);
+  }
+  return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
+}
+
 /** Deletes the content of a message that is not sent. @param {Client} chat @param {string} key */
 export const dropContent = (chat, key) => filesOf(chat).drop(key);
 
@@ -162,7 +203,7 @@ export const dropContent = (chat, key) => filesOf(chat).drop(key);
 async function prepare(content, { prepare: quality, ...info }) {
   const { prepareFile } = await import("./prepare.js");
   const typed = new File([content], info.name ?? "", { type: info.type });
-  const { file, ...found } = await prepareFile(typed, { best: quality === "best" });
+  const { file, mayHaveLocation, ...found } = await prepareFile(typed, { best: quality === "best" });
   return { content: file, info: { ...info, ...found, size: file.size, type: file.type || info.type } };
 }
 
@@ -201,8 +242,8 @@ async function store(chat, content, info, options) {
   const uploading = inTurn(content.size, () => seal(chat, content, info, options));
   current.set(print, uploading);
   try {
-    const { id, key, sha256, size, pack: packing } = await uploading;
-    files.remember(print, /** @type {MediaFile} */ ({ id, key, sha256, size, pack: packing }));
+    const { id, key, sha256, size, pack: packing, unpacked } = await uploading;
+    files.remember(print, /** @type {MediaFile} */ ({ id, key, sha256, size, pack: packing, unpacked }));
     return await uploading;
   } finally {
     current.delete(print);
@@ -224,7 +265,13 @@ async function seal(chat, content, info, { signal, onProgress = () => {} }) {
     signal,
     onProgress: (part) => onProgress(HASH_PART + part * (1 - HASH_PART)),
   });
-  return { ...info, id, sha256: toHex(hash), size: stored.size, ...(packed && { pack: "gzip" }) };
+  return {
+    ...info,
+    id,
+    sha256: toHex(hash),
+    size: stored.size,
+    ...(packed && { pack: "gzip", unpacked: content.size }),
+  };
 }
 
 /**

@@ -61,6 +61,23 @@ test("a file arrives, and later texts do not wait for it", { skip }, async () =>
   assert.deepEqual([forwarded?.id, forwarded?.text], [fileOf(received)?.id, "Again"]);
 });
 
+test("a video is compressed with progress before its upload, unless it is an original", { skip }, async (t) => {
+  const small = new Blob(["small"], { type: "video/mp4" });
+  const cat = open(cluster.urls[0], "cat", {
+    async compressVideo(_file, { onProgress }) {
+      onProgress(0.5);
+      await until(cat.talk("u:bob").messages, (all) => all.some(({ progress }) => progress === 0.25));
+      return { file: small, w: 2, h: 2 };
+    },
+  });
+  t.after(() => cat.close());
+  await isLive(cat);
+  const sent = await cat.talk("u:bob").sendFile(video("lake.mov"));
+  assert.equal(fileOf(sent)?.name, "lake.mp4");
+  assert.equal(await sha(await bob.openFile(fileOf(sent))), await sha(small));
+  assert.equal(fileOf(await cat.talk("u:bob").sendFile(video("lake.mov"), { quality: "original" }))?.size, SIZE);
+});
+
 test("an upload can be cancelled", { skip }, async () => {
   const talk = ann.talk("u:bob");
   const sending = talk.sendFile(video("cancelled.mp4"));

@@ -95,6 +95,7 @@ test("a file arrives as it was, and the nodes cannot read it", async () => {
     const info = await storeFile(chat, file);
     assert.equal(info.name, file.name);
     assert.equal(info.pack, file === text ? "gzip" : undefined);
+    assert.equal(info.unpacked, file === text ? text.size : undefined);
     const stored = /** @type {Buffer} */ (shared.files.get(info.id ?? ""));
     assert.equal(createHash("sha256").update(stored).digest("hex"), info.sha256);
     assert.ok(!stored.includes("rookery"));
