@@ -10,7 +10,10 @@ import { join } from "node:path";
  * @param {Iterable<string>} inputs Paths in that folder.
  */
 export async function licencesOf(web, inputs) {
-  const packages = [...inputs].flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+  // esbuild also lists the modules that a package turns off for browsers.
+  const packages = [...inputs]
+    .filter((path) => !path.startsWith("(disabled):"))
+    .flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
   const notices = await Promise.all(
     [...new Set(packages)].sort().map(async (path) => {
       const folder = join(web, path);

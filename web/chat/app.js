@@ -78,6 +78,7 @@ const chat = openChat({
   url: location.origin,
   login,
   requests: true,
+  compressVideo: async (file, options) => (await import("./media/video-compression.js")).compressVideo(file, options),
   signedOut: isBackFromProvider,
   seal: {
     close: async (conv, content) => (await encryption()).close(conv, content),

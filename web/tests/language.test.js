@@ -173,6 +173,14 @@ async function visitMedia(ann) {
   await click(ann, /Open photo/);
   await ann.getByRole("button", { name: phrase("Save") }).waitFor();
   await close(ann);
+  const next = ann.waitForEvent("filechooser");
+  await choose(ann, "Add", "Photos and videos");
+  await (await next).setFiles({ name: "ω", mimeType: "video/x-msvideo", buffer: Buffer.from("RIFF") });
+  await click(ann.getByRole("dialog"), "Send");
+  await click(ann, "Send anyway");
+  await click(ann, /Open video/);
+  await ann.getByRole("button", { name: phrase("Save file") }).waitFor();
+  await close(ann);
   await click(ann, "Record a voice message");
   // The button has no effect until the microphone is open.
   await ann.locator("compose-box time").filter({ hasText: /[1-9]/ }).waitFor();

@@ -19,6 +19,7 @@ const FOLDERS = [
   "tests/calls",
   "tests/compose",
   "tests/lists",
+  "tests/media",
   "tests/network",
   "tests/recovery",
   "tests/safety",

@@ -112,16 +112,29 @@ export function sizeOf(bytes) {
 }
 
 /**
- * Size and type of a file. Only the sender knows the size of a compressed one.
+ * Size and type of a file. Not all clients tell the size of a compressed one.
  *
  * @param {MediaFile} file
  */
 export function factsOf(file) {
-  return [file.pack ? "" : sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ");
+  const size = file.pack ? file.unpacked : file.size;
+  return [size === undefined ? "" : sizeOf(size), extensionOf(file)].filter(Boolean).join(" · ");
 }
 
 /** Short type of a file for its picture: `PDF`, `ZIP`. @param {Pick<MediaFile, "name" | "type">} file */
 export function extensionOf({ name = "", type }) {
   const end = /\.([a-z0-9]{1,5})$/i.exec(name)?.[1] ?? /^\w+\/([a-z0-9]{1,4})$/.exec(type)?.[1] ?? "";
   return end.toUpperCase();
+}
+
+/** Whether `decode()` of a picture has failed. @param {unknown} error */
+export const isUndecodable = (error) => error instanceof DOMException && error.name === "EncodingError";
+
+/** Reports a video that the browser cannot show. @param {HTMLVideoElement} video @param {() => void} run */
+export function onUnplayable(video, run) {
+  video.addEventListener("error", run);
+  // Without the codec of the picture, browsers play the sound and report no error.
+  video.addEventListener("loadeddata", () => {
+    if (!video.videoWidth) run();
+  });
 }

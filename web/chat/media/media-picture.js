@@ -3,7 +3,15 @@
 import { el } from "../ui/element.js";
 import { formOf, lengthOf, mediaOf, preview } from "../messages/message-text.js";
 import { icon } from "../ui/icon.js";
-import { knownAddress, loadAddress, sizeOf, thumbAddress } from "./media-files.js";
+import {
+  extensionOf,
+  isUndecodable,
+  knownAddress,
+  loadAddress,
+  saveFile,
+  sizeOf,
+  thumbAddress,
+} from "./media-files.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
 import { reasonOf } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
@@ -72,7 +80,12 @@ export class MediaPicture extends HTMLElement {
       this.querySelectorAll(".play-mark, .length").forEach((old) => old.remove());
       this.append(
         el("span", { class: "play-mark", "aria-hidden": "true" }, icon("play")),
-        el("span", { class: "length", "aria-hidden": "true" }, icon("video"), file.ms ? lengthOf(file.ms) : ""),
+        el(
+          "span",
+          { class: "length", "aria-hidden": "true" },
+          icon("video"),
+          file.ms ? lengthOf(file.ms) : extensionOf(file),
+        ),
       );
       this.classList.add("video");
     }
@@ -118,6 +131,8 @@ export class MediaPicture extends HTMLElement {
       await this.#fill(address);
     } catch (error) {
       if (loading.signal.aborted) this.#offer("save", t("Load photo"), "stopped");
+      // `decode()` also fails for lack of memory. The picture then has a size, and another attempt can succeed.
+      else if (isUndecodable(error) && !this.#picture.naturalWidth) this.#offerToSave();
       else this.#offer("refresh", t("Try again. {reason}", { reason: reasonOf(error) }), "failed");
     } finally {
       clearTimeout(timer);
@@ -131,6 +146,12 @@ export class MediaPicture extends HTMLElement {
     this.#picture.src = address;
     await this.#picture.decode();
     this.classList.add("loaded");
+  }
+
+  #offerToSave() {
+    this.classList.add("failed");
+    this.append(el("span", { class: "unshown", text: t("This photo cannot be shown here.") }));
+    this.#setRing("save", t("Save"), () => void saveFile(this.#context.chat, this.message));
   }
 
   /** Shows the progress of an own file, with a button that cancels it. */

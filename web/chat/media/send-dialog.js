@@ -1,11 +1,13 @@
 // Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
 
+import { visualTypeOf } from "../../client/media/visual-type.js";
+import { allowsLocation } from "./location-question.js";
 import { filesOf, chooseFiles } from "./file-input.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { extensionOf, sizeOf } from "./media-files.js";
+import { extensionOf, onUnplayable, sizeOf } from "./media-files.js";
 import { mentionsIn } from "../messages/mention-list.js";
 import { toast } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
@@ -13,14 +15,12 @@ import { t } from "../i18n/translation.js";
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../../client/rookery.js").PreparedFile} PreparedFile */
 /** @typedef {import("../messages/message-row.js").Context} Context */
-/** @typedef {{ file: File, address: string, caption: string, prepared?: Promise<PreparedFile | undefined> }} Item */
+/** @typedef {{ file: File, address: string, caption: string, prepared?: Promise<void>, ready?: PreparedFile }} Item */
 
 /** Files that can be sent at once. */
 const MOST = 30;
 /** Pictures of one album. */
 const ALBUM = 10;
-/** Time in which files are made ready before they are sent, in milliseconds. Later, the library does this itself. */
-const PREPARE_MS = 1_000;
 
 /**
  * @param {Element} from The input of the conversation.
@@ -33,9 +33,12 @@ export function openSendFiles(from, { context, files, original = false, text = "
   /** @type {Item | undefined} */
   let chosen;
   let best = false;
+  let isSubmitted = false;
 
   const title = el("h2");
   const stage = el("div", { class: "send-stage" });
+  const note = el("p", { class: "send-note", role: "status" });
+  const submit = el("button", { class: "send", "aria-label": t("Send") }, icon("send"));
   const strip = el("ul", { class: "send-strip", "aria-label": t("Files") });
   const caption = el("textarea", {
     rows: 1,
@@ -54,8 +57,11 @@ export function openSendFiles(from, { context, files, original = false, text = "
     onclick: () => {
       best = !best;
       quality.ariaPressed = String(best);
-      toast(best ? t("Photos are sent in best quality.") : t("Photos are sent in standard quality."));
+      toast(
+        best ? t("Photos and videos are sent in best quality.") : t("Photos and videos are sent in standard quality."),
+      );
       for (const item of items) prepare(item);
+      showNote();
     },
   });
   const more = el(
@@ -75,11 +81,11 @@ export function openSendFiles(from, { context, files, original = false, text = "
       class: "send-foot",
       onsubmit: (/** @type {Event} */ event) => {
         event.preventDefault();
-        void busyWith(send());
+        void busyWith(confirmAndSend());
       },
     },
     el("div", { class: "input" }, caption),
-    el("button", { class: "send", "aria-label": t("Send") }, icon("send")),
+    submit,
   );
   const dialog = el(
     "dialog",
@@ -96,6 +102,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
       quality,
     ),
     stage,
+    note,
     strip,
     form,
   );
@@ -140,11 +147,28 @@ export function openSendFiles(from, { context, files, original = false, text = "
 
   /** Makes a picture ready while the user writes the caption. @param {Item} item */
   function prepare(item) {
-    if (!/^(image|video)\//.test(item.file.type)) return;
+    const { file } = item;
+    item.ready = visualTypeOf(file) ? undefined : { file };
+    if (item.ready) return;
+    const wanted = best;
     item.prepared = import("../../client/rookery.js")
-      .then(({ prepareFile }) => prepareFile(item.file, { best }))
-      // A picture that the browser cannot read is sent as it is.
-      .catch(() => undefined);
+      .then(({ prepareFile }) => prepareFile(file, { best: wanted }))
+      .catch((error) => {
+        console.warn("cannot prepare a file:", error);
+        return { file, mayHaveLocation: true };
+      })
+      .then((ready) => {
+        if (wanted === best) item.ready = ready;
+        showNote();
+      });
+  }
+
+  function showNote() {
+    submit.disabled = items.some(({ ready }) => !ready);
+    if (submit.disabled) note.textContent = t("Preparing…");
+    else if (original && items.some(({ file }) => visualTypeOf(file)))
+      note.textContent = t("Files are sent unchanged, with any location that they contain.");
+    else note.textContent = "";
   }
 
   /** @param {Item} item */
@@ -167,7 +191,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
         : videos === count
           ? t("{count, plural, =1 {Send video} other {Send # videos}}", { count })
           : t("{count, plural, =1 {Send file} other {Send # files}}", { count });
-    quality.hidden = !photos || original;
+    quality.hidden = !(photos || videos) || original;
+    showNote();
     stage.replaceChildren(chosen ? largePreview(chosen) : "");
     caption.value = chosen?.caption ?? "";
     strip.replaceChildren(
@@ -207,28 +232,32 @@ export function openSendFiles(from, { context, files, original = false, text = "
     );
   }
 
-  async function send() {
+  async function confirmAndSend() {
+    if (isSubmitted) return;
+    isSubmitted = true;
+    // Enter can come early, and the user can add files meanwhile.
+    while (items.some(({ ready }) => !ready)) await Promise.all(items.map(({ prepared }) => prepared));
+    const names = items.filter(({ ready }) => !original && ready?.mayHaveLocation).map(({ file }) => file.name);
+    if (dialog.open && (!names.length || (await allowsLocation(names)))) send();
+    isSubmitted = false;
+  }
+
+  function send() {
     const { talk } = context;
     const ttl = disappearing(talk);
     const album = items.length > 1 ? crypto.getRandomValues(new Uint32Array(2)).join("-") : undefined;
-    const sent = items.map((item) => ({ ...item }));
     done();
     dialog.close();
-    // A message that is sent is stored. Until then, a closed page would lose the file.
-    /** @type {Promise<undefined>} */
-    const late = new Promise((resolve) => setTimeout(resolve, PREPARE_MS, undefined));
-    for (const [index, { file, prepared, caption: written }] of sent.entries()) {
+    for (const [index, { file, ready, caption: written }] of items.entries()) {
       const words = written.trim();
       const mentions = mentionsIn(talk, words);
-      const ready = await (original ? prepared : Promise.race([prepared, late]));
-      const wanted = original || !prepared ? "original" : best ? "best" : "standard";
       const { file: smaller, ...about } = ready ?? /** @type {PreparedFile} */ ({ file });
       talk
         .sendFile(original ? file : smaller, {
           ...about,
           name: original ? file.name : (about.name ?? file.name),
           ...(words && { caption: words }),
-          ...(original || !ready ? { quality: wanted } : {}),
+          quality: original || !visualTypeOf(file) ? "original" : best ? "best" : "standard",
           ...(album && { client: { album: `${album}-${Math.floor(index / ALBUM)}`, place: index } }),
           ...(index === 0 && replyTo && { replyTo }),
           ...(mentions.length && { mentions }),
@@ -259,7 +288,11 @@ function largePreview({ file, address }) {
       el("b", { text: file.name || t("File"), dir: "auto" }),
       el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }),
     );
-  if (file.type.startsWith("video/")) return el("video", { src: address, controls: true, playsInline: true });
+  if (file.type.startsWith("video/")) {
+    const video = el("video", { src: address, controls: true, playsInline: true });
+    onUnplayable(video, () => video.replaceWith(card()));
+    return video;
+  }
   if (!file.type.startsWith("image/")) return card();
   const picture = el("img", { src: address, alt: file.name || t("Photo") });
   picture.addEventListener("error", () => picture.replaceWith(card()));

@@ -1,7 +1,7 @@
 // The large picture of the viewer: wheel, double click and fingers zoom, swipes lead to the next one or close.
 
 import { isRightToLeft } from "../ui/element.js";
-import { inside, WHOLE, zoomAt } from "./zoom.js";
+import { inside, readableScale, WHOLE, zoomAt } from "./zoom.js";
 
 /** Distance of a swipe that leads to another picture, in pixels. */
 const SWIPE = 60;
@@ -43,16 +43,20 @@ export function stage(area, actions) {
     const { left, top, width, height } = area.getBoundingClientRect();
     return { x: x - left - width / 2, y: y - top - height / 2 };
   };
+  const readable = () => {
+    const { offsetWidth: width, offsetHeight: height } = actions.picture() ?? area;
+    return readableScale({ width, height }, area.getBoundingClientRect());
+  };
   /** @param {number} factor @param {{ x: number, y: number }} [point] Place in the window. */
   const zoom = (factor, point) => {
-    view = zoomAt(view, factor, point ? fromMiddle(point) : { x: 0, y: 0 });
+    view = zoomAt(view, factor, point ? fromMiddle(point) : { x: 0, y: 0 }, readable());
     if (view.scale === 1) view = WHOLE;
     show();
   };
   const toggle = (/** @type {{ x: number, y: number }} */ point) => {
     area.classList.add("smooth");
     if (view.scale > 1) reset();
-    else zoom(2.5, point);
+    else zoom(readable(), point);
     setTimeout(() => area.classList.remove("smooth"), 200);
   };
 

@@ -4,7 +4,7 @@ import { exactTime } from "../ui/dates.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
-import { loadAddress, saveFile, thumbAddress } from "./media-files.js";
+import { factsOf, isUndecodable, loadAddress, onUnplayable, saveFile, thumbAddress } from "./media-files.js";
 import { inOrder, rowsOf } from "../messages/message-blocks.js";
 import { textNodes } from "../messages/message-nodes.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
@@ -134,6 +134,24 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
       },
       area.childElementCount ? PATIENCE_MS : 0,
     );
+    const offerToSave = (/** @type {string} */ text) => {
+      if (of !== turn) return;
+      area.replaceChildren(
+        el(
+          "div",
+          { class: "file-card" },
+          icon("file"),
+          el("p", { role: "alert", text }),
+          el("small", { text: factsOf(file) }),
+          el("button", {
+            type: "button",
+            class: "button primary",
+            text: t("Save file"),
+            onclick: () => void saveFile(chat, shown),
+          }),
+        ),
+      );
+    };
     try {
       const isVideo = formOf(file) === "video";
       const address = isVideo ? await chat.fileUrl(shown) : await loadAddress(chat, shown);
@@ -141,12 +159,14 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
         ? el("video", { controls: true, autoplay: true, playsInline: true, src: address, poster: thumb })
         : el("img", { class: "full", alt: file.text ?? t("Photo"), src: address, draggable: false });
       if (content instanceof HTMLImageElement) await content.decode();
+      else onUnplayable(content, () => offerToSave(t("This video cannot be played here.")));
       if (of === turn) area.replaceChildren(content);
       // A video in memory is freed when another one takes its place, or at once if it comes too late.
       if (isVideo && of === turn) freed = () => URL.revokeObjectURL(address);
       else if (isVideo) URL.revokeObjectURL(address);
     } catch (error) {
-      if (of === turn) area.replaceChildren(el("p", { role: "alert", text: reasonOf(error) }));
+      if (isUndecodable(error)) offerToSave(t("This photo cannot be shown here."));
+      else if (of === turn) area.replaceChildren(el("p", { role: "alert", text: reasonOf(error) }));
     } finally {
       clearTimeout(waiting);
     }

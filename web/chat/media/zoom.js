@@ -9,6 +9,17 @@
 /** @type {Readonly<View>} */
 export const WHOLE = Object.freeze({ scale: 1, x: 0, y: 0 });
 const MOST = 8;
+const DOUBLE_TAP = 2.5;
+
+/**
+ * Returns the scale after a double tap. The short side of a long picture then matches that of the area.
+ *
+ * @param {{ width: number, height: number }} picture Size at the scale 1.
+ * @param {{ width: number, height: number }} area
+ */
+export function readableScale(picture, area) {
+  return Math.max(DOUBLE_TAP, Math.min(area.width, area.height) / Math.max(1, Math.min(picture.width, picture.height)));
+}
 
 /**
  * Makes the picture larger or smaller. The point below the mouse or between the fingers stays where it is.
@@ -16,10 +27,11 @@ const MOST = 8;
  * @param {View} view
  * @param {number} factor
  * @param {{ x: number, y: number }} point Distance from the middle of the area.
+ * @param {number} [readable] Result of `readableScale`.
  * @returns {View}
  */
-export function zoomAt(view, factor, { x, y }) {
-  const scale = Math.min(MOST, Math.max(1, view.scale * factor));
+export function zoomAt(view, factor, { x, y }, readable = 1) {
+  const scale = Math.min(Math.max(MOST, 2 * readable), Math.max(1, view.scale * factor));
   const change = scale / view.scale;
   return { scale, x: x - (x - view.x) * change, y: y - (y - view.y) * change };
 }

@@ -1,6 +1,7 @@
 // Editor of a story: a text on a coloured background, or a photo or video with a caption, and who gets it.
 
 import { chooseFiles, filesOf } from "../media/file-input.js";
+import { allowsLocation } from "../media/location-question.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -22,7 +23,7 @@ const VIDEO_SIZE = 64_000_000;
 export async function openEditor(chat) {
   await loadStyle();
   let colour = 0;
-  /** @type {{ prepared: Promise<PreparedFile>, address: string } | undefined} */
+  /** @type {{ prepared: Promise<PreparedFile>, address: string, end: AbortController } | undefined} */
   let media;
   const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {() => void} */ run) =>
     el("button", { type: "button", class: "icon-button", "aria-label": label, title: label, onclick: run }, icon(name));
@@ -93,6 +94,7 @@ export async function openEditor(chat) {
   };
   const forget = () => {
     if (media) URL.revokeObjectURL(media.address);
+    media?.end.abort();
     media = undefined;
   };
 
@@ -121,7 +123,7 @@ export async function openEditor(chat) {
     forget();
     const prepared = import("../../client/rookery.js").then(({ prepareFile }) => prepareFile(file));
     const address = URL.createObjectURL(file);
-    const shown = (media = { prepared, address });
+    const shown = (media = { prepared, address, end: new AbortController() });
     area.style.background = "";
     area.replaceChildren(
       isVideo
@@ -151,11 +153,12 @@ export async function openEditor(chat) {
     if (!media && !body) return;
     send.disabled = true;
     try {
+      const chosen = media;
+      const prepared = chosen && (await finish(await chosen.prepared, area, chosen.end.signal));
+      if (chosen && (!prepared || chosen !== media)) return;
       const count = await sendStory(
         chat,
-        media
-          ? { prepared: await media.prepared, caption: caption.value.trim() }
-          : { text: body, colour: COLOURS[colour] ?? "" },
+        prepared ? { prepared, caption: caption.value.trim() } : { text: body, colour: COLOURS[colour] ?? "" },
       );
       if (!count) {
         toast(t("Nobody would get this story. Choose at least one contact."));
@@ -194,4 +197,22 @@ export async function openEditor(chat) {
   dialog.showModal();
   busyWhileOpen(dialog);
   showText();
+}
+
+/**
+ * Asks about a remaining location, and compresses a video once for all readers. Undefined if the user declines.
+ *
+ * @param {PreparedFile} prepared @param {HTMLElement} area Place of the progress. @param {AbortSignal} signal
+ */
+async function finish(prepared, area, signal) {
+  if (prepared.mayHaveLocation && !(await allowsLocation([prepared.name ?? t("File")]))) return undefined;
+  if (!prepared.file.type.startsWith("video/")) return prepared;
+  const { compressVideo } = await import("../media/video-compression.js");
+  const bar = area.appendChild(el("progress", { "aria-label": t("Preparing…") }));
+  const onProgress = (/** @type {number} */ part) => {
+    bar.value = part;
+  };
+  const video = await compressVideo(prepared.file, { best: false, signal, onProgress });
+  bar.remove();
+  return video ? { ...prepared, ...video, name: undefined } : prepared;
 }

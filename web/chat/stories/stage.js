@@ -1,7 +1,7 @@
 // Content of one story, and the bar that shows how much of its time is over.
 
 import { el } from "../ui/element.js";
-import { thumbAddress } from "../media/media-files.js";
+import { onUnplayable, thumbAddress } from "../media/media-files.js";
 import { textNodes } from "../messages/message-nodes.js";
 import { formOf } from "../messages/message-text.js";
 import { fileMessage } from "./actions.js";
@@ -98,8 +98,8 @@ export class StoryStage {
     const { signal } = this.#end;
     const video = el("video", { class: "full", src: address, playsInline: true });
     await new Promise((resolve, reject) => {
+      onUnplayable(video, () => reject(new Error(t("This video cannot be played here."))));
       video.onloadeddata = resolve;
-      video.onerror = () => reject(new Error(t("This video cannot be played here.")));
     });
     if (signal.aborted) return;
     this.#video = video;

@@ -7,7 +7,7 @@ import { test } from "node:test";
 Object.assign(globalThis, { HTMLElement: class {}, navigator: { languages: ["en-GB"] } });
 const { linesOf, rowsOf } = await import("../messages/message-blocks.js");
 const { bodyWith, formOf, lengthOf, preview, writtenText } = await import("../messages/message-text.js");
-const { inside, WHOLE, zoomAt } = await import("../media/zoom.js");
+const { inside, readableScale, WHOLE, zoomAt } = await import("../media/zoom.js");
 
 /** @import { Message } from "../../client/rookery.js" */
 
@@ -103,4 +103,11 @@ test("the point below the mouse stays where it is while a picture grows", () => 
 test("a large picture covers its area, and a small one stays in the middle", () => {
   const area = { width: 100, height: 100 };
   assert.deepEqual(inside({ scale: 2, x: 500, y: 500 }, { width: 100, height: 20 }, area), { scale: 2, x: 50, y: 0 });
+});
+
+test("a double tap gives a long screenshot the width of the phone", () => {
+  const phone = { width: 400, height: 800 };
+  const scale = readableScale({ width: 25, height: 800 }, phone);
+  assert.equal(zoomAt(WHOLE, scale, { x: 0, y: 0 }, scale).scale, 16);
+  assert.equal(readableScale({ width: 400, height: 300 }, phone), 2.5);
 });

@@ -1,0 +1,102 @@
+// Browser test of photos and videos as phones make them, and of files that a browser cannot show.
+
+import assert from "node:assert/strict";
+import { buffer as readAll } from "node:stream/consumers";
+import * as bunny from "mediabunny";
+import { attach, photo } from "../support/attachments.js";
+import { AXE, checkAccessibility } from "../support/axe.js";
+import { browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
+import { AVI, CLIP, HEIC } from "./samples.js";
+
+const press = (scope, name) => scope.getByRole("button", { name, exact: true }).click();
+
+async function save(scope, label = "Save") {
+  const download = scope.page().waitForEvent("download");
+  await press(scope, label);
+  return readAll(await (await download).createReadStream());
+}
+
+/** Returns a video in VP8 with three frames of 1080p, and whether the browser can write H.264. */
+async function largeVideo(page) {
+  const { frames, hasH264 } = await page.evaluate(async () => {
+    const canvas = new OffscreenCanvas(1_920, 1_080);
+    canvas.getContext("2d").fillRect(0, 0, 900, 900);
+    const found = [];
+    const output = (chunk) => {
+      const bytes = new Uint8Array(chunk.byteLength);
+      chunk.copyTo(bytes);
+      found.push([...bytes]);
+    };
+    const encoder = new VideoEncoder({ output, error: reportError });
+    encoder.configure({ codec: "vp8", width: 1_920, height: 1_080 });
+    for (const timestamp of [0, 1e5, 2e5]) {
+      const frame = new VideoFrame(canvas, { timestamp });
+      encoder.encode(frame, { keyFrame: true });
+      frame.close();
+    }
+    await encoder.flush();
+    const { supported } = await VideoEncoder.isConfigSupported({ codec: "avc1.64001f", width: 1_280, height: 720 });
+    return { frames: found, hasH264: supported };
+  });
+  const output = new bunny.Output({ format: new bunny.WebMOutputFormat(), target: new bunny.BufferTarget() });
+  const source = new bunny.EncodedVideoPacketSource("vp8");
+  output.addVideoTrack(source);
+  await output.start();
+  const decoderConfig = { codec: "vp8", codedWidth: 1_920, codedHeight: 1_080 };
+  for (const [index, bytes] of frames.entries())
+    await source.add(new bunny.EncodedPacket(Uint8Array.from(bytes), "key", index / 10, 0.1), { decoderConfig });
+  await output.finalize();
+  return { name: "large.webm", mimeType: "video/webm", buffer: Buffer.from(output.target.buffer), hasH264 };
+}
+
+browserTest("files of phones arrive readable and without their location, or the sender is asked", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
+  for (const [page, other] of [
+    [ann, "bob"],
+    [bob, "ann"],
+  ]) {
+    await page.addInitScript({ path: AXE });
+    await page.reload();
+    await talkTo(page, visit.user(other));
+  }
+  const send = async ({ name, mimeType, buffer }) =>
+    press(await attach(ann, "Photos and videos", [{ name, mimeType, buffer }]), "Send");
+  const openVideo = (index) => messages(bob).getByRole("button", { name: "Open video" }).nth(index).click();
+  const viewer = bob.getByRole("dialog", { name: "Photos and videos" });
+
+  await send(await photo(ann, "red", 400, 4_000));
+  assert.equal(await bob.locator("media-picture.loaded .full").evaluate((picture) => picture.naturalWidth), 400);
+
+  await send({ ...HEIC, name: "photo.jpg", mimeType: "image/jpeg" });
+  const tile = messages(bob).filter({ hasText: "This photo cannot be shown here." });
+  await tile.getByText("792 bytes · HEIC").waitFor();
+  assert.ok(!(await save(tile)).includes(HEIC.place));
+
+  await send(CLIP);
+  await openVideo(0);
+  assert.ok(!(await save(viewer)).includes(CLIP.place));
+  await press(viewer, "Close");
+
+  const large = await largeVideo(ann);
+  await send(large);
+  await openVideo(1);
+  await bob.waitForFunction(
+    (width) => document.querySelector(".viewer video")?.videoWidth === width,
+    large.hasH264 ? 1_280 : 1_920,
+  );
+  await press(viewer, "Close");
+
+  await send(AVI);
+  const question = ann.getByRole("dialog", { name: "Send with location?" });
+  await question.getByText(AVI.name).waitFor();
+  await question.evaluate((dialog) => Promise.all(dialog.getAnimations().map(({ finished }) => finished)));
+  await checkAccessibility(ann, "location question");
+  await press(question, "Cancel");
+  await press(ann.getByRole("dialog", { name: "Send files" }), "Send");
+  await press(question, "Send anyway");
+  await openVideo(2);
+  await viewer.getByText("This video cannot be played here.").waitFor();
+  assert.deepEqual(await save(viewer, "Save file"), AVI.buffer);
+  await checkAccessibility(bob, "video that cannot be played");
+});
