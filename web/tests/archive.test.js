@@ -168,10 +168,10 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
   await page.getByRole("listitem").filter({ hasText: "1 line not understood" }).getByText("Show").click();
   await page.getByText("A <b>title</b>").waitFor();
   await page.getByRole("radio", { name: "Tom" }).check();
-  await page.getByLabel("Name of the chat").fill("Old times");
+  await page.getByLabel("Chat name").fill("Old times");
   await button(/4 March 2024.*19:05/).click();
   await page.getByText("4 March 2024", { exact: true }).waitFor();
-  assert.equal(await page.getByLabel("Name of the chat").inputValue(), "Old times");
+  assert.equal(await page.getByLabel("Chat name").inputValue(), "Old times");
   assert.ok(await button("Import").isEnabled());
   await checkAccessibility(page, "preview with a warning");
 
@@ -193,7 +193,7 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button("Choose a folder").click()]);
   await chooser.setFiles(folder);
   await page.getByLabel("Chat to import").selectOption("Work");
-  await eventually(async () => (await page.getByLabel("Name of the chat").inputValue()) === "Work");
+  await eventually(async () => (await page.getByLabel("Chat name").inputValue()) === "Work");
   await checkAccessibility(page, "preview with several chats");
   await button("Import").click();
   await button("Open the chat").click();

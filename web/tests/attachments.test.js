@@ -149,7 +149,7 @@ browserTest("others see a new profile picture", async (visit) => {
   const chooser = ann.waitForEvent("filechooser");
   await ann.getByRole("button", { name: "Add a photo" }).click();
   await (await chooser).setFiles([await photo(ann, "red")]);
-  await ann.getByRole("dialog", { name: "Move and size" }).getByRole("button", { name: "Use photo" }).click();
+  await ann.getByRole("dialog", { name: "Move and scale" }).getByRole("button", { name: "Use photo" }).click();
   await ann.getByText("Photo changed").waitFor();
   await talkTo(bob, visit.user("ann"));
   const face = bob.locator("talk-view .face img");

@@ -221,7 +221,7 @@ browserTest(
     await phone.getByRole("button", { name: "I have no other device" }).click();
     await phone
       .getByRole("dialog", { name: "Have you lost all other devices?" })
-      .getByRole("button", { name: "Begin anew" })
+      .getByRole("button", { name: "Start over" })
       .click();
     await phone.getByText("This device is approved.").waitFor();
     await phone.getByRole("button", { name: "Back" }).click();

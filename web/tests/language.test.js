@@ -262,7 +262,7 @@ async function visitImport(ann) {
   await field(ann, "Choose the file").setInputFiles([chat, photo]);
   await ann.getByRole("group", { name: phrase("Dates of the export") }).waitFor();
   await see(ann, "Import a chat");
-  await field(ann, "Name of the chat").fill("αρχείο");
+  await field(ann, "Chat name").fill("αρχείο");
   await click(ann, "Import");
   await ann.getByRole("button", { name: phrase("Invite people") }).waitFor();
   await see(ann, "αρχείο");
@@ -288,7 +288,7 @@ async function visitGroupCall(ann, bob) {
   await click(ann, /Join the call/);
   await click(bob, "Mute");
   await ann.getByRole("listitem", { name: /Bob.*microphone off/ }).waitFor();
-  await click(ann, "Make the call small");
+  await click(ann, "Minimise the call");
   await click(ann, "Hang up");
   await messages(ann)
     .getByText(/Voice call/)

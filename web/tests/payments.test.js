@@ -17,7 +17,7 @@ browserTest("a payment request shows its amount and its way, and a damaged one i
   await sheet.getByLabel("IBAN").fill("DE02 1203 0000 0000 2020 52");
   await sheet.getByRole("button", { name: "Send the request" }).click();
   await sheet.getByText("Enter an amount such as €12.50.").waitFor();
-  await sheet.getByText("This is no valid IBAN").waitFor();
+  await sheet.getByText("This is not a valid IBAN").waitFor();
   await sheet.getByLabel("Amount").fill("12.50");
   await sheet.getByLabel("IBAN").fill("DE02 1203 0000 0000 2020 51");
   await sheet.getByLabel("What is it for?").fill("Dinner");

@@ -57,7 +57,7 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
   await storyOf(bob, "Ann, new story").click();
   const viewer = bob.getByRole("dialog", { name: /^Ann/ });
   await viewer.getByText("At the lake").waitFor();
-  await viewer.getByRole("textbox", { name: "Answer" }).fill("Is it warm?");
+  await viewer.getByRole("textbox", { name: "Reply" }).fill("Is it warm?");
   await bob.keyboard.press("Enter");
   await bob.keyboard.press("Escape");
   await storyOf(bob, "Ann, seen story").waitFor();

@@ -111,12 +111,12 @@ async function deleteAccount(sheet, user, hasIssuer) {
   const answer = await ask({
     title: t("Delete your account?"),
     text: t(
-      "Your messages are deleted from the server and from your connected devices. A device that is offline or logged out may keep its copy. You leave all groups, and nobody can write to you any more. This cannot be undone. Enter “{user}” to go on.",
+      "Your messages are deleted from the server and from your connected devices. A device that is offline or logged out may keep its copy. You leave all groups, and nobody can write to you any more. This cannot be undone. Enter “{user}” to continue.",
       { user },
     ),
     content: el("div", {}, warning, el("div", { class: "field" }, name)),
     ready: () => name.value.trim() === user,
-    choices: [{ value: "delete", label: t("Delete for ever"), danger: true }],
+    choices: [{ value: "delete", label: t("Delete forever"), danger: true }],
   });
   if (!answer || !(await attempt(() => sheet.chat.call("DELETE /v1/account", { confirm: user })))) return;
   await attempt(() => sheet.chat.signOut({ evenUnsent: true }));

@@ -51,7 +51,7 @@ const lead = (...parts) => el("p", { class: "welcome-lead" }, ...parts);
 function showFailure(page, link, error) {
   if (link.user && causeOf(error) === "used") {
     // The answer to the registration was lost.
-    return page.showStart({ notice: lead(...tNodes("Sign in as {user} to go on.", { user: bdi(link.user) })) });
+    return page.showStart({ notice: lead(...tNodes("Sign in as {user} to continue.", { user: bdi(link.user) })) });
   }
   const dead = deadLinkText(error);
   if (dead) finishLink(link);

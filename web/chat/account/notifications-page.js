@@ -44,7 +44,7 @@ export function openNotificationsPage(sheet) {
     const text = switchRow(
       "eye",
       t("Show message text"),
-      t("When off, notifications show only the name of the conversation."),
+      t("When off, notifications show only the name of the chat."),
       textIsShown(sheet.chat),
       (on) => void setTextShown(sheet.chat, on),
     );
@@ -57,7 +57,7 @@ export function openNotificationsPage(sheet) {
         if (on) void ring();
       }),
       ...(state === "granted" ? [testButton(sheet.chat)] : []),
-      el("p", { class: "note padded", text: t("To mute one conversation, open its menu.") }),
+      el("p", { class: "note padded", text: t("To mute a chat, open its menu.") }),
     );
   };
   show();

@@ -13,7 +13,7 @@ import { attempt, radioRow, switchRow } from "./settings-controls.js";
 
 /** Settings that choose an audience: their title, and the consequence of `nobody`. */
 const AUDIENCE_TEXTS = {
-  lastSeen: [t("Who can see when you are online"), t("You then cannot see it of others either")],
+  lastSeen: [t("Who can see when you are online"), t("You will not see when others are online either")],
   groupAdd: [t("Who can add you to groups"), t("You can still join by a link")],
 };
 

@@ -56,7 +56,7 @@ export function previewOf(archive, given, { reread, start }) {
     el(
       "div",
       { class: "inset" },
-      el("label", { class: "field" }, el("span", { text: t("Name of the chat") }), name),
+      el("label", { class: "field" }, el("span", { text: t("Chat name") }), name),
       el("p", { class: "note", text: t("Only you see the imported chat. You can invite others to it later.") }),
     ),
   ];

@@ -51,7 +51,7 @@ export function readTelegram(json, { files = new Map(), chat = 0 } = {}) {
     source: "Telegram",
     id: nameFor(`Telegram\n${JSON.stringify(id ?? title)}`),
     title,
-    ...(chats.length > 1 && { chats: chats.map((each) => text(each.name) || t("Chat without a name")) }),
+    ...(chats.length > 1 && { chats: chats.map((each) => text(each.name) || t("Unnamed chat")) }),
   });
 }
 

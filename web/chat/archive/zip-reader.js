@@ -118,9 +118,9 @@ async function reasonOf(error, blob) {
   const head = String.fromCharCode(...new Uint8Array(await blob.slice(0, 8).arrayBuffer()));
   if (head.startsWith("PK")) return DAMAGED;
   if (["Rar!", "7z", "\x1f\x8b", "BZh", "\xfd7zXZ"].some((start) => head.startsWith(start))) {
-    return t("This archive is no ZIP file. Unpack it, and choose the files in it.");
+    return t("This archive is not a ZIP file. Unpack it, and choose the files in it.");
   }
-  return t("This is no exported chat. Choose a ZIP file, or the text file of an export.");
+  return t("This is not an exported chat. Choose a ZIP file, or the text file of an export.");
 }
 
 /**

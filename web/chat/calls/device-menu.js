@@ -12,7 +12,7 @@ const ICONS = { audioinput: "mic", videoinput: "video", audiooutput: "sound" };
 /** Returns the label of a device that the browser does not name. @param {MediaDeviceKind} kind @param {number} number */
 function defaultLabel(kind, number) {
   if (kind === "audioinput") return t("Microphone {number}", { number });
-  return kind === "videoinput" ? t("Camera {number}", { number }) : t("Loudspeaker {number}", { number });
+  return kind === "videoinput" ? t("Camera {number}", { number }) : t("Speaker {number}", { number });
 }
 
 /**

@@ -29,7 +29,7 @@ const ENDS = {
   busy: t("In another call"),
   lost: t("Connection lost"),
   elsewhere: t("Answered on another device"),
-  refused: t("Call not possible"),
+  refused: t("Call failed"),
   full: t("This call is full"),
   insecure: t("The call was not secure and has ended. Its encryption was changed on the way"),
 };
@@ -82,8 +82,8 @@ export class CallView {
   #controls = el("div", { class: "call-controls" });
   #mute = button("mic", t("Mute", {}, "microphone"), () => this.#call.mute(!this.#call.shown.peek().muted));
   #camera = button("video", t("Camera"), () => this.#toggleCamera());
-  #screen = button("screen", t("Share the screen"), () => this.#toggleScreenShare());
-  #resize = button("collapse", t("Make the call small"), () => this.#place(!this.#isSmall), "quiet");
+  #screen = button("screen", t("Share screen"), () => this.#toggleScreenShare());
+  #resize = button("collapse", t("Minimise the call"), () => this.#place(!this.#isSmall), "quiet");
   #isSmall = false;
   /** @type {(() => void)[]} */
   #ends = [];
@@ -98,7 +98,7 @@ export class CallView {
       this.#mute,
       this.#camera,
       ...(canShare ? [this.#screen] : []),
-      button("settings", t("Microphone, camera and loudspeaker"), () => void this.#openDeviceMenu().catch(toastError)),
+      button("settings", t("Microphone, camera and speaker"), () => void this.#openDeviceMenu().catch(toastError)),
       button("phone", t("Hang up"), () => call.hangUp(), "end"),
     );
     const accept = button(
@@ -200,7 +200,7 @@ export class CallView {
     // A ring must not take the focus, unless another dialog would make its buttons useless.
     if (isSmall && !document.querySelector("dialog:modal")) dialog.setAttribute("open", "");
     else dialog.showModal();
-    const label = isSmall ? t("Show the call in the whole window") : t("Make the call small");
+    const label = isSmall ? t("Expand the call") : t("Minimise the call");
     this.#resize.replaceChildren(icon(isSmall ? "expand" : "collapse"));
     this.#resize.title = this.#resize.ariaLabel = label;
     if (!isSmall) dialog.focus({ preventScroll: true });
@@ -245,7 +245,7 @@ export class CallView {
       connecting: t("Connecting…"),
       talking: isGroup ? count : other?.muted ? t("Microphone off") : "",
       reconnecting: t("Reconnecting…"),
-      ended: outcome === "lost" && !since ? t("No connection was possible") : outcome ? ENDS[outcome] : "",
+      ended: outcome === "lost" && !since ? t("Could not connect") : outcome ? ENDS[outcome] : "",
     }[phase];
   }
 

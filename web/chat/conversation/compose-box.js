@@ -111,7 +111,7 @@ export class ComposeBox extends LiveElement {
           myRole === "gone"
             ? t("You are not a member of this group any more.")
             : post === "admins" && myRole !== "admin"
-              ? t("Only admins can write in this group.")
+              ? t("Only admins can send messages in this group.")
               : "",
         );
         // The members can arrive after the user has begun a name.

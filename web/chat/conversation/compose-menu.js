@@ -102,7 +102,7 @@ async function askPoll() {
     { onsubmit: (/** @type {Event} */ event) => event.preventDefault() },
     el("label", { class: "field" }, el("span", { text: t("Question") }), question),
     list,
-    el("label", { class: "switch-line" }, t("Several answers"), many),
+    el("label", { class: "switch-line" }, t("Allow multiple answers"), many),
   );
   const answer = await ask({
     title: t("New poll"),

@@ -20,7 +20,7 @@ const REFUSALS = {
   ),
   other_account: t("This code belongs to another account. Sign in on your new device with your own account."),
   not_waiting: t(
-    "No device waits with this code. If it was already used, scan the code that your new device shows now.",
+    "No device is waiting with this code. If it was already used, scan the code that your new device shows now.",
   ),
 };
 

@@ -98,10 +98,10 @@ export class DeviceApproval extends LiveElement {
   #replacedNotice(running) {
     const user = this.chat.me.value?.user ?? "";
     return [
-      el("h2", { text: t("Another device has begun anew with your account") }),
+      el("h2", { text: t("Another device has started over with your account") }),
       el("p", {
         text: t(
-          "If that was not you, somebody can sign in to your account. Change your password or passkeys, log out that device, and begin anew.",
+          "If that was not you, somebody can sign in to your account. Change your password or passkeys, log out that device, and start over.",
         ),
       }),
       el(
@@ -110,7 +110,7 @@ export class DeviceApproval extends LiveElement {
         el("button", {
           type: "button",
           class: "button danger",
-          text: t("Begin anew"),
+          text: t("Start over"),
           onclick: () => void beginAnew(running),
         }),
         el("button", {
@@ -181,7 +181,7 @@ export function digitBlocks(digits, label) {
 /** Goes on without the other devices, after a warning. @param {Encryption} running */
 async function beginAnew(running) {
   const warning = t(
-    "You also give up your backup and your recovery codes. If you find a code or passkey within 30 days, it still restores your chats under Settings, Backup. After that, they are lost for ever.",
+    "You also give up your backup and your recovery codes. If you find a code or passkey within 30 days, it still restores your chats under Settings, Backup. After that, they are lost forever.",
   );
   if (
     !(await ask({
@@ -190,7 +190,7 @@ async function beginAnew(running) {
         "Do this only if you cannot open Rookery on any other device. Messages that you wrote on your other devices stay unreadable here. Your contacts can send theirs of the last 30 days again. They get a warning to check that it is really you. Your other devices must be approved again.",
       ),
       content: running.spares.value.list.length ? el("p", { class: "warning", text: warning }) : undefined,
-      choices: [{ value: "anew", label: t("Begin anew"), danger: true }],
+      choices: [{ value: "anew", label: t("Start over"), danger: true }],
     }))
   )
     return;

@@ -211,7 +211,7 @@ class EncryptionPage extends LiveElement {
         "p",
         { class: "note" },
         ...tNodes(
-          "Meet or call {name}, and compare this number with the one on their device. If both are the same, nobody reads along.",
+          "Meet or call {name}, and compare this number with the one on their device. If both are the same, nobody else can read your chat.",
           { name: bdi(name) },
         ),
       ),

@@ -17,11 +17,11 @@ const TEXTS = {
   blocked: t("This contact is blocked, or has blocked you."),
   rate_limited: t("Too many requests. Try again later."),
   unavailable: t("This needs a connection. Try again later."),
-  internal: t("The server has failed. Try again later."),
+  internal: t("Something went wrong on the server. Try again later."),
 };
 
 const STORAGE_FULL = t("Your storage on the server is full. Ask the operator for more.");
-const MAILBOX_FULL = t("Too many messages wait for this person. Yours are sent when they are back.");
+const MAILBOX_FULL = t("Too many messages are waiting for this person. Yours will be sent when they are back.");
 
 /** Texts by the name of the limit that was reached. @type {Record<string, string>} */
 const LIMITS = {

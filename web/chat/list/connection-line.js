@@ -44,7 +44,7 @@ export class LinkLine extends LiveElement {
           : navigator.onLine && !isLater
             ? [el("span", { class: "dots", text: t("Connecting") })]
             : [
-                el("span", { text: t("No connection. Your messages are sent later.") }),
+                el("span", { text: t("No connection. Messages will be sent when you are back online.") }),
                 button(t("Try now"), () => chat.reconnect()),
               ]),
     );

@@ -272,8 +272,8 @@ export class TalkList extends LiveElement {
       "div",
       { class: "empty" },
       icon("message"),
-      el("b", { text: t("No conversations yet") }),
-      el("span", { text: t("Write to somebody whose user name you know, or send a friend your link.") }),
+      el("b", { text: t("No chats yet") }),
+      el("span", { text: t("Find someone by their user name, or invite a friend with your link.") }),
       el("button", { type: "button", class: "button primary", text: t("New chat"), onclick: begin }),
       el("button", {
         type: "button",

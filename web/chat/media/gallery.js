@@ -23,9 +23,9 @@ const PAGE = 200;
 const month = new Intl.DateTimeFormat(language, { month: "long", year: "numeric" });
 
 const VIEWS = /** @type {const} */ ({
-  media: { label: t("Media"), empty: t("Photos and videos of this conversation appear here.") },
-  files: { label: t("Files"), empty: t("Files of this conversation appear here.") },
-  links: { label: t("Links"), empty: t("Links of this conversation appear here.") },
+  media: { label: t("Media"), empty: t("Photos and videos from this chat appear here.") },
+  files: { label: t("Files"), empty: t("Files from this chat appear here.") },
+  links: { label: t("Links"), empty: t("Links from this chat appear here.") },
 });
 
 /** The newest pictures, and a button that opens the gallery. */

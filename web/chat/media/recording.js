@@ -141,11 +141,11 @@ export function shorten(levels, parts) {
 export function microphoneHelp(error) {
   switch (/** @type {DOMException} */ (error).name) {
     case "NotAllowedError":
-      return t("Rookery may not use the microphone. Allow it in the browser's settings for this page.");
+      return t("Rookery has no access to the microphone. Allow it in the browser's settings for this page.");
     case "NotFoundError":
       return t("No microphone was found. Connect one and try again.");
     case "NotReadableError":
-      return t("Another program uses the microphone. Close it and try again.");
+      return t("Another program is using the microphone. Close it and try again.");
     case "InsecureError":
       return t("This browser records only on pages with a secure address (https).");
     default:

@@ -54,7 +54,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
             dialog.close();
             emit(from, "reply-to", now);
           })
-        : tool("message", t("Show in conversation"), () => {
+        : tool("message", t("Show in chat"), () => {
             document.querySelectorAll("dialog").forEach((each) => each.close());
             emit(document.body, "open-talk", { conv: talk.conv, mid: now.mid });
           }),

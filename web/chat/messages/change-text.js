@@ -64,10 +64,10 @@ function roleNodes(author, member, isAdmin) {
         ...author,
         member,
       })
-    : tNodes(
-        "{isMe, select, true {You ended the admin role of {member}} other {{name} ended the admin role of {member}}}",
-        { ...author, member },
-      );
+    : tNodes("{isMe, select, true {You removed {member} as admin} other {{name} removed {member} as admin}}", {
+        ...author,
+        member,
+      });
 }
 
 /** @param {Author} author @param {{ ttl_s?: number, repeated?: boolean }} change */
@@ -107,12 +107,12 @@ function updateNodes(author, { title, status, icon, post }) {
     return tNodes("{isMe, select, true {You changed the picture} other {{name} changed the picture}}", author);
   if (post === "admins")
     return tNodes(
-      "{isMe, select, true {You allowed only admins to write} other {{name} allowed only admins to write}}",
+      "{isMe, select, true {You allowed only admins to send messages} other {{name} allowed only admins to send messages}}",
       author,
     );
   if (post === "all")
     return tNodes(
-      "{isMe, select, true {You allowed everyone to write} other {{name} allowed everyone to write}}",
+      "{isMe, select, true {You allowed everyone to send messages} other {{name} allowed everyone to send messages}}",
       author,
     );
   return tNodes("{isMe, select, true {You changed the group} other {{name} changed the group}}", author);

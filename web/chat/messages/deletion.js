@@ -14,7 +14,7 @@ export async function confirmDeleteMessage(talk, message, album) {
   const all = { value: "all", label: t("Delete all {count, number}", { count: sent.length }), danger: true };
   const one = { value: "one", label: isAlbum ? t("Delete this one") : t("Delete"), danger: true };
   const answer = await ask({
-    title: isAlbum ? t("Delete for you?") : t("Delete this message for you?"),
+    title: isAlbum ? t("Delete for yourself?") : t("Delete this message for yourself?"),
     text: t("It is deleted on all your devices. Other people keep it. You cannot undo this."),
     choices: isAlbum ? [all, one] : [one],
   });
@@ -25,7 +25,7 @@ export async function confirmDeleteMessage(talk, message, album) {
 /** Returns whether the messages were deleted. @param {Talk} talk @param {readonly Message[]} messages */
 export async function confirmDeleteMessages(talk, messages) {
   const answer = await ask({
-    title: t("{count, plural, one {Delete # message for you?} other {Delete # messages for you?}}", {
+    title: t("{count, plural, one {Delete # message for yourself?} other {Delete # messages for yourself?}}", {
       count: messages.length,
     }),
     text: t("The selection is deleted on all your devices. Other people keep their copies. You cannot undo this."),

@@ -50,12 +50,12 @@ export function openTalkMenu(chat, conv, at, before = []) {
       run: () => changeMuting(chat, conv, at),
     },
     {
-      label: archived ? t("Move out of the archive") : t("Archive", {}, "verb"),
+      label: archived ? t("Unarchive") : t("Archive", {}, "verb"),
       icon: "archive",
       run: () =>
         void talk.set({ archived: !archived }).then(
           () =>
-            toast(archived ? t("Moved out of the archive") : t("Archived"), {
+            toast(archived ? t("Unarchived") : t("Archived"), {
               label: t("Undo"),
               run: () => void talk.set({ archived }).catch(toastError),
             }),

@@ -86,7 +86,7 @@ export class PaymentSheet extends HTMLElement {
     placeholder: "https://",
     spellcheck: false,
   });
-  #ways = el("div", { class: "segments", role: "group", "aria-label": t("Way to pay") });
+  #ways = el("div", { class: "segments", role: "group", "aria-label": t("Payment method") });
   #fields = el("div", { class: "payment-fields" });
 
   connectedCallback() {
@@ -193,7 +193,7 @@ export class PaymentSheet extends HTMLElement {
           iban
             ? ""
             : this.#iban.value.trim()
-              ? t("This is no valid IBAN. Check it for a wrong or missing digit.")
+              ? t("This is not a valid IBAN. Check it for a wrong or missing digit.")
               : t("Enter your IBAN."),
         ),
       !isTransfer && showProblem(this.#link, link ? "" : t("Enter a link that begins with https://.")),

@@ -108,7 +108,7 @@ export class GroupSheet extends LiveElement {
           ? el(
               "section",
               { class: "card" },
-              el("p", { class: "hint" }, icon("megaphone"), t("Only admins can write in this group.")),
+              el("p", { class: "hint" }, icon("megaphone"), t("Only admins can send messages in this group.")),
             )
           : null,
       this.#membersCard(group, admin),
@@ -152,7 +152,7 @@ export class GroupSheet extends LiveElement {
         el(
           "span",
           { class: "item-text" },
-          el("b", { text: t("Only admins can write") }),
+          el("b", { text: t("Only admins can send messages") }),
           el("small", { text: t("Everyone can still react and vote.") }),
         ),
         post,
@@ -275,7 +275,7 @@ export class GroupSheet extends LiveElement {
       { label: t("Info"), icon: "person", run: info },
       admin && "-",
       admin && {
-        label: role === "admin" ? t("End admin role") : t("Make admin"),
+        label: role === "admin" ? t("Remove as admin") : t("Make admin"),
         icon: "key",
         run: () => this.#attempt(() => this.#talk.role(user, role === "admin" ? "member" : "admin")),
       },
@@ -389,7 +389,7 @@ export class GroupSheet extends LiveElement {
         on && !address
           ? el("p", {
               class: "note",
-              text: t("The present link can only be seen where it was created. Another link replaces it."),
+              text: t("The current link can only be seen where it was created. Another link replaces it."),
             })
           : null,
         on

@@ -38,7 +38,7 @@ export class InvitationsSheet extends LiveElement {
       el(
         "span",
         { class: "item-text wrap" },
-        el("b", { text: t("Share a link to you") }),
+        el("b", { text: t("Share your link") }),
         el("small", { text: t("For people who have an account here.") }),
       ),
     );

@@ -101,7 +101,7 @@ async function compareKeys({ user, name }, proof) {
     return tell(
       tNodes("The keys of {name} do not match the invitation", { name: bdi(name || user) }),
       t(
-        "They may have a new phone, or somebody may read along. Compare the safety number before you write anything secret.",
+        "They may have a new phone, or somebody may be intercepting your messages. Compare the safety number before you write anything secret.",
       ),
     );
   }

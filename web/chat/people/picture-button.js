@@ -128,7 +128,7 @@ async function cutSquare(picture) {
     move({ ...view, x: view.x + (step[0] ?? 0), y: view.y + (step[1] ?? 0) });
   });
   const answer = await ask({
-    title: t("Move and size"),
+    title: t("Move and scale"),
     content: el("div", { class: "cut-field" }, field, slider),
     choices: [{ value: "use", label: t("Use photo") }],
   });

@@ -6,11 +6,11 @@ import { t } from "../i18n/translation.js";
 /** Texts by `reasonCode`. @type {Record<string, string | undefined>} */
 export const REASONS = {
   seal_code_length: t("A recovery code has 28 letters and digits. Check that none is missing or doubled."),
-  seal_code_mistyped: t("This code has a typing error. Compare it with your copy."),
-  seal_spare_unknown: t("This code or passkey does not belong to the present backup of this account. Try another one."),
+  seal_code_mistyped: t("This code has a typo. Compare it with your copy."),
+  seal_spare_unknown: t("This code or passkey does not belong to the current backup of this account. Try another one."),
   seal_spare_removed: t("This code or passkey was removed from your backup. Use another one."),
   seal_spare_replaced: t(
-    "Another device has begun anew without your chats. If it is yours, restore them there. If not, log it out, change your password, sign in with another browser, and begin anew there.",
+    "Another device has started over without your chats. If it is yours, restore them there. If not, log it out, change your password, sign in with another browser, and start over there.",
   ),
   seal_spares_off: t("This server keeps no backups. Ask its operator."),
   seal_too_many_spares: t("You can have up to 4 codes and passkeys. Remove one first."),

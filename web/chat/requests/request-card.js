@@ -31,7 +31,7 @@ export class RequestCard extends LiveElement {
   #title = el("h2");
   #facts = el("ul");
   #note = el("p", {
-    text: t("Until you accept or answer, they cannot call you or see that you have read their messages."),
+    text: t("Until you accept or reply, they cannot call you or see that you have read their messages."),
   });
   #block = button(t("Block"), "danger", () => changeBlocking(this.chat, this.conv.slice(2), true));
   #accept = button(t("Accept"), "primary", async () => {

@@ -12,7 +12,7 @@ import { t } from "../i18n/translation.js";
 
 /** @type {readonly [Audience["mode"], string, string][]} */
 const MODES = [
-  ["all", t("All contacts"), t("People to whom you have written")],
+  ["all", t("All contacts"), t("People you have messaged")],
   ["except", t("All contacts except …"), t("Nobody sees whom you exclude")],
   ["only", t("Only some contacts"), ""],
 ];
@@ -109,7 +109,7 @@ export class StoryAudienceSheet extends HTMLElement {
         ? null
         : el("p", {
             class: "note padded",
-            text: t("Write to somebody first. Stories go to people to whom you have written."),
+            text: t("Start a chat first. Stories go to people you have messaged."),
           }),
     );
   }

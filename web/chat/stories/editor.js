@@ -45,7 +45,7 @@ export async function openEditor(chat) {
   });
   const captionField = el("div", { class: "input", hidden: true }, caption);
   const area = el("div", { class: "story-stage" }, text);
-  const palette = tool("palette", t("Another colour"), () => {
+  const palette = tool("palette", t("Change colour"), () => {
     colour = (colour + 1) % COLOURS.length;
     area.style.background = COLOURS[colour] ?? "";
     text.focus();

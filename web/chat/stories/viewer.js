@@ -253,8 +253,8 @@ class Viewer {
   #answerForm(title) {
     const input = el("textarea", {
       rows: 1,
-      placeholder: t("Answer {name}", { name: title }),
-      "aria-label": t("Answer"),
+      placeholder: t("Reply to {name}", { name: title }),
+      "aria-label": t("Reply", {}, "noun"),
       dir: "auto",
       onfocus: () => this.#hold(true),
       onblur: () => !input.value && this.#hold(false),
@@ -272,7 +272,7 @@ class Viewer {
           input.value = "";
           this.#dialog.focus();
           this.#hold(false);
-          toast(t("Answer sent"));
+          toast(t("Reply sent"));
         },
       },
       el("div", { class: "input" }, input),
@@ -298,7 +298,7 @@ class Viewer {
         ? [{ label: t("Delete for everyone"), icon: "trash", danger: true, run: () => void this.#delete(copies) }]
         : [
             {
-              label: t("Open conversation"),
+              label: t("Open chat"),
               icon: "message",
               run: () => {
                 this.#dialog.close();
@@ -310,7 +310,7 @@ class Viewer {
               icon: isMuted ? "bell" : "bell-off",
               run: () =>
                 void mute(chat, user, !isMuted).then(() => {
-                  toast(isMuted ? t("Stories are unmuted") : t("Stories are muted. They stay at the end of the line."));
+                  toast(isMuted ? t("Stories are unmuted") : t("Stories are muted. They move to the end of the list."));
                   this.#dialog.close();
                 }, toastError),
             },

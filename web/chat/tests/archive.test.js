@@ -136,7 +136,7 @@ test("files without a chat are refused with the reason", async () => {
     [new File(["hello"], "a.txt"), /No chat was found/],
     [new File(['{"messages": [{"id"'], "result.json"), /damaged or incomplete/],
     [new File(["<html>"], "messages.html"), /choose the format JSON/],
-    [new File(["hello"], "a.pdf"), /no exported chat/],
+    [new File(["hello"], "a.pdf"), /not an exported chat/],
   ]);
   for (const [file, reason] of cases)
     await assert.rejects(

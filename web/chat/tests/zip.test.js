@@ -101,8 +101,8 @@ test("files that cannot be read are refused with the reason", async () => {
     changed(good, (view, bytes) => view.setUint16(bytes.indexOf("PK\x01\x02") + offset, value, true));
   const cases = /** @type {[Blob, RegExp][]} */ ([
     [new Blob([]), /empty/],
-    [new Blob(["hello"]), /no exported chat/],
-    [new Blob(["Rar!\x1a\x07 and more than this"]), /no ZIP file. Unpack/],
+    [new Blob(["hello"]), /not an exported chat/],
+    [new Blob(["Rar!\x1a\x07 and more than this"]), /not a ZIP file. Unpack/],
     [good.slice(0, good.size - 30), /incomplete/],
     [new Blob([good.slice(0, 50), good.slice(60)]), /damaged/],
     [await field(8, 0x801), /password/],

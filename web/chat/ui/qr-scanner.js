@@ -18,7 +18,7 @@ export class QrScanner extends HTMLElement {
 
   connectedCallback() {
     this.role = "img";
-    this.ariaLabel = t("Picture of the camera");
+    this.ariaLabel = t("Camera preview");
     this.replaceChildren(this.#video);
   }
 

@@ -102,18 +102,18 @@ browserTest("microphone, loudspeaker, camera and screen change during a call", a
   await press(bob, "Accept");
   await Promise.all([flows(ann), flows(bob)]);
   for (const device of ["Fake Audio Input 2", "Fake Audio Output 2"]) {
-    await press(ann, "Microphone, camera and loudspeaker");
+    await press(ann, "Microphone, camera and speaker");
     await ann.getByRole("menuitemradio", { name: device }).click();
-    await press(ann, "Microphone, camera and loudspeaker");
+    await press(ann, "Microphone, camera and speaker");
     await ann.getByRole("menuitemradio", { name: device, checked: true }).waitFor();
     await ann.keyboard.press("Escape");
   }
   await flows(bob);
   const picture = (/** @type {string} */ kind) => call(bob).and(bob.locator(kind)).waitFor();
-  await press(ann, "Share the screen");
+  await press(ann, "Share screen");
   await picture(".with-screen");
   await flows(bob);
-  await press(ann, "Share the screen");
+  await press(ann, "Share screen");
   await picture(":not(.with-picture)");
   await press(ann, "Camera on");
   await picture(".with-picture:not(.with-screen)");

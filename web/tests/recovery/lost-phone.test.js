@@ -141,7 +141,7 @@ browserTest(
     await page.getByLabel("User name").fill("@Anna");
     for (const [wrong, text] of [
       [code.slice(1), "28 letters and digits"],
-      [code.slice(0, -1) + (code.endsWith("2") ? "3" : "2"), "has a typing error"],
+      [code.slice(0, -1) + (code.endsWith("2") ? "3" : "2"), "has a typo"],
       [await createCode(), "belongs to another user name"],
     ]) {
       await page.getByLabel("Recovery code").fill(wrong);
@@ -268,7 +268,7 @@ browserTest(
     await enterPassword(page, "dora");
     await press(page, "I have none of these");
     await read(page, "You also give up your backup");
-    await press(page, "Begin anew");
+    await press(page, "Start over");
     await press(page, "Keep them");
     await press(page, "Restore with a code");
     await page.getByLabel("since when").fill("2001-01-01T00:00");

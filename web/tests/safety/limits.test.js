@@ -10,7 +10,7 @@ browserTest(
     await say(ann, "Hello");
     await bob.getByRole("link", { name: /Ann.*Hello/ }).waitFor();
     await bob.goto("about:blank");
-    const notice = ann.getByText("Too many messages wait for this person.").waitFor();
+    const notice = ann.getByText("Too many messages are waiting for this person.").waitFor();
     for (const number of [1, 2, 3, 4, 5]) await say(ann, `Number ${number}`);
     await notice;
     await messages(ann).last().getByRole("img", { name: "Waiting to be sent" }).waitFor();
