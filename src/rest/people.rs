@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use actors::ids::UserId;
 use actors::message::Refusal;
-use actors::message::people::{BadText, Call, LastSeen, Profile, Settings};
-use actors::message::privacy::{GroupAdd, Update};
+use actors::message::people::{BadText, Call, Permitted, Profile, Settings};
+use actors::message::privacy::Update;
 use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::body::Body;
@@ -310,7 +310,7 @@ async fn own(rest: &Rest, user: &UserId, question: Question) -> Result<Option<An
 /// offline.
 pub(super) async fn hides(rest: &Rest, user: &UserId) -> Result<bool, Problem> {
     let settings = own(rest, user, Question::Settings).await?.and_then(Answer::into_settings);
-    Ok(settings.is_some_and(|(settings, _)| settings.last_seen == LastSeen::Nobody))
+    Ok(settings.is_some_and(|(settings, _)| settings.last_seen == Permitted::Nobody))
 }
 
 /// Converts a refusal into a problem. `NotFound` names the user from the request.
@@ -371,18 +371,16 @@ pub(super) fn settings_in(bytes: &[u8]) -> Result<Update, Problem> {
     let draft: UpdateSettingsRequest<'_> = input::object(bytes)?;
     let flag = draft.read_receipts.map(|raw| serde_json::from_str(raw.get())).transpose();
     Ok(Update {
-        last_seen: audience("last_seen", draft.last_seen, LastSeen::parse)?,
-        group_add: audience("group_add", draft.group_add, GroupAdd::parse)?,
+        last_seen: audience("last_seen", draft.last_seen)?,
+        group_add: audience("group_add", draft.group_add)?,
         read_receipts: flag
             .map_err(|_| Problem::field("read_receipts", "must be true or false"))?,
     })
 }
 
-fn audience<T>(
-    field: &'static str,
-    raw: Option<&RawValue>,
-    parse: fn(&str) -> Option<T>,
-) -> Result<Option<T>, Problem> {
+fn audience(field: &'static str, raw: Option<&RawValue>) -> Result<Option<Permitted>, Problem> {
     let wrong = || Problem::field(field, "must be `everyone`, `contacts` or `nobody`");
-    input::optional_text(field, raw)?.map(|word| parse(&word).ok_or_else(wrong)).transpose()
+    input::optional_text(field, raw)?
+        .map(|word| Permitted::parse(&word).ok_or_else(wrong))
+        .transpose()
 }

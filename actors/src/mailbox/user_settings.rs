@@ -27,10 +27,10 @@ use crate::directory::AccountSummary;
 use crate::ids::UserId;
 use crate::message::access::Access;
 use crate::message::people::{
-    AccountPart, Audience, BLOCKED_MAX, Call, LastSeen, Profile, ProfileSummary, Settings,
+    AccountPart, Audience, BLOCKED_MAX, Call, Permitted, Profile, ProfileSummary, Settings,
     VisibleProfile,
 };
-use crate::message::privacy::{self, GroupAdd, Options};
+use crate::message::privacy::{self, Options};
 use crate::message::{EntryKind, Refusal};
 use crate::packet::{Answer, Signal};
 
@@ -40,7 +40,7 @@ pub(super) use mutes::Mutes;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UserSettings {
     pub(super) blocked: BTreeSet<UserId>,
-    last_seen: LastSeen,
+    last_seen: Permitted,
     profile: Profile,
     /// Stored separately from the other fields.
     #[serde(skip)]
@@ -53,9 +53,9 @@ pub(super) struct UserSettings {
 impl Empty for UserSettings {
     const EMPTY: &'static Self = &Self {
         blocked: BTreeSet::new(),
-        last_seen: LastSeen::Everyone,
+        last_seen: Permitted::Everyone,
         profile: Profile { name: None, about: None, avatar: None },
-        options: Options { group_add: GroupAdd::Everyone, hides_reading: false },
+        options: Options { group_add: Permitted::Everyone, hides_reading: false },
         mutes: Mutes::NONE,
     };
 
@@ -204,9 +204,9 @@ impl Mailbox {
     pub fn admit_adding(&self, by: &UserId) -> Result<(), Refusal> {
         match self.user_settings.options.group_add {
             _ if self.blocks(by) => Err(Refusal::Blocked),
-            GroupAdd::Everyone => Ok(()),
-            GroupAdd::Contacts if self.is_contact(by) => Ok(()),
-            GroupAdd::Contacts | GroupAdd::Nobody => Err(Refusal::NotAddable),
+            Permitted::Everyone => Ok(()),
+            Permitted::Contacts if self.is_contact(by) => Ok(()),
+            Permitted::Contacts | Permitted::Nobody => Err(Refusal::NotAddable),
         }
     }
 
@@ -256,7 +256,7 @@ impl Mailbox {
     /// presence of others either.
     #[must_use]
     pub fn hides(&self) -> bool {
-        self.user_settings.last_seen == LastSeen::Nobody
+        self.user_settings.last_seen == Permitted::Nobody
     }
 
     /// Returns whether a user is the owner, or has got a direct message from the owner that was
@@ -283,16 +283,16 @@ impl Mailbox {
     #[must_use]
     pub fn shows_itself_to(&self, user: &UserId) -> bool {
         let shown = match self.user_settings.last_seen {
-            LastSeen::Everyone => true,
-            LastSeen::Contacts => self.is_contact(user),
-            LastSeen::Nobody => false,
+            Permitted::Everyone => true,
+            Permitted::Contacts => self.is_contact(user),
+            Permitted::Nobody => false,
         };
         *user == self.owner || shown && !self.blocks(user)
     }
 
     /// Returns whether the owner hides their presence at least from strangers.
     pub(super) fn hides_from_strangers(&self) -> bool {
-        self.user_settings.last_seen != LastSeen::Everyone
+        self.user_settings.last_seen != Permitted::Everyone
     }
 
     /// Returns whether the delivery of a user's message must cause no receipt.
@@ -303,7 +303,7 @@ impl Mailbox {
     /// Handles the owner's first message to a user: the user becomes a contact, and may thereby see
     /// the owner's presence.
     pub(super) fn first_wrote_to(&self, user: &UserId, effects: &mut Vec<Effect>) {
-        if self.user_settings.last_seen == LastSeen::Contacts {
+        if self.user_settings.last_seen == Permitted::Contacts {
             effects.push(Effect::Visibility(Some(user.clone())));
         }
     }

@@ -27,7 +27,7 @@ pub enum Call {
     /// Unblock a user.
     Unblock(UserId),
     /// Choose which users may see the presence and the last-seen time.
-    LastSeen(LastSeen),
+    LastSeen(Permitted),
     /// Change the given fields of the profile. Empty fields are removed.
     Describe(Profile),
     /// Change the given privacy settings. Since level 3.
@@ -63,19 +63,19 @@ impl Call {
     }
 }
 
-/// Audience of a user's presence and last-seen time.
+/// Users whom a privacy setting permits an action.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LastSeen {
+pub enum Permitted {
     /// All users.
     #[default]
     Everyone,
     /// Users to whom this user has sent a direct message that is not silent, and accepted users.
     Contacts,
-    /// No other user. In return, this user cannot see the presence of others.
+    /// No other user.
     Nobody,
 }
 
-impl LastSeen {
+impl Permitted {
     /// Returns the name of this choice in the protocol.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -96,8 +96,8 @@ impl LastSeen {
 /// Privacy settings of a user.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// Audience of the presence and the last-seen time.
-    pub last_seen: LastSeen,
+    /// Audience of the presence and the last-seen time. With `Nobody`, the user sees no presence either.
+    pub last_seen: Permitted,
 }
 
 /// Part of an account of which clients keep a copy.
@@ -306,8 +306,8 @@ mod tests {
     #[test]
     fn each_choice_has_a_word() {
         for word in ["everyone", "contacts", "nobody"] {
-            assert_eq!(LastSeen::parse(word).map(LastSeen::as_str), Some(word));
+            assert_eq!(Permitted::parse(word).map(Permitted::as_str), Some(word));
         }
-        assert_eq!(LastSeen::parse("Nobody"), None);
+        assert_eq!(Permitted::parse("Nobody"), None);
     }
 }

@@ -2,47 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::people::{Call, LastSeen};
+use super::people::{Call, Permitted};
 use crate::ids::UserId;
 
 /// First level that knows `Options`, and at which silent messages make no contact.
 pub const LEVEL: u8 = 3;
 
-/// Users who can add a user to groups. Blocked users never can.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GroupAdd {
-    /// All users.
-    #[default]
-    Everyone,
-    /// The user's contacts.
-    Contacts,
-    /// No other user. The user can still join by a link.
-    Nobody,
-}
-
-impl GroupAdd {
-    /// Returns the name of this choice in the protocol.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Everyone => "everyone",
-            Self::Contacts => "contacts",
-            Self::Nobody => "nobody",
-        }
-    }
-
-    /// Parses the name of a choice in the protocol.
-    #[must_use]
-    pub fn parse(word: &str) -> Option<Self> {
-        [Self::Everyone, Self::Contacts, Self::Nobody].into_iter().find(|one| one.as_str() == word)
-    }
-}
-
 /// Privacy settings that exist since level 3.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
-    /// Users who can add the user to groups.
-    pub group_add: GroupAdd,
+    /// Users who can add the user to groups. Blocked users never can. Joining by a link always works.
+    pub group_add: Permitted,
     /// Whether other users get no read receipts.
     pub hides_reading: bool,
 }
@@ -51,7 +21,7 @@ impl Options {
     /// Returns the field `group_add` of a reply. `None` for the default.
     #[must_use]
     pub fn group_add_field(self) -> Option<&'static str> {
-        (self.group_add != GroupAdd::Everyone).then_some(self.group_add.as_str())
+        (self.group_add != Permitted::Everyone).then_some(self.group_add.as_str())
     }
 
     /// Returns the field `read_receipts` of a reply. `None` for the default.
@@ -65,9 +35,9 @@ impl Options {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Update {
     /// Audience of the presence and the last-seen time.
-    pub last_seen: Option<LastSeen>,
+    pub last_seen: Option<Permitted>,
     /// Users who can add the user to groups.
-    pub group_add: Option<GroupAdd>,
+    pub group_add: Option<Permitted>,
     /// Whether other users get read receipts.
     pub read_receipts: Option<bool>,
 }

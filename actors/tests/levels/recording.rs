@@ -198,7 +198,7 @@ fn change(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64, level: u8) -
         56 if chance.one_in(6) => Change::Erase,
         57 => Change::People(people::Call::Block(chance.user())),
         58 => Change::People(people::Call::Unblock(chance.user())),
-        59 => Change::People(people::Call::LastSeen(people::LastSeen::Contacts)),
+        59 => Change::People(people::Call::LastSeen(people::Permitted::Contacts)),
         _ => {
             let (name, avatar) = (Some("Ann".into()), Some("a".into()));
             Change::People(people::Call::Describe(people::Profile { name, about: None, avatar }))
@@ -325,7 +325,7 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
     let people = [
         people::Call::Block(bob.clone()),
         people::Call::Unblock(bob.clone()),
-        people::Call::LastSeen(people::LastSeen::Nobody),
+        people::Call::LastSeen(people::Permitted::Nobody),
         people::Call::Describe(people::Profile { name, about, avatar: None }),
     ];
     let mut changes = vec![

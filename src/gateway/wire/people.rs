@@ -2,8 +2,8 @@
 //! results.
 
 use actors::ids::UserId;
-use actors::message::people::{AccountPart, BadText, Call, LastSeen, Profile, Settings};
-use actors::message::privacy::{GroupAdd, Options, Update};
+use actors::message::people::{AccountPart, BadText, Call, Permitted, Profile, Settings};
+use actors::message::privacy::{Options, Update};
 
 use super::raw::Raw;
 use super::request::{Request, fields, flag, parsed, text, wrong};
@@ -52,15 +52,16 @@ fn settings(d: Raw<'_>) -> Result<PeopleRequest, Error> {
     let given = fields(d, &["last_seen", "group_add", "read_receipts"])?;
     let [last_seen, group_add, read_receipts] = given.map(|raw| raw.filter(|raw| !raw.is_null()));
     let update = Update {
-        last_seen: last_seen.map(|raw| audience("last_seen", raw, LastSeen::parse)).transpose()?,
-        group_add: group_add.map(|raw| audience("group_add", raw, GroupAdd::parse)).transpose()?,
+        last_seen: last_seen.map(|raw| audience("last_seen", raw)).transpose()?,
+        group_add: group_add.map(|raw| audience("group_add", raw)).transpose()?,
         read_receipts: read_receipts.map(|raw| flag("read_receipts", Some(raw))).transpose()?,
     };
     Ok(update.into_call().map_or(PeopleRequest::Settings, PeopleRequest::Call))
 }
 
-fn audience<T>(field: &str, raw: Raw<'_>, parse: fn(&str) -> Option<T>) -> Result<T, Error> {
-    parse(&text(field, Some(raw))?).ok_or_else(|| wrong(field, "everyone, contacts or nobody"))
+fn audience(field: &str, raw: Raw<'_>) -> Result<Permitted, Error> {
+    Permitted::parse(&text(field, Some(raw))?)
+        .ok_or_else(|| wrong(field, "everyone, contacts or nobody"))
 }
 
 fn profile(d: Raw<'_>) -> Result<PeopleRequest, Error> {
@@ -182,7 +183,7 @@ mod tests {
             (
                 "settings",
                 json!({"last_seen": "contacts"}),
-                PeopleRequest::Call(Call::LastSeen(LastSeen::Contacts)),
+                PeopleRequest::Call(Call::LastSeen(Permitted::Contacts)),
             ),
             ("profile", json!({}), PeopleRequest::Profile),
             ("profile", json!({"name": null}), PeopleRequest::Profile),
@@ -237,11 +238,11 @@ mod tests {
         };
         let users = ["ann", "cat"].map(|name| UserId::parse(name).unwrap()).into();
         assert_eq!(encoded(PeopleBody::Blocked(users)), json!({"users": ["ann", "cat"]}));
-        let settings = Settings { last_seen: LastSeen::Nobody };
+        let settings = Settings { last_seen: Permitted::Nobody };
         let with = |options| encoded(PeopleBody::Settings(settings, options));
         assert_eq!(with(Options::default()), json!({"last_seen": "nobody"}));
         assert_eq!(
-            with(Options { group_add: GroupAdd::Contacts, hides_reading: true }),
+            with(Options { group_add: Permitted::Contacts, hides_reading: true }),
             json!({"last_seen": "nobody", "group_add": "contacts", "read_receipts": false})
         );
         let profile =

@@ -194,17 +194,17 @@ fn the_settings_decide_who_sees_the_presence() {
     let mut bench = Bench::new();
     let sees = |bench: &Bench, name: &str| bench.bob().shows_itself_to(&user(name));
     assert!(sees(&bench, "ann"), "by default, all users see the presence");
-    bench.wants(Call::LastSeen(LastSeen::Contacts));
+    bench.wants(Call::LastSeen(Permitted::Contacts));
     assert_eq!(bench.effects, [Effect::Visibility(None), Effect::Changed(AccountPart::Settings)]);
     bench.append("ann", "c1");
     assert!(!sees(&bench, "ann"), "a user who has only sent a message is no contact");
     assert!(sees(&bench, "bob"), "users see their own presence");
     assert!(!bench.bob().hides());
-    bench.wants(Call::LastSeen(LastSeen::Nobody));
+    bench.wants(Call::LastSeen(Permitted::Nobody));
     assert!(!sees(&bench, "ann") && sees(&bench, "bob") && bench.bob().hides());
-    bench.wants(Call::LastSeen(LastSeen::Nobody));
+    bench.wants(Call::LastSeen(Permitted::Nobody));
     assert_eq!(bench.effects, [], "repeating the setting has no effect");
-    bench.wants(Call::LastSeen(LastSeen::Everyone));
+    bench.wants(Call::LastSeen(Permitted::Everyone));
     assert!(sees(&bench, "ann") && !bench.bob().hides());
     bench.wants(Call::Block(user("ann")));
     assert!(!sees(&bench, "ann") && sees(&bench, "cat"));
@@ -230,7 +230,7 @@ fn the_first_message_makes_its_recipient_a_contact() {
     };
     let now = State::new(ShardId(0), 1).now();
     let mut effects = Vec::new();
-    mailbox.change_settings(Call::LastSeen(LastSeen::Contacts), &mut effects).unwrap();
+    mailbox.change_settings(Call::LastSeen(Permitted::Contacts), &mut effects).unwrap();
     for (seq, news) in [(1, true), (2, false)] {
         effects.clear();
         mailbox.receive(sent(seq), now, &mut effects);
@@ -302,7 +302,7 @@ fn settings_are_deleted_with_the_account() {
     let name = Profile { name: Some("Bob".into()), ..Profile::default() };
     bench.wants(Call::Describe(name.clone()));
     bench.wants(Call::Block(user("ann")));
-    bench.wants(Call::LastSeen(LastSeen::Nobody));
+    bench.wants(Call::LastSeen(Permitted::Nobody));
     bench.change(Change::Erase);
     let bob = bench.again();
     assert_eq!((bob.blocked(), bob.settings()), (Vec::new(), Settings::default()));
@@ -378,8 +378,8 @@ fn causes_receipt(calls: &[Call], level: u8, is_group: bool, kinds: &[&str]) -> 
 
 #[test]
 fn a_hidden_user_confirms_only_visible_messages_of_contacts() {
-    let stranger = [Call::LastSeen(LastSeen::Contacts)];
-    let contact = [Call::LastSeen(LastSeen::Nobody), Call::Accept(user("ann"))];
+    let stranger = [Call::LastSeen(Permitted::Contacts)];
+    let contact = [Call::LastSeen(Permitted::Nobody), Call::Accept(user("ann"))];
     for is_group in [false, true] {
         assert!(!causes_receipt(&stranger, 3, is_group, &["text", ".x"]));
         assert!(!causes_receipt(&contact, 3, is_group, &[".x", ".x"]));
@@ -421,14 +421,14 @@ fn a_group_stores_the_block_lists_of_its_members() {
 
 #[test]
 fn the_options_need_level_3_and_are_stored() {
-    let mut update = privacy::Update { last_seen: Some(LastSeen::Nobody), ..Default::default() };
+    let mut update = privacy::Update { last_seen: Some(Permitted::Nobody), ..Default::default() };
     assert!(Change::People(update.into_call().unwrap()).is_known_at(1));
-    (update.group_add, update.read_receipts) = (Some(GroupAdd::Nobody), Some(false));
+    (update.group_add, update.read_receipts) = (Some(Permitted::Nobody), Some(false));
     assert!(!Change::People(update.into_call().unwrap()).is_known_at(2));
     let mut bob = Mailbox::new(user("bob"), Epoch(1));
     bob.change_settings(Call::Privacy(update), &mut Vec::new()).unwrap();
-    let options = Options { group_add: GroupAdd::Nobody, hides_reading: true };
-    let expected = Answer::Privacy(Settings { last_seen: LastSeen::Nobody }, options);
+    let options = Options { group_add: Permitted::Nobody, hides_reading: true };
+    let expected = Answer::Privacy(Settings { last_seen: Permitted::Nobody }, options);
     assert_eq!(Bench::restored(bob).0.answer_settings(), expected);
 }
 

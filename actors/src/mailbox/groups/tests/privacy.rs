@@ -1,7 +1,7 @@
 //! Group privacy tests: the receipts of members who block others or hide their presence.
 
 use super::*;
-use crate::message::people::{self, LastSeen};
+use crate::message::people::{self, Permitted};
 
 impl Bench {
     fn set(&mut self, who: &str, call: people::Call) {
@@ -52,7 +52,7 @@ fn a_block_list_leaves_with_its_member() {
 fn a_stranger_learns_only_what_a_hidden_member_has_read() {
     let mut club = Bench::new();
     club.create("bob", &["ann"]).unwrap();
-    club.set("ann", people::Call::LastSeen(LastSeen::Contacts));
+    club.set("ann", people::Call::LastSeen(Permitted::Contacts));
     club.write("bob", "b1").unwrap();
     club.acknowledge_all("ann");
     assert_eq!((club.told("bob"), club.ann_as_seen_by("bob")), ((0, 0), (1, 1)));
