@@ -1,4 +1,5 @@
-//! Search words: comparison of names without regard to case and accents.
+//! Search words: comparison of names without regard to case, accents, and the script of
+//! digits and kana.
 //!
 //! Folded text is never stored, so these rules can change without a new level.
 //! `web/chat/people/search-words.js` has the same rules for the contacts of a user.
@@ -26,7 +27,7 @@ impl Words {
         }
         let mut folded = String::new();
         fold(text, &mut folded);
-        let words = folded.split([' ', ',']).map(|word| word.trim_start_matches('@'));
+        let words = folded.split([' ', ',', '、', '،']).map(|word| word.trim_start_matches('@'));
         let mut words: Vec<String> = words.filter(|it| !it.is_empty()).map(Into::into).collect();
         words.sort_by_key(|word| std::cmp::Reverse(word.len()));
         words.truncate(WORDS_MAX);
@@ -59,7 +60,10 @@ pub(super) fn fold(text: &str, folded: &mut String) {
     if text.is_ascii() {
         return text.chars().for_each(|letter| push(letter.to_ascii_lowercase(), folded));
     }
-    text.nfkd().flat_map(char::to_lowercase).for_each(|letter| push(letter, folded));
+    let mut letters = String::new();
+    text.nfkd().flat_map(char::to_lowercase).for_each(|letter| push(letter, &mut letters));
+    // Without composition, き would be a part of ぎ.
+    folded.extend(letters.nfc());
 }
 
 fn push(letter: char, folded: &mut String) {
@@ -76,12 +80,29 @@ fn push(letter: char, folded: &mut String) {
         'ł' => folded.push('l'),
         'ø' => folded.push('o'),
         'ς' => folded.push('σ'),
+        // Arabic letters that people write for each other.
+        '\u{671}' => folded.push('\u{627}'),
+        '\u{649}' | '\u{6cc}' => folded.push('\u{64a}'),
+        '\u{629}' => folded.push('\u{647}'),
+        '\u{6a9}' => folded.push('\u{643}'),
+        // Arabic, Persian and Hindi digits, and katakana.
+        '\u{660}'..='\u{669}' => folded.extend(counterpart(letter, '\u{660}', '0')),
+        '\u{6f0}'..='\u{6f9}' => folded.extend(counterpart(letter, '\u{6f0}', '0')),
+        '\u{966}'..='\u{96f}' => folded.extend(counterpart(letter, '\u{966}', '0')),
+        'ァ'..='ヶ' => folded.extend(counterpart(letter, 'ァ', 'ぁ')),
+        // Arabic tatweel and superscript alef, and the Hindi nukta.
+        '\u{640}' | '\u{670}' | '\u{93c}' => {}
         '\'' | '‘' | '’' | 'ʻ' | 'ʼ' => {}
-        // Accents, and the optional vowel marks of Hebrew and Arabic. The marks of other scripts
-        // are parts of their letters.
+        // Accents, and the optional vowel marks of Hebrew and Arabic. Other marks are parts
+        // of their letters.
         '\u{300}'..='\u{36f}' | '\u{591}'..='\u{5c7}' | '\u{64b}'..='\u{65f}' => {}
         _ if letter.is_whitespace() => folded.push(' '),
         _ if is_visible(letter.encode_utf8(&mut [0; 4])) => folded.push(letter),
         _ => {}
     }
+}
+
+/// Maps a character of the range that begins with `from` to the range that begins with `to`.
+fn counterpart(letter: char, from: char, to: char) -> Option<char> {
+    char::from_u32(u32::from(letter) - u32::from(from) + u32::from(to))
 }

@@ -1,4 +1,4 @@
-// Search words: compares names by the rules of `actors/src/directory/words.rs`, and the further spellings of `fold`.
+// Search words: compares names by the rules of `actors/src/directory/words.rs`.
 
 import { fold, hasAll } from "../../client/search.js";
 
