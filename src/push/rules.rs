@@ -71,7 +71,8 @@ pub(super) enum NextStep {
     Wait(Option<Duration>),
 }
 
-type Key = (UserId, DeviceId, Conversation);
+/// Notices with the same key replace each other. The last part marks a short-lived ring.
+type Key = (UserId, DeviceId, Conversation, bool);
 
 #[derive(Debug)]
 struct QueuedNotice {
@@ -136,7 +137,7 @@ impl Queue {
             return Some("gone");
         }
         self.gone.remove(&(notice.user.clone(), notice.device.clone()));
-        if let Some(&ticket) = self.of.get(&key(&notice))
+        if let Some(&ticket) = self.of.get(&self.key(&notice))
             && let Some(known) = self.drop(ticket)
         {
             // The newer notice keeps ticket and retry time: the service is probably still
@@ -186,7 +187,9 @@ impl Queue {
         let life = notice.signal.and(self.ring_life).unwrap_or(GIVE_UP_AFTER);
         match then {
             Decision::Again(wait) if age + wait > life => then = Decision::GiveUp,
-            Decision::Again(_) if self.of.contains_key(&key(&notice)) => then = Decision::Replaced,
+            Decision::Again(_) if self.of.contains_key(&self.key(&notice)) => {
+                then = Decision::Replaced
+            }
             Decision::Again(_) if self.is_gone(&notice) => then = Decision::Forget,
             Decision::Again(wait) => {
                 sent.due = now + wait;
@@ -203,12 +206,17 @@ impl Queue {
         u32::try_from(self.waiting.len()).unwrap_or(u32::MAX)
     }
 
+    fn key(&self, notice: &Notice) -> Key {
+        let is_short_lived = notice.signal.and(self.ring_life).is_some();
+        (notice.user.clone(), notice.device.clone(), notice.conv.clone(), is_short_lived)
+    }
+
     fn put(&mut self, ticket: u64, waiting: QueuedNotice) {
         let count = self.senders.entry(waiting.notice.sender.clone()).or_default();
         *count += 1;
         let order = if *count > SENDER_SHARE { &mut self.surplus } else { &mut self.due };
         order.insert((waiting.due, ticket));
-        self.of.insert(key(&waiting.notice), ticket);
+        self.of.insert(self.key(&waiting.notice), ticket);
         self.waiting.insert(ticket, waiting);
     }
 
@@ -220,7 +228,7 @@ impl Queue {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(self.senders.remove(&waiting.notice.sender)),
         }
-        self.of.remove(&key(&waiting.notice));
+        self.of.remove(&self.key(&waiting.notice));
         Some(waiting)
     }
 
@@ -264,13 +272,9 @@ impl Queue {
         );
         for (ticket, waiting) in &self.waiting {
             assert!(due.contains(&(waiting.due, *ticket)), "the due time matches");
-            assert_eq!(self.of.get(&key(&waiting.notice)), Some(ticket), "the ticket matches");
+            assert_eq!(self.of.get(&self.key(&waiting.notice)), Some(ticket), "the ticket matches");
         }
     }
-}
-
-fn key(notice: &Notice) -> Key {
-    (notice.user.clone(), notice.device.clone(), notice.conv.clone())
 }
 
 /// Decides about a notice from the result, the number of attempts and the age.

@@ -358,3 +358,14 @@ fn a_ring_is_not_repeated_after_the_caller_has_given_up() {
         assert_eq!(queue.answered(ticket, busy, secs(0), 0).unwrap().1, decision);
     }
 }
+
+#[test]
+fn a_short_lived_ring_replaces_no_message() {
+    for (mut queue, waiting) in [(Queue::with_ring_life(secs(45)), 2), (Queue::default(), 1)] {
+        for signal in [None, Some(1), Some(2)] {
+            queue.take(Notice { signal, ..notice("bob", "ann", 5) }, secs(0));
+        }
+        queue.check();
+        assert_eq!(queue.waiting(), waiting);
+    }
+}
