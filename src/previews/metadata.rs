@@ -1,7 +1,8 @@
-//! Metadata: reads the title and the `meta` tags of a page (Open Graph), in one pass.
+//! Metadata: reads the title and the `meta` tags of a page (Open Graph).
 
 use std::collections::BTreeMap;
 
+use encoding_rs::{Encoding, UTF_8};
 use pulldown_cmark::{Event, Parser};
 
 /// Maximum lengths in characters.
@@ -19,9 +20,10 @@ pub(super) struct Metadata {
 }
 
 impl Metadata {
-    /// Returns `None` for a page without a title in UTF-8.
-    pub(super) fn of(html: &[u8]) -> Option<Self> {
-        let html = String::from_utf8_lossy(html);
+    /// Returns `None` for a page without a readable title.
+    pub(super) fn of(html: &[u8], content_type: &str) -> Option<Self> {
+        let encoding = encoding_in(content_type).or_else(|| declared_encoding(html));
+        let (html, ..) = encoding.unwrap_or(UTF_8).decode(html);
         let values = values(&html);
         let first = |names: [&str; 3], max: usize| {
             names.into_iter().find_map(|name| plain_text(values.get(name)?, max))
@@ -37,7 +39,22 @@ impl Metadata {
     }
 }
 
-/// Returns the first content of each name of `meta` tags, and the title.
+/// Returns the encoding that a media type names.
+fn encoding_in(mut content_type: &str) -> Option<&'static Encoding> {
+    take_until(&mut content_type, "charset=");
+    Encoding::for_label(content_type.split(';').next()?.trim_matches(['"', '\'', ' ']).as_bytes())
+}
+
+/// Returns the encoding that a `meta` tag names.
+fn declared_encoding(html: &[u8]) -> Option<&'static Encoding> {
+    let html = String::from_utf8_lossy(html);
+    let values = values(&html);
+    let named = values.get("charset").and_then(|label| Encoding::for_label(label.as_bytes()));
+    // A tag that is readable as ASCII cannot be in UTF-16.
+    named.or_else(|| encoding_in(values.get("content-type")?)).map(Encoding::output_encoding)
+}
+
+/// Returns the first content of each name of `meta` tags, the `charset`, and the title.
 fn values(mut html: &str) -> BTreeMap<String, &str> {
     let mut values = BTreeMap::new();
     while let Some((_, tag)) = html.split_once('<') {
@@ -52,7 +69,11 @@ fn values(mut html: &str) -> BTreeMap<String, &str> {
             "script" | "style" | "svg" => _ = take_until(&mut html, &format!("</{name}")),
             "title" => _ = values.entry(name).or_insert(take_until(&mut html, "</title")),
             "meta" => {
-                let key = attributes.get("property").or_else(|| attributes.get("name"));
+                if let Some(label) = attributes.get("charset") {
+                    values.entry("charset".to_owned()).or_insert(*label);
+                }
+                let key =
+                    ["property", "name", "http-equiv"].iter().find_map(|it| attributes.get(*it));
                 if let Some((key, content)) = key.zip(attributes.get("content")) {
                     values.entry(key.to_ascii_lowercase()).or_insert(*content);
                 }
@@ -136,10 +157,25 @@ mod tests {
             ("<meta name=\"og:title\" content=\" \"><title>AT&T <3</title>", "AT&T <3"),
             ("<!-- <title>a</title> --><script>'<title>b'</script><title>c</title>", "c"),
         ] {
-            assert_eq!(Metadata::of(html.as_bytes()).unwrap().title, title);
+            assert_eq!(Metadata::of(html.as_bytes(), "").unwrap().title, title);
         }
         for html in [&b"<p>a"[..], b"<title>cut", b"<title>\xcf\xf0</title>"] {
-            assert_eq!(Metadata::of(html), None);
+            assert_eq!(Metadata::of(html, ""), None);
+        }
+    }
+
+    #[test]
+    fn the_header_or_else_a_tag_names_the_encoding() {
+        let equivalent = "<meta http-equiv=Content-Type content='text/html; charset=gb2312'>";
+        for (header, tag, bytes, title) in [
+            ("text/html; Charset=\"windows-1251\"", "<meta charset=utf-8>", &b"\xc4\xe0"[..], "Да"),
+            ("text/html", "<meta charset='Shift_JIS'/>", b"\x93\xfa\x96\x7b", "日本"),
+            ("text/html; charset=none", equivalent, b"\xd6\xd0\xce\xc4", "中文"),
+            ("text/html", "<meta charset=utf-16>", "é".as_bytes(), "é"),
+            ("text/html; charset=latin1", "\u{feff}", "é".as_bytes(), "é"),
+        ] {
+            let html = [tag.as_bytes(), b"<title>", bytes, b"</title>"].concat();
+            assert_eq!(Metadata::of(&html, header).unwrap().title, title);
         }
     }
 
@@ -148,7 +184,7 @@ mod tests {
         fn any_page_gives_one_short_line_or_none(
             html in "(<meta |<title>|</title>|content=|<!--|&#10;|é{99}|[<>=\"'/ \n京]){0,30}",
         ) {
-            let title = Metadata::of(html.as_bytes()).map(|it| it.title).unwrap_or_default();
+            let title = Metadata::of(html.as_bytes(), "").map(|it| it.title).unwrap_or_default();
             prop_assert!(title.chars().count() <= TITLE_MAX && !title.contains('\n'));
         }
     }

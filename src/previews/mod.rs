@@ -30,6 +30,7 @@ use hyper::{Request, Response};
 use hyper_rustls::ConfigBuilderExt;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
+use rustls::client::Resumption;
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout_at};
@@ -98,19 +99,26 @@ struct Wanted {
 
 enum Reply {
     Redirect(String),
-    /// Body, cut one byte after its maximum size.
-    Body(Vec<u8>),
+    Body(Body),
+}
+
+struct Body {
+    content_type: String,
+    /// Content, cut one byte after its maximum size.
+    bytes: Vec<u8>,
 }
 
 impl Fetcher<Internet> {
     /// Fails if this machine has no CA certificates.
     pub(crate) fn new() -> io::Result<Self> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let tls = ClientConfig::builder_with_provider(provider)
+        let mut tls = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(io::Error::other)?
             .with_native_roots()?
             .with_no_client_auth();
+        // The cache of sessions would keep the names of the sites.
+        tls.resumption = Resumption::disabled();
         Ok(Self { network: Internet::default(), tls: Arc::new(tls).into() })
     }
 }
@@ -121,12 +129,15 @@ impl<N: Network> Fetcher<N> {
         let link = Link::parse(link, None).ok_or(NoPreview::Address)?;
         let deadline = (clock::monotonic() + WITHIN).into();
         let page = timeout_at(deadline, self.follow(link, PAGE)).await;
-        let (link, html) = page.ok().flatten().ok_or(NoPreview::Unreachable)?;
-        let metadata = tokio::task::spawn_blocking(move || Metadata::of(&html)).await;
+        let (link, Body { content_type, bytes }) =
+            page.ok().flatten().ok_or(NoPreview::Unreachable)?;
+        let metadata =
+            tokio::task::spawn_blocking(move || Metadata::of(&bytes, &content_type)).await;
         let Metadata { title, description, picture } =
             metadata.ok().flatten().ok_or(NoPreview::Untitled)?;
         let picture = async {
-            let (_, bytes) = self.follow(Link::parse(&picture?, Some(&link))?, PICTURE).await?;
+            let (_, Body { bytes, .. }) =
+                self.follow(Link::parse(&picture?, Some(&link))?, PICTURE).await?;
             (bytes.len() <= PICTURE.bytes_max).then(|| STANDARD.encode(bytes))
         };
         let picture = timeout_at(deadline, picture).await.ok().flatten();
@@ -134,7 +145,7 @@ impl<N: Network> Fetcher<N> {
     }
 
     /// Follows redirects. Returns the last link and its body.
-    async fn follow(&self, mut link: Link, wanted: Wanted) -> Option<(Link, Vec<u8>)> {
+    async fn follow(&self, mut link: Link, wanted: Wanted) -> Option<(Link, Body)> {
         for _ in 0..=REDIRECTS_MAX {
             match self.get(&link, wanted).await? {
                 Reply::Redirect(to) => link = Link::parse(&to, Some(&link))?,
@@ -194,7 +205,8 @@ async fn read(response: Response<Incoming>, wanted: Wanted) -> Option<Reply> {
         let to = head.headers.get(LOCATION)?.as_bytes();
         return Some(Reply::Redirect(String::from_utf8_lossy(to).into_owned()));
     }
-    let kind = head.headers.get(CONTENT_TYPE)?.to_str().ok()?.split(';').next()?.trim();
+    let content_type = head.headers.get(CONTENT_TYPE)?.to_str().ok()?.to_owned();
+    let kind = content_type.split(';').next()?.trim();
     if !head.status.is_success() || !wanted.types.split(',').any(|it| it.eq_ignore_ascii_case(kind))
     {
         return None;
@@ -206,5 +218,5 @@ async fn read(response: Response<Incoming>, wanted: Wanted) -> Option<Reply> {
         bytes.extend_from_slice(&frame.ok()?.into_data().unwrap_or_default());
     }
     bytes.truncate(wanted.bytes_max + 1);
-    Some(Reply::Body(bytes))
+    Some(Reply::Body(Body { content_type, bytes }))
 }
