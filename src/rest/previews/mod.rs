@@ -52,6 +52,14 @@ impl Previews {
         let places = Arc::new(Semaphore::new(PARALLEL_MAX));
         Some(Self { fetcher, places, shares: Shares::new(PARALLEL_PER_USER) })
     }
+
+    /// Counts a preview as running until the result is dropped.
+    pub(super) fn admit(&self, user: UserId) -> Result<impl Send + use<>, Problem> {
+        self.shares.take(user).zip(self.places.clone().try_acquire_owned().ok()).ok_or_else(|| {
+            let detail = "too many link previews at the same time; try again in a second";
+            Problem::new(Code::RateLimited, detail).after(Duration::from_secs(1)).limit("previews")
+        })
+    }
 }
 
 /// Fetches the preview of a web page.
@@ -78,11 +86,7 @@ pub(super) async fn create(
     let off = "this server fetches no link previews; the operator can set `http.previews`";
     let previews = rest.previews.as_ref().ok_or_else(|| Problem::new(Code::NotFound, off))?;
     rest.rate_limits.preview(&user)?;
-    let place = previews.shares.take(user).zip(previews.places.clone().try_acquire_owned().ok());
-    let place = place.ok_or_else(|| {
-        let detail = "too many link previews at the same time; try again in a second";
-        Problem::new(Code::RateLimited, detail).after(Duration::from_secs(1)).limit("previews")
-    })?;
+    let place = previews.admit(user)?;
     let preview = previews.fetcher.preview(&url).await.map_err(|why| match why {
         NoPreview::Address => Problem::field("url", &why.to_string()),
         _ => Problem::new(Code::NotFound, why.to_string()),

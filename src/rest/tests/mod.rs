@@ -11,6 +11,7 @@ mod pagination;
 mod passwords;
 mod people;
 mod presence;
+mod previews;
 mod server;
 
 use std::collections::BTreeMap;

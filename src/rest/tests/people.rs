@@ -143,3 +143,23 @@ async fn a_profile_update_changes_only_the_given_fields() {
         assert_eq!(refused.body["field"], field, "{body}");
     }
 }
+
+#[tokio::test]
+async fn mutes_are_limited_in_number_and_rate() {
+    let stage = stage();
+    let mute = async |users: std::ops::Range<u32>| {
+        let until: Value = users.map(|n| (format!("u:user{n}"), 1)).collect();
+        call(&stage, Method::PATCH, "/v1/push/mutes", json!({"until": until})).await
+    };
+    mute(0..101).await.refuses(400, "bad_request", "1 to 100 conversations");
+    for first in (0..2_000).step_by(100) {
+        assert_eq!(mute(first..first + 100).await.status, 204);
+    }
+    assert_eq!(mute(2_000..2_001).await.body["limit"], "mutes");
+    for count in 21..1_000 {
+        if mute(0..1).await.body["limit"] == "mute_rate" {
+            return assert!(count >= 120, "{count}");
+        }
+    }
+    panic!("mutes have no rate limit");
+}
