@@ -85,17 +85,20 @@ impl Conversation {
 
     /// Returns the text for the message with this index.
     pub(super) fn text_at(&mut self, item: usize, kind: &str, body: &str) -> String {
-        if kind != KIND {
-            return clean(body);
-        }
-        match Attachment::parse(body) {
-            Ok(file) => self.share(item, file),
-            Err(_) => "[file that this program cannot read]".to_owned(),
+        match (kind, body) {
+            (KIND, _) => match Attachment::parse(body) {
+                Ok(file) if is_sticker(body) => self.share(item, "sticker", file),
+                Ok(file) => self.share(item, label(&file), file),
+                Err(_) => "[file that this program cannot read]".to_owned(),
+            },
+            (".pin", "📌") => "[pinned a message]".to_owned(),
+            (".pin", "") => "[unpinned a message]".to_owned(),
+            _ => clean(body),
         }
     }
 
-    fn share(&mut self, item: usize, file: Attachment) -> String {
-        let text = described(self.files.len() + 1, &file);
+    fn share(&mut self, item: usize, label: &str, file: Attachment) -> String {
+        let text = described(label, self.files.len() + 1, &file);
         self.files.push(MessageFile { item, file });
         text
     }
@@ -232,7 +235,7 @@ impl Chat {
             }
             Ok(TransferResult::Sent(file, accepted)) => {
                 let conversation = self.of(&conv);
-                let body = conversation.share(item, *file);
+                let body = conversation.share(item, label(&file), *file);
                 let line = format!("✓ {} {body}", accepted.seq);
                 let (fate, at) = (Fate::Sent(accepted.seq), accepted.at);
                 conversation.items[item] = Item::Mine { body, fate, at };
@@ -291,19 +294,26 @@ fn explained(path: &Path, error: &io::Error) -> String {
     format!("cannot store {path}: {error}")
 }
 
-/// Returns one line about a file, with the number for `/save`.
-fn described(number: usize, file: &Attachment) -> String {
-    let kind = match file.media_type.split('/').next() {
+fn is_sticker(body: &str) -> bool {
+    serde_json::from_str(body).is_ok_and(|file: serde_json::Value| file["sticker"] == true)
+}
+
+fn label(file: &Attachment) -> &'static str {
+    match file.media_type.split('/').next() {
         Some("image") => "photo",
         Some("video") => "video",
         Some("audio") if file.wave.is_some() => "voice message",
         Some("audio") => "audio",
         _ => "file",
-    };
+    }
+}
+
+/// Returns one line about a file, with the number for `/save`.
+fn described(label: &str, number: usize, file: &Attachment) -> String {
     let caption = file.text.as_deref().map(|text| format!(": {}", clean(text)));
     let (name, size) = (file.file_name(), length(file.size));
     let packed = if file.pack.is_some() { " compressed" } else { "" };
-    format!("[{kind} {number}] {name}, {size}{packed}{}", caption.unwrap_or_default())
+    format!("[{label} {number}] {name}, {size}{packed}{}", caption.unwrap_or_default())
 }
 
 /// Returns a number of bytes for people.
@@ -314,5 +324,28 @@ fn length(bytes: u64) -> String {
         1_000..1_000_000 => format!("{} kB", bytes / 1_000),
         1_000_000..1_000_000_000 => format!("{} MB", tenths(1_000_000)),
         _ => format!("{} GB", tenths(1_000_000_000)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pins_stickers_and_cards_are_readable() {
+        let sticker = serde_json::json!({
+            "id": "a".repeat(32), "key": "A".repeat(43), "sha256": "0".repeat(64),
+            "size": 9, "type": "image/webp", "name": "rook.webp", "sticker": true,
+        });
+        let place = "📍 https://www.openstreetmap.org/?mlat=48.85840&mlon=2.29450&zoom=16 (±12 m)";
+        for (kind, body, text) in [
+            (".pin", "📌", "[pinned a message]"),
+            (".pin", "", "[unpinned a message]"),
+            (KIND, sticker.to_string().as_str(), "[sticker 1] rook.webp, 9 bytes"),
+            ("text", place, place),
+            ("text", "👤 Ann Lee (@ann)", "👤 Ann Lee (@ann)"),
+        ] {
+            assert_eq!(Conversation::new("u:bob").text_of(kind, body), text);
+        }
     }
 }

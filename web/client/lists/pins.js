@@ -93,6 +93,6 @@ export class Pins {
 
   /** Pins or unpins a message for everyone. @param {Message} message @param {boolean} on */
   async set({ mid }, on) {
-    await this.#talk.post({ kind: PIN, body: on ? "1" : "", replyTo: mid });
+    await this.#talk.post({ kind: PIN, body: on ? "📌" : "", replyTo: mid });
   }
 }
