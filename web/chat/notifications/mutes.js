@@ -42,10 +42,12 @@ export function reportMutes(chat) {
 function changedMutes({ conversations, data }, reported) {
   /** @type {[conv: string, until: number][]} */
   const changes = [];
-  for (const { conv, archived, mutedUntil } of conversations.value) {
+  const listed = new Map(conversations.value.map((each) => [`${each.conv}`, each]));
+  // A deleted chat leaves the list and the archive, so its next message must cause a push.
+  for (const [conv, { state }] of data.tables.talks) {
+    const { archived = state?.archived, mutedUntil = state?.muted_until ?? 0 } = listed.get(conv) ?? {};
     const end = archived ? Infinity : mutedUntil > Date.now() ? Math.ceil(mutedUntil) : 0;
     const until = Math.min(end, Number.MAX_SAFE_INTEGER);
-    const { state } = data.talk(conv);
     // A new device must not end a mute of which it has not heard.
     const isKnown = until || reported.has(conv) || (state?.muted_until ?? state?.archived) !== undefined;
     if (isKnown && reported.get(conv) !== until) changes.push([conv, until]);

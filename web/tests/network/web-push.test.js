@@ -65,13 +65,13 @@ browserTest(
     const [ann, cem] = [await visit.plainClient("Ann"), await visit.plainClient("Cem")];
     const wake = (/** @type {typeof ann} */ from) =>
       from.talk(`u:${visit.user("bob")}`).send({ body: "Hi", urgent: true });
-    const set = async (/** @type {string} */ name, /** @type {object} */ state) => {
+    const set = async (/** @type {string} */ name, /** @type {object} */ state, action = "set") => {
       const reported = bob.waitForResponse("**/v1/push/mutes");
       await bob
         .locator("talk-list")
         .evaluate(
-          (/** @type {any} */ { chat }, [conv, given]) => chat.talk(conv).set(given),
-          [`u:${visit.user(name)}`, state],
+          (/** @type {any} */ { chat }, [conv, given, call]) => chat.talk(conv)[`${call}`](given),
+          [`u:${visit.user(name)}`, state, action],
         );
       assert.equal((await reported).status(), 204);
       return Object.values((await reported).request().postDataJSON().until);
@@ -80,6 +80,8 @@ browserTest(
     assert.deepEqual(await set("ann", { archived: true }), [Number.MAX_SAFE_INTEGER]);
     assert.deepEqual(await set("cem", { mutedUntil: 4e12 }), [4e12]);
     assert.deepEqual(await set("cem", { mutedUntil: 0 }), [0]);
+    await set("cem", { archived: true });
+    assert.deepEqual(await set("cem", {}, "delete"), [0]);
 
     await bob.goto(`${visit.url}/chat/icon.svg`);
     const [worker] = context.serviceWorkers();
