@@ -1166,6 +1166,22 @@ export type KeysLeftResponse = {
   single: number;
 };
 
+/** Preview of a web page. All of it comes from that page: treat it as untrusted. */
+export type LinkPreview = {
+  /** Description as plain text, at most 300 characters. */
+  description?: string;
+  /** Picture of at most 2 MiB in base64: JPEG, PNG, WebP or GIF. */
+  picture?: string;
+  /** Title as plain text, at most 150 characters. */
+  title: string;
+};
+
+/** Link for which the caller wants a preview. */
+export type LinkPreviewRequest = {
+  /** Address with `https` and a host name, without a port or user name. At most 2048 bytes. */
+  url: string;
+};
+
 /** User name and password of an existing account. */
 export type LoginRequest = {
   /** Device of the client. Only this device can use the token. Recommended: the token then ends when the user removes the device. */
@@ -1361,6 +1377,21 @@ export type HttpProfileResponse = {
   user: UserId;
 };
 
+/** Browser that gets a test notification. */
+export type PushTestRequest = {
+  /** JSON text of the browser's `PushSubscription`. */
+  subscription: string;
+};
+
+/** Result of a test notification. */
+export type PushTestResponse = {
+  /** Answer of the browser's push service. */
+  result: PushTestResult;
+};
+
+/** Answer of a browser's push service to a test notification. */
+export type PushTestResult = "accepted" | "ended" | "refused" | "unreachable";
+
 /** Login with a spare key. */
 export type RecoverRequest = {
   /** Text from `POST /v1/recover/challenge`. */
@@ -1519,6 +1550,8 @@ export type SignInOptions = {
   passkeys: PasskeyOptions | null;
   /** Whether users can log in with a password. */
   password: boolean;
+  /** Whether this node fetches link previews. */
+  previews: boolean;
   /** Whether users can log in with a spare key. */
   recover: boolean;
   /** Whether everyone can create an account, without an invitation. */
@@ -1677,6 +1710,12 @@ export type HttpUpdateGroupRequest = {
   status?: string | null;
   /** New title of the group. */
   title?: GroupTitle | null;
+};
+
+/** Changes of muted conversations. */
+export type UpdateMutesRequest = {
+  /** End of the mute for each of 1 to 100 conversations, in milliseconds since the Unix epoch. The time 0 removes a mute. */
+  until: {};
 };
 
 /** New profile values. Missing fields keep their value. */
@@ -2086,10 +2125,16 @@ export interface Calls {
   }; ok: void };
   /** Changes the caller's password. Requires the current password, or a passkey as `proof`. */
   "POST /v1/password": { given: ChangePasswordRequest; ok: void };
+  /** Fetches the preview of a web page. */
+  "POST /v1/previews": { given: LinkPreviewRequest; ok: LinkPreview };
   /** Returns the caller's own profile. */
   "GET /v1/profile": { given: {}; ok: HttpProfileResponse };
   /** Changes the caller's profile. */
   "PATCH /v1/profile": { given: UpdateProfileRequest; ok: HttpProfileResponse };
+  /** Stops or resumes the notifications of all the caller's browsers about conversations. */
+  "PATCH /v1/push/mutes": { given: UpdateMutesRequest; ok: void };
+  /** Sends a test notification to a browser. */
+  "POST /v1/push/test": { given: PushTestRequest; ok: PushTestResponse };
   /** Logs a user in with a spare key and returns an access token. */
   "POST /v1/recover": { given: RecoverRequest; ok: TokenResponse };
   /** Returns a challenge for a spare key, valid once and for 10 minutes on any node. */

@@ -84,6 +84,7 @@ async function sendTest(chat) {
   let result = await send();
   if (result === "ended") result = await unsubscribe().then(send);
   const refused = t("The push service of your browser has refused the test. Tell the operator of this server.");
+  /** @type {Record<string, string>} */
   const texts = {
     accepted: t("Test sent. If nothing appears, check the notification settings of your device."),
     ended: refused,
