@@ -24,6 +24,10 @@ const TEXT_WITHIN = 15_000;
 const PAGES = [20, 200, 200, 200, 200, 200];
 /** Number of the author's silent messages about a message that are read. One of them can be an edit. */
 const NOTES = 10;
+/** Time that a caller waits, in milliseconds. */
+const RING_LIFE = 45_000;
+/** Time for which a ring stays on the screen, in milliseconds. Browsers stop an idle service worker after 30 seconds. */
+const RING_SHOWN = 25_000;
 
 /** Content of a push. A test has only `user` and `kind`. @typedef {{ user: string, conv: Conv, unread: number, kind?: string, since_ms?: number }} News */
 
@@ -70,8 +74,8 @@ async function showNews(registration, { user, conv, unread, kind, since_ms: sinc
   const closeOutdated = () =>
     closeInTray(registration, ({ tag, data }) =>
       // The message about a missed call follows its ring.
-      tag === callTag(conv)
-        ? !isCall && data.rangAt <= since
+      tag === callTag(data?.conv)
+        ? (data.conv === conv && !isCall && data.rangAt <= since) || data.shownAt + RING_LIFE < Date.now()
         : newest.some((each) => each.conv === tag && !each.unread),
     );
   if (present?.unread === 0) {
@@ -100,7 +104,20 @@ async function showNews(registration, { user, conv, unread, kind, since_ms: sinc
     data: { conv, mid: message?.mid, ...(isCall && { rangAt: since }) },
     silent: isSilenced || isMuted || isRequest,
   });
+  // The event must not wait for this timer: Chrome would hold back the next push.
+  if (isCall) setTimeout(() => void optional(endRing(registration, conv, since), LOAD_WITHIN), RING_SHOWN);
   await closeOutdated();
+}
+
+/**
+ * Replaces a ring with a silent note. No push tells that another device has answered.
+ *
+ * @param {ServiceWorkerRegistration} registration @param {Conv} conv @param {number} rangAt
+ */
+async function endRing(registration, conv, rangAt) {
+  for (const { title, tag, data } of await registration.getNotifications({ tag: callTag(conv) }))
+    if (data.rangAt === rangAt)
+      await showInTray(registration, title, { body: t("Recent call"), tag, data, silent: true });
 }
 
 /**

@@ -72,7 +72,7 @@ function browser(languages = ["en-GB"]) {
       fetch,
       Response,
       URL,
-      Date: { now: () => notices.length },
+      Date: { now: () => Date.now() + notices.length },
       TextDecoder,
       TextEncoder,
       setTimeout,
@@ -175,7 +175,10 @@ test("a version is not installed while the node has files of another one", async
   await assert.rejects(start({ "/chat/index.html": "a1", "/chat/app.js": "b2" })("install"), /another version/);
 });
 
-test("each push makes a sound and leaves one notification, and only a later message ends that of a call", async () => {
+test("each push makes a sound and leaves one notification, and only a later message ends that of a call", async ({
+  mock,
+}) => {
+  mock.timers.enable({ apis: ["setTimeout", "Date"] });
   const { start, notices, tray } = browser();
   const tell = start({});
   const push = async (/** @type {string} */ kind, /** @type {number} */ since_ms) => {
@@ -191,7 +194,24 @@ test("each push makes a sound and leaves one notification, and only a later mess
   assert.ok(notices.every(([, { renotify, silent }]) => renotify && !silent));
 });
 
-test("a notification has the language of the browser, and a missing phrase stays English", async () => {
+test("a ring that no message follows becomes a silent note, which any later push closes", async ({ mock }) => {
+  mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const { start, tray } = browser();
+  const tell = start({});
+  const push = (/** @type {string} */ conv, /** @type {string} */ kind) =>
+    tell("push", { data: { json: () => ({ user: "bob", conv, unread: 1, kind, since_ms: 1 }) } });
+  const shown = () => [...tray].map(({ body, silent, requireInteraction }) => [body, silent, !!requireInteraction]);
+  await push("u:ann", "signal");
+  mock.timers.tick(25_000);
+  await new Promise(setImmediate);
+  assert.deepEqual(shown(), [["Recent call", true, false]]);
+  mock.timers.tick(46_000);
+  await push("u:cem", "message");
+  assert.deepEqual(shown(), [["New message", false, false]]);
+});
+
+test("a notification has the language of the browser, and a missing phrase stays English", async ({ mock }) => {
+  mock.timers.enable({ apis: ["setTimeout"] });
   const { start, notices } = browser(["fr", "de-AT", "en"]);
   const tell = start({});
   const news = { user: "bob", conv: "u:ann", unread: 2 };
