@@ -12,7 +12,7 @@ const PHONE = { width: 390, height: 800 };
 
 /** Latin letters in names of people, languages, devices and files, in addresses, and in codes of currencies and accounts. */
 const CONTENT =
-  /\b(ann|bob)-\w+|\b(Ann|Bob|English|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|_chat\.txt|https?:\S+/g;
+  /\b(ann|bob)-\w+|\b(Ann|Bob|English|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|birds\.example|_chat\.txt|https?:\S+/g;
 /** Title and initials of an imported chat until it is renamed. An import that continues in another language must send the same title. */
 const FIRST_TITLE = /^(Imported chat|IC)$/;
 
@@ -69,6 +69,11 @@ async function visitSettings(ann) {
     await see(ann, title);
     await click(ann, "Back");
   }
+  await ann.evaluate(() => void Object.defineProperty(Notification, "permission", { value: "granted" }));
+  await click(ann, /^⟦?Notifications/);
+  await click(ann, "Send a test notification");
+  await ann.getByText(/notifications appear only while/).waitFor();
+  await click(ann, "Back");
   await close(ann);
 }
 
@@ -162,6 +167,15 @@ async function visitEmojiAndCards(ann) {
   await choose(ann, "Add", "Contact");
   await see(ann, "Send contacts");
   await close(ann);
+}
+
+async function visitLinkPreview(ann) {
+  await ann.route("**/v1/previews", (route) => route.fulfill({ json: { title: "κοράκια" } }));
+  await ann.locator("compose-box textarea").fill("https://birds.example/");
+  await click(ann, "Add preview");
+  await click(ann.getByRole("dialog"), "Add preview");
+  await click(ann, "Remove preview");
+  await ann.locator("compose-box textarea").fill("");
 }
 
 async function visitMedia(ann) {
@@ -334,6 +348,7 @@ browserTest(
     await see(ann, ".*is not in your contacts");
     await visitMessages(ann, bob);
     await visitEmojiAndCards(ann);
+    await visitLinkPreview(ann);
     await visitMedia(ann);
     await visitCall(ann, bob);
     await visitInfo(ann, "Bob", ["Media, files and links", "Encryption"]);
@@ -353,5 +368,5 @@ browserTest(
       [],
     );
   },
-  { pages: await pagesWithLanguage() },
+  { pages: await pagesWithLanguage(), settings: "previews = true" },
 );

@@ -1,6 +1,7 @@
 // The input of a conversation: text, replies, corrections, mentions, emoji, files and voice messages.
 
 import { t, tNodes } from "../i18n/translation.js";
+import { encryptionOf } from "../encryption/encryption.js";
 import { filesOf } from "../media/file-input.js";
 import { tintOf } from "../ui/avatar.js";
 import { disappearing } from "../messages/disappearing.js";
@@ -99,6 +100,10 @@ export class ComposeBox extends LiveElement {
     const closed = el("p", { class: "closed", hidden: true });
     this.replaceChildren(...[this.#mentions?.element, this.#banner, form, closed].filter((node) => node !== undefined));
     form.before(this.#previews.element);
+    this.watch(encryptionOf(talk.conv), ({ state }) => {
+      this.#previews.isEncrypted = state === "encrypted";
+      this.#resize();
+    });
 
     const refuse = (/** @type {string} */ reason, /** @type {(Node | string)[]} */ ...more) => {
       closed.replaceChildren(reason, ...more);

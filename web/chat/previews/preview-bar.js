@@ -1,6 +1,5 @@
 // Preview bar: offers a preview for the first link in the input. Nothing is fetched before the user asks for it.
 
-import { encryption } from "../encryption/encryption.js";
 import { t } from "../i18n/translation.js";
 import { previewCard, webLinksIn } from "../messages/preview-card.js";
 import { el } from "../ui/element.js";
@@ -14,6 +13,8 @@ export class PreviewBar {
   element = el("div", { class: "preview-bar", hidden: true });
   /** Preview to send with the text. @type {LinkPreview | undefined} */
   preview;
+  /** Whether the next message is encrypted. Clear text cannot have a preview. */
+  isEncrypted = false;
   /** @type {string | undefined} */
   #link;
   #box;
@@ -25,7 +26,7 @@ export class PreviewBar {
 
   /** Follows the text of the input. @param {string} text */
   async update(text) {
-    const [link] = encryption.value?.device.value.state === "active" ? webLinksIn(text) : [];
+    const [link] = this.isEncrypted ? webLinksIn(text) : [];
     if (link === this.#link) return;
     this.#link = link;
     this.#offer();

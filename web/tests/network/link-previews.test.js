@@ -42,6 +42,7 @@ browserTest(
       .getByRole("dialog", { name: "Add a link preview?" })
       .getByRole("button", { name: "Add preview" });
     await consent.waitFor();
+    await checkAccessibility(ann, "question about link previews");
     assert.equal(asked.length, 0);
     await consent.click();
     await ann.getByRole("button", { name: "Remove preview" }).waitFor();
@@ -68,6 +69,11 @@ browserTest(
     assert.equal(await bob.locator(".preview-card").count(), 0);
     assert.doesNotMatch(frames, /Rooks |"preview"/);
     await eventually(async () => !(await isStored(bob, PAGE.title)) && !(await isStored(ann, PAGE.title)));
+
+    await ann.goto(`${visit.url}/chat/#u:${visit.user("eve")}`);
+    await ann.getByRole("button", { name: "Messages are not end-to-end encrypted" }).waitFor();
+    await ann.getByRole("textbox", { name: "Message" }).fill(LINK);
+    assert.equal(await ann.getByRole("button", { name: "Add preview" }).count(), 0, "clear text has no preview");
   },
   { settings: "previews = true" },
 );
