@@ -184,7 +184,8 @@ export class Backup {
         this.#changed = new Set();
         await this.#synchronise({ ...options, convs }).catch((error) => this.#fail(reasonFor(error)));
         const cleared = { progress: undefined, reasonCode: undefined, failingSince: undefined };
-        await this.#status.show({ state: "saved", ...cleared });
+        // A notice would be about the replaced backup.
+        await this.#status.show({ state: "saved", ...cleared, ...(options.replace && { notice: undefined }) });
         await this.show();
       });
       await this.#exclusive("files", () =>

@@ -282,6 +282,19 @@ test("an older, foreign or damaged head is named, and replaces nothing", { skip 
   assert.deepEqual(await next.texts(OLD), ["mine"]);
 });
 
+test("a replaced backup has no notice about the damage of the old one", { skip }, async () => {
+  const phone = await withBackup();
+  await addOld(phone, "long".padEnd(40_000));
+  await phone.save();
+  damage((await phone.inspect()).root.index);
+  await phone.stop();
+  const { encryption } = await phone.recovered();
+  await assert.rejects(encryption.backUp(), { reasonCode: "backup_damaged" });
+  await encryption.backUp({ replace: true });
+  await encryption.backUp();
+  assert.deepEqual([encryption.backup.value.state, encryption.backup.value.notice], ["saved", undefined]);
+});
+
 test("an old code opens the history after somebody has begun anew", { skip }, async () => {
   const bob = await join();
   await addOld(bob, "mine");
