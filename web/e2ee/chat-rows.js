@@ -25,6 +25,8 @@ import { isInternal } from "./earlier-messages/rules.js";
 
 /** Number of rows that are read at once. */
 const PAGE = 500;
+/** Number of rows on each side of a place in which the change of a group is looked for. */
+const NEAR = 50;
 /** Number of messages in a request. */
 const REQUEST_PAGE = 200;
 
@@ -107,12 +109,14 @@ export function rowOf({ restores = 0, ...row }, present = 0) {
 /**
  * Returns all readable messages of this device, page by page. Silent ones come after those that they are about.
  *
- * @param {Client} chat @param {number} now @returns {AsyncGenerator<Earlier[]>}
+ * @param {Client} chat @param {number} now
+ * @param {(row: Row) => Earlier | undefined} [otherwise] Gives a form to rows that are no readable messages.
+ * @returns {AsyncGenerator<Earlier[]>}
  */
-export async function* readable({ data }, now) {
+export async function* readable({ data }, now, otherwise) {
   const deletions = new Deletions(data);
   const earlier = (/** @type {Row[]} */ rows) =>
-    rows.filter((row) => !deletions.has(row)).flatMap((row) => earlierOf(row, now, data.era) ?? []);
+    rows.filter((row) => !deletions.has(row)).flatMap((row) => earlierOf(row, now, data.era) ?? otherwise?.(row) ?? []);
   // The newest message of a conversation can be in the list alone.
   yield earlier([...data.tables.talks.values()].flatMap(({ last }) => last ?? []));
   for (const [table, keyOf] of /** @type {const} */ ([
@@ -146,6 +150,21 @@ export async function storedRow({ data }, { conv, mid, kind, reply_to }) {
   const note = noteIn({ conv, mid, reply_to });
   const message = kind?.[0] === "." ? undefined : await read("messages", [conv, time], [conv, `${time}~`]);
   return message ?? (reply_to && (!kind || kind[0] === ".") ? read("notes", note, note) : undefined);
+}
+
+/** Finds the change of a group, which each device stores after the last message that it had. @param {Client} chat @param {Row} row */
+export async function storedChange({ data }, row) {
+  const { conv, seq, at, n = 0, era } = row;
+  // The log will bring it.
+  if (era === data.era && n > (data.position?.n ?? 0)) return row;
+  const place = placeIn(row);
+  const ranges = [
+    { from: [conv, ""], to: place, newestFirst: true },
+    { from: place, to: [conv, "\uffff"] },
+    { from: [conv, ""], to: place },
+  ];
+  const near = await Promise.all(ranges.map((range) => data.store?.read("messages", { ...range, limit: NEAR }) ?? []));
+  return /** @type {Row[]} */ (near.flat()).find((other) => other.change && other.seq === seq && other.at === at);
 }
 
 /** Stores all that the nodes have of a conversation. @param {Client} chat @param {Conv} conv */

@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import {
+  approval,
   browserTest,
+  enterPassword,
   installed,
   isStored,
   keeps,
@@ -178,4 +180,47 @@ browserTest("a story that ended while its reader was away leaves no trace", asyn
   await say(ann, "Good morning");
   await messages(later).filter({ hasText: "Good morning" }).waitFor();
   assert.equal(await messages(later).count(), 2);
+});
+
+browserTest("a second device gets the running stories and the lines of groups", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
+  await talkTo(ann, visit.user("bob"));
+  await say(ann, "Hello");
+  await bob.getByRole("link", { name: /Ann.*Hello/ }).click();
+  await say(bob, "Hi");
+  await Promise.all([tell(ann, "At the lake"), tell(bob, "At home")]);
+  await storyOf(bob, "Ann, new story").click();
+  await bob.getByRole("dialog").getByText("At the lake").waitFor();
+  await bob.keyboard.press("Escape");
+  await ann.locator("talk-list").evaluate(async (/** @type {any} */ { chat }, user) => {
+    const group = await chat.createGroup("Singers", [user]);
+    await group.send("Welcome");
+    await group.update({ title: "Choir" });
+  }, visit.user("bob"));
+  await bob.getByRole("link", { name: /Choir/ }).click();
+  await messages(bob).getByText("Choir").waitFor();
+
+  const phone = await (await visit.profile()).newPage();
+  await phone.goto(visit.url);
+  await enterPassword(phone, visit.user("bob"));
+  const digits = await approval(phone).getByRole("group", { name: "Digits of this device" }).innerText();
+  await approval(phone).getByRole("button", { name: "Later" }).click();
+  await phone.getByRole("link", { name: /Choir/ }).click();
+  await bob.getByRole("button", { name: "Approve it" }).click();
+  // An Arabic keyboard writes the digits.
+  await bob.getByRole("textbox", { name: /^Digits of/ }).fill(digits.replace(/\d/g, (digit) => "٠١٢٣٤٥٦٧٨٩"[+digit]));
+  await bob.getByRole("button", { name: "Approve", exact: true }).click();
+  const hasAll = async () => {
+    await storyOf(phone, "Ann, seen story").waitFor();
+    for (const [index, hasText] of ["created the group", "Welcome", "named the group"].entries())
+      await messages(phone).nth(index).filter({ hasText }).waitFor();
+    assert.equal(await messages(phone).count(), 3);
+  };
+  await hasAll();
+  await keeps(phone, "stories", 2);
+  await phone.reload();
+  await hasAll();
+  await storyOf(phone, "Your story").click();
+  await phone.getByRole("dialog").getByText("At home").waitFor();
 });

@@ -118,6 +118,11 @@ export function keepStories(given) {
 
   chat.on("other", (/** @type {any} */ { ev, d }) => {
     if (ev === GONE) return void loading.then(() => remove([d.mid]));
+    // Another device has sent the story again.
+    if (ev === "story")
+      return void loading.then(() => {
+        if (!stories.value.has(d.mid) && endOf(d) > clusterTime(chat)) put([{ ...storyOf(d), seen: d.seen }]);
+      });
     if (ev !== "message" && ev !== "sent") return;
     // The device that has sent a message does not get its content back.
     const row = { from: chat.user, ...chat.tables.outbox.get(d.cid), ...d };

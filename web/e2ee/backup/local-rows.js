@@ -4,7 +4,7 @@
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { isSilent, placeOf, timeOf } from "../../client/kinds.js";
-import { opened, show, storedRow, unmarked } from "../chat-rows.js";
+import { opened, show, storedChange, storedRow, unmarked } from "../chat-rows.js";
 import { forgetContent } from "../content-copies.js";
 import { SEGMENT_LENGTH } from "./layout.js";
 import { deletionOf, isUnreadable, keyOf, lineOf, rowOf } from "./lines.js";
@@ -199,24 +199,9 @@ export class LocalRows {
     const byId = new Map(page.map((row) => [row.mid, row]));
     return Promise.all(
       rows.map((row) => {
-        if (row.change) return this.#findChange(row);
+        if (row.change) return storedChange(this.#chat, row);
         return byId.get(row.mid) ?? (isNote(row) || page.length === limit ? storedRow(this.#chat, row) : undefined);
       }),
     );
-  }
-
-  /** Finds the change of a group, which each device stores after the last message that it had. @param {Row} row */
-  async #findChange(row) {
-    const { conv, seq, at, n = 0, era } = row;
-    const { data } = this.#chat;
-    // The log will bring it.
-    if (era === data.era && n > (data.position?.n ?? 0)) return row;
-    const place = [conv, placeOf(row)];
-    const near = await Promise.all([
-      this.#read("messages", { from: [conv, ""], to: place, newestFirst: true, limit: FIRST_PAGE }),
-      this.#read("messages", { from: place, to: [conv, LAST], limit: FIRST_PAGE }),
-      this.#read("messages", { from: [conv, ""], to: place, limit: FIRST_PAGE }),
-    ]);
-    return near.flat().find((other) => other.change && other.seq === seq && other.at === at);
   }
 }

@@ -7,6 +7,7 @@ import { loadAll, opened, rowOf, show, storedRow, unmarked } from "../chat-rows.
 import { endRow } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
+import { reportStory, storeGroupChange } from "./extras.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
@@ -52,10 +53,18 @@ export class AnswerReader {
     const wanted = new Map((await this.#vault.all("wanted")).map((row) => [row.mid, row]));
     for await (const part of file ? earlierIn(linesOf(this.#chat, file, longest)) : [messages]) {
       await this.#take(part.slice(0, left), from, wanted, wantsAll);
+      if (from === this.#me) for (const { extra } of part) if (extra) await this.#takeExtra(extra);
       yield part.map(({ mid }) => mid);
       left -= part.length;
       if (left <= 0) return;
     }
+  }
+
+  /** @param {NonNullable<Earlier["extra"]>} extra */
+  async #takeExtra({ group, story }) {
+    if (story) await reportStory(this.#chat, story);
+    const conv = group && (await storeGroupChange(this.#chat, group));
+    if (conv) this.#grown.add(conv);
   }
 
   /** @param {readonly Earlier[]} messages @param {string} from @param {ReadonlyMap<string, Wanted>} asked @param {boolean} [wantsAll] */
@@ -70,7 +79,7 @@ export class AnswerReader {
       messages.map(async (message) => {
         const { mid, kind, body } = message;
         const wanted = asked.get(mid);
-        if (wanted && !isAccepted(from, this.#me, wanted.from)) return;
+        if (message.extra || (wanted && !isAccepted(from, this.#me, wanted.from))) return;
         const place = wanted
           ? { conv: wanted.conv, mid, reply_to: wanted.target }
           : isOwn && message.conv
@@ -83,6 +92,8 @@ export class AnswerReader {
         } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
           found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
           this.#grown.add(message.conv);
+        } else if (wanted && kind === ".story") {
+          await reportStory(this.#chat, { mid, body, conv: wanted.conv, from: wanted.from });
         } else {
           // Such an answer names no conversation. If the chat loads its message after all, this device asks again.
           if (deletions.hasId(mid) || (!wanted && !wantsAll && deletions.mayHave(mid))) return;

@@ -6,6 +6,7 @@ import { readable } from "../chat-rows.js";
 import { isSpare } from "../device-chain.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
 import { storeText } from "./answer-files.js";
+import { readableWithExtras } from "./extras.js";
 import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
@@ -140,7 +141,7 @@ export class AnswerWriter {
       await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
     const pages = [];
     let isAnswered = false;
-    for await (const page of readable(this.#chat, this.#directory.clock.now())) {
+    for await (const page of readableWithExtras(this.#chat, this.#directory.clock.now())) {
       const rest = page.filter(({ mid }) => !this.#isSent(mid, asked));
       isAnswered ||= rest.length < page.length;
       pages.push(new Blob(rest.map(lineOf)));

@@ -19,12 +19,14 @@ import { CONTENT_MAX } from "../streams.js";
  *
  * @typedef {{ mid: string, kind: string, body: string, conv?: Conv, from?: string, at?: number, seq?: number, n?: number,
  *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number,
- *   preview?: import("../../client/rookery.js").LinkPreview }} Earlier
+ *   preview?: import("../../client/rookery.js").LinkPreview, extra?: Record<string, any> }} Earlier
  */
 
 /** Kind of a question for messages. */
 export const MISSING = ".missing";
 export { EARLIER };
+/** Kind of an entry of an answer that is no message: see `extras.js`. */
+export const EXTRA = ".extra";
 
 /** Time for which answers of other devices of the user are kept. The nodes delete messages before. */
 export const EARLIER_FOR = 90 * 86_400_000;
@@ -107,6 +109,7 @@ export function readAnswer(body) {
 export function readEarlier(value) {
   const { mid, kind, body, conv, from, at, seq, n, reply_to: target, client, ttl_s: ttl, restores } = Object(value);
   if (![mid, kind, body].every((text) => typeof text === "string") || !mid || isInternal(kind)) return;
+  if (kind === EXTRA) return { mid, kind, body, extra: Object(Object(value).extra) };
   const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
   const content = { mid, kind, body, ...previewIn(Object(value)) };
   if (!isPlaced) return content;

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
+import { readableWithExtras, reportStory } from "../earlier-messages/extras.js";
 import { Vault } from "../vault.js";
 import { startDevices } from "./simulated-devices.js";
 
@@ -84,6 +85,24 @@ test("a new device gets the stored messages of another one, also those that no n
   assert.equal(laptop.data.talk("u:bob").timer?.ttl_s, 60);
   assert.deepEqual(await laptop.data.store?.read("notes", { from: "", to: "\uffff" }), [{ ...reaction, era: -1 }]);
   assert.equal(laptop.data.talk("u:bob").last?.body, "last year");
+});
+
+test("a story is passed on only until it ends or is erased, and never as a body", async () => {
+  const story = (mid, at) => ({ mid, at, conv: "u:bob", from: "bob", body: "secret", ttl_s: 60 });
+  const stories = [story("running", 50_000), story("erased", 50_000), story("over", 0)];
+  const shown = [];
+  const chat = {
+    data: { tables: { talks: new Map() }, store: { read: (table) => (table === "stories" ? stories : []) } },
+    call: async (_, { mid }) => ({ erased: mid === "erased" }),
+    share: ({ frame }) => shown.push(frame.d.mid),
+  };
+  for await (const page of readableWithExtras(chat, 60_000)) {
+    for (const { body, extra } of page) {
+      assert.equal(body, "");
+      await reportStory(chat, extra.story);
+    }
+  }
+  assert.deepEqual(shown, ["running"]);
 });
 
 test("a message that no device of the user can read comes again from its sender", async (t) => {

@@ -1,0 +1,51 @@
+// Extras: changes of groups and running stories, which a new device gets with the earlier messages of its user.
+//
+// An extra has an empty body and an id that no message has. A program that does not know it thus keeps no text of a story.
+
+import { Deletions } from "../../client/deletion/rules.js";
+import { placeOf } from "../../client/kinds.js";
+import { lineOf, rowOf } from "../backup/lines.js";
+import { readable, storedChange } from "../chat-rows.js";
+import { EXTRA } from "./rules.js";
+
+/** @import { Client } from "../../client/chat.js" */
+/** @import { Row } from "../../client/kinds.js" */
+/** @import { Line } from "../backup/lines.js" */
+/** @import { Earlier } from "./rules.js" */
+
+/** @param {Client} chat */
+const logOf = ({ data }) => ({ epoch: data.position?.epoch, era: data.era });
+
+/** @param {Row} row @param {Earlier["extra"]} extra @returns {Earlier} */
+const entryOf = ({ mid, conv }, extra) => ({ mid: `${mid} ${conv}`, kind: EXTRA, body: "", extra });
+
+/** Returns all readable messages and all extras, page by page. @param {Client} chat @param {number} now */
+export async function* readableWithExtras(chat, now) {
+  yield* readable(chat, now, (row) => row.change && entryOf(row, { group: lineOf(row, logOf(chat)) }));
+  const stories = /** @type {Row[]} */ ((await chat.data.store?.read("stories", { from: "", to: "\uffff" })) ?? []);
+  yield stories.filter(({ at, ttl_s = 0 }) => at + ttl_s * 1_000 > now).map((story) => entryOf(story, { story }));
+}
+
+/** Stores the change of a group. Returns its conversation if the chat lacked the change. @param {Client} chat @param {Line} line */
+export async function storeGroupChange(chat, line) {
+  const row = rowOf(line, logOf(chat));
+  if (!row?.change || new Deletions(chat.data).has(row) || (await storedChange(chat, row))) return undefined;
+  // The user's own addition comes before the first row of an open conversation.
+  const { change } = row;
+  const hasOlder = change.change === "created" || (change.change === "added" && change.users.includes(chat.user));
+  await chat.data.commit([{ table: "messages", key: [row.conv, placeOf(row)], row, hasOlder }]);
+  return row.conv;
+}
+
+/**
+ * Reports a story as the event `other`, for the application that keeps stories. Its author can have erased it since the
+ * answer was written, so the nodes are asked first.
+ *
+ * @param {Client} chat @param {Pick<Earlier, "mid" | "conv" | "from" | "body">} story
+ */
+export async function reportStory(chat, story) {
+  const header = await chat.call("GET /v1/messages/{mid}", { mid: story.mid }).catch((error) => {
+    if (error.retry) throw error;
+  });
+  if (header && !header.erased) chat.share({ frame: /** @type {any} */ ({ ev: "story", d: { ...header, ...story } }) });
+}
