@@ -70,9 +70,10 @@ export class Nodes {
    * @param {C} call
    * @param {Calls[C]["given"]} given
    * @param {string} [token]
+   * @param {Pick<RequestInit, "keepalive">} [options]
    * @returns {Promise<Calls[C]["ok"]>}
    */
-  async call(call, given, token) {
+  async call(call, given, token, options) {
     const [method, template] = call.split(" ");
     /** @type {Record<string, any>} */
     const rest = JSON.parse(JSON.stringify(given));
@@ -94,7 +95,13 @@ export class Nodes {
       /** @type {Fault} */
       let fault;
       try {
-        const response = await fetch(url + path, { method, headers, body, signal: AbortSignal.timeout(TIMEOUT) });
+        const response = await fetch(url + path, {
+          ...options,
+          method,
+          headers,
+          body,
+          signal: AbortSignal.timeout(TIMEOUT),
+        });
         const isJson = /json$/.test(response.headers.get("content-type") ?? "");
         const answer = await (isJson ? response.json() : response.text());
         if (response.ok) return answer;

@@ -1,7 +1,10 @@
 // Call: state, media and signals of this device, for calls with one person and in groups.
 // `docs/protocol/message-kinds.md` describes the signals.
 
+import { sendOnce } from "../../client/archive.js";
+import { newCid } from "../../client/kinds.js";
 import { live } from "../../client/live.js";
+import { PreparedLine } from "./prepared-line.js";
 import { CallKeys } from "./keys.js";
 import { CallMedia } from "./local-media.js";
 import { CallPair } from "./pair.js";
@@ -98,6 +101,7 @@ export class Call {
     this.isGroup = conv.startsWith("g:");
     this.id = id ?? crypto.randomUUID();
     this.keys = new CallKeys(chat, conv, this.id, this.leg);
+    this.preparedLine = new PreparedLine(chat, conv, this.id);
     this.shown = live(
       /** @type {Shown} */ ({
         phase: this.isCaller ? "calling" : "incoming",
@@ -210,6 +214,8 @@ export class Call {
   async secure() {
     try {
       await this.keys.create();
+      if (this.phase === "calling") await this.preparedLine.encrypt(this.video);
+      if (this.phase === "ended") this.preparedLine.discard();
     } catch (error) {
       this.finish("refused", true);
       throw new Error(t("The call cannot be encrypted: {reason}", { reason: /** @type {Error} */ (error).message }), {
@@ -257,16 +263,18 @@ export class Call {
     clearTimeout(this.#deadline);
     for (const pair of this.pairs.values()) pair.close();
     this.media.close();
+    this.preparedLine.discard();
     this.update({ phase: "ended", outcome, camera: false });
   }
 
   /** Writes the line about the call in the conversation. @param {{ outcome: string, ms: number, video?: boolean }} line */
   writeLine({ outcome, ms, video = this.video }) {
-    this.chat
-      .talk(this.conv)
-      .send({ kind: "call", body: JSON.stringify({ outcome, video, ms }) })
-      .catch(() => {
+    if (this.preparedLine.isSent) return;
+    // `send` of the conversation would delete its draft.
+    sendOnce(this.chat.talk(this.conv), { kind: "call", body: JSON.stringify({ outcome, video, ms }) }, newCid()).catch(
+      () => {
         // The row of the message shows a refusal.
-      });
+      },
+    );
   }
 }

@@ -34,11 +34,20 @@ export class CallControl {
     const leave = () => {
       if (this.#call?.phase !== "incoming") this.#call?.hangUp();
     };
-    // A closing page has no time to encrypt and send the line about its call.
     window.addEventListener("beforeunload", (event) => {
       if (this.#call && this.#call.phase !== "incoming") event.preventDefault();
     });
-    window.addEventListener("pagehide", leave);
+    window.addEventListener("pagehide", () => {
+      if (this.#call?.phase === "calling") this.#call.preparedLine.send();
+      leave();
+    });
+    // The last signal of a closing page often gets lost, so its line ends the ringing, too.
+    chat.conversations.subscribe((all) => {
+      const call = this.#call;
+      if (call?.phase !== "incoming") return;
+      const { last } = all.find(({ conv }) => conv === call.conv) ?? {};
+      if (last?.kind === "call" && last.body.includes(call.id)) call.finish("missed", false);
+    });
     chat.link.subscribe(({ state }) => {
       if (state === "signed-out") leave();
     });

@@ -1,7 +1,8 @@
 // Browser tests of calls, with the microphone and the camera that Chromium simulates.
 
 import assert from "node:assert/strict";
-import { browserTest, makeContacts, messages, signIn, talkTo } from "../support/browser.js";
+import { browserTest, isStored, makeContacts, messages, say, signIn, talkTo } from "../support/browser.js";
+import { eventually } from "../support/eventually.js";
 import { call, flows, open, pair, press } from "./call-pages.js";
 
 browserTest("in a video call, sound and picture flow both ways, also after the network changes", async (visit) => {
@@ -70,11 +71,28 @@ browserTest("declined and missed calls are told apart, and can be answered later
     .click();
   await ann.getByText("Incoming voice call").waitFor();
 
-  assert.equal(await bob.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))), false);
-  // The caller vanishes without a last signal.
-  await bob.evaluate(() => void (WebSocket.prototype.send = () => {}));
+  // The caller vanishes without a last signal or line.
+  await bob.evaluate(() => void (WebSocket.prototype.send = window.fetch = () => new Promise(() => {})));
   await bob.close();
   await ann.getByRole("status").getByText("Bob: Missed voice call").waitFor();
+});
+
+browserTest("a caller who closes the tab leaves one line on both sides", async (visit) => {
+  const { ann, bob } = await pair(visit);
+  await ann.getByRole("button", { name: "Voice call" }).click();
+  await bob.getByText("Incoming voice call").waitFor();
+  await eventually(() => isStored(ann, "missed", "contents"));
+  assert.equal(await ann.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))), false);
+  const address = ann.url();
+  await ann.close();
+  await call(bob).waitFor({ state: "detached" });
+  await bob.getByRole("link", { name: /Ann.*Missed voice call/ }).click();
+  const again = await ann.context().newPage();
+  await again.goto(address);
+  await say(again, "Sorry");
+  await messages(again).getByText("Voice call, no answer").waitFor();
+  await messages(bob).getByText("Sorry").waitFor();
+  assert.equal(await messages(bob).getByText("Missed voice call").count(), 1);
 });
 
 browserTest("two people who call each other are connected, and a third one hears that they are busy", async (visit) => {

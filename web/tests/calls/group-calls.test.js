@@ -52,6 +52,7 @@ browserTest("the seventh person cannot join", async (visit) => {
   const bob = await visit.join("Bob");
   const ann = openChat(visit.url, visit.user("ann"));
   try {
+    await ann.profile({ name: "Ann Lind" });
     const { conv } = await ann.createGroup("Lake", [visit.user("bob")]);
     await bob.getByRole("link", { name: "Lake" }).waitFor();
     // A call with six people, as one of their devices announces it.
@@ -67,6 +68,8 @@ browserTest("the seventh person cannot join", async (visit) => {
           () => false,
         );
     });
+    // Bob's page has not needed the caller's profile before.
+    await bob.getByText("Incoming voice call from Ann Lind").waitFor();
     await press(bob, "Accept");
     await bob.getByText("This call is full. At most 6 people can take part.").waitFor();
     await call(bob).waitFor({ state: "detached" });
