@@ -3,14 +3,20 @@
 import { beginBusy } from "../ui/busy-tabs.js";
 import { t } from "../i18n/translation.js";
 
-/** Formats in the order of preference. All browsers play the first one, and not all can record it. */
-const TYPES = ["audio/mp4;codecs=mp4a.40.2", "audio/webm;codecs=opus", "audio/ogg;codecs=opus", "audio/mp4"];
+/**
+ * Formats in the order of preference. All browsers play AAC, but not all can record it. iPhones play Opus in WebM from
+ * iOS 17.5, and in Ogg only from 18.4.
+ */
+const TYPES = ["audio/mp4;codecs=mp4a.40.2", "audio/webm;codecs=opus", "audio/mp4", "audio/ogg;codecs=opus"];
 /** Enough for speech. */
 const BITS_PER_SECOND = 40_000;
 /** Interval at which the loudness is measured. */
 const LEVEL_MS = 50;
 /** Parts of the waveform that is sent. */
 const PARTS = 64;
+
+/** Returns the format that most devices play. @param {(type: string) => boolean} canRecord */
+export const recordingType = (canRecord) => TYPES.find(canRecord);
 
 export class Recording {
   #stream;
@@ -37,7 +43,7 @@ export class Recording {
   /** @param {MediaStream} stream */
   constructor(stream) {
     this.#stream = stream;
-    const mimeType = TYPES.find((type) => MediaRecorder.isTypeSupported(type));
+    const mimeType = recordingType((type) => MediaRecorder.isTypeSupported(type));
     this.#recorder = new MediaRecorder(stream, { mimeType, audioBitsPerSecond: BITS_PER_SECOND });
     this.#recorder.addEventListener("dataavailable", ({ data }) => {
       if (data.size) this.#pieces.push(data);

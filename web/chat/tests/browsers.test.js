@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { recordingType } from "../media/recording.js";
 import { hideComposingKeys, shortcutOf } from "../ui/keys.js";
 
 test("no handler gets the keys of an input method, in the order of Chrome or of Safari", () => {
@@ -37,4 +38,11 @@ test("a day of 25 hours is one day", async () => {
   const { sameDay } = await import("../ui/dates.js");
   const isSame = (time) => sameDay(Date.parse("2025-10-26T00:10"), Date.parse(time));
   assert.deepEqual(["2025-10-26T23:50", "2025-10-27T00:00", "2025-11-26T00:10"].map(isSame), [true, false, false]);
+});
+
+test("a voice message gets the offered format that the oldest iPhones play", () => {
+  const chosen = (offered) => recordingType((type) => offered.test(type));
+  assert.equal(chosen(/mp4|webm/), "audio/mp4;codecs=mp4a.40.2");
+  assert.equal(chosen(/webm|ogg/), "audio/webm;codecs=opus");
+  assert.equal(chosen(/mp4$|ogg/), "audio/mp4");
 });
