@@ -207,7 +207,7 @@ function show() {
       ),
   );
   // A phone would cover half of the messages with its keyboard.
-  if (matchMedia("(hover: hover)").matches) view?.escape();
+  if (matchMedia("(hover: hover)").matches) view?.focus();
 }
 window.addEventListener("hashchange", () => {
   document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
@@ -231,7 +231,7 @@ function open(conv) {
 async function focusInput() {
   await viewing;
   await Promise.allSettled(place.getAnimations().map(({ finished }) => finished));
-  view?.escape();
+  view?.focus();
 }
 
 window.addEventListener("unhandledrejection", ({ reason }) => {

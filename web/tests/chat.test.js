@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { browserTest, keeps, makeContacts, messages, say, talkTo, TICK } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
 
 browserTest("two people chat, with check marks, typing and last seen", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
@@ -47,6 +48,26 @@ browserTest("marks make a text bold, and a link keeps its characters", async (vi
   assert.equal(await message.locator("strong em").textContent(), "eight");
   assert.equal(await message.getByRole("link").getAttribute("href"), "https://example.org/_a_/b");
   assert.equal(await message.locator("code").textContent(), "*x*");
+});
+
+browserTest("a mention finds names with accents, and inside Chinese text", async (visit) => {
+  const [page, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+  await bob.profile({ name: "王小明 Álvarez" });
+  await page
+    .locator("talk-list")
+    .evaluate(async ({ chat }, user) => void (await chat.createGroup("Lake", [user])), bob.user);
+  await page.getByRole("link", { name: /Lake/ }).click();
+  const input = page.getByRole("textbox", { name: "Message" });
+  for (const [before, typed] of [
+    ["Hi ", "@alva"],
+    ["你好", "＠小明"],
+  ]) {
+    const option = page.getByRole("option", { name: /Álvarez/ });
+    // The profiles of the members can arrive after the first letters.
+    await eventually(() => input.fill(before + typed).then(() => option.isVisible()));
+    await option.click();
+    assert.equal(await input.inputValue(), `${before}@${bob.user} `);
+  }
 });
 
 browserTest(

@@ -195,6 +195,11 @@ export class TalkView extends LiveElement {
     this.#endDelays();
   }
 
+  /** Puts the cursor into the input. @override */
+  focus() {
+    this.#compose.focus();
+  }
+
   /** Puts the cursor into the input. With a selection, an answer or a correction, it first ends this one. */
   escape() {
     const selection = this.querySelector("selection-bar");

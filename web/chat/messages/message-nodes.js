@@ -38,7 +38,7 @@ export function textNodes(body, mentions, nameOf, isInert) {
     const children =
       tag === "blockquote"
         ? inline(lines.map(({ text }) => text).join("\n"))
-        : lines.map(({ text, value }) => el("li", { value }, ...inline(text)));
+        : lines.map(({ text, value }) => el("li", { value }, el("span", {}, ...inline(text))));
     return el(tag, { class: "paragraph", dir: "auto" }, ...children);
   });
 }
