@@ -164,6 +164,8 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
       .setInputFiles({ name: "a.txt", mimeType: "text/plain", buffer: Buffer.from(text) });
   };
 
+  // Only a worker can read this file.
+  await page.evaluate(() => void (File.prototype.arrayBuffer = undefined));
   await preview("A <b>title</b>\n03/04/2024, 7:05 in the evening - Tom: Hello");
   await page.getByRole("listitem").filter({ hasText: "1 line not understood" }).getByText("Show").click();
   await page.getByText("A <b>title</b>").waitFor();
@@ -185,7 +187,12 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
 
   const folder = await mkdtemp(join(tmpdir(), "rookery-telegram-"));
   const entry = { id: 1, type: "message", date: "2024-03-15T10:00:00", from: "Ann", photo: "photos/a.png" };
-  const list = ["Lake", "Work"].map((name, id) => ({ id, name, messages: [{ ...entry, text: `At ${name}` }] }));
+  const contact = { ...entry, id: 2, photo: undefined, contact_information: { phone_number: "+1 555 0100" } };
+  const list = ["Lake", "Work"].map((name, id) => ({
+    id,
+    name,
+    messages: [{ ...entry, text: `At ${name}` }, contact],
+  }));
   await writeFile(join(folder, "result.json"), JSON.stringify({ chats: { list } }));
   await cp(PHOTO, join(folder, entry.photo));
   await page.reload();
@@ -201,5 +208,6 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
     .filter({ hasText: "At Work" })
     .getByRole("button", { name: /Open photo/ })
     .waitFor();
+  assert.equal(await page.getByRole("link", { name: "Call this number" }).getAttribute("href"), "tel:+15550100");
   await rm(folder, { recursive: true });
 });

@@ -54,7 +54,7 @@ export interface Archive {
 }
 
 /** `import-warnings.js` explains each kind. */
-export type WarningKind = "unread" | "joined" | "undated" | "marked" | "author" | "partial" | "unused";
+export type WarningKind = "unread" | "joined" | "undated" | "marked" | "author" | "partial" | "encoding" | "unused";
 
 export interface DateQuestion {
   /** Time stamp of the export. */

@@ -32,6 +32,10 @@ const TEXTS = {
     t("{count, plural, one {# incomplete message} other {# incomplete messages}}", { count }),
     t("Some reactions, votes, buttons or damaged letters cannot be imported."),
   ],
+  encoding: (count) => [
+    t("{count, plural, one {# message may have wrong letters} other {# messages may have wrong letters}}", { count }),
+    t("If they look wrong, save the file as UTF-8 and choose it again."),
+  ],
   unused: (count) => [
     t("{count, plural, one {# file without a message} other {# files without a message}}", { count }),
     t("Such files are not imported."),

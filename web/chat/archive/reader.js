@@ -1,13 +1,7 @@
 // Opens the files that the user has chosen: a ZIP file, or the files in it. Finds the chat and the files of its messages.
 
-import { parse } from "./json-values.js";
-import { losesReactions } from "./outgoing-messages.js";
-import { FORMAT, readOwnFormat } from "./own-format.js";
-import { addWarning } from "./tally.js";
-import { readTelegram } from "./telegram.js";
-import { decodeText } from "./text-file.js";
+import { readInWorker } from "./worker/request.js";
 import { ArchiveError, listZip, unzip } from "./zip-reader.js";
-import { readWhatsApp } from "./whatsapp.js";
 import { MARKS } from "./whatsapp-lines.js";
 import { t } from "../i18n/translation.js";
 
@@ -57,31 +51,12 @@ export async function openArchive(chosen, { signal, ...answers } = {}) {
         }),
       );
     }
-    const text = decodeText(new Uint8Array(await (await source.open(signal)).arrayBuffer()));
-    const files = filesFor(source, all);
-    const archive = /^\s*\{/.test(text)
-      ? readJson(text, { ...answers, files })
-      : readWhatsApp(text, { ...answers, name: nameFor(source, first), files });
-    if (!archive) continue;
-    for (const message of archive.messages) {
-      if (losesReactions(message, archive.people))
-        addWarning(archive.warnings, "partial", message.poll?.question ?? message.text);
-    }
+    const options = { ...answers, name: nameFor(source, first), files: filesFor(source, all) };
+    const archive = await readInWorker(await source.open(signal), options, signal);
     // The texts after it are attachments of this chat.
-    return archive;
+    if (archive) return archive;
   }
   throw new ArchiveError(reasonFor(all));
-}
-
-/** @param {string} text @param {Answers & { files: Map<string, Source> }} options */
-function readJson(text, options) {
-  const json = parse(text);
-  if (!json && text.includes('"messages"')) {
-    throw new ArchiveError(
-      t("This JSON file is damaged or incomplete. Export the chat again, and wait until the export has ended."),
-    );
-  }
-  return json?.format === FORMAT ? readOwnFormat(text, options) : readTelegram(json, options);
 }
 
 /** @param {File} file @returns {Promise<Source[]>} */

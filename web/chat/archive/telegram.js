@@ -4,6 +4,7 @@ import { list, text } from "./json-values.js";
 import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
 import { t } from "../i18n/translation.js";
+import { locationText, parseCoordinates, phoneContactOf, phoneContactText } from "../messages/card-text.js";
 
 /** @import { Answers, Archive, Source } from "./archive.js" */
 /** Element of `messages`. Each field can have any form. @typedef {Record<string, any>} Entry */
@@ -69,20 +70,22 @@ function addMessage(entry, at, { tally, files, title, ids, authors }) {
     lines.unshift(text(entry.sticker_emoji) || `${name} (not in the export)`);
   }
   const body = lines.filter(Boolean).join("\n");
+  const card = cardOf(entry);
   const author = text(entry.from) || (entry.from === undefined && title) || t("Deleted account");
   const { reactions, isComplete } = reactionsOf(entry, authors);
-  if (!isComplete || UNSUPPORTED.some((field) => field in entry)) tally.warn("partial", `${author}: ${body || name}`);
+  if (!isComplete || UNSUPPORTED.some((field) => field in entry))
+    tally.warn("partial", `${author}: ${card || body || name}`);
   const replyTo = entry.reply_to_message_id && !entry.reply_to_peer_id && ids.get(entry.reply_to_message_id);
   // Telegram numbers the messages of each account, so the number alone can repeat in the export of another account.
   const id = nameFor(JSON.stringify([entry.id, at, ids.has(entry.id) && tally.messages.length]));
   ids.set(entry.id, id);
   const type = /^[\w.+-]+\/[\w.+-]+$/.exec(text(entry.mime_type))?.[0];
+  const content = { text: body, ...(source && { file: path, about: { name, ...(type && { type }) } }) };
   const message = {
     id,
     from: personOf(entry) || author,
     at,
-    text: body,
-    ...(source && { file: path, about: { name, ...(type && { type }) } }),
+    ...(card ? { text: card } : content),
     ...(replyTo && { replyTo }),
     // Older exports write 1970 for a message that was never edited.
     ...(text(entry.edited).startsWith("2") && { edited: true }),
@@ -90,10 +93,26 @@ function addMessage(entry, at, { tally, files, title, ids, authors }) {
     ...(reactions.length && { reactions }),
   };
   tally.add(message, author, source);
+  // A card is a whole message, so the name of a place or the file of a contact follows it.
+  if (card && (body || source)) tally.add({ id: `${id}-more`, from: message.from, at, ...content }, author, source);
+}
+
+/** Returns the text of the card for a place or a contact. Values that fit no card stay a plain text. @param {Entry} entry */
+function cardOf({ location_information: place, contact_information: contact }) {
+  if (place) {
+    const written = `${scalar(place.latitude)}, ${scalar(place.longitude)}`;
+    const valid = parseCoordinates(written);
+    return valid ? locationText(valid) : `📍 ${written}`;
+  }
+  if (!contact) return "";
+  const name = `${scalar(contact.first_name)} ${scalar(contact.last_name)}`.trim();
+  const phone = scalar(contact.phone_number).trim();
+  const body = phoneContactText(name, phone);
+  return phoneContactOf({ kind: "text", body }) ? body : `${name} ${phone}`.trim();
 }
 
 /** @param {Entry} entry */
-const hasContent = (entry) => Boolean(pathOf(entry) || textOf(entry));
+const hasContent = (entry) => Boolean(pathOf(entry) || textOf(entry) || cardOf(entry));
 
 /** @param {Entry} entry */
 const pathOf = (entry) => text(entry.photo ?? entry.file ?? entry.contact_vcard).normalize("NFC");
@@ -110,17 +129,15 @@ function timeOf({ date, date_unixtime: seconds }) {
   return [Number(scalar(seconds)) * 1_000, local].find((at) => at > 1e12 && at < 1e13) ?? 0;
 }
 
-/** Text of a message, with its poll, place or contact. A poll has no voters in the export, only counts. @param {Entry} entry */
+/** Text of a message, with its poll or the name of its place. A poll has no voters in the export, only counts. @param {Entry} entry */
 function textOf(entry) {
-  const { poll, location_information: place, contact_information: contact } = entry;
+  const { poll } = entry;
   return [
     plainText(entry.text ?? entry.text_entities),
     plainText(poll?.question),
     ...list(poll?.answers).map((answer) => `• ${plainText(answer.text)} (${scalar(answer.voters) || 0})`),
     text(entry.place_name),
     text(entry.address),
-    place && `📍 ${scalar(place.latitude)}, ${scalar(place.longitude)}`,
-    contact && [contact.first_name, contact.last_name, contact.phone_number].map(scalar).filter(Boolean).join(" "),
   ]
     .filter(Boolean)
     .join("\n");

@@ -1,12 +1,15 @@
 // Text files: their encoding and line ends, as different systems and programs save them.
 
+/** Encoding of a file that is no Unicode. Its bytes do not tell the code page. */
+export const GUESSED = "windows-1252";
+
 /** Decodes a text file. @param {Uint8Array} bytes @returns {string} Lines end with `\n`. */
-export function decodeText(bytes) {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?|[\u2028\u2029\u0085]/g, "\n");
+export function decodeText(bytes, encoding = encodingOf(bytes)) {
+  return new TextDecoder(encoding).decode(bytes).replace(/\r\n?|[\u2028\u2029\u0085]/g, "\n");
 }
 
 /** @param {Uint8Array} bytes */
-function encodingOf(bytes) {
+export function encodingOf(bytes) {
   const [first, second] = bytes;
   if (first === 0xff && second === 0xfe) return "utf-16le";
   if (first === 0xfe && second === 0xff) return "utf-16be";
@@ -20,7 +23,7 @@ function encodingOf(bytes) {
     return "utf-8";
   } catch {
     // The failure only says that the bytes are no valid UTF-8.
-    return isDamaged(bytes) ? "utf-8" : "windows-1252";
+    return isDamaged(bytes) ? "utf-8" : GUESSED;
   }
 }
 

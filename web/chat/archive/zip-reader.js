@@ -1,6 +1,7 @@
 // ZIP reader: lists the files of an archive and unpacks single ones, with zip.js. Adds limits, and texts for the user.
 
 import * as zip from "@zip.js/zip.js/lib/zip-core-custom.js";
+import { step } from "../../e2ee/event-loop-yield.js";
 import { t } from "../i18n/translation.js";
 
 /**
@@ -94,6 +95,7 @@ export async function listZip(blob) {
   try {
     for await (const file of reader.getEntriesGenerator()) {
       if (++count > ENTRIES_MAX) throw new ArchiveError(TOO_MANY);
+      await step();
       const name = file.filename.replaceAll("\\", "/").normalize("NFC");
       const start = end;
       end += RECORD_SIZE + file.rawFilename.length + file.rawExtraField.length + file.rawComment.length;

@@ -3,7 +3,7 @@
 import { t } from "../i18n/translation.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { contactOf, coordinatesText, locationOf, mapAddress } from "./card-text.js";
+import { contactOf, coordinatesText, locationOf, mapAddress, phoneContactOf } from "./card-text.js";
 
 /** @param {number} metres */
 export const accuracyText = (metres) =>
@@ -15,8 +15,8 @@ export const accuracyText = (metres) =>
  * @param {import("./card-text.js").Content} message @param {boolean} [isRequest] In a message request, a card opens nothing.
  */
 export function cardNode(message, isRequest) {
-  const [place, contact] = [locationOf(message), contactOf(message)];
-  const card = place ? locationParts(place) : contact && contactParts(contact);
+  const [place, contact, phone] = [locationOf(message), contactOf(message), phoneContactOf(message)];
+  const card = place ? locationParts(place) : contact ? contactParts(contact) : phone && phoneParts(phone);
   if (!card) return undefined;
   const sign = el("span", { class: "round-icon" }, icon(place ? "place" : "person"));
   return el("div", { class: "message-card" }, sign, el("div", {}, ...card.lines), !isRequest && card.action);
@@ -41,5 +41,13 @@ function contactParts({ user, name }) {
   return {
     lines: [el("b", { dir: "auto", text: name }), el("small", { dir: "ltr", text: `@${user}` })],
     action: el("button", { type: "button", "data-for": "contact", text: t("View contact"), onclick }),
+  };
+}
+
+/** @param {{ name: string, phone: string }} contact */
+function phoneParts({ name, phone }) {
+  return {
+    lines: [el("b", { dir: "auto", text: name }), el("small", { dir: "ltr", text: phone })],
+    action: el("a", { href: `tel:${phone.replace(/\(0\)|[^+\d]/g, "")}`, text: t("Call this number") }),
   };
 }

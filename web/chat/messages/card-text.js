@@ -6,6 +6,7 @@
 
 const LOCATION = /^📍 https:\/\/www\.openstreetmap\.org\/\?mlat=([-\d.]+)&mlon=([-\d.]+)&zoom=16(?: \(±(\d+) m\))?$/u;
 const CONTACT = /^👤 (.{1,256}) \(@([a-z0-9._-]{1,64})\)$/u;
+const PHONE_CONTACT = /^👤 (.{1,256}?) \(([+(\d][\d ().-]{3,28}\d)\)$/u;
 /** Two numbers. A comma between digits is a decimal comma if something else separates the numbers. */
 const COORDINATES = /^([-+]?\d+(?:[.,]\d+)?)°?[\s,;،、]+([-+]?\d+(?:[.,]\d+)?)°?$/;
 
@@ -25,6 +26,9 @@ export const locationText = (place) =>
 
 /** @param {Contact} contact */
 export const contactText = ({ user, name }) => `👤 ${name.replace(/\s+/g, " ").trim() || user} (@${user})`;
+
+/** Card of a person without an account. @param {string} name @param {string} phone */
+export const phoneContactText = (name, phone) => `👤 ${name.replace(/\s+/g, " ") || phone} (${phone})`;
 
 /** @param {number} lat @param {number} lon @param {number} [accuracy] @returns {Place | undefined} */
 function validPlace(lat, lon, accuracy = 0) {
@@ -57,4 +61,10 @@ export function locationOf({ kind, body }) {
 export function contactOf({ kind, body }) {
   const found = kind === "text" && CONTACT.exec(body);
   return found ? { name: found[1], user: found[2] } : undefined;
+}
+
+/** @param {Content} message */
+export function phoneContactOf({ kind, body }) {
+  const found = kind === "text" && PHONE_CONTACT.exec(body);
+  return found ? { name: found[1], phone: found[2] } : undefined;
 }

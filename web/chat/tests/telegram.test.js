@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openArchive } from "../archive/reader.js";
+import { locationText } from "../messages/card-text.js";
 
 const AT = 1_710_500_000_000;
 const USUAL = {
@@ -55,11 +56,22 @@ test("files, polls, places and contacts are kept", async () => {
     { poll: { question: "When?", answers: [{ text: "Now", voters: 2 }] } },
     { place_name: "Pier", location_information: { latitude: 1.5, longitude: 0 } },
     { contact_information: { first_name: "Kim", last_name: "", phone_number: "+1 555" } },
+    { contact_information: { first_name: "Lee" } },
+    { location_information: { latitude: 95, longitude: 0 } },
   );
   const { messages, files, missing } = await open(chat, { files: [new File(["photo"], "a.jpg")] });
   assert.deepEqual(
     messages.map(({ text }) => text),
-    ["Sun", "b.pdf (not in the export)\nSign", "When?\n• Now (2)", "Pier\n📍 1.5, 0", "Kim +1 555"],
+    [
+      "Sun",
+      "b.pdf (not in the export)\nSign",
+      "When?\n• Now (2)",
+      locationText({ lat: 1.5, lon: 0 }),
+      "Pier",
+      "👤 Kim (+1 555)",
+      "Lee",
+      "📍 95, 0",
+    ],
   );
   assert.deepEqual([await (await files.get(messages[0].file).open()).text(), missing], ["photo", 1]);
 });
@@ -88,4 +100,15 @@ test("an export of an account offers its chats, with the ids of their own export
   assert.deepEqual(chats, ["Lake", "Work"]);
   assert.deepEqual(chosen, await open(work));
   assert.notEqual(chosen.id, (await open(account)).id);
+});
+
+test("the line separators of Unicode stay inside a text", async () => {
+  const text = "a\u2028b\u0085c";
+  assert.equal((await open(chatOf({ text }))).messages[0].text, text);
+});
+
+test("letters of a file that is no Unicode get a warning", async () => {
+  const bytes = Buffer.from(JSON.stringify(chatOf({ text: "ok" }, { text: "Ïðèâåò" })), "latin1");
+  const { warnings } = await openArchive([new File([bytes], "result.json")]);
+  assert.deepEqual(warnings, { encoding: { count: 1, examples: ["Ïðèâåò"] } });
 });

@@ -2,6 +2,7 @@
 
 import { SealedFile, importKey, webCrypto } from "./format.js";
 import { Sha256 } from "./sha256.js";
+import { startWorker } from "./workers.js";
 
 /** Largest stored file that is hashed at once by the browser itself. Larger ones would need too much memory. */
 const WHOLE_MAX = 16 * 2 ** 20;
@@ -53,7 +54,7 @@ export async function hashHere(content, key, onProgress, signal) {
  * @returns {Promise<Uint8Array>}
  */
 export async function hashOf(content, key, onProgress, signal) {
-  const worker = content.size > WHOLE_MAX / 2 && startWorker();
+  const worker = content.size > WHOLE_MAX / 2 && startHashWorker();
   if (!worker) return hashHere(content, key, onProgress, signal);
   try {
     return await new Promise((resolve, reject) => {
@@ -71,18 +72,11 @@ export async function hashOf(content, key, onProgress, signal) {
   }
 }
 
-/** @type {{ createScriptURL(url: string): string } | undefined} */
-let policy;
-
-/** Returns undefined where there are no workers, and in a page of another origin. */
-function startWorker() {
+function startHashWorker() {
   try {
-    const url = new URL("hash-worker.js", import.meta.url).href;
-    // The policy of the chat page allows the addresses of this policy.
-    policy ??= /** @type {any} */ (globalThis).trustedTypes?.createPolicy("rookery", { createScriptURL: () => url });
-    return new Worker(policy?.createScriptURL("") ?? url, { type: "module" });
+    return startWorker(new URL("hash-worker.js", import.meta.url));
   } catch {
-    // The caller then computes the hash in this thread.
+    // Some bundlers leave no address of this module. The caller then computes the hash in this thread.
     return undefined;
   }
 }
