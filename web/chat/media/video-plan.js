@@ -26,7 +26,8 @@ export function planVideo({ codec, width, height, bitrate, frameRate }, best) {
   return {
     width: scaled(width),
     height: scaled(height),
-    bitrate: wanted,
+    // H.264 needs about twice the bits of newer codecs.
+    bitrate: Math.min(wanted, Math.max(BITRATE_MIN, Math.round(2 * bitrate) || wanted)),
     frameRate: frameRate > FRAME_RATE * TOLERANCE ? FRAME_RATE : undefined,
   };
 }

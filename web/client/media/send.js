@@ -25,9 +25,10 @@ const HASH_PART = 0.1;
 const COMPRESSION_PART = 0.5;
 
 /**
- * Description of a file before its upload. `prepare` and `compress` are steps that remain, with the wanted quality.
+ * Description of a file before its upload. `prepare` and `compress` are the steps before it, with the wanted quality.
+ * `result` is the fingerprint of the content after these steps.
  *
- * @typedef {MediaFile & { prepare?: string, compress?: string }} Written
+ * @typedef {MediaFile & { prepare?: string, compress?: string, result?: string }} Written
  */
 
 const newKey = () => toBase64url(crypto.getRandomValues(new Uint8Array(32)));
@@ -158,14 +159,20 @@ export async function upload(chat, cid) {
  * Prepares, compresses and uploads the content of an unsent message.
  *
  * @param {Client} chat @param {string} key @param {Written} written
- * @param {{ signal: AbortSignal, onProgress(part: number): void, onChange(info: MediaFile): Promise<void> }} options
+ * @param {{ signal: AbortSignal, onProgress(part: number): void, onChange(info: Written): Promise<void> }} options
  */
-async function storeWritten(chat, key, { compress, ...written }, { signal, onProgress, onChange }) {
+async function storeWritten(chat, key, written, { signal, onProgress, onChange }) {
   const files = filesOf(chat);
   const kept = await files.written(key);
   if (!kept)
     throw new Refusal({ code: "gone", reasonCode: "file_lost", message: "the file is not on this device any more" });
-  let { content, info } = written.prepare ? await prepare(kept, written) : { content: kept, info: written };
+  const { prepare: quality, compress, result, ...plain } = written;
+  // The original is still there if the page closed before the new content was stored.
+  if (result ? result === (await fingerprint(kept)) : !quality && !compress)
+    return store(chat, kept, plain, { signal, onProgress });
+  let { content, info } = quality
+    ? await prepare(kept, { ...plain, prepare: quality })
+    : { content: kept, info: plain };
   let done = 0;
   if (compress) {
     const video = await chat.options
@@ -187,12 +194,10 @@ async function storeWritten(chat, key, { compress, ...written }, { signal, onPro
       };
     }
   }
-  // A key must never encrypt two contents. The sizes differ if the page closed before the new content was stored.
-  if (written.prepare || compress || kept.size !== written.size) {
-    info = { ...info, key: newKey(), size: content.size };
-    if (content !== kept) files.put(key, content);
-    await onChange(info);
-  }
+  // A key must never encrypt two contents.
+  info = { ...info, key: newKey(), size: content.size };
+  if (content !== kept) files.put(key, content);
+  await onChange({ ...info, prepare: quality, compress, result: await fingerprint(content) });
   return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
 }
 

@@ -2,7 +2,12 @@
 
 /** Types by extension. A browser gives no type to a format that its system does not know. */
 const TYPES = new Map([
-  ...["heic", "heif", "avif", "webp", "dng"].map((end) => /** @type {[string, string]} */ ([end, `image/${end}`])),
+  ...["heic", "heif", "avif", "webp", "dng", "jpeg", "png", "gif", "tiff"].map(
+    (end) => /** @type {[string, string]} */ ([end, `image/${end}`]),
+  ),
+  ["jpg", "image/jpeg"],
+  ["webm", "video/webm"],
+  ["m4v", "video/mp4"],
   ["mp4", "video/mp4"],
   ["mov", "video/quicktime"],
   ["mkv", "video/x-matroska"],

@@ -8,7 +8,7 @@ import { compressVideo } from "../../chat/media/video-compression.js";
 import { planVideo } from "../../chat/media/video-plan.js";
 import { withoutMetadata } from "../../client/media/metadata/removal.js";
 import { longSideOf, prepareFile } from "../../client/media/prepare.js";
-import { AVI, CLIP, HEIC, PLACE } from "./samples.js";
+import { asMotionPhoto, AVI, CLIP, HEIC, PLACE } from "./samples.js";
 
 const bytesOf = async (blob) => blob && Buffer.from(await blob.arrayBuffer());
 const join = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part, "latin1")));
@@ -89,10 +89,24 @@ test("GIF, PNG and WebP lose their location", async () => {
   assert.deepEqual(await cleaned(webp(0b1010, "EXIF", PLACE)), webp(0b10, "JUNK", Buffer.alloc(17)));
 });
 
+test("a JPEG keeps only its scans and its orientation, also if it is cut off", async () => {
+  // One of these lengths puts the end marker between two parts of the search.
+  for (const length of [0, 4_090, 4_091, 4_092]) {
+    const jpeg = join("\xff\xd8\xff\xda\0\x02\xff\0\xff\xd0", Buffer.alloc(length), "\xff\xd9");
+    const clean = await cleaned(asMotionPhoto(jpeg));
+    assert.deepEqual([clean[31], clean.subarray(38)], [6, jpeg.subarray(2)]);
+    assert.deepEqual(await cleaned(asMotionPhoto(jpeg).subarray(0, -CLIP.buffer.length - 2)), clean.subarray(0, -2));
+    assert.equal(await cleaned(jpeg.subarray(0, -2), asMotionPhoto(jpeg)), undefined);
+  }
+});
+
 test("a location that may remain is reported", async () => {
   for (const bytes of [
     AVI.buffer,
     CLIP.buffer.subarray(0, -1),
+    // Frames of Motion JPEG can have Exif data.
+    join(CLIP.buffer.toString("latin1").replaceAll("avc1", "jpeg")),
+    join((await write(new bunny.MkvOutputFormat())).toString("latin1").replace("V_MPEG4", "V_MJPEG")),
     await write(new bunny.MkvOutputFormat(), { hasRoute: true }),
     await write(new bunny.Mp4OutputFormat({ fastStart: "fragmented" }), { hasRoute: true }),
   ]) {
@@ -121,6 +135,7 @@ test("only large videos and rare codecs are encoded again", () => {
   const small = { ...phone, width: 639, height: 360, bitrate: 4e5 };
   assert.equal(planVideo(small, false), undefined);
   assert.equal(planVideo({ ...small, codec: "hvc1.1.6.L93" }, false).width, 640);
+  assert.equal(planVideo({ ...phone, codec: "vp8", bitrate: 4e5 }, false).bitrate, 8e5);
 });
 
 test("a small MOV becomes an MP4 with the same frames, with progress", async () => {

@@ -1,6 +1,6 @@
 // Animated pictures (GIF, PNG, WebP): finds everything but their frames and colours.
 
-import { bytesOf, expect } from "./edits.js";
+import { bytesOf, cut, expect } from "./edits.js";
 
 /** @import { Edit, Reader } from "./edits.js" */
 
@@ -10,9 +10,6 @@ const WEBP_CHUNKS = /VP8[ LX]|ALPH|ANIM|ANMF|ICCP/;
 const WEBP_METADATA = 0b1100;
 /** First bytes of the blocks of a GIF, and the label of the extension with the time of a frame. */
 const [EXTENSION, FRAME, END, FRAME_CONTROL] = [0x21, 0x2c, 0x3b, 0xf9];
-
-/** @param {number} from @param {number} to @returns {Edit} */
-const cut = (from, to) => ({ from, to, isCut: true });
 
 /** @param {Reader} reader */
 export async function pngEdits(reader) {

@@ -1,7 +1,7 @@
 // Edits: reads small parts of a large file, and replaces parts without loading the rest.
 
 /** Part of a file. The end is not included. @typedef {{ from: number, to: number }} Range */
-/** Part that is cut out, or else overwritten with `head` and zeros. @typedef {Range & { head?: number[], isCut?: boolean }} Edit */
+/** Part that begins with `head`. Its rest is cut out, or else becomes zeros. @typedef {Range & { head?: number[], isCut?: boolean }} Edit */
 
 /** Bytes that are read at once: at least, and at most. */
 const WINDOW = 2 ** 16;
@@ -16,6 +16,9 @@ export function expect(condition) {
 
 /** @param {string} text */
 export const bytesOf = (text) => [...new TextEncoder().encode(text)];
+
+/** @param {number} from @param {number} to @returns {Edit} */
+export const cut = (from, to) => ({ from, to, isCut: true });
 
 /** Reader of consecutive fields. */
 export class Fields {

@@ -17,6 +17,10 @@ const NEEDED = {
 };
 /** Tracks with pictures or sound. Action cameras and drones record their route in other ones. */
 const MEDIA_TRACKS = ["vide", "soun", "pict", "auxv"];
+/** Codecs whose frames are not picture files. Each frame of Motion JPEG can have its own Exif data. */
+const VIDEO_CODECS = /^(avc[13]|hvc1|hev1|dv[ah].|vvc1|av01|vp0[89]|[hs]263|ap[c4v].)/;
+/** Object type 0x20, a space, in the descriptors of `mp4v`. Other types are JPEG and PNG. */
+const MPEG4_VIDEO = /^mp4v.*esds.{5}[\x80-\xff]*[^\x80-\xff].{4}[\x80-\xff]*[^\x80-\xff] /s;
 const PICTURE_ITEMS = ["hvc1", "av01", "avc1", "grid", "iden", "iovl", "tmap"];
 const METADATA_ITEMS = ["Exif", "mime", "uri "];
 /** Exif item without entries. Some decoders refuse one that has only zeros. */
@@ -113,15 +117,26 @@ class Scan {
   /** @param {Box} trak @param {boolean} isFragmented */
   async #track(trak, isFragmented) {
     const mdia = one(await this.#children(trak), "mdia");
-    const handler = await this.#fields(one(await this.#children(mdia), "hdlr"));
-    if (!MEDIA_TRACKS.includes(handler.skip(8).text(4))) {
+    const handler = (await this.#fields(one(await this.#children(mdia), "hdlr"))).skip(8).text(4);
+    if (!MEDIA_TRACKS.includes(handler)) {
       // Fragments have their own tables of samples, which are not read.
       expect(!isFragmented);
       return this.#clear(trak);
     }
     await this.#children(trak, NEEDED.trak);
     const minf = one(await this.#children(mdia, NEEDED.mdia), "minf");
-    if (!isFragmented) await this.#samples(await this.#children(one(await this.#children(minf), "stbl")));
+    const tables = await this.#children(one(await this.#children(minf), "stbl"));
+    if (handler !== "soun") await this.#checkCodecs(one(tables, "stsd"));
+    if (!isFragmented) await this.#samples(tables);
+  }
+
+  /** @param {Box} stsd */
+  async #checkCodecs(stsd) {
+    for (const { from, to } of await this.#children({ ...stsd, body: stsd.body + 8 })) {
+      const length = Math.min(to - from - 4, 256);
+      const entry = (await this.#reader.read(from + 4, length)).text(length);
+      expect(VIDEO_CODECS.test(entry) || MPEG4_VIDEO.test(entry));
+    }
   }
 
   /** @param {Box[]} tables */

@@ -5,9 +5,11 @@ import { expect } from "./edits.js";
 /** @import { Edit, Fields, Reader } from "./edits.js" */
 
 /** Ids of elements, without the bit that marks their length. */
-const [SEGMENT, TRACKS, TRACK, TRACK_TYPE] = [0x8538067, 0x654ae6b, 0x2e, 0x03];
+const [SEGMENT, TRACKS, TRACK, TRACK_TYPE, CODEC] = [0x8538067, 0x654ae6b, 0x2e, 0x03, 0x06];
 const [TAGS, ATTACHMENTS, VOID] = [0x254c367, 0x941a469, 0x6c];
 const [VIDEO, AUDIO] = [1, 2];
+/** Codecs whose frames are not picture files, which could have their own Exif data. */
+const CODECS = /^(A_|V_(VP|AV1|MPE|THE))/;
 
 /** Reads a number of variable length. @param {Fields} fields */
 function variable(fields) {
@@ -35,6 +37,7 @@ export async function matroskaEdits(reader) {
     const from = at + id.length + size.length;
     const to = from + size.value;
     if (id.value === TRACK_TYPE) expect([VIDEO, AUDIO].includes(fields.number(size.value)));
+    else if (id.value === CODEC) expect(CODECS.test(fields.text(5)));
     else if (id.value === VOID) edits.push({ from, to });
     else if (id.value === TAGS || id.value === ATTACHMENTS) edits.push({ from, to, head: voidHeader(size.value) });
     // Recorders write clusters without a size.

@@ -3,12 +3,14 @@
 import { gifEdits, pngEdits, webpEdits } from "./animations.js";
 import { Reader, applyEdits } from "./edits.js";
 import { isoMediaEdits } from "./iso-media.js";
+import { jpegEdits } from "./jpeg.js";
 import { matroskaEdits } from "./matroska.js";
 
 /** Formats by the first bytes of their files. Names and media types are often wrong. */
 const FORMATS = [
   { start: /^.{4}(ftyp|moov|mdat|wide)/s, editsOf: isoMediaEdits },
   { start: /^.E\xdf\xa3/s, editsOf: matroskaEdits },
+  { start: /^\xff\xd8\xff/, editsOf: jpegEdits },
   { start: /^GIF8/, editsOf: gifEdits },
   { start: /^\x89PNG/, editsOf: pngEdits },
   { start: /^RIFF.{4}WEBP/s, editsOf: webpEdits },
