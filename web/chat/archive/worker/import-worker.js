@@ -1,7 +1,7 @@
 // Worker that reads the text of an export, so that the page stays responsive.
 
 import { useLanguage } from "../../i18n/translation.js";
-import { readChatFile } from "../chat-file.js";
+import { readChatFile } from "./chat-file.js";
 
 /** Number of messages that the page receives at once. It cannot react while it copies them. */
 const BATCH = 2_000;

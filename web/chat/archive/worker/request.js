@@ -2,7 +2,7 @@
 
 import { startWorker } from "../../../client/media/workers.js";
 import { language } from "../../i18n/translation.js";
-import { readChatFile } from "../chat-file.js";
+import { readChatFile } from "./chat-file.js";
 
 /** @import { Archive, ArchivedMessage } from "../archive.js" */
 

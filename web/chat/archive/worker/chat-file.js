@@ -1,15 +1,15 @@
 // Chat file: reads the text of an export in any known format. Needs no page, so that a worker can do it.
 
-import { parse } from "./json-values.js";
-import { losesReactions } from "./outgoing-messages.js";
-import { FORMAT, readOwnFormat } from "./own-format.js";
-import { addWarning } from "./tally.js";
-import { readTelegram } from "./telegram.js";
-import { decodeText, encodingOf, GUESSED } from "./text-file.js";
-import { readWhatsApp } from "./whatsapp.js";
-import { t } from "../i18n/translation.js";
+import { parse } from "../json-values.js";
+import { losesReactions } from "../outgoing-messages.js";
+import { FORMAT, readOwnFormat } from "../own-format.js";
+import { addWarning } from "../tally.js";
+import { readTelegram } from "../telegram.js";
+import { decodeText, encodingOf, GUESSED } from "../text-file.js";
+import { readWhatsApp } from "../whatsapp.js";
+import { t } from "../../i18n/translation.js";
 
-/** @import { Answers, Source } from "./archive.js" */
+/** @import { Answers, Source } from "../archive.js" */
 
 /**
  * Returns `undefined` if the file is no chat.
