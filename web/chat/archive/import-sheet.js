@@ -219,7 +219,7 @@ export class ImportSheet extends HTMLElement {
             ? el("p", {
                 class: "note",
                 text: t(
-                  "{count, plural, one {# file} other {# files}} could not be imported: damaged, or larger than this server accepts.",
+                  "{count, plural, one {# file} other {# files}} could not be imported: damaged, left out by you, or larger than this server accepts.",
                   { count: lost },
                 ),
               })

@@ -8,6 +8,7 @@ import { shareWithNewMembers } from "../encryption/group-history.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { importOf } from "../messages/imported-messages.js";
 import { typeOf } from "./file-names.js";
+import { askAboutLocations, prepareImportedFile } from "./imported-file.js";
 import { divideLongMessages, draftFor } from "./outgoing-messages.js";
 import { nameFor } from "./text-file.js";
 import { ArchiveError } from "./zip-reader.js";
@@ -60,6 +61,8 @@ export class Import extends EventTarget {
   #uploads = new Map();
   /** Index up to which files are being uploaded. */
   #ahead = 0;
+  /** Answer about the files whose location cannot be removed. @type {Promise<string> | undefined} */
+  #locationAnswer;
 
   /**
    * @param {Chat} chat
@@ -84,6 +87,7 @@ export class Import extends EventTarget {
     this.#stop = new AbortController();
     this.#uploads.clear();
     this.#ahead = 0;
+    this.#locationAnswer = undefined;
     this.#change({ state: "running", problem: undefined, done: 0, lost: 0 });
     window.addEventListener("beforeunload", warn);
     const leave = this.#chat.me.subscribe((me) => me?.user === this.user || this.stop());
@@ -133,7 +137,8 @@ export class Import extends EventTarget {
           replyTo: await this.#target(message),
         });
         // The file of this message alone was lost.
-        if (draft.body === "") draft.body = `${message.about?.name ?? "File"} (not imported)`;
+        if (draft.body === "")
+          draft.body = `${message.about?.name ?? message.file?.split("/").at(-1) ?? "File"} (not imported)`;
         // After a restart of the page, unsent messages are sent in the order of their ids.
         const place = index.toString(36).padStart(5, "0");
         const sending = sendOnce(talk, draft, `im-${space}-${place}-${message.id}`);
@@ -214,6 +219,16 @@ export class Import extends EventTarget {
     return file;
   }
 
+  /** Asks once. Without an answer the import stops, so that no file is left out by accident. @param {string} name */
+  async #allowsLocation(name) {
+    const stop = this.#stop;
+    stop.signal.throwIfAborted();
+    const answer = await (this.#locationAnswer ??= askAboutLocations(name));
+    if (!answer) stop.abort();
+    stop.signal.throwIfAborted();
+    return answer === "import";
+  }
+
   /** Uploads the file of a message. Without a result, this file cannot be imported. @param {ArchivedMessage} message */
   async #upload({ file = "", about = {} }) {
     const { signal } = this.#stop;
@@ -221,14 +236,12 @@ export class Import extends EventTarget {
     const name = about.name ?? file.slice(file.lastIndexOf("/") + 1);
     const type = about.type ?? typeOf(name);
     try {
-      const { prepareFile, storeFile } = await import("../../client/rookery.js");
+      const { storeFile } = await import("../../client/rookery.js");
       const content = new File([/** @type {Blob} */ (await source?.open(signal))], name, { type });
-      const { file: _smaller, ...preview } = await prepareFile(content);
-      // The people have this file already as it is. Its copy stays the same.
-      return await storeFile(this.#chat, content, {
+      const { file: clean, mayHaveLocation, ...preview } = await prepareImportedFile(content);
+      if (mayHaveLocation && !(await this.#allowsLocation(name))) return undefined;
+      return await storeFile(this.#chat, clean, {
         ...preview,
-        name,
-        type,
         quality: "original",
         ...voiceOf(about),
         signal,

@@ -1,0 +1,28 @@
+// Imported file: keeps its quality, but loses its location, because later members of the group receive it.
+
+import { withoutMetadata } from "../../client/media/metadata/removal.js";
+import { prepareFile } from "../../client/media/prepare.js";
+import { visualTypeOf } from "../../client/media/visual-type.js";
+import { t } from "../i18n/translation.js";
+import { ask } from "../ui/sheet.js";
+
+/** @param {File} file @returns {Promise<import("../../client/rookery.js").PreparedFile>} */
+export async function prepareImportedFile(file) {
+  const prepared = await prepareFile(file);
+  const clean = visualTypeOf(file) && (await withoutMetadata(file));
+  return clean ? { ...prepared, file: clean, name: file.name } : prepared;
+}
+
+/** Asks about all files whose location cannot be removed. Empty if the user cancels. @param {string} name The first one. */
+export const askAboutLocations = (name) =>
+  ask({
+    title: t("Import with location?"),
+    text: t(
+      "{name} may tell the members of the group where it was made. The location cannot be removed from it. Your answer holds for all such files of this import.",
+      { name },
+    ),
+    choices: [
+      { value: "omit", label: t("Leave out") },
+      { value: "import", label: t("Import anyway"), danger: true },
+    ],
+  });
