@@ -78,7 +78,11 @@ const chat = openChat({
   url: location.origin,
   login,
   requests: true,
-  compressVideo: async (file, options) => (await import("./media/video-compression.js")).compressVideo(file, options),
+  compressVideo: async (file, options) => {
+    // The service worker does not store this module, and browsers remember a failed import.
+    if (!navigator.onLine) await new Promise((resolve) => addEventListener("online", resolve, { once: true }));
+    return (await import("./media/video-compression.js")).compressVideo(file, options);
+  },
   signedOut: isBackFromProvider,
   seal: {
     close: async (conv, content) => (await encryption()).close(conv, content),

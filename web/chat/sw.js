@@ -11,6 +11,8 @@ FILES[PAGE] = FILES["/chat/index.html"] ?? "";
 delete FILES["/chat/index.html"];
 // A user needs the emoji in one language, which the browser caches with its first use. English is the fallback.
 for (const path of Object.keys(FILES)) if (/\/emoji-(?!en-).*\.json$/.test(path)) delete FILES[path];
+// Only senders of videos need this large library.
+for (const path of Object.keys(FILES)) if (path.includes("/video-compression-")) delete FILES[path];
 
 /** Folder of the bundled files. */
 const ASSETS = "/chat/assets/";

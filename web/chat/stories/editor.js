@@ -1,5 +1,6 @@
 // Editor of a story: a text on a coloured background, or a photo or video with a caption, and who gets it.
 
+import { visualTypeOf } from "../../client/media/visual-type.js";
 import { chooseFiles, filesOf } from "../media/file-input.js";
 import { allowsLocation } from "../media/location-question.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
@@ -15,7 +16,7 @@ import { t } from "../i18n/translation.js";
 /** @typedef {import("../../client/rookery.js").PreparedFile} PreparedFile */
 
 const LONGEST_TEXT = 700;
-/** Longest video, in milliseconds, and its largest size in bytes. */
+/** Longest video, in milliseconds, and its largest size after the compression, in bytes. */
 const VIDEO_MS = 60_000;
 const VIDEO_SIZE = 64_000_000;
 
@@ -116,10 +117,9 @@ export async function openEditor(chat) {
 
   /** @param {File | undefined} file */
   async function showFile(file) {
-    if (!file || !/^(image|video)\//.test(file.type)) return file && toast(t("A story can have a photo or a video."));
-    const isVideo = file.type.startsWith("video/");
-    if (isVideo && file.size > VIDEO_SIZE)
-      return toast(t("This video is too large. The limit is {limit} MB.", { limit: VIDEO_SIZE / 1e6 }));
+    const type = file && visualTypeOf(file);
+    if (!file || !type) return file && toast(t("A story can have a photo or a video."));
+    const isVideo = type.startsWith("video/");
     forget();
     const prepared = import("../../client/rookery.js").then(({ prepareFile }) => prepareFile(file));
     const address = URL.createObjectURL(file);
@@ -137,7 +137,9 @@ export async function openEditor(chat) {
     // A file that cannot be read has no width, which is reported below.
     const { ms = 0, w } = await prepared.catch(() => /** @type {Partial<PreparedFile>} */ ({}));
     if (media !== shown) return;
-    if (!w) toast(t("This browser cannot show this file."));
+    // Without the codec of a video, its length is often known, and the readers may have the codec.
+    if (!w) area.replaceChildren(el("p", { class: "story-problem", text: t("This video cannot be played here.") }));
+    if (!w && !ms) toast(t("This browser cannot show this file."));
     else if (ms > VIDEO_MS)
       toast(
         t("{seconds, plural, other {A video can be # seconds long. This one is longer.}}", {
@@ -156,6 +158,8 @@ export async function openEditor(chat) {
       const chosen = media;
       const prepared = chosen && (await finish(await chosen.prepared, area, chosen.end.signal));
       if (chosen && (!prepared || chosen !== media)) return;
+      if (prepared?.file.type.startsWith("video/") && prepared.file.size > VIDEO_SIZE)
+        return toast(t("This video is too large. The limit is {limit} MB.", { limit: VIDEO_SIZE / 1e6 }));
       const count = await sendStory(
         chat,
         prepared ? { prepared, caption: caption.value.trim() } : { text: body, colour: COLOURS[colour] ?? "" },
@@ -207,12 +211,14 @@ export async function openEditor(chat) {
 async function finish(prepared, area, signal) {
   if (prepared.mayHaveLocation && !(await allowsLocation([prepared.name ?? t("File")]))) return undefined;
   if (!prepared.file.type.startsWith("video/")) return prepared;
-  const { compressVideo } = await import("../media/video-compression.js");
   const bar = area.appendChild(el("progress", { "aria-label": t("Preparing…") }));
   const onProgress = (/** @type {number} */ part) => {
     bar.value = part;
   };
-  const video = await compressVideo(prepared.file, { best: false, signal, onProgress });
+  const video = await import("../media/video-compression.js").then(
+    ({ compressVideo }) => compressVideo(prepared.file, { best: false, signal, onProgress }),
+    (error) => console.warn("cannot load the video compression:", error),
+  );
   bar.remove();
   return video ? { ...prepared, ...video, name: undefined } : prepared;
 }

@@ -6,7 +6,7 @@ import * as bunny from "mediabunny";
 import { attach, photo } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
 import { browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
-import { AVI, CLIP, HEIC } from "./samples.js";
+import { asMotionPhoto, AVI, CLIP, HEIC, PLACE } from "./samples.js";
 
 const press = (scope, name) => scope.getByRole("button", { name, exact: true }).click();
 
@@ -16,7 +16,7 @@ async function save(scope, label = "Save") {
   return readAll(await (await download).createReadStream());
 }
 
-/** Returns a video in VP8 with three frames of 1080p, and whether the browser can write H.264. */
+/** Returns a video in VP8 with three frames of 1080p and silence in AAC, and whether the browser can write H.264. */
 async function largeVideo(page) {
   const { frames, hasH264 } = await page.evaluate(async () => {
     const canvas = new OffscreenCanvas(1_920, 1_080);
@@ -38,15 +38,71 @@ async function largeVideo(page) {
     const { supported } = await VideoEncoder.isConfigSupported({ codec: "avc1.64001f", width: 1_280, height: 720 });
     return { frames: found, hasH264: supported };
   });
-  const output = new bunny.Output({ format: new bunny.WebMOutputFormat(), target: new bunny.BufferTarget() });
+  const output = new bunny.Output({ format: new bunny.MkvOutputFormat(), target: new bunny.BufferTarget() });
   const source = new bunny.EncodedVideoPacketSource("vp8");
   output.addVideoTrack(source);
+  const sound = new bunny.EncodedAudioPacketSource("aac");
+  output.addAudioTrack(sound);
   await output.start();
+  await sound.add(new bunny.EncodedPacket(Uint8Array.of(1, 0x18, 0x20, 7), "key", 0, 0.02), {
+    decoderConfig: {
+      codec: "mp4a.40.2",
+      numberOfChannels: 1,
+      sampleRate: 48_000,
+      description: Uint8Array.of(0x11, 0x88),
+    },
+  });
   const decoderConfig = { codec: "vp8", codedWidth: 1_920, codedHeight: 1_080 };
   for (const [index, bytes] of frames.entries())
     await source.add(new bunny.EncodedPacket(Uint8Array.from(bytes), "key", index / 10, 0.1), { decoderConfig });
   await output.finalize();
-  return { name: "large.webm", mimeType: "video/webm", buffer: Buffer.from(output.target.buffer), hasH264 };
+  return { name: "large.mkv", mimeType: "video/x-matroska", buffer: Buffer.from(output.target.buffer), hasH264 };
+}
+
+async function sendStory(ann, bob, { hasH264, ...video }) {
+  await press(ann, "New conversation");
+  await ann.getByRole("button", { name: "New story" }).last().click();
+  const chooser = ann.waitForEvent("filechooser");
+  await press(ann, "Photo or video");
+  // Unknown bytes after the end could be anything.
+  await (await chooser).setFiles({ ...video, buffer: Buffer.concat([video.buffer, Buffer.from(PLACE)]) });
+  await press(ann, "Send the story");
+  await press(ann, "Send anyway");
+  await bob.evaluate(() =>
+    addEventListener("play", ({ target }) => (window.storyWidth = target.videoWidth), true),
+  );
+  await bob.getByRole("list", { name: "Stories" }).getByRole("button", { name: /Ann/ }).click();
+  await bob.waitForFunction((width) => window.storyWidth === width, hasH264 ? 1_280 : 1_920);
+}
+
+async function importFiles(page) {
+  const still = await photo(page, "blue", 2_000, 100);
+  const files = [
+    { ...still, buffer: asMotionPhoto(still.buffer) },
+    { name: CLIP.name, mimeType: CLIP.mimeType, buffer: CLIP.buffer },
+    AVI,
+  ];
+  const text = files.map(({ name }) => `24/12/2020, 14:06 - Ann: ${name} (file attached)`).join("\n");
+  await press(page, "New conversation");
+  await page.getByRole("button", { name: "Import a chat" }).click();
+  await page
+    .getByLabel("Choose the file")
+    .setInputFiles([...files, { name: "_chat.txt", mimeType: "text/plain", buffer: Buffer.from(text) }]);
+  await page.getByRole("radio", { name: /Ann/ }).check();
+  await press(page, "Import");
+  await page.getByRole("dialog", { name: "Import with location?" }).getByText(AVI.name).waitFor();
+  await checkAccessibility(page, "location question of an import");
+  await press(page, "Leave out");
+  await page.getByText("1 file could not be imported").waitFor();
+  await press(page, "Open the chat");
+  await messages(page).getByText("(not imported)").waitFor();
+  assert.equal(await page.locator("media-picture.loaded .full").evaluate((picture) => picture.naturalHeight), 2_000);
+  const viewer = page.getByRole("dialog", { name: "Photos and videos" });
+  for (const name of ["Open photo", "Open video"]) {
+    await messages(page).getByRole("button", { name }).click();
+    assert.ok(!(await save(viewer)).includes(PLACE), name);
+    await press(viewer, "Close");
+  }
 }
 
 browserTest("files of phones arrive readable and without their location, or the sender is asked", async (visit) => {
@@ -85,6 +141,8 @@ browserTest("files of phones arrive readable and without their location, or the 
     (width) => document.querySelector(".viewer video")?.videoWidth === width,
     large.hasH264 ? 1_280 : 1_920,
   );
+  const received = new bunny.Input({ source: new bunny.BufferSource(await save(viewer)), formats: bunny.ALL_FORMATS });
+  assert.equal(await (await received.getPrimaryAudioTrack()).getCodec(), "aac");
   await press(viewer, "Close");
 
   await send(AVI);
@@ -99,4 +157,11 @@ browserTest("files of phones arrive readable and without their location, or the 
   await viewer.getByText("This video cannot be played here.").waitFor();
   assert.deepEqual(await save(viewer, "Save file"), AVI.buffer);
   await checkAccessibility(bob, "video that cannot be played");
+  await press(viewer, "Close");
+
+  await send({ name: "damaged.jpg", mimeType: "image/jpeg", buffer: asMotionPhoto(Buffer.from("ffd8ffd9", "hex")) });
+  assert.ok(!(await save(bob.locator("media-picture", { hasText: "cannot be shown" }))).includes(PLACE));
+
+  await sendStory(ann, bob, large);
+  await importFiles(ann);
 });
