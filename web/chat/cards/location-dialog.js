@@ -36,8 +36,8 @@ export async function askLocation() {
       if (isTyped || place) return;
       status.textContent =
         error.code === error.PERMISSION_DENIED
-          ? t("Rookery has no access to your location. Allow it in the browser’s settings, or enter a place.")
-          : t("Your location was not found. Turn on location services, or enter a place.");
+          ? t("Rookery has no access to your location. Allow it in the browser’s settings, or enter coordinates.")
+          : t("Your location was not found. Turn on location services, or enter coordinates.");
     },
     { enableHighAccuracy: true, timeout: TIMEOUT_MS },
   );

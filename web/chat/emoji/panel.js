@@ -20,6 +20,8 @@ class EmojiPanel extends LiveElement {
   #input;
   #button;
   #isDocked = matchMedia("(pointer: coarse)").matches;
+  /** Receiver of Android's Back, which closes the panel as it closes a keyboard. @type {EventTarget & { destroy(): void } | undefined} */
+  #back;
 
   /** @param {ComposeBox} box @param {HTMLTextAreaElement} input @param {Element} button */
   constructor(box, input, button) {
@@ -54,6 +56,7 @@ class EmojiPanel extends LiveElement {
   /** @override */
   disconnectedCallback() {
     super.disconnectedCallback();
+    this.#back?.destroy();
     this.#input.removeAttribute("inputmode");
     this.#button.ariaExpanded = "false";
     this.#button.replaceChildren(icon("smile"));
@@ -72,6 +75,9 @@ class EmojiPanel extends LiveElement {
     this.#input.blur();
     this.#button.replaceChildren(icon("keyboard"));
     this.listen(this.#input, "click", () => this.returnToInput());
+    const { CloseWatcher } = /** @type {any} */ (window);
+    this.#back = CloseWatcher && new CloseWatcher();
+    this.#back?.addEventListener("close", () => this.remove());
   }
 
   /** Returns the switch between emoji and stickers. @param {HTMLElement} emoji */

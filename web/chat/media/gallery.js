@@ -4,9 +4,10 @@ import { shortTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
+import { fileTile } from "./file-tile.js";
 import { factsOf, saveFile } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
-import { formOf, mediaOf } from "../messages/message-text.js";
+import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { webLinksIn } from "../messages/preview-card.js";
 import { showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
@@ -165,11 +166,11 @@ class Gallery extends LiveElement {
   /** @param {Message} message */
   #fileOf(message) {
     const file = mediaOf(message);
-    if (!file || isVisual(message) || formOf(file) === "voice") return undefined;
+    if (!file || isVisual(message) || isSticker(message) || formOf(file) === "voice") return undefined;
     return el(
       "button",
       { type: "button", class: "item", title: t("Save"), onclick: () => void saveFile(this.context.chat, message) },
-      el("span", { class: "round-icon" }, icon(formOf(file) === "audio" ? "music" : "file")),
+      fileTile(file),
       el(
         "span",
         { class: "item-text" },

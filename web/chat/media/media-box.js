@@ -1,7 +1,8 @@
 // Files of a message: an album of pictures, a recording, or a file with its name.
 
 import { el } from "../ui/element.js";
-import { extensionOf, factsOf, saveFile } from "./media-files.js";
+import { fileTile } from "./file-tile.js";
+import { factsOf, saveFile } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
 import { inOrder, linesOf } from "../messages/message-blocks.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
@@ -105,14 +106,12 @@ export class MediaBox extends HTMLElement {
       else void this.#save(chat, message, mark);
     });
     if (isSending) setPart(mark, message.progress);
-    else if (extensionOf(file))
-      mark.append(el("span", { class: "file-type", "aria-hidden": "true", "data-type": extensionOf(file) }));
     const name = file.name ?? t("File");
     this.replaceChildren(
       el(
         "div",
         { class: "file" },
-        mark,
+        fileTile(file),
         el(
           "span",
           { class: "file-text" },
@@ -120,6 +119,7 @@ export class MediaBox extends HTMLElement {
           el("small", { text: factsOf(file) }),
           file.type.startsWith("image/") ? el("small", { text: t("This photo cannot be shown here.") }) : null,
         ),
+        mark,
       ),
     );
   }

@@ -1,7 +1,7 @@
 // One picture or video in a conversation: its thumbnail, the picture itself, and the progress of its file.
 
 import { el } from "../ui/element.js";
-import { formOf, lengthOf, mediaOf, preview } from "../messages/message-text.js";
+import { formOf, isSticker, lengthOf, mediaOf, preview } from "../messages/message-text.js";
 import { icon } from "../ui/icon.js";
 import {
   extensionOf,
@@ -69,7 +69,10 @@ export class MediaPicture extends HTMLElement {
     const isVideo = formOf(file) === "video";
     if (!file.thumb) this.isSmall = false;
     if (isNew) {
-      this.#open.addEventListener("click", () => void this.#openViewer());
+      this.#open.addEventListener(
+        "click",
+        () => void (isSticker(this.message) ? this.#openStickerMenu() : this.#openViewer()),
+      );
       this.dataset.message = message.key;
       this.replaceChildren(this.#picture, this.#open);
       this.classList.toggle("small", this.isSmall);
@@ -89,7 +92,9 @@ export class MediaPicture extends HTMLElement {
       );
       this.classList.add("video");
     }
-    const label = openLabel(isVideo, file.text ? preview(message, context.nameOf, context.me) : undefined);
+    const label = isSticker(message)
+      ? t("Sticker")
+      : openLabel(isVideo, file.text ? preview(message, context.nameOf, context.me) : undefined);
     this.#open.ariaLabel = file.ms ? `${label}, ${lengthOf(file.ms)}` : label;
     const known = !this.isSmall && knownAddress(message);
     // A second address would interrupt the decoding, and the browser would report a damaged picture.
@@ -191,6 +196,11 @@ export class MediaPicture extends HTMLElement {
   /** @param {number} part */
   #setPart(part) {
     if (this.#ring) setPart(this.#ring, part);
+  }
+
+  async #openStickerMenu() {
+    const { openStickerMenu } = await import("../emoji/sticker-menu.js");
+    openStickerMenu(this.#context.chat, this.message, this.#open);
   }
 
   async #openViewer() {

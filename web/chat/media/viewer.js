@@ -7,7 +7,7 @@ import { asWritten } from "../messages/imported-messages.js";
 import { factsOf, isUndecodable, loadAddress, onUnplayable, saveFile, thumbAddress } from "./media-files.js";
 import { inOrder, rowsOf } from "../messages/message-blocks.js";
 import { textNodes } from "../messages/message-nodes.js";
-import { formOf, mediaOf } from "../messages/message-text.js";
+import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { reasonOf } from "../ui/toast.js";
 import { stage } from "./viewer-stage.js";
 import { t } from "../i18n/translation.js";
@@ -200,5 +200,5 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
 /** Whether the viewer can show a message. @param {Message} message */
 export function isVisual(message) {
   const file = mediaOf(message);
-  return file !== undefined && !message.blocked && /^(photo|video)$/.test(formOf(file));
+  return file !== undefined && !message.blocked && !isSticker(message) && /^(photo|video)$/.test(formOf(file));
 }

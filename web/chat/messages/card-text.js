@@ -1,5 +1,7 @@
 // Card texts: locations and contacts are texts of a fixed form, so every client can show, forward and export them.
 
+import { asciiDigits } from "../../client/search.js";
+
 /** Degrees, and the accuracy in metres. @typedef {{ lat: number, lon: number, accuracy?: number }} Place */
 /** @typedef {{ user: string, name: string }} Contact */
 /** @typedef {Pick<import("../../client/rookery.js").Message, "kind" | "body">} Content */
@@ -8,7 +10,7 @@ const LOCATION = /^📍 https:\/\/www\.openstreetmap\.org\/\?mlat=([-\d.]+)&mlon
 const CONTACT = /^👤 (.{1,256}) \(@([a-z0-9._-]{1,64})\)$/u;
 const PHONE_CONTACT = /^👤 (.{1,256}?) \(([+(\d][\d ().-]{3,28}\d)\)$/u;
 /** Two numbers. A comma between digits is a decimal comma if something else separates the numbers. */
-const COORDINATES = /^([-+]?\d+(?:[.,]\d+)?)°?[\s,;،、]+([-+]?\d+(?:[.,]\d+)?)°?$/;
+const COORDINATES = /^([-+]?\d+(?:[.,]\d+)?)°? ?[NS]?[\s,;،、]+([-+]?\d+(?:[.,]\d+)?)°? ?[EW]?$/i;
 
 /** Five decimals are about a metre. @param {number} value */
 const degrees = (value) => value.toFixed(5);
@@ -38,9 +40,14 @@ function validPlace(lat, lon, accuracy = 0) {
 
 /** Reads latitude and longitude as people type them. @param {string} text */
 export function parseCoordinates(text) {
-  const plain = text.normalize("NFKC").replace(/[()]/g, "").replaceAll("−", "-").trim();
+  const plain = asciiDigits(text)
+    .normalize("NFKC")
+    .replaceAll("٫", ".")
+    .replace(/[()]/g, "")
+    .replaceAll("−", "-")
+    .trim();
   const [, lat, lon] = (COORDINATES.exec(plain) ?? []).map((part) => Number(part.replace(",", ".")));
-  return validPlace(lat, lon);
+  return validPlace(/s/i.test(plain) ? -Math.abs(lat) : lat, /w/i.test(plain) ? -Math.abs(lon) : lon);
 }
 
 /** Returns the place of a location card, or of a message of the kind `location`. @param {Content} message */

@@ -1,7 +1,7 @@
 // Deletion for the user alone: the questions before a message is deleted, and before a chat is cleared or deleted.
 
 import { t } from "../i18n/translation.js";
-import { emit } from "../ui/element.js";
+import { el, emit } from "../ui/element.js";
 import { ask } from "../ui/sheet.js";
 import { toast, toastError } from "../ui/toast.js";
 
@@ -38,16 +38,23 @@ export async function confirmDeleteMessages(talk, messages) {
   });
 }
 
-/** @param {Talk} talk */
-export async function confirmClearChat(talk) {
+/** The notes to oneself contain the sticker collection. @param {Chat} chat @param {Conv} conv */
+const stickerWarning = (chat, conv) =>
+  conv === `u:${chat.me.value?.user}`
+    ? el("p", {}, el("b", { text: t("Your stickers are kept in this chat, and are deleted with it.") }))
+    : undefined;
+
+/** @param {Chat} chat @param {Conv} conv */
+export async function confirmClearChat(chat, conv) {
   const answer = await ask({
     title: t("Clear this chat?"),
     text: t(
       "All messages, also starred ones, are deleted on all your devices. Other people keep theirs. You cannot undo this.",
     ),
+    content: stickerWarning(chat, conv),
     choices: [{ value: "clear", label: t("Clear chat"), danger: true }],
   });
-  if (answer) await carryOut(() => talk.clear(), t("Chat cleared"));
+  if (answer) await carryOut(() => chat.talk(conv).clear(), t("Chat cleared"));
 }
 
 /** Returns whether the chat was deleted. @param {Chat} chat @param {Conv} conv */
@@ -63,6 +70,7 @@ export async function confirmDeleteChat(chat, conv) {
         : t(
             "The chat and its messages are deleted on all your devices. Other people keep theirs. You cannot undo this.",
           ),
+    content: stickerWarning(chat, conv),
     choices: [{ value: "delete", label: t("Delete chat"), danger: true }],
   });
   if (!answer) return false;

@@ -9,6 +9,7 @@ import {
   callOf,
   ELEMENTS,
   formOf,
+  isSticker,
   FORMS,
   isUnreadable,
   lengthOf,
@@ -91,7 +92,7 @@ function contentNodes(message, nameOf, me) {
   const media = mediaOf(message);
   if (!media) return [preview(message, nameOf, me)];
   const form = formOf(media);
-  const svg = icon(FORMS[form][0]);
+  const svg = icon(isSticker(message) ? "smile" : FORMS[form][0]);
   if (form !== "voice" || !media.ms) return [svg, preview(message, nameOf, me)];
   return [svg, el("span", { class: "unseen" }, t("Voice message"), ", "), lengthOf(media.ms)];
 }

@@ -278,7 +278,7 @@ export function isUnreadable({ kind, erased }) {
 export function mediaEmoji(message) {
   if (message.kind === "call") return "📞 ";
   const media = mediaOf(message);
-  return media ? `${FORMS[formOf(media)][1]} ` : "";
+  return media && !isSticker(message) ? `${FORMS[formOf(media)][1]} ` : "";
 }
 
 /**

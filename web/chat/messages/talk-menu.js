@@ -64,7 +64,12 @@ export function openTalkMenu(chat, conv, at, before = []) {
     },
     { label: t("Export chat"), icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
     conversation && "-",
-    conversation && { label: t("Clear chat"), icon: "close", danger: true, run: () => void confirmClearChat(talk) },
+    conversation && {
+      label: t("Clear chat"),
+      icon: "close",
+      danger: true,
+      run: () => void confirmClearChat(chat, conv),
+    },
     conversation && {
       label: t("Delete chat"),
       icon: "trash",

@@ -33,7 +33,15 @@ test("a card hides no text, and has no impossible place", () => {
 });
 
 test("coordinates are read as people type them", () => {
-  for (const typed of ["48.5,-2.25", " (48.5°, −2.25°) ", "48,5; -2,25", "48,5, -2,25", "４８．５ -2.25"])
+  for (const typed of [
+    "48.5,-2.25",
+    " (48.5°, −2.25°) ",
+    "48,5; -2,25",
+    "48,5, -2,25",
+    "４８．５ -2.25",
+    "48.5° N, 2.25° W",
+    "٤٨٫٥، -٢٫٢٥",
+  ])
     assert.deepEqual(parseCoordinates(typed), { lat: 48.5, lon: -2.25 }, typed);
   for (const typed of ["", "48.5", "Paris", "1, 181"]) assert.equal(parseCoordinates(typed), undefined, typed);
 });

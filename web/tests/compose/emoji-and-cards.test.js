@@ -51,6 +51,37 @@ async function sendSticker(ann, bob) {
   await checkAccessibility(ann, "stickers");
 }
 
+async function keepSticker(bob, user) {
+  await button(messages(bob), "Sticker").click();
+  await bob.getByRole("menuitem", { name: "Add to my stickers" }).click();
+  await bob.getByText("Added to your stickers").waitFor();
+  for (const name of ["Emoji", "Stickers"]) await button(bob, name).click();
+  await button(bob, "Send sticker 1").waitFor();
+  for (const name of ["Clear chat", "Delete chat"]) {
+    await bob.locator(`talk-list a[href$="${user}"]`).click({ button: "right" });
+    await bob.getByRole("menuitem", { name }).click();
+    await bob.getByText("Your stickers are kept in this chat").waitFor();
+    await button(bob, "Cancel").click();
+  }
+}
+
+/** Only Android has a key for Back. Escape is the same close request, if no handler of the page takes it. */
+async function pressBack(ann) {
+  await ann.evaluate(() =>
+    addEventListener("keydown", (event) => event.stopPropagation(), { capture: true, once: true }),
+  );
+  await ann.keyboard.press("Escape");
+  await panel(ann).waitFor({ state: "detached" });
+  assert.ok(await input(ann).isVisible());
+}
+
+async function findNoSticker(bob) {
+  await button(bob, "Close").click();
+  await bob.locator("talk-view header").getByRole("button", { name: /Ann/ }).first().click();
+  await button(bob, "Media, files and links").click();
+  await bob.getByText("Photos and videos of this conversation appear here.").waitFor();
+}
+
 async function findChoicesAfterReload(ann) {
   await ann.reload();
   await ready(ann);
@@ -93,6 +124,9 @@ browserTest("a phone sends emoji, a sticker, a location and a contact", async (v
   await Promise.all([talkTo(ann, visit.user("bob")), talkTo(bob, visit.user("ann"))]);
   await sendEmoji(ann, bob);
   await sendSticker(ann, bob);
+  await keepSticker(bob, visit.user("bob"));
+  await pressBack(ann);
   await findChoicesAfterReload(ann);
   await sendCards(ann, bob);
+  await findNoSticker(bob);
 });
