@@ -48,7 +48,7 @@ export async function keepStickers(chat, stickers) {
   }
 }
 
-/** Draws a picture into a transparent square. Place, time and camera stay behind. @param {Blob} picture */
+/** Draws a picture with round corners into a transparent square. Place, time and camera stay behind. @param {Blob} picture */
 export async function drawSticker(picture) {
   const bitmap = await createImageBitmap(picture);
   const scale = SIDE / Math.max(bitmap.width, bitmap.height);
@@ -56,7 +56,10 @@ export async function drawSticker(picture) {
   const canvas = new OffscreenCanvas(SIDE, SIDE);
   const context = /** @type {OffscreenCanvasRenderingContext2D} */ (canvas.getContext("2d"));
   context.imageSmoothingQuality = "high";
-  context.drawImage(bitmap, (SIDE - width) / 2, (SIDE - height) / 2, width, height);
+  const [x, y] = [(SIDE - width) / 2, (SIDE - height) / 2];
+  context.roundRect(x, y, width, height, Math.min(width, height) / 8);
+  context.clip();
+  context.drawImage(bitmap, x, y, width, height);
   bitmap.close();
   // Safari writes PNG instead, which is transparent, too.
   return canvas.convertToBlob({ type: "image/webp", quality: 0.85 });

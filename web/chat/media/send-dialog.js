@@ -3,6 +3,7 @@
 import { visualTypeOf } from "../../client/media/visual-type.js";
 import { allowsLocation } from "./location-question.js";
 import { filesOf, chooseFiles } from "./file-input.js";
+import { fileTile } from "./file-tile.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
@@ -284,7 +285,7 @@ function largePreview({ file, address }) {
     el(
       "div",
       { class: "file-card" },
-      icon("file"),
+      fileTile(file),
       el("b", { text: file.name || t("File"), dir: "auto" }),
       el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }),
     );
@@ -302,8 +303,11 @@ function largePreview({ file, address }) {
 /** @param {Item} item */
 function thumbnail({ file, address }) {
   const type = el("span", { text: extensionOf(file) });
-  if (file.type.startsWith("video/"))
-    return el("video", { src: `${address}#t=0.1`, muted: true, preload: "metadata", tabIndex: -1 });
+  if (file.type.startsWith("video/")) {
+    const video = el("video", { src: `${address}#t=0.1`, muted: true, preload: "metadata", tabIndex: -1 });
+    onUnplayable(video, () => video.replaceWith(type));
+    return video;
+  }
   if (!file.type.startsWith("image/")) return type;
   const picture = el("img", { src: address, alt: "" });
   picture.addEventListener("error", () => picture.replaceWith(type));

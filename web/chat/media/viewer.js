@@ -4,6 +4,7 @@ import { exactTime } from "../ui/dates.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
+import { fileTile } from "./file-tile.js";
 import { factsOf, isUndecodable, loadAddress, onUnplayable, saveFile, thumbAddress } from "./media-files.js";
 import { inOrder, rowsOf } from "../messages/message-blocks.js";
 import { textNodes } from "../messages/message-nodes.js";
@@ -140,7 +141,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
         el(
           "div",
           { class: "file-card" },
-          icon("file"),
+          fileTile(file),
           el("p", { role: "alert", text }),
           el("small", { text: factsOf(file) }),
           el("button", {

@@ -1,6 +1,7 @@
 // Card of a location or a contact. Showing it loads nothing.
 
 import { t } from "../i18n/translation.js";
+import { avatar } from "../ui/avatar.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { contactOf, coordinatesText, locationOf, mapAddress, phoneContactOf } from "./card-text.js";
@@ -18,14 +19,14 @@ export function cardNode(message, isRequest) {
   const [place, contact, phone] = [locationOf(message), contactOf(message), phoneContactOf(message)];
   const card = place ? locationParts(place) : contact ? contactParts(contact) : phone && phoneParts(phone);
   if (!card) return undefined;
-  const sign = el("span", { class: "round-icon" }, icon(place ? "place" : "person"));
-  return el("div", { class: "message-card" }, sign, el("div", {}, ...card.lines), !isRequest && card.action);
+  return el("div", { class: "message-card" }, card.sign, el("div", {}, ...card.lines), !isRequest && card.action);
 }
 
 /** @param {import("./card-text.js").Place} place */
 function locationParts(place) {
   const href = mapAddress(place);
   return {
+    sign: el("span", { class: "round-icon tint-3" }, icon("place")),
     lines: [
       el("b", { text: t("Location") }),
       el("small", { dir: "ltr", text: coordinatesText(place) }),
@@ -39,6 +40,7 @@ function locationParts(place) {
 function contactParts({ user, name }) {
   const onclick = () => emit(document.body, "open-sheet", { name: "person", user });
   return {
+    sign: avatar({ title: name, id: user, size: 44 }),
     lines: [el("b", { dir: "auto", text: name }), el("small", { dir: "ltr", text: `@${user}` })],
     action: el("button", { type: "button", "data-for": "contact", text: t("View contact"), onclick }),
   };

@@ -201,11 +201,14 @@ export class PeoplePicker extends LiveElement {
             {
               type: "button",
               class: "chip",
-              "aria-label": t("Remove {name}", { name: fullName(this.chat, one.user, one.title) }),
               onclick: () => this.#toggle(one, false),
             },
             avatar({ title: one.title, id: one.user, avatar: one.avatar, size: 28 }),
-            bdi(fullName(this.chat, one.user, one.title)),
+            el("bdi", { "aria-hidden": "true", text: fullName(this.chat, one.user, one.title) }),
+            el("span", {
+              class: "unseen",
+              text: t("Remove {name}", { name: fullName(this.chat, one.user, one.title) }),
+            }),
             icon("close"),
           ),
         ),

@@ -79,7 +79,7 @@ async function findNoSticker(bob) {
   await button(bob, "Close").click();
   await bob.locator("talk-view header").getByRole("button", { name: /Ann/ }).first().click();
   await button(bob, "Media, files and links").click();
-  await bob.getByText("Photos and videos of this conversation appear here.").waitFor();
+  await bob.getByText("Photos and videos from this chat appear here.").waitFor();
 }
 
 async function findChoicesAfterReload(ann) {
