@@ -8,7 +8,7 @@ import { shareWithNewMembers } from "../encryption/group-history.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { importOf } from "../messages/imported-messages.js";
 import { typeOf } from "./file-names.js";
-import { askAboutLocations, prepareImportedFile } from "./imported-file.js";
+import { askAboutLocations, prepareImportedFile } from "../media/imported-file.js";
 import { divideLongMessages, draftFor } from "./outgoing-messages.js";
 import { nameFor } from "./text-file.js";
 import { ArchiveError } from "./zip-reader.js";
