@@ -24,7 +24,6 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
   const button = el("button", {
     type: "button",
     class: "change-picture",
-    "aria-label": now ? t("Change photo") : t("Add a photo"),
     onclick: () =>
       now
         ? openMenu(button, [
@@ -33,11 +32,13 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
           ])
         : choose(),
   });
-  const show = () =>
+  const show = () => {
+    button.ariaLabel = now ? t("Change photo") : t("Add a photo");
     button.replaceChildren(
       avatar({ ...about, avatar: now, size: 112 }),
       el("span", { class: "camera" }, icon("camera")),
     );
+  };
   show();
 
   /** @param {File} file */

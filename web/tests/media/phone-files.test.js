@@ -68,9 +68,7 @@ async function sendStory(ann, bob, { hasH264, ...video }) {
   await (await chooser).setFiles({ ...video, buffer: Buffer.concat([video.buffer, Buffer.from(PLACE)]) });
   await press(ann, "Send the story");
   await press(ann, "Send anyway");
-  await bob.evaluate(() =>
-    addEventListener("play", ({ target }) => (window.storyWidth = target.videoWidth), true),
-  );
+  await bob.evaluate(() => addEventListener("play", ({ target }) => (window.storyWidth = target.videoWidth), true));
   await bob.getByRole("list", { name: "Stories" }).getByRole("button", { name: /Ann/ }).click();
   await bob.waitForFunction((width) => window.storyWidth === width, hasH264 ? 1_280 : 1_920);
 }
