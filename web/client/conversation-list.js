@@ -63,7 +63,8 @@ export class List {
     const at = (/** @type {Conversation} */ { conv, last }) => Math.max(talks.get(conv)?.at ?? 0, last?.at ?? 0);
     items.sort((a, b) => +b.pinned - +a.pinned || at(b) - at(a));
     this.conversations.set(items);
-    this.unread.set(items.reduce((sum, item) => sum + (this.isQuiet(item) ? 0 : item.unread), 0));
+    const countOf = (/** @type {Conversation} */ { unread, markedUnread }) => unread || (markedUnread ? 1 : 0);
+    this.unread.set(items.reduce((sum, item) => sum + (this.isQuiet(item) ? 0 : countOf(item)), 0));
   }
 
   /** Whether messages of a conversation are no reason to disturb the user. @param {Conversation} item */

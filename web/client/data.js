@@ -1,6 +1,7 @@
 // Data: rows that all tabs hold in memory, and the store behind them in IndexedDB.
 
 import { purgesAfter } from "./deletion/rules.js";
+import { indexChanges } from "./storage/kind-index.js";
 import { SideStore, isWritten } from "./storage/side-store.js";
 import { WriteQueue } from "./storage/write-queue.js";
 
@@ -186,7 +187,7 @@ export class Data {
   async commit(given, signal) {
     const changes = [...given, ...purgesAfter(this, given)];
     this.apply(changes);
-    const rows = changes.map(({ table, key, row }) => ({
+    const rows = [...changes, ...changes.flatMap(indexChanges)].map(({ table, key, row }) => ({
       table,
       key,
       row: row !== undefined && table in this.tables ? [key, row] : row,

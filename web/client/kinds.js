@@ -57,6 +57,9 @@ const ERA_STEP = 1e12;
 /** `seq` of a message that no node has. Larger than all others, and stores can keep it as JSON. */
 export const UNSENT = 1e15;
 
+/** Kind of the silent message that pins or unpins another one. */
+export const PIN = ".pin";
+
 /** Returns the key of a message, which stays the same from the first moment on. @param {Row} row */
 export const keyOf = (row) => row.key ?? row.cid ?? row.mid ?? "";
 

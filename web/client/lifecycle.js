@@ -6,6 +6,7 @@ import { Refusal } from "./http.js";
 import { newCid } from "./kinds.js";
 import { REASON, memoryStore } from "./memory-store.js";
 import { userOf } from "./sign-in.js";
+import { EMPTY_INDEX } from "./storage/kind-index.js";
 import { SideStore } from "./storage/side-store.js";
 import { Tabs } from "./tabs.js";
 
@@ -150,7 +151,8 @@ export class Lifecycle {
     chat.me.set({ user: row.user, device });
     chat.list.refresh();
     chat.link.set({ state: "connecting" });
-    if (isNew || !old) await data.commit([{ table: "self", key: "session", row }]);
+    const index = data.tables.self.size || data.tables.talks.size ? [] : EMPTY_INDEX;
+    if (isNew || !old) await data.commit([{ table: "self", key: "session", row }, ...index]);
     // The chat may have ended while the store was full.
     if (data !== chat.data || this.signal.aborted) return;
     if (data.side) data.side.device = device;

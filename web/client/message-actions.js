@@ -102,6 +102,9 @@ export const edit = (talk, message, text) => annotate(talk, message, ".edit", te
 /** @param {Talk} talk @param {Message} message @param {readonly number[]} options */
 export const vote = (talk, message, options) => annotate(talk, message, ".vote", JSON.stringify(options));
 
+/** Clients that do not know the kind may print the body. @param {Talk} talk @param {Message} message @param {boolean} on */
+export const pin = (talk, message, on) => annotate(talk, message, ".pin", on ? "📌" : "");
+
 /** @param {Talk} talk @param {Message} message */
 export async function erase({ chat, conv }, { mid = "" }) {
   await chat.requestWithRetry("erase", { conv, mid });

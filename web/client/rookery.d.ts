@@ -112,7 +112,7 @@ export interface Chat {
   readonly storage: Live<StorageState>;
   /** All conversations: pinned ones first, then the one with the newest message. */
   readonly conversations: Live<readonly Conversation[]>;
-  /** Number of unread messages in all conversations that are neither muted nor archived, for a badge. */
+  /** Number of unread messages in all conversations that are neither muted nor archived, for a badge. `markedUnread` counts as one. */
   readonly unread: Live<number>;
 
   /** Conversation with a user or a group; the same object each time. */
@@ -237,6 +237,12 @@ export interface Conversation {
   readonly request?: boolean;
 }
 
+/** Pinned message, and the user who has pinned it. */
+export interface Pin {
+  readonly message: Message;
+  readonly by: string;
+}
+
 export interface Talk {
   readonly conv: Conv;
   /**
@@ -296,6 +302,10 @@ export interface Talk {
   poll(question: string, options: readonly string[], many?: boolean): Promise<Message>;
   /** Votes for options of a poll, by their indexes. Replaces the user's earlier vote; an empty list takes it back. */
   vote(message: Message, options: readonly number[]): Promise<void>;
+  /** The 20 newest pins, newest first, without deleted messages. Empty for a message request. */
+  readonly pins: Live<readonly Pin[]>;
+  /** Pins or unpins a message for everyone. In a group where only admins write, only their pins count. */
+  pin(message: Message, on: boolean): Promise<void>;
   /** Marks a message for the user alone, on all devices. */
   star(message: Message, on: boolean): Promise<void>;
   /** Changes the settings of this conversation on all devices of the user. `mutedUntil` is in ms; 0 ends the muting. */

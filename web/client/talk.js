@@ -7,6 +7,7 @@ import { History } from "./history.js";
 import { Refusal } from "./http.js";
 import { unreadOf } from "./inbox.js";
 import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, sharedBy, stateOf, previewIn } from "./kinds.js";
+import { Pins } from "./lists/pins.js";
 import { live } from "./live.js";
 import * as actions from "./message-actions.js";
 
@@ -69,6 +70,10 @@ export class Talk extends History {
     this.#showTimer();
     if (isWatched) void this.chat.ready.then(() => this.#showTimer());
   });
+
+  /** @type {Pins} */
+  #pins = new Pins(this);
+  pins = this.#pins.shown;
 
   get #talk() {
     return this.chat.data.talk(this.conv);
@@ -239,6 +244,9 @@ export class Talk extends History {
 
   /** Shows changed rows of this conversation. @param {Change[]} changes */
   changed(changes) {
+    // Typing must not take longer with many loaded messages.
+    if (changes.every(({ table }) => table === "drafts")) return;
+    this.#pins.changed(changes);
     if (this.timer.isWatched) this.#showTimer();
     const hasDeletions = changes.some(({ table, row }) => table === "purges" && row);
     if (hasDeletions) this.#dropDeleted();
@@ -286,6 +294,7 @@ export class Talk extends History {
   /** Forgets everything that is loaded: the user or the log has changed. @override */
   reset() {
     super.reset();
+    this.#pins.reset();
     this.entries = [];
     this.known.clear();
     this.gaps.clear();
@@ -365,6 +374,11 @@ export class Talk extends History {
   /** @param {Message} message @param {boolean} on */
   star(message, on) {
     return actions.setStarred(this, message, on);
+  }
+
+  /** @param {Message} message @param {boolean} on */
+  pin(message, on) {
+    return actions.pin(this, message, on);
   }
 
   /** @param {Parameters<typeof actions.changeSettings>[1]} settings */

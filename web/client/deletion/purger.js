@@ -1,8 +1,9 @@
 // Purger: removes deleted messages from the storage of this device, with their files and the copies of the encryption.
 // Runs in the tab with the socket. A purge stays in the table `purges` until it is complete, so it survives the page.
 
-import { isBefore, isSilent, placeOf, timeOf } from "../kinds.js";
+import { isBefore, isSilent, timeOf } from "../kinds.js";
 import { fileOf } from "../media/file.js";
+import { KEYS, indexChanges } from "../storage/kind-index.js";
 import { Deletions } from "./rules.js";
 
 /** @import { Conv } from "../rookery.js" */
@@ -15,12 +16,6 @@ import { Deletions } from "./rules.js";
 const PAGE = 200;
 /** End of the range of all texts. */
 const LAST = "\uffff";
-
-/** Key of a row in each table. */
-const KEYS = {
-  messages: (/** @type {Row} */ row) => [row.conv, placeOf(row)],
-  notes: (/** @type {Row} */ { conv, reply_to: target = "", mid = "" }) => [conv, target, mid],
-};
 
 export class Purger {
   #chat;
@@ -140,8 +135,10 @@ export class Purger {
     if (!rows.length) return;
     await this.#forgetCopies(rows);
     this.#signal.throwIfAborted();
+    const changes = rows.map((row) => ({ table, key: KEYS[table](row) }));
+    const entries = changes.flatMap((change, i) => indexChanges({ ...change, row: rows[i] }));
     // The write queue would wait for the room that this write makes.
-    await this.#data.store?.write(rows.map((row) => ({ table, key: KEYS[table](row) })));
+    await this.#data.store?.write([...changes, ...entries.map(({ row, ...entry }) => entry)]);
   }
 
   /** @param {Row[]} rows */

@@ -1,18 +1,19 @@
 // Pins: messages that a participant has pinned for everyone. A pin is a silent message about its target, like a reaction.
 
-import { isBefore, isBlocked, isUnencrypted } from "../kinds.js";
+import { PIN, isBefore, isBlocked, isSilent, isUnencrypted } from "../kinds.js";
+import { live } from "../live.js";
+import { keysOfKind, rowsOfKind } from "../storage/kind-index.js";
 
-/** @import * as rookery from "../rookery.js" */
-/** @import { Group, Message } from "../rookery.js" */
+/** @import { Group, Message, Pin } from "../rookery.js" */
 /** @import { Change } from "../data.js" */
 /** @import { GroupTalk } from "../groups.js" */
-/** @import { Row } from "../kinds.js" */
+/** @import { Talk } from "../talk.js" */
 
-const PIN = ".pin";
-/** Number of pins that count: the newest ones. */
+/** Number of pins that are shown: the newest ones. */
 export const PINS_MAX = 20;
-/** Number of silent messages that are read at once. */
-const PAGE = 500;
+/** Number of pins whose messages are looked for. A participant can invent targets, and each one costs a request. */
+const TARGETS_MAX = 100;
+const DAY = 86_400_000;
 
 /** Whether a user can pin. Nodes accept silent messages of all members. @param {string} user @param {Group} [group] */
 export const mayPin = (user, group) =>
@@ -20,79 +21,102 @@ export const mayPin = (user, group) =>
 
 export class Pins {
   #talk;
-  /** Stored pins and their removals, by their own `mid`. @type {Map<string | undefined, Row>} */
-  #notes = new Map();
-  /** Pinned messages by `mid`. Undefined for one that does not exist. @type {Map<string, Message | undefined>} */
+  /** Searches for pinned messages, by `mid`. @type {Map<string, Promise<Message | undefined>>} */
   #found = new Map();
+  #isUsed = false;
+  #isDue = false;
+  #running = Promise.resolve();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #expiryTimer;
 
-  /** @param {rookery.Talk} talk */
+  shown = live(/** @type {readonly Pin[]} */ ([]), () => this.#start());
+
+  /** @param {Talk & Partial<Pick<GroupTalk, "group">>} talk */
   constructor(talk) {
-    this.#talk = /** @type {Omit<GroupTalk, "group"> & Partial<Pick<GroupTalk, "group">>} */ (talk);
+    this.#talk = talk;
   }
 
-  /** Ids of the pinned messages, the newest pin first. */
-  get mids() {
-    const { chat, conv, group } = this.#talk;
-    const stored = [...this.#notes.values()].sort((a, b) => (isBefore(a, b) ? -1 : 1));
-    const unsent = [...chat.tables.outbox.values()].filter((row) => row.conv === conv && row.kind === PIN);
-    /** @type {Set<string>} */
-    const mids = new Set();
-    for (const note of [...stored, ...unsent]) {
-      const { reply_to: mid = "", from, refusal, body } = note;
-      if (refusal || isUnencrypted(note) || isBlocked(note, chat.data) || !mayPin(from, group?.peek())) continue;
-      mids.delete(mid);
-      if (body) mids.add(mid);
-    }
-    return [...mids].reverse().slice(0, PINS_MAX);
-  }
-
-  /** Reads the stored pins. */
-  async load() {
-    const { chat, conv } = this.#talk;
-    for (let from = [conv, ""]; ;) {
-      const range = { from, to: [conv, "\uffff"], limit: PAGE };
-      const notes = /** @type {Row[]} */ ((await chat.data.store?.read("notes", range)) ?? []);
-      for (const note of notes) if (note.kind === PIN) this.#notes.set(note.mid, note);
-      if (notes.length < PAGE) return;
-      const { reply_to: target = "", mid = "" } = notes[PAGE - 1];
-      from = [conv, target, mid];
-    }
-  }
-
-  /** Follows changed rows. Returns whether `messages` can have another result. @param {Change[]} changes */
-  apply(changes) {
+  /** Follows changed rows. @param {Change[]} changes */
+  changed(changes) {
     const { conv } = this.#talk;
-    const mids = new Set(this.mids);
-    let isChanged = false;
     for (const { table, key, row } of changes) {
-      const isHere = row?.conv === conv;
-      if (table === "notes" && isHere && row.kind === PIN) this.#notes.set(row.mid, row);
-      const isRemoved = table === "notes" && !row && this.#notes.delete(key[2]);
-      const isAboutPin = isHere && (row.kind === PIN || mids.has(row.mid) || mids.has(row.reply_to));
-      isChanged ||= isRemoved || isAboutPin || table === "purges" || key === "blocked";
+      const isAll = table === "purges" || key === "blocked" || key === "clockAhead";
+      if (isAll) this.#found.clear();
+      const isTarget = row?.conv === conv && this.#found.delete(isSilent(row) ? row.reply_to : row.mid);
+      const isSetting = key === conv && (table === "people" || table === "requests");
+      if (isAll || isTarget || isSetting || row?.kind === PIN) this.#refresh();
     }
-    if (isChanged) this.#found = new Map();
-    return isChanged;
   }
 
-  /** Returns the pinned messages that the user can see, the newest pin first. */
-  async messages() {
-    const found = this.#found;
-    await this.#talk.chat.ready;
-    // Changes are announced before they are stored.
-    await this.#talk.chat.data.idle;
-    const { mids } = this;
-    const missing = mids.filter((mid) => !found.has(mid));
-    // Without a connection, only stored messages are found. The next call asks for the others again.
-    await Promise.allSettled(missing.map(async (mid) => found.set(mid, await this.#talk.find(mid))));
-    return mids
-      .flatMap((mid) => found.get(mid) ?? [])
-      .filter(({ conv, kind }) => conv === this.#talk.conv && kind[0] !== ".")
-      .filter(({ erased, blocked, expiresAt = Infinity }) => !erased && !blocked && expiresAt > Date.now());
+  /** Forgets everything: the user or the log has changed. */
+  reset() {
+    this.#found.clear();
+    this.shown.set([]);
+    this.#refresh();
   }
 
-  /** Pins or unpins a message for everyone. @param {Message} message @param {boolean} on */
-  async set({ mid }, on) {
-    await this.#talk.post({ kind: PIN, body: on ? "📌" : "", replyTo: mid });
+  #start() {
+    if (this.#isUsed) return;
+    this.#isUsed = true;
+    this.#refresh();
+    this.#talk.chat.link.subscribe(({ state }) => state === "live" && this.#refresh());
+  }
+
+  #refresh() {
+    if (!this.#isUsed || this.#isDue) return;
+    this.#isDue = true;
+    this.#running = this.#running
+      .then(() => this.#show())
+      .catch((error) => console.warn("rookery: cannot read the pinned messages:", error));
+  }
+
+  async #show() {
+    const { chat } = this.#talk;
+    await chat.ready;
+    this.#isDue = false;
+    const targets = await this.#targets();
+    /** @type {Pin[]} */
+    const pins = [];
+    while (targets.length && pins.length < PINS_MAX) {
+      const next = targets.splice(0, PINS_MAX - pins.length);
+      const messages = await Promise.all(next.map(([mid]) => this.#find(mid)));
+      pins.push(...messages.flatMap((message, i) => (message ? { message, by: next[i][1] } : [])));
+    }
+    if (this.#isDue) return;
+    this.shown.set(pins);
+    const end = Math.min(...pins.map(({ message }) => message.expiresAt ?? Infinity));
+    clearTimeout(this.#expiryTimer);
+    if (end < Infinity) this.#expiryTimer = setTimeout(() => this.#refresh(), Math.min(end - Date.now(), DAY));
+    // A program in Node.js must end after `close`.
+    Object(this.#expiryTimer).unref?.();
+  }
+
+  /** Returns the ids of the pinned messages and the users who have pinned them, the newest pin first. */
+  async #targets() {
+    const { chat, conv } = this.#talk;
+    const stored = await rowsOfKind(chat, PIN, await keysOfKind(chat, PIN, conv));
+    const unsent = [...chat.tables.outbox.values()].filter((row) => row.conv === conv && row.kind === PIN);
+    const group = this.#talk.group?.value;
+    // The rule of a group is unknown until the group is loaded.
+    if (chat.requests.has(conv) || group?.members.length === 0) return [];
+    /** @type {Map<string, string>} */
+    const targets = new Map();
+    for (const note of [...stored.sort((a, b) => (isBefore(a, b) ? -1 : 1)), ...unsent]) {
+      const { reply_to: mid = "", from, refusal, body } = note;
+      if (refusal || isUnencrypted(note) || isBlocked(note, chat.data) || !mayPin(from, group)) continue;
+      targets.delete(mid);
+      if (body) targets.set(mid, from);
+    }
+    return [...targets].reverse().slice(0, TARGETS_MAX);
+  }
+
+  /** Returns a message if the user can see it in this conversation. @param {string} mid */
+  async #find(mid) {
+    const search = this.#found.get(mid) ?? this.#talk.find(mid);
+    this.#found.set(mid, search);
+    // Without a connection, only stored messages are found. The next connection asks for the others.
+    const message = await search.catch(() => void this.#found.delete(mid));
+    if (message?.conv !== this.#talk.conv || isSilent(message) || message.erased || message.blocked) return;
+    return (message.expiresAt ?? Infinity) > Date.now() ? message : undefined;
   }
 }

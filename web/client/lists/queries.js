@@ -1,14 +1,12 @@
 // Queries: starred messages and calls of all conversations, and the readers of a message.
 
-import { isSameEra, placeOf } from "../kinds.js";
+import { Deletions } from "../deletion/rules.js";
+import { isSameEra } from "../kinds.js";
+import { keysOfKind, rowsOfKind } from "../storage/kind-index.js";
 
 /** @import { Chat, Message } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
-/** @import { Row } from "../kinds.js" */
 /** @import { Talk } from "../talk.js" */
-
-/** Number of stored messages that are read at once. */
-const PAGE = 500;
 
 /** Messages, newest first. `isPartial`: some could not be loaded. @typedef {{ messages: Message[], hasMore: boolean, isPartial?: boolean }} Found */
 
@@ -27,18 +25,18 @@ export async function starredMessages(chat, count) {
   };
 }
 
-/** Returns the calls that this device has stored. @param {Chat} chat @param {number} count @returns {Promise<Found>} */
-export async function recentCalls(chat, count) {
-  /** One more than wanted. @type {Message[]} */
-  let calls = [];
-  for (const { conv, request } of chat.conversations.value) {
-    if (request) continue;
-    const talk = /** @type {Talk} */ (chat.talk(conv));
-    for await (const rows of storedPages(talk)) {
-      const found = rows.filter(({ kind }) => kind === "call").map((row) => talk.project(row));
-      calls.push(...found.filter(({ erased, blocked }) => !erased && !blocked));
-      calls = calls.sort((a, b) => b.at - a.at).slice(0, count + 1);
-      if (calls.length > count && rows[rows.length - 1].at < calls[count].at) break;
+/** Returns the calls that this device has stored. @param {Chat} given @param {number} count @returns {Promise<Found>} */
+export async function recentCalls(given, count) {
+  const chat = /** @type {Client} */ (given);
+  // The place of a message begins with its time.
+  const keys = (await keysOfKind(chat, "call")).sort(([, a], [, b]) => (a < b ? 1 : -1));
+  /** @type {Message[]} */
+  const calls = [];
+  while (keys.length && calls.length <= count) {
+    for (const row of await rowsOfKind(chat, "call", keys.splice(0, count + 1))) {
+      const call = chat.talk(row.conv).project(row);
+      const isHidden = call.erased || call.blocked || chat.requests.has(row.conv) || new Deletions(chat.data).has(row);
+      if (!isHidden) calls.push(call);
     }
   }
   return { messages: calls.slice(0, count), hasMore: calls.length > count };
@@ -59,11 +57,9 @@ export async function recipientsOf(chat, { conv, mid = "", from, state }) {
   const { receipts } = await chat.call("GET /v1/groups/{group}/receipts", { group: conv.slice(2) });
   // The positions of a member start at the addition, so later members would seem to have read the message.
   const others = new Set([from]);
-  for await (const rows of storedPages(talk)) {
-    for (const { change } of rows.filter((each) => each.seq > row.seq && isSameEra(each, row))) {
-      if (change?.change === "added") change.users.forEach((user) => others.add(user));
-    }
-    if (placeOf(rows[rows.length - 1]) <= placeOf(row)) break;
+  for (const other of await rowsOfKind(talk.chat, "group", await keysOfKind(talk.chat, "group", conv))) {
+    if (other.change?.change === "added" && other.seq > row.seq && isSameEra(other, row))
+      other.change.users.forEach((user) => others.add(user));
   }
   return receipts
     .filter(({ user }) => !others.has(user))
@@ -71,11 +67,4 @@ export async function recipientsOf(chat, { conv, mid = "", from, state }) {
       user,
       state: read >= row.seq ? "read" : delivered >= row.seq ? "delivered" : "sent",
     }));
-}
-
-/** Returns the stored messages of a conversation, newest first. @param {Talk} talk */
-async function* storedPages(talk) {
-  /** @type {Row[]} */
-  let rows = [];
-  while ((rows = await talk.storedBefore(rows.at(-1), PAGE)).length) yield rows;
 }

@@ -89,12 +89,24 @@ export async function sendToAll(given, file, { kind, ttl, client, ...options }, 
   for (const [conv, cid] of cids) chat.talk(conv).post({ kind, ttl, client, body }, { cid, key, progress: 0 });
 }
 
+/** Whether a row is a forwarded message that waits for its file, or for earlier files. @param {OutboxRow} [row] */
+const isQueued = (row) => !!row?.client?.forwarded && row.progress !== undefined && !row.refusal;
+
 /**
- * Uploads the file of an unsent message, and then sends the message.
+ * Uploads the file of an unsent message, and then sends the message. Forwarded messages go one after another.
  *
  * @param {Client} chat @param {string} cid
  */
 export async function upload(chat, cid) {
+  if (!isQueued(chat.tables.outbox.get(cid))) return uploadOne(chat, cid);
+  const first = () => [...chat.tables.outbox.values()].find(isQueued)?.cid;
+  // A message stays the first one while another call works on it, and without a session.
+  for (let next = first(), last; next && next !== last && chat.leader; last = next, next = first())
+    await uploadOne(chat, next);
+}
+
+/** @param {Client} chat @param {string} cid */
+async function uploadOne(chat, cid) {
   const files = filesOf(chat);
   if (files.running.has(cid)) return;
   files.running.add(cid);
@@ -119,10 +131,10 @@ export async function upload(chat, cid) {
     // A notice about the progress can arrive after the end of the upload.
     if (written?.progress === undefined) return;
     const key = written.key ?? cid;
-    /** @type {Written} */
-    let info = JSON.parse(written.body ?? "");
-    if (info.id) await keepFile(chat, info, { signal: stop.signal, isEndless: true });
-    else {
+    /** @type {Written | undefined} */
+    let info = isQueued(written) && written.kind !== "media" ? undefined : JSON.parse(written.body ?? "");
+    if (info?.id) await keepFile(chat, info, { signal: stop.signal, isEndless: true });
+    else if (info) {
       info = await storeWritten(chat, key, info, {
         signal: stop.signal,
         onChange: (changed) => change({ body: JSON.stringify(changed) }),
@@ -134,7 +146,7 @@ export async function upload(chat, cid) {
     if (!row()) return;
     // The progress must not appear again.
     clearInterval(timer);
-    await change({ body: JSON.stringify(info), progress: undefined });
+    await change({ ...(info && { body: JSON.stringify(info) }), progress: undefined });
     // Messages to several conversations share the content.
     if (![...data.tables.outbox.values()].some((other) => other.key === key && other.progress !== undefined))
       files.drop(key);

@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { Client } from "../chat.js";
+import { Purger } from "../deletion/purger.js";
 import { Data } from "../data.js";
 import { offline } from "../http.js";
 import { timeText } from "../kinds.js";
-import { Pins, PINS_MAX } from "../lists/pins.js";
+import { PINS_MAX } from "../lists/pins.js";
 import { recentCalls, recipientsOf, starredMessages } from "../lists/queries.js";
 import { memoryStore } from "../rookery.js";
 
@@ -16,7 +17,7 @@ const bodies = (messages) => messages.map(({ body }) => body);
 
 /** Returns a client of Ann that never connects, and functions that give it events. */
 async function device() {
-  const chat = new Client({ url: "http://localhost", signedOut: true });
+  const chat = new Client({ url: "http://localhost", signedOut: true, requests: true });
   await settle();
   chat.data = new Data(memoryStore(), chat);
   chat.me.set({ user: "ann", device: "d" });
@@ -32,9 +33,13 @@ async function device() {
   };
   const say = (body, more) => event(more?.from === "ann" ? "sent" : "message", { body, ...more });
   const pin = ({ mid }, body = "1", more = {}) => say(body, { kind: ".pin", reply_to: mid, ...more });
-  const pins = new Pins(chat.talk(conv));
-  chat.on("changed", (changes) => pins.apply(changes));
-  return { chat, event, say, pin, pins, pinned: async () => bodies(await pins.messages()) };
+  Object.assign(chat.talk(conv), { loaded: 1 }).group.set({ post: "all", members: [{ user: "ann" }] });
+  const pinned = async (where = conv) => {
+    chat.talk(where).pins.subscribe(() => {})();
+    await settle();
+    return chat.talk(where).pins.value.map(({ message }) => message.body);
+  };
+  return { chat, event, say, pin, pinned };
 }
 
 test("a pin follows its message, and ends with it or by any participant", async () => {
@@ -60,19 +65,65 @@ test("pins in clear text, of blocked users, and of members who cannot write do n
   await pin(await say("d"));
   assert.deepEqual(await pinned(), ["d", "c"]);
   chat.talk(conv).group.set({ post: "admins", members: [{ user: "bob", role: "admin" }] });
+  await chat.data.commit([{ table: "people", key: conv, row: {} }]);
   assert.deepEqual(await pinned(), ["d"]);
 });
 
-test("the newest pins are found behind many reactions, and an unsent one counts at once", async () => {
-  const { chat, say, pin } = await device();
+test("the newest pins count, an unsent one at once, and those without a message take no place", async () => {
+  const { chat, say, pin, pinned } = await device();
   const first = await say("first");
-  for (let i = 0; i < 510; i++) await say("👍", { kind: ".reaction", reply_to: first.mid });
   for (let i = 0; i < 25; i++) await pin(await say(`${i}`));
-  const pins = new Pins(chat.talk(conv));
-  await pins.load();
-  void pins.set(first, true);
-  const found = bodies(await pins.messages());
+  for (let i = 0; i < 25; i++) await pin(await say("gone", { ttl_s: 5 }));
+  void chat.talk(conv).pin(first, true);
+  const found = await pinned();
   assert.deepEqual([found.length, found[0], found[1]], [PINS_MAX, "first", "24"]);
+});
+
+test("a pin shows nothing of another conversation or of a request, and disappears with its message", async (t) => {
+  const { chat, say, pin, pinned } = await device();
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const other = await say("private", { conv: "u:bob", ttl_s: 60 });
+  chat.call = async () => other;
+  await chat.data.commit([{ table: "requests", key: "u:bob", conv: "u:bob", row: true }]);
+  for (const where of [conv, "u:bob"]) await pin(other, "1", { conv: where });
+  assert.deepEqual([await pinned(), await pinned("u:bob")], [[], []]);
+  await chat.data.commit([{ table: "requests", key: "u:bob", conv: "u:bob" }]);
+  assert.deepEqual(await pinned("u:bob"), ["private"]);
+  t.mock.timers.tick(61_000);
+  assert.deepEqual(await pinned("u:bob"), []);
+});
+
+test("a history from before the index is read once, and deleted messages leave the index", async (t) => {
+  const { chat, event, say, pin, pinned } = await device();
+  const { store } = chat.data;
+  const { write } = store;
+  store.write = (rows) => write(rows.filter(({ table }) => table !== "kinds"));
+  for (let i = 0; i < 510; i++) await say("👍", { kind: ".reaction", reply_to: (await say("text")).mid });
+  const [a, b] = [await say("a", { kind: "call" }), await say("b", { kind: "call" })];
+  await pin(a);
+  store.write = write;
+  const lists = async () => [await pinned(), bodies((await recentCalls(chat, 9)).messages)];
+  assert.deepEqual(await lists(), [["a"], ["b", "a"]]);
+
+  const reads = t.mock.method(store, "read");
+  chat.talk(conv).reset();
+  assert.deepEqual(await lists(), [["a"], ["b", "a"]]);
+  assert.ok((await Promise.all(reads.mock.calls.map(({ result }) => result))).flat().length < 20);
+
+  await event("erased", { mid: b.mid }, b);
+  await chat.talk(conv).deleteForMe(a);
+  await new Purger(chat, new AbortController().signal).run();
+  assert.deepEqual(await store.read("kinds", { from: ".", to: "~" }), []);
+});
+
+test("storing a draft visits no loaded message", async (t) => {
+  const { chat, say } = await device();
+  await chat.data.commit([{ table: "floors", key: conv, row: 0 }]);
+  await chat.talk(conv).earlier();
+  const { mock } = t.mock.method(chat.talk(conv), "insert");
+  await say("text");
+  await chat.data.commit([{ table: "drafts", key: conv, row: "Dear" }]);
+  assert.equal(mock.callCount(), 1);
 });
 
 test("calls and stars of all conversations are listed newest first, without deleted ones", async () => {
@@ -114,6 +165,8 @@ test("the unread mark reaches the user's other devices, and nobody else", async 
   assert.deepEqual([sent.conv, more], ["u:ann", []]);
   await other.say(sent.body, { conv: sent.conv, kind: sent.kind, from: "ann" });
   assert.equal(other.chat.conversations.value[0].markedUnread, true);
+  await other.event("read", {});
+  assert.deepEqual([other.chat.conversations.value[0].unread, other.chat.unread.value], [0, 1]);
 });
 
 test("forwarded messages keep their order in each chat, and its draft stays", async () => {
@@ -122,7 +175,7 @@ test("forwarded messages keep their order in each chat, and its draft stays", as
   const { forwardMessages } = await import("../../chat/conversation/forwarded-messages.js");
   const { chat, say } = await device();
   await chat.data.commit([{ table: "drafts", key: "u:eve", row: "Dear" }]);
-  await forwardMessages(chat, [await say("a"), await say("b")], ["u:eve", "u:finn"]);
+  forwardMessages(chat, [await say("a"), await say("b")], ["u:eve", "u:finn"]);
   const sent = [...chat.tables.outbox.values()].map((row) => `${row.conv} ${row.body}`);
   assert.deepEqual(sent, ["u:eve a", "u:finn a", "u:eve b", "u:finn b"]);
   assert.equal(chat.tables.drafts.get("u:eve"), "Dear");

@@ -88,7 +88,7 @@ test("a new member gets the history as the admin's word, and so does a later dev
   await group.deleteForMe(await group.send("Secret deleted"));
   await group.send({ body: "Secret disappearing", ttl: 3_600 });
   await group.sendFile(new File(["Flour"], "recipe.txt"));
-  await group.send("Last");
+  await group.pin(await group.send("Last"), true);
   await group.add(cat.user);
 
   const shared = await sees(cat, group, "Before");
@@ -119,6 +119,8 @@ test("a new member gets the history as the admin's word, and so does a later dev
   await until(laptop.keys.earlier, ({ state }) => state === "done");
   assert.equal((await sees(laptop, group, "Before"))[0].sharedBy, ann.user);
   await until(laptop.keys.history(group.conv), ({ on }) => on);
+  for (const { chat } of [bob, cat, laptop])
+    await until(chat.talk(group.conv).pins, ([pin]) => pin?.message.body === "Last" && pin.by === ann.user);
 });
 
 test("a member whom a node invents gets no history, and one with a link gets it after consent", { skip }, async () => {

@@ -81,6 +81,7 @@ test("after a logout and the end of the nodes' history, a new device has everyth
   await group.send({ body: "imported", client: { import: { id: "1", at: 5, from: "Grandma" } } });
   await his.set({ pinned: true });
   await his.star(first, true);
+  await his.pin(first, true);
   await bob.encryption.verify(ann.user);
   bob.theme = "dark";
   await settled(bob);
@@ -106,6 +107,7 @@ test("after a logout and the end of the nodes' history, a new device has everyth
   });
   const next = await bob.recovered();
   assert.deepEqual(await view(next), expected);
+  await until(next.chat.talk(ann.conv).pins, ([pin]) => pin?.message.body === "secret-text");
   assert.deepEqual(Buffer.from(await (await next.chat.openFile(expected.messages[0])).arrayBuffer()), photo);
   for (const secret of ["secret-text", key, bob.code, bob.code.replaceAll(" ", "")]) {
     assert.equal(await filesWith(cluster.data, secret), 0);
