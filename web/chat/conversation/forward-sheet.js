@@ -3,12 +3,13 @@
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { isNamed, searchWords } from "../people/search-words.js";
-import { bdi, el, emit } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { isRequest } from "../ui/names.js";
 import { knownPeople } from "../people/people-picker.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
-import { toast, toastError } from "../ui/toast.js";
-import { forwardMessages } from "./forwarded-messages.js";
+import { toast } from "../ui/toast.js";
+import { forwardMessages, isForwardable } from "./forwarded-messages.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {{ conv: Conv, title: string, avatar?: string }} Place */
@@ -16,7 +17,7 @@ import { forwardMessages } from "./forwarded-messages.js";
 /** Maximum number of conversations that get the messages at once. */
 const CHOSEN_MAX = 10;
 
-export class ForwardSheet extends HTMLElement {
+export class ForwardSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
   /** @type {{ messages: readonly import("../../client/rookery.js").Message[], done?: () => void }} */
@@ -51,7 +52,13 @@ export class ForwardSheet extends HTMLElement {
       el("div", { class: "sheet-body" }, this.#list),
       el("div", { class: "sheet-foot" }, this.#names, this.#button),
     );
-    this.#show();
+    // Groups and their members arrive later. New messages must not move the rows below a finger.
+    let count = 0;
+    this.watch(this.chat.conversations, () => {
+      const { length } = this.#places();
+      if (length !== count) this.#show();
+      count = length;
+    });
   }
 
   /** Conversations, the newest first, and then people without one. @returns {Place[]} */
@@ -68,7 +75,15 @@ export class ForwardSheet extends HTMLElement {
       const conv = /** @type {Conv} */ (`u:${user}`);
       if (!places.has(conv)) places.set(conv, { conv, title, avatar: image });
     }
-    return [...places.values()];
+    return [...places.values()].filter(({ conv }) => this.#isOffered(conv));
+  }
+
+  /** Leaves out the chats in which the user cannot write. A message would also accept a request. @param {Conv} conv */
+  #isOffered(conv) {
+    const { chat } = this;
+    if (conv[0] === "u") return !isRequest(chat, conv) && !chat.blocked.value.has(conv.slice(2));
+    const { myRole, post } = chat.talk(/** @type {`g:${string}`} */ (conv)).group.value;
+    return myRole === "admin" || (myRole === "member" && post !== "admins");
   }
 
   #show() {
@@ -110,18 +125,18 @@ export class ForwardSheet extends HTMLElement {
     this.#button.disabled = !this.#chosen.size;
   }
 
-  async #send() {
+  #send() {
     const convs = [...this.#chosen.keys()];
     const [[conv, title]] = this.#chosen;
     // A second click would send all messages again.
     this.inert = true;
-    try {
-      await forwardMessages(this.chat, this.detail.messages, convs);
-    } catch (error) {
-      this.inert = false;
-      return toastError(error);
-    }
     closeSheet(this);
+    // A message can be edited, deleted or disappear while the user chooses.
+    const keys = new Set(this.detail.messages.map(({ key }) => key));
+    const source = this.chat.talk(this.detail.messages[0].conv).messages.value;
+    const messages = source.filter((message) => keys.has(message.key) && message.mid && isForwardable(message));
+    if (!messages.length) return toast(t("This message is not available."));
+    forwardMessages(this.chat, messages, convs);
     this.detail.done?.();
     if (convs.length > 1) return toast(t("{count, plural, other {Forwarded to # chats}}", { count: convs.length }));
     toast(tNodes("Forwarded to {name}", { name: bdi(title) }), {

@@ -138,6 +138,12 @@ export function onLongPress(area, run) {
   });
   area.addEventListener("pointerup", end);
   area.addEventListener("pointercancel", end);
+  // The click would go to a menu that has opened below the finger.
+  area.addEventListener("touchend", (event) => {
+    if (!done || !event.cancelable) return;
+    done = false;
+    event.preventDefault();
+  });
   area.addEventListener(
     "click",
     (event) => {

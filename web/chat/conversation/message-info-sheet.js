@@ -7,11 +7,12 @@ import { previewNodes } from "../messages/message-nodes.js";
 import { avatar } from "../ui/avatar.js";
 import { exactTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
-import { fullName } from "../ui/names.js";
+import { fullName, isRequest } from "../ui/names.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
-import { reasonOf } from "../ui/toast.js";
+import { reasonOf, toastError } from "../ui/toast.js";
 
 /** @import { Chat, GroupTalk, Message } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
 
 /** Interval in which the readers are loaded, in milliseconds. No event tells of a single member of a group. */
 const READERS_EVERY = 10_000;
@@ -44,20 +45,29 @@ export class MessageInfoSheet extends LiveElement {
   #showChoices(message) {
     const { poll, reactions, at } = message;
     const text = previewNodes(message, (user) => this.#nameOf(user), this.chat.me.value?.user ?? "");
+    const remove = el("button", {
+      type: "button",
+      class: "button plain",
+      text: t("Remove"),
+      onclick: () => {
+        this.chat.talk(message.conv).react(message, "").catch(toastError);
+        closeSheet(this);
+      },
+    });
     this.#choices.replaceChildren(
       el(
         "div",
-        { class: "padded" },
+        { class: "subject" },
         el("p", { dir: "auto" }, ...text),
         el("p", { class: "note", text: exactTime(at) }),
       ),
       ...(poll?.options ?? []).flatMap(({ text: option, users }) => this.#section(option, users, poll?.unencrypted)),
-      ...reactions.flatMap(({ emoji, users, unencrypted }) => this.#section(emoji, users, unencrypted)),
+      ...reactions.flatMap(({ emoji, users, unencrypted }) => this.#section(emoji, users, unencrypted, remove)),
     );
   }
 
   async #showReaders() {
-    const message = this.#message;
+    const message = this.#message && asWritten(this.#message);
     if (!message || message.state === "received" || message.sharedBy) return;
     const note = (/** @type {string} */ text) => el("p", { class: "note padded", text });
     try {
@@ -78,8 +88,11 @@ export class MessageInfoSheet extends LiveElement {
     }
   }
 
-  /** @param {string} title @param {readonly string[]} users @param {boolean} [unencrypted] @returns {HTMLElement[]} */
-  #section(title, users, unencrypted) {
+  /**
+   * @param {string} title @param {readonly string[]} users @param {boolean} [unencrypted]
+   * @param {HTMLElement} [action] Button in the user's own row. @returns {HTMLElement[]}
+   */
+  #section(title, users, unencrypted, action) {
     if (!users.length) return [];
     const values = { title: bdi(title), count: users.length };
     const heading = unencrypted
@@ -87,20 +100,24 @@ export class MessageInfoSheet extends LiveElement {
       : tNodes("{title} · {count, number}", values);
     return [
       el("h3", { class: "heading" }, ...heading),
-      el("ul", { class: "list", "aria-label": title }, ...users.map((user) => this.#row(user))),
+      el("ul", { class: "list", "aria-label": title }, ...users.map((user) => this.#row(user, action))),
     ];
   }
 
-  /** @param {string} user */
-  #row(user) {
+  /** @param {string} user @param {HTMLElement} [action] */
+  #row(user, action) {
+    const isMe = user === this.chat.me.value?.user;
     const title = this.#nameOf(user);
     // Reading a profile can cause a request, and a group can have a thousand members.
-    const picture = this.chat.conversations.value.find(({ conv }) => conv === `u:${user}`)?.avatar;
+    const picture = isRequest(this.chat, `u:${user}`)
+      ? undefined
+      : /** @type {Client} */ (this.chat).tables.people.get(user)?.avatar;
     return el(
       "li",
       { class: "item" },
       avatar({ title, id: user, avatar: picture, size: 40 }),
-      el("span", { class: "item-text" }, el("b", {}, user === this.chat.me.value?.user ? t("You") : bdi(title))),
+      el("span", { class: "item-text" }, el("b", {}, isMe ? t("You") : bdi(title))),
+      isMe && action,
     );
   }
 

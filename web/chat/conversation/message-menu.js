@@ -1,5 +1,6 @@
 // Actions on one message: reactions, reply, copy, forward, edit, star, pin, select, delete.
 
+import { mayPin } from "../../client/lists/pins.js";
 import { t } from "../i18n/translation.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit } from "../ui/element.js";
@@ -9,6 +10,8 @@ import { TICKS } from "../messages/message-row.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { ask } from "../ui/sheet.js";
 import { copy, toast, toastError } from "../ui/toast.js";
+import { isForwardable } from "./forwarded-messages.js";
+import { liftMessage } from "./lifted-message.js";
 import { SelectionBar } from "./selection-bar.js";
 
 /** @typedef {import("../messages/message-row.js").MessageRow} MessageRow */
@@ -34,10 +37,10 @@ export function openMessageMenu(row, context, at) {
     danger: true,
     run: () => void confirmDeleteMessage(talk, message, row.album),
   };
-  if (message.erased || isUnreadable(message)) return void openMenu(at, [deleteForMe]);
+  if (message.erased || isUnreadable(message)) return openAtRow(row, at, [deleteForMe]);
   const text = writtenText(message);
   if (!message.mid) {
-    openMenu(at, [
+    openAtRow(row, at, [
       text !== "" && { label: t("Copy"), icon: "copy", run: () => void copy(text) },
       message.state === "refused" && { label: t("Try again"), icon: "refresh", run: () => talk.again(message) },
       { label: t("Delete"), icon: "trash", danger: true, run: () => void discard(row, context) },
@@ -47,10 +50,9 @@ export function openMessageMenu(row, context, at) {
   const own = message.from === me;
   const media = context.request ? undefined : mediaOf(message);
   const isKnown = message.kind === "text" || media !== undefined;
-  const erasable = !message.sharedBy && (own ? Date.now() - message.at < ERASE_MS : isAdmin(talk));
-  row.classList.add("held");
+  const erasable = !message.sharedBy && (own ? Date.now() - message.at < ERASE_MS : groupOf(talk)?.myRole === "admin");
   const progress = message.state === "received" ? "" : ` · ${TICKS[message.state][1]}`;
-  const menu = openMenu(at, [
+  openAtRow(row, at, [
     quickReactions(row, context, at),
     { label: t("Reply"), icon: "reply", run: () => emit(row, "reply-to", message) },
     media && {
@@ -59,11 +61,12 @@ export function openMessageMenu(row, context, at) {
       run: () => void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)),
     },
     text !== "" && { label: media ? t("Copy caption") : t("Copy"), icon: "copy", run: () => void copy(text) },
-    isKnown && {
-      label: t("Forward"),
-      icon: "share",
-      run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
-    },
+    !context.request &&
+      isForwardable(message) && {
+        label: t("Forward"),
+        icon: "share",
+        run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
+      },
     own &&
       isKnown &&
       !media?.wave && {
@@ -83,14 +86,36 @@ export function openMessageMenu(row, context, at) {
     erasable && { label: t("Delete for everyone"), icon: "trash", danger: true, run: () => void erase(row, context) },
     el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),
   ]);
-  menu.addEventListener("close", () => row.classList.remove("held"));
+}
+
+/** Opens a menu at the mouse, or else below the lifted message. @param {MessageRow} pressed @param {Place} at @param {Parameters<typeof openMenu>[1]} entries */
+function openAtRow(pressed, at, entries) {
+  let row = pressed;
+  // The first row of an album shows all of its pictures.
+  while (row.matches(".inside")) row = /** @type {MessageRow} */ (row.previousElementSibling);
+  const bubble = row.querySelector(".bubble");
+  if (bubble && (at === bubble || matchMedia("(hover: none)").matches))
+    return liftMessage(row, openMenu(bubble, entries));
+  openMenu(at, entries).addEventListener("close", () => row.classList.remove("held"));
+  row.classList.add("held");
+}
+
+/** @param {MessageRow["message"]} message @param {Context} context */
+function pinEntry(message, { talk, me, request }) {
+  const group = groupOf(talk);
+  if (request || message.blocked || group?.myRole === "gone" || !mayPin(me, group)) return;
+  const isPinned = talk.pins.value.some((pin) => pin.message.mid === message.mid);
+  return {
+    label: isPinned ? t("Unpin") : t("Pin for everyone"),
+    icon: "pin",
+    run: () => void talk.pin(message, !isPinned).catch(toastError),
+  };
 }
 
 /** @param {MessageRow} row @param {Context} context */
 function entriesOfAllKinds(row, context) {
   const { message } = row;
   const list = row.closest("message-list");
-  const pins = /** @type {import("./pin-bar.js").PinBar | null} */ (document.querySelector("pin-bar"));
   const hasInfo = message.from === context.me || !!message.poll || message.reactions.length > 0;
   return [
     {
@@ -98,7 +123,7 @@ function entriesOfAllKinds(row, context) {
       icon: "star",
       run: () => void context.talk.star(message, !message.starred).catch(toastError),
     },
-    pins?.menuEntry(message),
+    pinEntry(message, context),
     { label: t("Select"), icon: "check", run: () => row.isConnected && list?.after(new SelectionBar(row, context)) },
     hasInfo && {
       label: t("Info"),
@@ -184,7 +209,7 @@ async function discard({ message }, { talk }) {
 }
 
 /** @param {import("../../client/rookery.js").Talk} talk */
-function isAdmin(talk) {
+function groupOf(talk) {
   const { group } = /** @type {Partial<import("../../client/rookery.js").GroupTalk>} */ (talk);
-  return group?.value.myRole === "admin";
+  return group?.value;
 }

@@ -1,90 +1,58 @@
 // Bar with one pinned message, above the conversation. A click goes to this message, and shows the next one.
 
-import { mayPin, Pins } from "../../client/lists/pins.js";
-import { t } from "../i18n/translation.js";
+import { t, tNodes } from "../i18n/translation.js";
 import { previewNodes } from "../messages/message-nodes.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { fullName, isRequest } from "../ui/names.js";
-import { toastError } from "../ui/toast.js";
+import { fullName } from "../ui/names.js";
 
-/** @import { Chat, GroupTalk, Message, Talk } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Chat, Pin, Talk } from "../../client/rookery.js" */
 
 export class PinBar extends LiveElement {
   #chat;
   #talk;
-  #pins;
-  /** @type {Message[]} */
-  #messages = [];
+  /** @type {readonly Pin[]} */
+  #pins = [];
   #index = 0;
-  /** Number of the refresh whose result is shown. */
-  #turn = 0;
-  #title = el("b");
-  #text = el("small", { dir: "auto" });
+  #button = el("button", { type: "button", class: "item", onclick: () => this.#go() });
 
-  /** @param {Chat} chat @param {Talk & Partial<GroupTalk>} talk */
+  /** @param {Chat} chat @param {Talk} talk */
   constructor(chat, talk) {
     super();
-    this.#chat = /** @type {Client} */ (chat);
+    this.#chat = chat;
     this.#talk = talk;
-    this.#pins = new Pins(talk);
   }
 
   connectedCallback() {
-    const chat = this.#chat;
-    const refresh = () => void this.#refresh();
-    const texts = el("span", { class: "item-text" }, this.#title, this.#text);
-    this.replaceChildren(
-      el("button", { type: "button", class: "item", onclick: () => this.#go() }, icon("pin"), texts),
-    );
-    this.watch(chat.conversations, () => this.#show());
-    this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {any} */ changes) => {
-      if (this.#pins.apply(changes)) refresh();
+    this.replaceChildren(this.#button);
+    this.watch(this.#talk.pins, (pins) => {
+      if (pins[0]?.message.mid !== this.#pins[0]?.message.mid || this.#index >= pins.length) this.#index = 0;
+      this.#pins = pins;
+      this.#show();
     });
-    this.watch(chat.link, ({ state }) => state === "live" && refresh());
-    if (this.#talk.group) this.watch(this.#talk.group, refresh);
-    this.repeat(1_000, () => this.#messages.some(({ expiresAt = Infinity }) => expiresAt <= Date.now()) && refresh());
-    this.#pins.load().then(refresh, (error) => console.warn("cannot read the pinned messages:", error));
-  }
-
-  /** Returns the entry for the menu of a message, if the user can pin. @param {Message} message */
-  menuEntry(message) {
-    const group = this.#talk.group?.value;
-    if (isRequest(this.#chat, message.conv) || group?.myRole === "gone" || !mayPin(this.#chat.user, group)) return;
-    const isPinned = this.#pins.mids.includes(message.mid ?? "");
-    return {
-      label: isPinned ? t("Unpin") : t("Pin for everyone"),
-      icon: "pin",
-      run: () => void this.#pins.set(message, !isPinned).catch(toastError),
-    };
-  }
-
-  async #refresh() {
-    const turn = ++this.#turn;
-    const messages = await this.#pins.messages();
-    if (turn !== this.#turn) return;
-    if (messages[0]?.mid !== this.#messages[0]?.mid || this.#index >= messages.length) this.#index = 0;
-    this.#messages = messages;
-    this.#show();
+    // Names arrive later.
+    this.watch(this.#chat.conversations, () => this.#show());
   }
 
   #show() {
-    const chat = this.#chat;
-    const message = isRequest(chat, this.#talk.conv) ? undefined : this.#messages[this.#index];
-    const total = this.#messages.length;
-    this.hidden = !message;
-    this.#title.textContent =
-      total > 1
-        ? t("Pinned message {place, number} of {total, number}", { place: this.#index + 1, total })
-        : t("Pinned message");
-    this.#text.replaceChildren(...(message ? previewNodes(message, (user) => fullName(chat, user), chat.user) : []));
+    const total = this.#pins.length;
+    this.hidden = !total;
+    if (!total) return this.#button.replaceChildren();
+    const { message, by } = this.#pins[this.#index];
+    const me = this.#chat.me.value?.user ?? "";
+    const nameOf = (/** @type {string} */ user) => fullName(this.#chat, user);
+    const title = by === me ? [t("Pinned by you")] : tNodes("Pinned by {name}", { name: bdi(nameOf(by)) });
+    const text = el("small", { dir: "auto" }, ...previewNodes(message, nameOf, me));
+    const place = total > 1 ? t("{place, number} of {total, number}", { place: this.#index + 1, total }) : "";
+    const nodes = [el("span", { class: "item-text" }, el("b", {}, ...title), text), el("small", { text: place })];
+    if (nodes.map((node) => node.textContent).join("") !== this.#button.textContent)
+      this.#button.replaceChildren(icon("pin"), ...nodes);
   }
 
   #go() {
-    const { conv, mid } = this.#messages[this.#index];
+    const { conv, mid } = this.#pins[this.#index].message;
     emit(this, "open-talk", { conv, mid });
-    this.#index = (this.#index + 1) % this.#messages.length;
+    this.#index = (this.#index + 1) % this.#pins.length;
     this.#show();
   }
 }

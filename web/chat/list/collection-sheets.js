@@ -14,6 +14,8 @@ import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
 
 /** @import { Chat, Message } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+/** @import { Change } from "../../client/data.js" */
 
 /**
  * @typedef {object} Collection
@@ -25,12 +27,16 @@ import { toastError } from "../ui/toast.js";
 
 /** Number of messages that are added at once. */
 const PAGE = 50;
+/** Kinds of the messages that can change a list. */
+const KINDS = ["call", ".state", ".edit"];
 
 class CollectionSheet extends LiveElement {
   /** @type {Chat} */
   chat = /** @type {any} */ (undefined);
   #collection;
   #count = PAGE;
+  /** Number of the search whose result is shown. */
+  #turn = 0;
   /** Time at which the first shown message disappears. */
   #expiresAt = Infinity;
   #body = el("div", { class: "sheet-body", tabIndex: -1, "aria-busy": true });
@@ -43,22 +49,32 @@ class CollectionSheet extends LiveElement {
 
   connectedCallback() {
     this.replaceChildren(sheetBar(this.#collection.title), this.#body);
-    this.repeat(1_000, () => this.#expiresAt <= Date.now() && this.refresh());
-    this.refresh();
+    const chat = /** @type {Client} */ (this.chat);
+    this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
+      const isRelevant = changes.some(
+        ({ table, row }) => table === "purges" || row?.erased || KINDS.includes(row?.kind),
+      );
+      // Changes are announced before their write begins.
+      if (isRelevant) queueMicrotask(() => this.#refresh());
+    });
+    this.repeat(1_000, () => this.#expiresAt <= Date.now() && this.#refresh());
+    this.#refresh();
   }
 
-  refresh() {
+  #refresh() {
     this.#expiresAt = Infinity;
     this.#show().catch(toastError);
   }
 
   async #show() {
     const { title, find, empty } = this.#collection;
+    const turn = ++this.#turn;
     const { messages, hasMore, isPartial } = await find(this.chat, this.#count);
+    if (turn !== this.#turn) return;
     this.#expiresAt = Math.min(...messages.map(({ expiresAt = Infinity }) => expiresAt));
     const more = () => {
       this.#count += PAGE;
-      this.refresh();
+      this.#refresh();
     };
     const nodes = [
       messages.length > 0 &&
@@ -123,15 +139,12 @@ export class StarredSheet extends CollectionSheet {
       title: t("Starred messages"),
       empty: ["star", t("No starred messages"), t("Star a message in its menu to find it here.")],
       find: starredMessages,
-      action: (message) => ({ icon: "close", label: t("Remove star"), run: () => this.#removeStar(message) }),
+      action: (message) => ({
+        icon: "close",
+        label: t("Remove star"),
+        run: () => void this.chat.talk(message.conv).star(message, false).catch(toastError),
+      }),
     });
-  }
-
-  /** @param {Message} message */
-  #removeStar(message) {
-    this.chat.talk(message.conv).star(message, false).catch(toastError);
-    // The change is in the outbox by then. Its promise waits for a connection.
-    setTimeout(() => this.refresh());
   }
 }
 customElements.define("starred-sheet", StarredSheet);

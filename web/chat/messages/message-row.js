@@ -253,7 +253,8 @@ export class MessageRow extends HTMLElement {
    * @param {Context} context
    * @param {boolean} timed
    */
-  #content(message, { me, talk, nameOf, request }, timed) {
+  #content(message, context, timed) {
+    const { me, talk, nameOf, request } = context;
     const meta = metaNode(message, timed);
     if (message.erased) {
       const text = message.from === me ? t("You deleted this message") : t("This message was deleted");
@@ -261,7 +262,7 @@ export class MessageRow extends HTMLElement {
     }
     if (message.poll) {
       const vote = (/** @type {number[]} */ options) => void talk.vote(message, options).catch(toastError);
-      const poll = pollNode(message.poll, me, nameOf, vote, () => this.#openInfo(message));
+      const poll = pollNode(message.poll, context, vote, () => this.#openInfo(message));
       return el("div", { class: "text" }, poll, meta);
     }
     const call = callOf(message);
@@ -364,8 +365,8 @@ export class MessageRow extends HTMLElement {
             "aria-pressed": own,
             "data-for": emoji,
             // A finger gets no tooltip.
-            onclick: () =>
-              matchMedia("(hover: none)").matches
+            onclick: (/** @type {PointerEvent} */ { pointerType }) =>
+              pointerType === "touch" || matchMedia("(hover: none)").matches
                 ? this.#openInfo(message)
                 : void talk.react(message, own ? "" : emoji).catch(toastError),
           },

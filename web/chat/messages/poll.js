@@ -1,21 +1,27 @@
 // Poll: the question, the options and their votes, inside a message.
 
 import { formatList, t } from "../i18n/translation.js";
+import { avatar } from "../ui/avatar.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 
+/** Number of voters whose pictures stand beside an option. */
+const FACES_MAX = 3;
+
 /**
  * Creates the element of a poll.
  *
  * @param {NonNullable<Message["poll"]>} poll
- * @param {string} me
- * @param {(user: string) => string} nameOf
+ * @param {import("./message-row.js").Context} context
  * @param {(options: number[]) => void} vote
  * @param {() => void} showVotes
  */
-export function pollNode({ question, options, many, unencrypted }, me, nameOf, vote, showVotes) {
+export function pollNode({ question, options, many, unencrypted }, context, vote, showVotes) {
+  const { me, nameOf, avatarOf, request } = context;
+  const faceOf = (/** @type {string} */ id) =>
+    avatar({ title: nameOf(id), id, avatar: request ? undefined : avatarOf?.(id), size: 22 });
   const voters = new Set(options.flatMap(({ users }) => users));
   const mine = options.flatMap(({ users }, index) => (users.includes(me) ? [index] : []));
   const votes = t("{count, plural, =0 {No votes yet} one {# vote} other {{count, number, ::group-off} votes}}", {
@@ -46,8 +52,9 @@ export function pollNode({ question, options, many, unencrypted }, me, nameOf, v
         },
         el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
         el("span", { text, dir: "auto" }),
+        el("span", { class: "voters" }, ...users.slice(-FACES_MAX).map(faceOf)),
         el("span", { class: "count", text: users.length || "" }),
-        bar,
+        el("span", { class: "track" }, bar),
       );
     }),
     voters.size > 0 &&

@@ -1,6 +1,7 @@
 // Browser test of message info, pins, selections, unread marks, and the lists of stars and calls.
 
 import assert from "node:assert/strict";
+import { fileOf } from "../../client/rookery.js";
 import { until } from "../../client/tests/cluster.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
 import { browserTest, messages, say, talkTo } from "../support/browser.js";
@@ -33,8 +34,8 @@ async function showPeople(ann, talk) {
 }
 
 async function pinAndForward(ann, talk) {
-  const bar = ann.getByRole("button", { name: /Pinned message.*Milk/ });
-  await talk.send({ kind: ".pin", body: "1", replyTo: talk.messages.value[0] });
+  const bar = ann.getByRole("button", { name: /Pinned by Bob.*Milk/ });
+  await talk.pin(talk.messages.value[0], true);
   await bar.waitFor();
   await choose(ann, "Bread", "Select");
   await row(ann, "Milk").click();
@@ -87,4 +88,92 @@ browserTest("messages are examined, pinned, forwarded together, and found again 
     await checkAndClose(ann, name);
   }
   await markUnread(ann);
+});
+
+/** Holds a finger on a message until its menu is open. */
+async function press(page, text) {
+  const bubble = row(page, text).locator(".bubble");
+  await bubble.tap({ trial: true });
+  const { x, y, height } = await bubble.boundingBox();
+  const session = await page.context().newCDPSession(page);
+  await session.send("Input.dispatchTouchEvent", {
+    type: "touchStart",
+    touchPoints: [{ x: x + 6, y: y + height / 2 }],
+  });
+  await page.getByRole("menu").waitFor();
+  await session.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+  return bubble;
+}
+
+const tap = (scope, name, role = "button") => scope.getByRole(role, { name, exact: true }).tap();
+
+async function select(page, first, ...rows) {
+  await press(page, first);
+  await tap(page, "Select", "menuitem");
+  for (const each of rows) await each.tap();
+  await page.getByText(`${rows.length + 1} selected`).waitFor();
+}
+
+/** The node's answer about the sticker comes late. The card behind it must wait. */
+async function forwardInOrder(ann, group, inbox) {
+  const picture = await ann.screenshot({ clip: { x: 0, y: 0, width: 64, height: 64 } });
+  await group.sendFile(new Blob([picture], { type: "image/png" }), { sticker: true, w: 64, h: 64 });
+  const card = await group.send("👤 Zoe (@zoe)");
+  await select(ann, "Zoe", ann.locator("message-row.sticker"), row(ann, "Milk"));
+  await ann.route("**/keep*", async (route) => {
+    await until(inbox.messages, ({ length }) => length > 0);
+    await route.continue();
+  });
+  await tap(ann, "Forward");
+  await list(ann, "Forward to").getByRole("checkbox", { name: "Bob" }).tap();
+  await tap(ann.getByRole("dialog"), "Send");
+  const [text, sticker, last] = await until(inbox.messages, ({ length }) => length === 3);
+  assert.deepEqual([text.body, fileOf(sticker)?.sticker, last.body], ["Milk", true, card.body]);
+  assert.deepEqual(Buffer.from(await (await inbox.chat.openFile(sticker)).arrayBuffer()), picture);
+}
+
+browserTest("a finger lifts a message, sees who has read and reacted, and acts on a selection", async (visit) => {
+  const phone = { viewport: { width: 390, height: 780 }, hasTouch: true, isMobile: true };
+  const context = await visit.profile({ ...phone, permissions: ["clipboard-read", "clipboard-write"] });
+  await context.addInitScript({ path: AXE });
+  const ann = await context.newPage();
+  await ann.goto(visit.url);
+  const [bob, eve] = await Promise.all([
+    visit.plainClient("Bob"),
+    visit.plainClient("Eve"),
+    visit.register(ann, "Ann"),
+  ]);
+  await eve.settings({ readReceipts: false });
+  const group = await bob.createGroup("Lake", [visit.user("ann"), eve.user]);
+  for (const talk of [eve.talk(group.conv), group]) talk.messages.subscribe(() => talk.read());
+  await ann.getByRole("link", { name: "Lake" }).tap();
+  await ann.getByRole("textbox", { name: "Message" }).fill("Milk");
+  await tap(ann, "Send");
+  await row(ann, "Milk").getByRole("img", { name: "Delivered" }).waitFor();
+
+  const bubble = await press(ann, "Milk");
+  await checkAccessibility(ann, "lifted message");
+  const [message, menu] = [await bubble.boundingBox(), await ann.getByRole("menu").boundingBox()];
+  assert.ok(message.y > 0 && message.y + message.height <= menu.y && menu.y + menu.height <= phone.viewport.height);
+  await tap(ann, "👍", "menuitemradio");
+  await tap(ann, "👍 You");
+  await list(ann, "Read by").getByText("Bob").waitFor();
+  await list(ann, "Delivered to").getByText("Eve").waitFor();
+  await checkAccessibility(ann, "message info on a phone");
+  await tap(list(ann, "👍"), "Remove");
+  await ann.locator(".reaction").waitFor({ state: "detached" });
+
+  await forwardInOrder(ann, group, bob.talk(`u:${visit.user("ann")}`));
+  await group.send("Bread");
+  await press(ann, "Bread");
+  // This tap is on the button that leaves the chat. It only closes the menu.
+  await ann.touchscreen.tap(24, 28);
+  await ann.getByRole("menu").waitFor({ state: "detached" });
+  await select(ann, "Bread", row(ann, "Milk"));
+  await tap(ann, "Copy");
+  assert.equal(await ann.evaluate(() => navigator.clipboard.readText()), "Ann: Milk\nBob: Bread");
+  await select(ann, "Bread", row(ann, "Milk"));
+  await tap(ann, "Delete for me");
+  await tap(ann.getByRole("dialog"), "Delete");
+  await row(ann, /Milk|Bread/).waitFor({ state: "detached" });
 });
