@@ -24,6 +24,7 @@ const FOLDERS = [
   "tests/recovery",
   "tests/safety",
   "e2ee/tests",
+  "e2ee/tests/backup",
   "client/tests",
   "chat/tests",
   "operator/tests",
