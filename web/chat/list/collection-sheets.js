@@ -140,7 +140,7 @@ export class StarredSheet extends CollectionSheet {
       empty: ["star", t("No starred messages"), t("Star a message in its menu to find it here.")],
       find: starredMessages,
       action: (message) => ({
-        icon: "close",
+        icon: "star",
         label: t("Remove star"),
         run: () => void this.chat.talk(message.conv).star(message, false).catch(toastError),
       }),

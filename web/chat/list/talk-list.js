@@ -173,7 +173,9 @@ export class TalkList extends LiveElement {
     );
     // The open conversation stays while the user reads it.
     const shown =
-      words || !this.#unread.isOn ? found : found.filter((each) => isUnread(each) || each.conv === this.#current);
+      words.length || !this.#unread.isOn
+        ? found
+        : found.filter((each) => isUnread(each) || each.conv === this.#current);
     return { requests: shown.filter(isWaiting), chats: shown.filter((each) => !isWaiting(each)) };
   }
 

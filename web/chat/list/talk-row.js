@@ -145,7 +145,7 @@ export class TalkRow extends LiveElement {
         ),
       );
     } else if (this.conversation.markedUnread)
-      marks.append(el("span", { class: "badge" }, el("span", { class: "unseen", text: t("Marked as unread") })));
+      marks.append(el("span", { class: "badge marked" }, el("span", { class: "unseen", text: t("Marked as unread") })));
     const focused = this.contains(document.activeElement);
     this.classList.toggle("current", this.#current);
     this.replaceChildren(

@@ -169,7 +169,7 @@ test("the unread mark reaches the user's other devices, and nobody else", async 
   assert.deepEqual([other.chat.conversations.value[0].unread, other.chat.unread.value], [0, 1]);
 });
 
-test("forwarded messages keep their order in each chat, and its draft stays", async () => {
+test("forwarded messages keep their order and previews, and the draft of a chat stays", async () => {
   globalThis.HTMLElement ??= class {};
   globalThis.navigator ??= { language: "en", languages: ["en"] };
   const { forwardMessages } = await import("../../chat/conversation/forwarded-messages.js");
@@ -179,4 +179,7 @@ test("forwarded messages keep their order in each chat, and its draft stays", as
   const sent = [...chat.tables.outbox.values()].map((row) => `${row.conv} ${row.body}`);
   assert.deepEqual(sent, ["u:eve a", "u:finn a", "u:eve b", "u:finn b"]);
   assert.equal(chat.tables.drafts.get("u:eve"), "Dear");
+  const preview = { url: "https://birds.example/", title: "Rooks" };
+  forwardMessages(chat, [await say(preview.url, { preview })], ["u:eve"]);
+  assert.deepEqual([...chat.tables.outbox.values()].at(-1).preview, preview);
 });

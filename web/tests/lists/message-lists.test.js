@@ -28,6 +28,7 @@ async function showPeople(ann, talk) {
   for (const name of ["👍", "Read by"]) await list(ann, name).getByText("Bob").waitFor();
   await checkAndClose(ann, "message info");
   await talk.vote(await talk.poll("When?", ["Now", "Later"]), [1]);
+  await ann.getByRole("button", { name: "Later 1" }).locator(".avatar").waitFor();
   await click(ann, "View votes");
   await list(ann, "Later").getByText("Bob").waitFor();
   await checkAndClose(ann, "votes");
@@ -60,6 +61,7 @@ async function markUnread(ann) {
   await notes.click({ button: "right" });
   await click(ann, "Mark as unread", "menuitem");
   await click(ann, "Unread");
+  await checkAccessibility(ann, "unread chats");
   await mark.click();
   await mark.waitFor({ state: "detached" });
   await ann.getByRole("link", { name: "Bob" }).waitFor({ state: "detached" });
