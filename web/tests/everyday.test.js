@@ -70,9 +70,20 @@ browserTest("a message is forwarded to another conversation", async (visit) => {
   await talkTo(bob, visit.user("ann"));
   await say(bob, "Good morning");
   await ann.getByRole("link", { name: /Bob/ }).click();
-  await messages(ann).filter({ hasText: "Good morning" }).click({ button: "right" });
-  await ann.getByRole("menuitem", { name: "Forward" }).click();
-  await ann.getByRole("list", { name: "Forward to" }).getByRole("checkbox", { name: "Bob" }).check();
+  const choices = ann.getByRole("list", { name: "Forward to" });
+  const forward = async () => {
+    await messages(ann).filter({ hasText: "Good morning" }).click({ button: "right" });
+    await ann.getByRole("menuitem", { name: "Forward" }).click();
+    await choices.getByRole("checkbox", { name: "Notes to yourself" }).waitFor();
+  };
+  await forward();
+  assert.equal(await choices.getByRole("checkbox").count(), 1, "the sender of a request is not offered");
+  await ann.getByRole("dialog").getByRole("button", { name: "Close" }).click();
+  await ann.locator("forward-sheet").waitFor({ state: "detached" });
+  await ann.getByRole("button", { name: "Accept" }).click();
+  await ann.getByRole("textbox", { name: "Message" }).waitFor();
+  await forward();
+  await choices.getByRole("checkbox", { name: "Bob" }).check();
   await ann.getByRole("dialog").getByRole("button", { name: "Send", exact: true }).click();
   await messages(bob)
     .filter({ hasText: /Forwarded.*Good morning/ })

@@ -61,12 +61,11 @@ export function openMessageMenu(row, context, at) {
       run: () => void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)),
     },
     text !== "" && { label: media ? t("Copy caption") : t("Copy"), icon: "copy", run: () => void copy(text) },
-    !context.request &&
-      isForwardable(message) && {
-        label: t("Forward"),
-        icon: "share",
-        run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
-      },
+    (context.request ? isKnown : isForwardable(message)) && {
+      label: t("Forward"),
+      icon: "share",
+      run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
+    },
     own &&
       isKnown &&
       !media?.wave && {
