@@ -165,6 +165,7 @@ export class Client {
       for (const { table, row } of changes) if (table === "outbox" && row) this.leader?.submit(row);
     }
     if (frame) this.people.handleEvent(frame);
+    if (notice.story) this.emit("story", notice.story);
     if (notice.delayed) this.emit("delayed", notice.delayed.conv, new Refusal(notice.delayed.fault));
     if (link) {
       this.#linkNotice = notice;

@@ -116,16 +116,19 @@ export function keepStories(given) {
   // Only the tab with the socket hears this.
   chat.on("erased", (mid) => chat.share({ frame: /** @type {any} */ ({ ev: GONE, d: { mid } }) }));
 
-  chat.on("other", (/** @type {any} */ { ev, d }) => {
+  // An earlier story, usually from another device.
+  chat.on("story", async (/** @type {Story} */ story) => {
+    await loading;
+    if (!stories.value.has(story.mid) && endOf(story) > clusterTime(chat))
+      put([{ ...storyOf(story), seen: story.seen }]);
+  });
+
+  chat.on("other", (/** @type {any} */ { n, ev, d }) => {
     if (ev === GONE) return void loading.then(() => remove([d.mid]));
-    // Another device has sent the story again.
-    if (ev === "story")
-      return void loading.then(() => {
-        if (!stories.value.has(d.mid) && endOf(d) > clusterTime(chat)) put([{ ...storyOf(d), seen: d.seen }]);
-      });
-    if (ev !== "message" && ev !== "sent") return;
-    // The device that has sent a message does not get its content back.
-    const row = { from: chat.user, ...chat.tables.outbox.get(d.cid), ...d };
+    // Only the events of the log are sure to have passed the encryption.
+    if (!n || (ev !== "message" && ev !== "sent")) return;
+    // The device that has sent a message takes the content from its outbox, never from the node.
+    const row = ev === "sent" ? { ...(chat.tables.outbox.get(d.cid) ?? d), from: chat.user, mid: d.mid, at: d.at } : d;
     if (row.kind === ".story" && endOf(row) > clusterTime(chat)) put([storyOf(row)]);
     if (row.kind === ".seen")
       void loading.then(() => {

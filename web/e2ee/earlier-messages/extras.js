@@ -38,7 +38,7 @@ export async function storeGroupChange(chat, line) {
 }
 
 /**
- * Reports a story as the event `other`, for the application that keeps stories. Its author can have erased it since the
+ * Reports a story as the event `story`, for the application that keeps stories. Its author can have erased it since the
  * answer was written, so the nodes are asked first.
  *
  * @param {Client} chat @param {Pick<Earlier, "mid" | "conv" | "from" | "body">} story
@@ -47,5 +47,6 @@ export async function reportStory(chat, story) {
   const header = await chat.call("GET /v1/messages/{mid}", { mid: story.mid }).catch((error) => {
     if (error.retry) throw error;
   });
-  if (header && !header.erased) chat.share({ frame: /** @type {any} */ ({ ev: "story", d: { ...header, ...story } }) });
+  // Not as a frame: a node can send any frame.
+  if (header && !header.erased) chat.share({ story: { ...header, seen: undefined, ...story } });
 }

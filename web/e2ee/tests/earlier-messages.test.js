@@ -94,7 +94,7 @@ test("a story is passed on only until it ends or is erased, and never as a body"
   const chat = {
     data: { tables: { talks: new Map() }, store: { read: (table) => (table === "stories" ? stories : []) } },
     call: async (_, { mid }) => ({ erased: mid === "erased" }),
-    share: ({ frame }) => shown.push(frame.d.mid),
+    share: (notice) => shown.push(notice.story.mid),
   };
   for await (const page of readableWithExtras(chat, 60_000)) {
     for (const { body, extra } of page) {
