@@ -5,9 +5,9 @@ import { asciiDigits } from "../../client/search.js";
 /** Letters of the scripts that have no space after a link. */
 const UNSPACED = String.raw`\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}`;
 /** Character of a web address. Of the punctuation outside ASCII, only that inside words and titles counts. */
-const INSIDE = String.raw`(?:[!#-;=?-~·’–・]|[^\s\p{P}\p{S}\p{Cc}\p{Bidi_Control}\u200b])`;
+const INSIDE = String.raw`(?:(?!\]\()[!#-;=?-~·’–・]|[^\s\p{P}\p{S}\p{Cc}\p{Bidi_Control}\u200b])`;
 /** Unspaced letters belong to an address only if the first one begins a part of it, as in `/wiki/東京`. */
-const REST = String.raw`(?:(?![${UNSPACED}])${INSIDE})*(?:(?<=[/=#._:-])${INSIDE}+)?`;
+const REST = String.raw`(?:(?![${UNSPACED}])${INSIDE})*(?:(?<=[/=#._:+-]|_\()${INSIDE}+)?`;
 const WEB = String.raw`(?:https?://|(?<![\w@./-])www\.(?=[\p{L}\p{N}-]{1,63}\.[\p{L}\p{N}]))${REST}`;
 const MAIL = String.raw`(?<![\p{sc=Latin}\d@./+-])[a-z\d][\w.+'-]{0,63}@(?:[\p{sc=Latin}\d-]{1,63}\.){1,8}[a-z]{2,24}`;
 /** Without the country code, a phone number looks like any other number. */
@@ -45,6 +45,6 @@ function withoutPunctuation(address, isItalic) {
   for (let end = address.length; ; end--) {
     const last = address.charAt(end - 1);
     if (foreign[last] > 0) foreign[last]--;
-    else if (!/[.,;:!?'*~`·’–・]/.test(last)) return address.slice(0, end);
+    else if (!/[(.,;:!?'*~`·’–・]/.test(last)) return address.slice(0, end);
   }
 }

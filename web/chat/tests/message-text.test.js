@@ -51,12 +51,14 @@ test("a link ends before the sentence goes on, in each script", () => {
     "%\u202egpj",
     "देखो %।",
     "%👍",
+    "%(公式)",
     "_see %_.",
     "*_%_*",
   ]) {
     assert.deepEqual(special(sentence.replace("%", link)), [link], sentence);
   }
   assert.deepEqual(special(`${link}和${link}、${link}`), [link, link, link]);
+  assert.deepEqual(special(`[${link}](${link})`), [link, link]);
 });
 
 test("a link keeps its own letters and signs", () => {
@@ -65,6 +67,8 @@ test("a link keeps its own letters and signs", () => {
     "__a/_b_/c*d*e.pdf",
     "?a=1.+b",
     "東京2020タワー",
+    "Up_(映画)",
+    "?q=map+東京",
     "Москва",
     "القاهرة",
     "दिल्ली",
