@@ -4,24 +4,31 @@
 /** @import { Import } from "../messages/imported-messages.js" */
 /** @import { Archive, ArchivedMessage } from "./archive.js" */
 
-/** Largest text of a message, in bytes. Nodes accept 32 KiB. */
-const TEXT_MAX = 30_000;
+/** Largest text of a message, in bytes of JSON. An encrypted content has at most 20 KiB. */
+const TEXT_MAX = 20_000;
+/** The same for a caption. Its message also has a thumbnail of up to 11 KB. */
+const CAPTION_MAX = 8_000;
 /** Largest additional data, in bytes. Nodes accept 1 KiB. */
 const DATA_MAX = 1_000;
 
 const sizeOf = (/** @type {string} */ text) => new TextEncoder().encode(text).length;
 
+/** A caption is JSON inside JSON. @param {string} text @param {boolean} isCaption */
+const fits = (text, isCaption) =>
+  isCaption ? sizeOf(JSON.stringify(JSON.stringify(text))) <= CAPTION_MAX : sizeOf(JSON.stringify(text)) <= TEXT_MAX;
+
 /**
- * Divides messages that are longer than the cluster accepts.
+ * Divides messages that are too long to be encrypted.
  *
  * @param {readonly ArchivedMessage[]} messages
  * @returns {ArchivedMessage[]}
  */
 export function divideLongMessages(messages) {
   return messages.flatMap((message) => {
-    if (message.text.length <= TEXT_MAX / 3 || sizeOf(message.text) <= TEXT_MAX) return [message];
+    // No character takes more than 7 bytes.
+    if (message.text.length <= CAPTION_MAX / 8) return [message];
     const { id, from, at } = message;
-    const [first = "", ...others] = partsOf(message.text);
+    const [first = "", ...others] = partsOf(message);
     return [
       { ...message, text: first },
       ...others.map((text, index) => ({ id: `${id}-part${index + 2}`, from, at, text })),
@@ -29,13 +36,13 @@ export function divideLongMessages(messages) {
   });
 }
 
-/** @param {string} text */
-function partsOf(text) {
+/** @param {ArchivedMessage} message */
+function partsOf({ text, file }) {
   const parts = [];
   let rest = text;
-  while (sizeOf(rest) > TEXT_MAX) {
+  for (let isCaption = file !== undefined; !fits(rest, isCaption); isCaption = false) {
     let end = Math.min(rest.length, TEXT_MAX);
-    while (sizeOf(rest.slice(0, end)) > TEXT_MAX) end = Math.floor(end * 0.9);
+    while (!fits(rest.slice(0, end), isCaption)) end = Math.floor(end * 0.9);
     const gap = Math.max(rest.lastIndexOf("\n", end), rest.lastIndexOf(" ", end));
     // Half of an emoji is no text.
     const place = gap > end / 2 ? gap : /[\ud800-\udbff]/.test(rest.charAt(end - 1)) ? end - 1 : end;

@@ -71,9 +71,9 @@ async function sourcesOf(file) {
 /** Names of chats, the most probable first. The last one can be any text. */
 const NAMES = [
   /(^|\/)messages\.json$/,
+  /(^|\/)result\.json$/,
   /(^|\/)_chat\.txt$/,
   /whatsapp[^/]*\.txt$/i,
-  /(^|\/)result\.json$/,
   /\.(txt|json)$/i,
 ];
 

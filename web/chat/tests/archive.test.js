@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { pack } from "../../e2ee/streams.js";
 import { SafeNames } from "../archive/file-names.js";
 import { divideLongMessages, draftFor } from "../archive/outgoing-messages.js";
 import { openArchive } from "../archive/reader.js";
@@ -152,6 +153,27 @@ test("a message of any length fits into messages of the cluster", () => {
   assert.equal(parts.map((part) => part.text).join(" "), text);
   for (const part of parts) assert.ok(new TextEncoder().encode(part.text).length <= 30_000);
   assert.equal(new Set(parts.map(({ id }) => id)).size, parts.length);
+});
+
+test("each part of a long text or caption can be encrypted", () => {
+  const photo = { name: "ü".repeat(255), thumb: "A".repeat(11_000) };
+  for (const text of ["a".repeat(25_000), '"'.repeat(12_000)]) {
+    for (const file of [undefined, "a.jpg"]) {
+      const parts = divideLongMessages([{ id: "a", from: "Ann", at: 1, text, file }]);
+      assert.equal(parts.map((part) => part.text).join(""), text);
+      for (const part of parts) {
+        const draft = draftFor(part, { people: [], now: 1, file: part.file && photo });
+        assert.doesNotThrow(() => pack({ kind: "text", ...draft }));
+      }
+    }
+  }
+});
+
+test("a WhatsApp export among the files of a Telegram chat is an attachment", async () => {
+  const file = "files/WhatsApp Chat.txt";
+  const messages = [{ id: 1, type: "message", date_unixtime: "1700000000", from: "Ann", file }];
+  const zip = await zipFile({ "result.json": JSON.stringify({ messages }), [file]: "28/12/2020, 14:05 - Bob: hi" });
+  assert.deepEqual([...(await openArchive([zip])).files.keys()], [file]);
 });
 
 test("an imported message is shown as it was written", () => {
