@@ -12,6 +12,8 @@ import { AFTERNOON, MORNING, translationsOf } from "./date-words.js";
 
 /** Year of WhatsApp's first release. */
 const EARLIEST = Date.UTC(2009, 0);
+/** Step back from which a date without a year belongs to the next year. */
+const NEW_YEAR_STEP = 30 * DAY;
 const USUAL_ORDERS = ["dmy", "mdy", "ymd"];
 const RARE_ORDERS = ["ydm", "myd", "dym"];
 /** Most different phrases in the stamps of a chat: weekdays × months × parts of the day. */
@@ -30,9 +32,7 @@ export function datesOf(stamps, { reading = 0, firstDay = "", now }) {
   const known = translationsOf(phrases, hasMonths);
   const translations = stamps.some(({ time }) => time[0] > 12) ? known : known.flatMap(withGuessedHalves);
   const read = (/** @type {Layout[]} */ layouts) =>
-    layouts.flatMap((layout) =>
-      translations.map((words) => stamps.map((stamp) => timeOf(stamp, layout, words.get(stamp.words), now))),
-    );
+    layouts.flatMap((layout) => translations.map((words) => timesOf(stamps, layout, words, now)));
 
   let readings = mostLikely(read(layoutsFor(stamps[0])));
   if (!readings.length || readings[0].includes(NaN)) {
@@ -94,6 +94,19 @@ function withGuessedHalves(translation) {
   });
 }
 
+/** @param {readonly Stamp[]} stamps @param {Layout} layout @param {Map<string, Meaning>} words @param {number} now */
+function timesOf(stamps, { order, shift = 0 }, words, now) {
+  let last = 0;
+  return stamps.map((stamp) => {
+    const meaning = words.get(stamp.words);
+    const hasYear = stamp.date.length > (meaning?.month ? 1 : 2);
+    let at = timeOf(stamp, { order, shift }, meaning, now);
+    if (!hasYear && at < last - NEW_YEAR_STEP) at = timeOf(stamp, { order, shift: ++shift }, meaning, now);
+    last = at || last;
+    return at;
+  });
+}
+
 /** @param {Stamp} stamp @param {Layout} layout @param {Meaning | undefined} meaning @param {number} now */
 function timeOf({ date, time: [hour, minute, second] }, { order, shift = 0 }, meaning, now) {
   if (!meaning || hour > 24 || minute > 59 || second > 60) return NaN;
@@ -127,9 +140,11 @@ function mostLikely(readings) {
   });
   const most = Math.max(...rated.map(({ count }) => count));
   const possible = rated.filter(({ count, times }) => count === most && count >= times.length / 2);
-  const ordered = possible.filter(({ isOrdered }) => isOrdered);
-  const best = (ordered.length ? ordered : possible)
-    .sort((a, b) => a.steps - b.steps || a.years - b.years)
+  // Pasted lines and the first notes of a group can be out of order. So order does not outweigh additional years.
+  const orderedYears = Math.min(...possible.filter(({ isOrdered }) => isOrdered).map(({ years }) => years));
+  const best = possible
+    .filter(({ isOrdered, years }) => isOrdered || years < orderedYears)
+    .sort((a, b) => a.steps + a.years - (b.steps + b.years))
     .map(({ times }) => times);
   return best.filter(
     (times) => times === best.find((other) => other.every((at, index) => Object.is(at, times[index]))),

@@ -30,6 +30,8 @@ const HALVES = [
   ["дп", "пп"],
   ["قبلازظهر", "بعدازظهر"],
 ];
+/** Shorter parts of the day, for the same reason. */
+const PARTS = { midnight: [0], 半夜: [0], 午夜: [0], 傍晚: [17, 18] };
 /** Words for "at", "o'clock", "year" and the like. */
 const FILLERS = new Set(
   "a à alle às at de h kl klo las o om pukul s u uhr um в г р ч هـ น 年 月 日 分 秒 년 월 일 분 초".split(" "),
@@ -83,7 +85,7 @@ function takeLongest(words, known) {
 
 /** @returns {Vocabulary} */
 function basicVocabulary() {
-  const periods = new Map();
+  const periods = new Map(Object.entries(PARTS));
   for (const [early, late] of HALVES) periods.set(early, MORNING).set(late, AFTERNOON);
   return { months: new Map(), periods };
 }

@@ -1,7 +1,7 @@
 // Authors in a WhatsApp export. A colon ends the name, but names, texts and notes can contain colons, too.
 
 import { MARKS } from "./whatsapp-lines.js";
-import { NOTE_PHRASE } from "./whatsapp-phrases.js";
+import { MEMBER_VERB, NOTE_PHRASE } from "./whatsapp-phrases.js";
 
 /** @typedef {{ from: string, body: string, isUncertain?: boolean }} Authored */
 
@@ -26,8 +26,25 @@ export function withAuthors(texts, title) {
     if (!byName.has(each.from)) byName.set(each.from, []);
     byName.get(each.from)?.push(each);
   }
-  for (const entries of byName.values()) completeNames(entries, title);
-  return all;
+  /** @type {Set<string>} */
+  const longNames = new Set();
+  for (const entries of byName.values()) {
+    const written = entries.filter((entry) => !mayBeNote(entry));
+    if (written.length) completeNames(written, title);
+    for (const { from } of written) if (from.includes(": ")) longNames.add(from);
+  }
+  const isNote = (/** @type {Authored} */ entry) =>
+    mayBeNote(entry) && [...longNames].some((name) => isDividedAt(entry, name));
+  return longNames.size ? all.map((entry) => (entry && isNote(entry) ? undefined : entry)) : all;
+}
+
+/** Whether an entry reads like `Ann added Work: Bob`. @param {Authored} entry */
+const mayBeNote = ({ from, body }) => !/[:\n]/.test(body) && MEMBER_VERB.test(`${from}: ${body}`);
+
+/** Whether the colon between author and body is that of a name. @param {Authored} entry @param {string} name */
+function isDividedAt({ from, body }, name) {
+  const [first, second] = name.split(": ");
+  return from.endsWith(first) && body.startsWith(second);
 }
 
 /** @param {string} text @returns {Authored | undefined} */

@@ -83,6 +83,8 @@ const hasAuthor = ({ text }) => /:(?:\s|$|\u200e)|：/.test(text);
 function isLike(entry, usual) {
   const { shape, date } = entry.stamp;
   if (shape === usual.shape) return true;
+  // Lines that were copied from WhatsApp Web begin with the time.
+  if (shape.startsWith("9:") !== usual.shape.startsWith("9:")) return false;
   return hasAuthor(entry) && shape[0] === usual.shape[0] && (date.length === 3 || usual.date.length < 3);
 }
 

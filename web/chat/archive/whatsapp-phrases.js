@@ -3,7 +3,7 @@
 export const OMITTED =
   /\bomi[st]|omess|omesso|weggelassen|ausgeschlossen|weggelaten|ocult|пропущ(?!енный)|отсутств|pomini|edilmedi|省略|略去|생략|除外|محذوف|excluid|absente|без медиа|без медіа|tidak disertakan|utelat|uteläm|udeladt|jätetty pois|vynech|הושמט|לא נכללה|استبعاد|मीडिया के बिना|メディアなし|忽略|제외/i;
 export const EDITED =
-  /[\s\u200e]+<[^<>:\n]*(?:edit|bearbeitet|modifi|bewerkt|изменен|düzenlendi|编辑|編輯|edytowa)[^<>\n]*>$/i;
+  /[\s\u200e]+<(?:(?<=\u200e<)|(?=[^<>]*(?:m[ei][sn]sa[gjt]|mesaj|pesan|richt|сообщ|wiadomo|息)))[^<>:\n]*(?:edit|bearbeitet|modifi|bewerkt|изменен|düzenlendi|编辑|編輯|edytowa)[^<>\n]*>$/i;
 export const DELETED = new RegExp(
   `^(?:${[
     "this message was deleted",
@@ -48,6 +48,9 @@ export const NOTE_PHRASE = anyOf([
   "(die gruppe|den betreff|den gruppennamen|das gruppenbild|die gruppenbeschreibung) .*(erstellt|geändert)",
   "creó el grupo|cambió el asunto|créé le groupe|criou o grupo|creato il gruppo|создал\\S* группу|membuat grup",
 ]);
+
+/** Signs that a person has written a text: no note asks, exclaims, or speaks in the first person. */
+export const PERSONAL = /[?!？！؟]$|^(I(?! messaggi)|We|Ich|Wir)\b/;
 
 /** Verbs of notes about members. People write them, too, so they count only with a further sign. */
 export const MEMBER_VERB = anyOf([

@@ -5,7 +5,7 @@ import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
 import { withAuthors } from "./whatsapp-authors.js";
 import { entriesOf, MARKS } from "./whatsapp-lines.js";
-import { DELETED, EDITED, FILE_LABEL, MEMBER_VERB, NOTE_PHRASE, OMITTED } from "./whatsapp-phrases.js";
+import { DELETED, EDITED, FILE_LABEL, MEMBER_VERB, NOTE_PHRASE, OMITTED, PERSONAL } from "./whatsapp-phrases.js";
 
 /** @import { Answers, Archive, ArchivedMessage, Source } from "./archive.js" */
 /** @import { Authored } from "./whatsapp-authors.js" */
@@ -24,6 +24,10 @@ const ATTACHED = /<[^<>:：\n]{1,40}[:：]\s?([^<>/\\\n]{1,255}\.\w{1,8})\s?>/;
 const LABEL_LAST = /<\s?(\d{8}-[^<>/\\\n]{1,255}\.\w{1,8})\s[^<>\n]{1,40}>/;
 /** `photo.jpg (file attached)` of Android, `photo.jpg <attached>` of older iPhones. A caption follows in the next line. */
 const FILE_FIRST = /^([^<>/\\\n]{1,255}\.\w{1,8})\s?[(（<]([^()\n]{2,60})[)）>](?:\n|$)/;
+/** The same forms for a name without an extension. They count only if the export has the file. */
+const BARE_NAMES = [/<[^<>:：\n]{1,40}[:：]\s?([^<>\n]{1,255}?)\s?>/, /^(.{1,255}) \(([^()\n]{2,60})\)(?:\n|$)/];
+/** Text in place of a file, which can have a caption: the first line on Android, the marked end on iPhones. */
+const PLACEHOLDER = /^<[^<>\n]+>(?=\n|$)|\u200e[^\u200e\n]{1,40}$/;
 /** Names that WhatsApp gives to photos, videos, voice messages and stickers. */
 const OWN_NAME = /^(?:(?:IMG|VID|AUD|PTT|STK|DOC)-\d{8}-WA\d+|\d{8}-[A-Z]+-\d{4}-)/;
 /** Invisible mark before a text that WhatsApp itself has written, on iPhones. Keyboards and pasted texts have it, too. */
@@ -52,10 +56,12 @@ export function readWhatsApp(text, { name = "", files = new Map(), now = Date.no
   const seen = new Map();
   /** Ids of the first messages that cannot be notes. They name the chat. @type {string[]} */
   const firstIds = [];
-  for (const [index, authored] of withAuthors(texts, title).entries()) {
+  const all = withAuthors(texts, title);
+  const isLabelKnown = files.size > 0 && all.some((each) => each && hasKnownLabel(each.body, files));
+  for (const [index, authored] of all.entries()) {
     const { head } = entries[index];
     const line = head + texts[index];
-    const content = authored && (attachmentOf(authored.body, files) ?? textOf(authored.body));
+    const content = authored && (attachmentOf(authored.body, files, isLabelKnown) ?? textOf(authored.body));
     const mayBeNote = !isAndroid && content?.isMarked;
     if (!authored || !content?.key || DELETED.test(content.key) || (mayBeNote && isMarkedNote(authored))) {
       countLeftOut(line, authored ? Boolean(content?.key) : isNote(texts[index]), tally);
@@ -109,13 +115,28 @@ function isNote(text) {
 function isMarkedNote({ from, body }) {
   if (body.length > 500 || body.includes("\n")) return false;
   const line = body.replace(MARKS, "");
+  if (PERSONAL.test(line)) return false;
   return NOTE_PHRASE.test(line) || (line.includes(from) && MEMBER_VERB.test(line));
 }
 
-/** @param {string} body @param {ReadonlyMap<string, Source>} files @returns {Content | undefined} */
-function attachmentOf(body, files) {
+/** @param {string} body @param {ReadonlyMap<string, Source>} files */
+function hasKnownLabel(body, files) {
+  const [, name = "", label = ""] = FILE_FIRST.exec(body.replace(MARKS, "")) ?? [];
+  return files.has(name) && FILE_LABEL.test(label);
+}
+
+/**
+ * @param {string} body @param {ReadonlyMap<string, Source>} files
+ * @param {boolean} isLabelKnown Whether the export has a known label for files. Other labels are then texts of people.
+ * @returns {Content | undefined}
+ */
+function attachmentOf(body, files, isLabelKnown) {
   const plain = body.replace(MARKS, "").trim();
-  const found = ATTACHED.exec(plain) ?? LABEL_LAST.exec(plain) ?? FILE_FIRST.exec(plain);
+  const found =
+    ATTACHED.exec(plain) ??
+    LABEL_LAST.exec(plain) ??
+    FILE_FIRST.exec(plain) ??
+    BARE_NAMES.map((form) => form.exec(plain)).find((each) => each && files.has(each[1].normalize("NFC")));
   if (!found) return undefined;
   const [whole, written, label] = found;
   const file = written.normalize("NFC");
@@ -123,22 +144,34 @@ function attachmentOf(body, files) {
     if (!label || OWN_NAME.test(file)) return { fields: { text: plain }, key: plain + file, isMissing: true };
     return FILE_LABEL.test(label) ? { ...textOf(body), isMissing: true, isMarked: false } : undefined;
   }
+  if (label && isLabelKnown && !FILE_LABEL.test(label) && !OWN_NAME.test(file)) return undefined;
   const name = file.replace(/^\d{8}-/, "");
   const rest = plain.replace(whole, "").trim();
   // The name of a document stands there a second time, sometimes with its number of pages.
   const isRepeated = rest.startsWith(name);
-  const text = isRepeated ? rest.slice(name.length).replace(/^(\s•\s\S+(\s\S+)?)?\s*/, "") : rest;
-  return { fields: { text, file, about: { name } }, key: isRepeated ? file : rest + file, isMissing: false };
+  const end = isRepeated && /^(?:\s•\s\S+(?:[^\S\n]\S+)?| *\n| {2}|$)\s*/.exec(rest.slice(name.length));
+  const text = end ? rest.slice(name.length + end[0].length) : rest;
+  return {
+    fields: { ...withoutEditMark(text), file, about: { name } },
+    key: isRepeated ? file : rest + file,
+    isMissing: false,
+  };
 }
 
 /** @param {string} body @returns {Content} */
 function textOf(body) {
   const plain = body.replace(/^[\u200e\u200f]+/, "");
-  const isMissing = (BY_PROGRAM.test(body) || /^<[^<>\n]+>$/.test(plain)) && OMITTED.test(plain);
-  const mark = plain.endsWith(">") && EDITED.exec(plain.slice(-200))?.[0];
-  const text = (mark ? plain.slice(0, -mark.length) : plain).replace(/(^|\n)\u200e+/g, "$1");
+  const fields = withoutEditMark(plain);
+  const isMissing = OMITTED.test(BY_PROGRAM.test(body) ? plain : (PLACEHOLDER.exec(fields.text)?.[0] ?? ""));
+  const text = fields.text.replace(/(^|\n)\u200e+/g, "$1");
   const isMarked = BY_PROGRAM.test(body) && !isMissing && !WITH_LABEL.test(body);
-  return { fields: { text, ...(mark && { edited: true }) }, key: text, isMissing, isMarked };
+  return { fields: { ...fields, text }, key: text, isMissing, isMarked };
+}
+
+/** @param {string} text @returns {Content["fields"]} */
+function withoutEditMark(text) {
+  const mark = text.endsWith(">") && EDITED.exec(text.slice(-200))?.[0];
+  return mark ? { text: text.slice(0, -mark.length), edited: true } : { text };
 }
 
 /** Title of the chat in the name of its file: `WhatsApp Chat with Ann.txt`. @param {string} name */

@@ -162,3 +162,18 @@ test("an impossible date gets the time of a neighbour, with a warning", () => {
   assert.deepEqual(timesOf(archive), local(...Array(3).fill("2024-02-28T10:00"), "2024-03-28T10:00"));
   assert.equal(archive.warnings.undated.count, 2);
 });
+
+test("one line that is out of order does not turn days into years", () => {
+  const archive = read(["15/03/24 10:00", "20/01/23 09:00", "21/03/24 10:00", "22/03/24 10:00"]);
+  assert.deepEqual(archive.dates?.options, local("2024-03-15T10:00", "2015-03-24T10:00"));
+});
+
+test("a chat without years goes on in the next year", () => {
+  const archive = read(["9:07 PM, Dec 28", "8:00 AM, Jan 2", "8:00 AM, Feb 29"], { firstDay: "2023-12-28" });
+  assert.deepEqual(timesOf(archive), local("2023-12-28T21:07", "2024-01-02T08:00", "2024-02-29T08:00"));
+});
+
+test("the parts of the day of Chinese phones are read", () => {
+  const archive = read(["半夜12:05", "清晨5:05", "傍晚6:05", "晚上9:05"].map((time) => `2024/3/28 ${time}`));
+  assert.deepEqual(timesOf(archive), local(...["00", "05", "18", "21"].map((hour) => `2024-03-28T${hour}:05`)));
+});

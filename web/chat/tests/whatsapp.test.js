@@ -235,3 +235,41 @@ test("a chat of 200,000 messages is read, and its warnings keep few examples", (
   assert.equal(new Set(archive.messages.map(({ id }) => id)).size, 200_000);
   assert.deepEqual([archive.warnings.unread?.count, archive.warnings.unread?.examples.length], [2_000, 20]);
 });
+
+test("texts that resemble the phrases of WhatsApp stay whole", () => {
+  const texts = ["use <credit card>", "Who created the group?", "Video call, now!", "I pinned a message"];
+  const { messages } = read(iphone(...texts.map((text) => `Ann: \u200e${text}`)));
+  assert.deepEqual(
+    messages.map(({ text }) => text),
+    texts,
+  );
+  const text = android("Ann: a.pdf (file attached)\na.pdf is old", "Bob: a.pdf (page 2)");
+  assert.deepEqual(said(read(text, { files: files("a.pdf") })), ["Ann|a.pdf is old", "Bob|a.pdf (page 2)"]);
+});
+
+test("a caption can be edited, and hides no missing file", () => {
+  const text = iphone(
+    "Ann: Sun \u200e<attached: a.jpg> \u200e<Se editó este mensaje.>",
+    "Ann: Look \u200eimage omitted",
+    "Ann: a.pdf • \u200e3 pages \u200edocument omitted",
+    "Ann: <Media omitted>\nLook",
+  );
+  const { messages, missing } = read(text, { files: files("a.jpg") });
+  assert.deepEqual([messages[0].text, messages[0].edited, missing], ["Sun", true, 3]);
+});
+
+test("documents without an extension are found", () => {
+  const names = ["DOC-20201228-WA0002.", "00000002-README"];
+  const text = android(`Ann: ${names[0]} (file attached)`, `Ann: <attached: ${names[1]}>`);
+  assert.deepEqual([...read(text, { files: files(...names) }).files.keys()], names);
+});
+
+test("a line that was copied from WhatsApp Web stays in its message", () => {
+  const archive = read(iphone("Ann: a", "Ann: see\n[10:01, 03/04/2019] Eve: old"));
+  assert.deepEqual([archive.people.length, archive.warnings.joined?.count], [1, 1]);
+});
+
+test("a note about a name with a colon adds no person", () => {
+  const archive = read(android("Ann added Work: Bob", "Work: Bob: a", "Work: Bob: b", "Work: Bob left"));
+  assert.deepEqual([said(archive), archive.notes], [["Work: Bob|a", "Work: Bob|b"], 2]);
+});
