@@ -188,7 +188,7 @@ impl Queue {
         match then {
             Decision::Again(wait) if age + wait > life => then = Decision::GiveUp,
             Decision::Again(_) if self.of.contains_key(&self.key(&notice)) => {
-                then = Decision::Replaced
+                then = Decision::Replaced;
             }
             Decision::Again(_) if self.is_gone(&notice) => then = Decision::Forget,
             Decision::Again(wait) => {
