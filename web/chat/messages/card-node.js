@@ -49,6 +49,7 @@ function contactParts({ user, name }) {
 /** @param {{ name: string, phone: string }} contact */
 function phoneParts({ name, phone }) {
   return {
+    sign: avatar({ title: name, id: phone, size: 44 }),
     lines: [el("b", { dir: "auto", text: name }), el("small", { dir: "ltr", text: phone })],
     action: el("a", { href: `tel:${phone.replace(/\(0\)|[^+\d]/g, "")}`, text: t("Call this number") }),
   };
