@@ -14,6 +14,8 @@ import { AFTERNOON, MORNING, translationsOf } from "./date-words.js";
 const EARLIEST = Date.UTC(2009, 0);
 /** Step back from which a date without a year belongs to the next year. */
 const NEW_YEAR_STEP = 30 * DAY;
+/** Additional years of a chat that are as unlikely as one step back in time. */
+const YEARS_PER_STEP = 6;
 const USUAL_ORDERS = ["dmy", "mdy", "ymd"];
 const RARE_ORDERS = ["ydm", "myd", "dym"];
 /** Most different phrases in the stamps of a chat: weekdays × months × parts of the day. */
@@ -144,7 +146,7 @@ function mostLikely(readings) {
   const orderedYears = Math.min(...possible.filter(({ isOrdered }) => isOrdered).map(({ years }) => years));
   const best = possible
     .filter(({ isOrdered, years }) => isOrdered || years < orderedYears)
-    .sort((a, b) => a.steps + a.years - (b.steps + b.years))
+    .sort((a, b) => (a.steps - b.steps) * YEARS_PER_STEP + a.years - b.years)
     .map(({ times }) => times);
   return best.filter(
     (times) => times === best.find((other) => other.every((at, index) => Object.is(at, times[index]))),

@@ -166,6 +166,8 @@ test("an impossible date gets the time of a neighbour, with a warning", () => {
 test("one line that is out of order does not turn days into years", () => {
   const archive = read(["15/03/24 10:00", "20/01/23 09:00", "21/03/24 10:00", "22/03/24 10:00"]);
   assert.deepEqual(archive.dates?.options, local("2024-03-15T10:00", "2015-03-24T10:00"));
+  const yearly = read(["15/03/19 10:00", "14/03/22 10:00", "15/04/24 10:00"]);
+  assert.equal(timesOf(yearly)[0], Date.parse("2019-03-15T10:00"));
 });
 
 test("a chat without years goes on in the next year", () => {
