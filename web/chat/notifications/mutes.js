@@ -1,6 +1,7 @@
 // Mutes: tells the nodes which conversations are muted or archived, so that no browser of the user gets a push about them.
 
 /** @import { Client } from "../../client/chat.js" */
+/** @import { Conv } from "../../client/rookery.js" */
 
 /** Number of conversations in a request. */
 const BATCH = 100;
@@ -39,13 +40,14 @@ export function reportMutes(chat) {
  *
  * @param {Client} chat @param {Map<string, number>} reported
  */
-function changedMutes({ conversations, data }, reported) {
+function changedMutes(chat, reported) {
   /** @type {[conv: string, until: number][]} */
   const changes = [];
-  const listed = new Map(conversations.value.map((each) => [`${each.conv}`, each]));
+  const listed = new Map(chat.conversations.value.map((each) => [`${each.conv}`, each]));
   // A deleted chat leaves the list and the archive, so its next message must cause a push.
-  for (const [conv, { state }] of data.tables.talks) {
-    const { archived = state?.archived, mutedUntil = state?.muted_until ?? 0 } = listed.get(conv) ?? {};
+  for (const [conv, { state }] of chat.tables.talks) {
+    const unlisted = state && !listed.has(conv) ? chat.talk(/** @type {Conv} */ (conv)).state : undefined;
+    const { archived = unlisted?.archived, mutedUntil = unlisted?.muted_until ?? 0 } = listed.get(conv) ?? {};
     const end = archived ? Infinity : mutedUntil > Date.now() ? Math.ceil(mutedUntil) : 0;
     const until = Math.min(end, Number.MAX_SAFE_INTEGER);
     // A new device must not end a mute of which it has not heard.
