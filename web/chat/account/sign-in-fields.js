@@ -2,7 +2,7 @@
 
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
-import { USER, userFrom } from "./user-names.js";
+import { stemOf, USER, userFrom, userNamesFor } from "./user-names.js";
 
 /** Field for the name of a person. @param {FormDataEntryValue | null} [value] */
 export function nameField(value) {
@@ -108,9 +108,10 @@ export function faultOf({ name, user, password }, isNewPassword) {
  */
 function suggestUserName(name, user) {
   let suggested = user.value;
+  const [, numbered] = userNamesFor("");
   name.addEventListener("input", () => {
     if (user.value !== suggested) return;
-    suggested = userFrom(name.value).slice(0, 64);
+    suggested = name.value.trim() && (stemOf(name.value) || numbered);
     user.value = suggested;
   });
 }

@@ -1,5 +1,7 @@
 // User names: makes names that the cluster accepts from the names of people.
 
+import { transliterate } from "./transliteration.js";
+
 /** Names of users, as the cluster accepts them. */
 export const USER = "[a-z0-9._\\-]{1,64}";
 /** Latin letters that Unicode does not divide into a letter and its mark. @type {Record<string, string>} */
@@ -27,9 +29,9 @@ export function userFrom(text, keep = "") {
 }
 
 /** Returns the user name for a person, without a number. @param {string} name */
-export const stemOf = (name) => userFrom(userFrom(name).slice(0, STEM_MAX));
+export const stemOf = (name) => userFrom(userFrom(transliterate(name.toLowerCase())).slice(0, STEM_MAX));
 
-/** Returns the user names to try for a person, the best first. A name without Latin letters gives `user` and a number. @param {string} name */
+/** Returns the user names to try for a person, the best first. A name without a Latin form gives `user` and a number. @param {string} name */
 export function userNamesFor(name) {
   const stem = stemOf(name);
   const numbers = DIGITS.map((digits) => Math.floor(10 ** (digits - 1) * (1 + 9 * Math.random())));

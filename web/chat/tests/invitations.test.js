@@ -18,9 +18,22 @@ test("a link is found in the forms that other apps give it", () => {
   for (const text of ["", "#u:invite", "#invite/"]) assert.equal(parseLink(text), undefined, text);
 });
 
+test("a name in another script gives a user name in Latin letters", () => {
+  for (const [name, user] of [
+    ["Ольга Щукина", "olga.shchukina"],
+    ["Андрей", "andrey"],
+    ["ياسمين نور", "yasmin.nur"],
+    ["राहुल शर्मा", "rahul.sharma"],
+    ["संजय", "sanjay"],
+    ["はっとり　きょうこ", "hattori.kyouko"],
+    ["ジョン・ｽﾐｽ", "jon.sumisu"],
+  ])
+    assert.equal(userNamesFor(name)[0], user);
+});
+
 test("each name gives several valid user names", () => {
   assert.equal(userNamesFor(" Mia  Bergström ")[0], "mia.bergstrom");
-  for (const name of ["李娜", "Мария 2", "🙂", "..."]) assert.match(userNamesFor(name)[0], /^user\d{3}$/);
+  for (const name of ["李娜", "山田 2", "🙂", "..."]) assert.match(userNamesFor(name)[0], /^user\d{3}$/);
   for (const name of ["ß".repeat(60), "O’Neil", "محمد"]) {
     const users = userNamesFor(name);
     assert.ok(new Set(users).size >= 3);
