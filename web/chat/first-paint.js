@@ -87,7 +87,7 @@ function loadRest() {
   for (const { content } of document.head.querySelectorAll("template")) document.head.append(content);
 }
 
-/** Marks the language of the page, and translates its only text. The app finds the catalogue in the cache. */
+/** Marks the language of the page, and translates its only text. The catalogue loads beside the app. */
 async function applyLanguage() {
   const language = chooseLanguage(languageSetting());
   if (language === ENGLISH) return;

@@ -1,5 +1,6 @@
 // Service worker: serves the files of the page without a network. Requests below `/v1` are never stored.
 
+import { ADDRESSES } from "./i18n/language.js";
 import { showPush } from "./notifications/push-notification.js";
 import { renewSubscription } from "./notifications/subscription-renewal.js";
 
@@ -17,6 +18,9 @@ for (const path of Object.keys(FILES)) if (path.includes("/video-compression-"))
 /** Folder of the bundled files. */
 const ASSETS = "/chat/assets/";
 
+/** Address of the cache entry with the tag of the language in use. Only its catalogue is stored. */
+const LANGUAGE = "/chat/language";
+
 /** Prefix of the addresses of videos. They exist only here. */
 const VIDEOS = "/chat/film/";
 
@@ -33,7 +37,7 @@ worker.addEventListener("install", (event) => {
   // Browsers that can do this read the files from the cache without starting the worker.
   event
     .addRoutes?.(
-      [PAGE, "/*.js", "/*.css", "/*.svg"].map((urlPattern) => ({
+      [PAGE, "/*.js", "/*.css", "/*.svg", `${ASSETS}*.json`].map((urlPattern) => ({
         condition: { urlPattern, requestMethod: "GET" },
         source: { cacheName: CACHE },
       })),
@@ -54,6 +58,12 @@ worker.addEventListener("message", (event) => {
         // The device is offline, or the node has another version. The stored page stays until the next visit.
       }),
     );
+  if (data.language)
+    event.waitUntil(
+      storeLanguage(data.language).catch(() => {
+        // The device is offline, or the node has another version. The next visit tries again.
+      }),
+    );
   if (data === "films") event.ports[0].postMessage(VIDEOS);
 });
 worker.addEventListener("fetch", (event) => {
@@ -71,17 +81,33 @@ function checksum(text) {
   return sum.toString(36);
 }
 
-/** Takes the unchanged files from the caches of earlier versions, and gets the others. All or none are stored. */
+/** Stores the app, in the language of the earlier version. The installation fails unless all files arrive. */
 async function storeAllFiles() {
-  const cache = await caches.open(CACHE);
+  const catalogues = Object.values(ADDRESSES);
   await Promise.all(
-    Object.keys(FILES).map(async (path) => {
-      const known = await caches.match(path);
-      if (known && isPresent(path, known)) await cache.put(path, known);
-      // The next chance after a failure is the next visit, so a broken connection gets a second try.
-      else await storeFile(path).catch(() => storeFile(path));
-    }),
+    Object.keys(FILES)
+      .filter((path) => !catalogues.includes(path))
+      .map(copyOrStoreFile),
   );
+  const language = await caches.match(LANGUAGE);
+  if (language) await storeLanguage(await language.text());
+}
+
+/** Stores the catalogue of a language in the place of any other. @param {string} language */
+async function storeLanguage(language) {
+  const cache = await caches.open(CACHE);
+  await cache.put(LANGUAGE, new Response(language));
+  const wanted = ADDRESSES[language];
+  if (wanted && !(await caches.match(wanted, { cacheName: CACHE }))) await copyOrStoreFile(wanted);
+  for (const path of Object.values(ADDRESSES)) if (path !== wanted) await cache.delete(path);
+}
+
+/** Takes an unchanged file from the cache of an earlier version, and gets any other. @param {string} path */
+async function copyOrStoreFile(path) {
+  const known = await caches.match(path);
+  if (known && isPresent(path, known)) await (await caches.open(CACHE)).put(path, known);
+  // The next chance after a failure is the next visit, so a broken connection gets a second try.
+  else await storeFile(path).catch(() => storeFile(path));
 }
 
 /**

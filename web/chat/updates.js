@@ -1,7 +1,8 @@
 // Updates: registers the service worker, and changes to another version of the page when no tab is busy.
 
+import { chooseLanguage, languageSetting } from "./i18n/language.js";
 import { t } from "./i18n/translation.js";
-import { beginBusy, idle, isAnyBusy } from "./ui/busy-tabs.js";
+import { beginBusy, isAnyBusy, reloadWhenIdle } from "./ui/busy-tabs.js";
 import { toast } from "./ui/toast.js";
 
 /** @import { Chat } from "../client/rookery.js" */
@@ -26,9 +27,13 @@ export async function registerServiceWorker(chat) {
   const { trustedTypes } = /** @type {any} */ (window);
   const policy = trustedTypes?.createPolicy("worker", { createScriptURL: () => SCRIPT });
   const registration = await serviceWorker.register(policy ? policy.createScriptURL("") : SCRIPT);
+  // A worker cannot read the setting.
+  void serviceWorker.ready.then(({ active, waiting }) => {
+    for (const worker of [active, waiting]) worker?.postMessage({ language: chooseLanguage(languageSetting()) });
+  });
   if (serviceWorker.controller) {
     // The files of two versions do not fit together, so all tabs reload.
-    serviceWorker.addEventListener("controllerchange", () => void reload(/** @type {Client} */ (chat)));
+    serviceWorker.addEventListener("controllerchange", () => void reloadWhenIdle(/** @type {Client} */ (chat)));
     void updateOrOffer(registration);
     serviceWorker.controller.postMessage("refresh");
     registration.addEventListener("updatefound", () => {
@@ -75,12 +80,6 @@ function watchUnsent(chat) {
       endTyping = undefined;
     }, TYPING);
   });
-}
-
-/** The tab can have become busy since the update began. @param {Client} chat */
-async function reload(chat) {
-  for (await idle(); chat.data.hasUnsaved; await idle()) await pause();
-  location.reload();
 }
 
 /** @param {ServiceWorkerRegistration} registration */

@@ -34,9 +34,9 @@ browserTest("the page of the README works as it is printed", async (visit) => {
 });
 
 browserTest(
-  "the first visit needs at most 12 requests until the sign-in form",
+  "the first visit needs at most 12 requests until the sign-in form, also with a catalogue",
   async (visit) => {
-    const context = await visit.profile();
+    const context = await visit.profile({ locale: "de-DE" });
     const page = await context.newPage();
     // Modules that load after the form wait for a timer.
     await page.clock.install({ time: 0 });
@@ -45,7 +45,7 @@ browserTest(
     const paths = [];
     context.on("request", (request) => paths.push(new URL(request.url()).pathname));
     await page.goto(visit.url);
-    await page.getByLabel("User name").waitFor();
+    await page.locator("html[lang=de] input[name=user]").waitFor();
     // The browser asks for these two at a time of its choice.
     const all = [...paths, ...["/chat/manifest.webmanifest", "/chat/icon.svg"].filter((path) => !paths.includes(path))];
     assert.ok(all.length <= 12, all.join(" "));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { browserTest, makeContacts, messages, talkTo } from "./support/browser.js";
 
 browserTest("a payment request shows its amount and its way, and a damaged one is shown as text", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob", { options: { locale: "de-DE" } })]);
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob", { options: { locale: "it-IT" } })]);
   await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   const request = async () => {

@@ -1,15 +1,20 @@
 // Phrases: collects the literals of all calls of `t` and `tNodes` in the chat. `npm run phrases` writes them to
 // `chat/i18n/en.json`, the source for translators. A phrase with a context has the key `context|phrase`.
+// The command also removes unused phrases from the other catalogues, and counts their missing ones.
 
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
+import { readCatalogues } from "../bundler/catalogues.js";
 
 const CHAT = fileURLToPath(new URL("../chat/", import.meta.url));
 
 /** Path of the English catalogue. */
 export const ENGLISH_FILE = join(CHAT, "i18n/en.json");
+
+/** Key of a catalogue's note about its origin, for example that a machine has made it. */
+export const NOTE = "@note";
 
 /** Names of the functions that translate. */
 const FUNCTIONS = ["t", "tNodes"];
@@ -51,8 +56,20 @@ export async function collectPhrases() {
   return Object.fromEntries(found.flat().sort(([one], [other]) => Number(one > other) - Number(one < other)));
 }
 
+/** Returns a catalogue without unused phrases. @param {Record<string, string>} catalogue @param {Record<string, string>} phrases */
+export const withoutStale = (catalogue, phrases) =>
+  Object.fromEntries(Object.entries(catalogue).filter(([key]) => key === NOTE || Object.hasOwn(phrases, key)));
+
+/** @param {string} file @param {Record<string, string>} catalogue */
+const writeCatalogue = (file, catalogue) => writeFile(file, `${JSON.stringify(catalogue, null, 2)}\n`);
+
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const phrases = await collectPhrases();
-  await writeFile(ENGLISH_FILE, `${JSON.stringify(phrases, null, 2)}\n`);
+  await writeCatalogue(ENGLISH_FILE, phrases);
   console.log(`${Object.keys(phrases).length} phrases written to ${ENGLISH_FILE}`);
+  for (const [language, catalogue] of Object.entries(await readCatalogues())) {
+    await writeCatalogue(join(CHAT, `i18n/${language}.json`), withoutStale(catalogue, phrases));
+    const missing = Object.keys(phrases).filter((key) => !catalogue[key]);
+    if (missing.length) console.log(`${language}.json lacks ${missing.length} phrases`);
+  }
 }

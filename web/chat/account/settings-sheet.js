@@ -2,8 +2,8 @@
 
 import { isPublicAccount } from "../demo/demo.js";
 import { encryption } from "../encryption/encryption.js";
-import { LANGUAGES } from "../i18n/language.js";
-import { t } from "../i18n/translation.js";
+import { languageName } from "../i18n/language.js";
+import { language, t } from "../i18n/translation.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { avatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
@@ -77,7 +77,7 @@ export class SettingsSheet extends LiveElement {
         pageRow("device", t("Devices"), "", () => openDevicesPage(this)),
         !isPublicAccount(user) && pageRow("archive", t("Backup"), backupAge(), () => this.#openBackupPage()),
         pageRow("key", t("Account"), "", () => openAccountPage(this)),
-        LANGUAGES.length > 1 && pageRow("message", t("Language"), "", () => openLanguagePage(this)),
+        pageRow("globe", t("Language"), languageName(language), () => openLanguagePage(this)),
       ),
       el("section", { class: "card" }, el("h3", { text: t("Appearance") }), this.#appearance()),
       el(

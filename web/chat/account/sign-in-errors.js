@@ -1,5 +1,6 @@
 // Sign-in errors: texts for refused sign-ins, registrations and passkeys.
 
+import { refusalText } from "../i18n/refusal-text.js";
 import { t } from "../i18n/translation.js";
 
 /**
@@ -13,6 +14,7 @@ import { t } from "../i18n/translation.js";
 export function errorOf(error, user, creates) {
   /** @type {Partial<import("../../client/rookery.js").Refusal>} */
   const { code, limit, message = "", retryAfterMs = 0 } = Object(error);
+  const reason = refusalText(error) ?? message;
   const aboutPasskey = passkeyErrorOf(error);
   if (aboutPasskey) return [aboutPasskey];
   if (Object(error).fault?.reason === "reserved")
@@ -25,7 +27,7 @@ export function errorOf(error, user, creates) {
         ? [t("The user name “{user}” is taken. Choose another one.", { user }), "user"]
         : [t("Wrong user name or password."), "password"];
     case "forbidden":
-      return [creates ? t("This server does not accept new accounts. Ask its operator for one.") : message];
+      return [creates ? t("This server does not accept new accounts. Ask its operator for one.") : reason];
     case "gone":
       return [t("This account was deleted."), "user"];
     case "rate_limited":
@@ -38,7 +40,7 @@ export function errorOf(error, user, creates) {
       if (limit === "disk_space") return [t("The disk of the server is full. Tell its operator.")];
       return [t("The server cannot be reached. Check your connection and try again.")];
     default:
-      return [message || t("This did not work. Try again.")];
+      return [reason || t("This did not work. Try again.")];
   }
 }
 

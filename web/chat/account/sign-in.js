@@ -2,9 +2,11 @@
 // `link-pages.js` fills the page.
 
 import { demoAccounts, offerOther, recordLogin } from "../demo/demo.js";
-import { t, tNodes } from "../i18n/translation.js";
+import { languageName } from "../i18n/language.js";
+import { language, t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
+import { icon } from "../ui/icon.js";
 import { pendingLink } from "../ui/pending-link.js";
 import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
 import { toastError } from "../ui/toast.js";
@@ -88,6 +90,7 @@ export class SignIn extends LiveElement {
         el("span", { class: "logo" }),
         el("h1", {}, ...title),
         ...content,
+        this.#isWholePage && languageButton(),
       ),
     );
   }
@@ -305,6 +308,16 @@ export class SignIn extends LiveElement {
   }
 }
 customElements.define("sign-in", SignIn);
+
+function languageButton() {
+  const name = languageName(language);
+  const button = textButton(name, () =>
+    import("./language-page.js").then(({ askForLanguage }) => askForLanguage(), toastError),
+  );
+  button.ariaLabel = t("Language: {name}", { name });
+  button.prepend(icon("globe"));
+  return button;
+}
 
 /** Says whose personal link the visitor has followed. Only signed-in users can read the person's name. */
 function contactNotice() {

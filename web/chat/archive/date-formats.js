@@ -1,10 +1,6 @@
 // Date formats of imports and exports. Unlike those of `ui/dates.js`, they do not depend on the present day.
 
-import { ENGLISH } from "../i18n/language.js";
-import { language, t } from "../i18n/translation.js";
-
-/** English dates begin with the day. */
-const locale = language === ENGLISH ? "en-GB" : language;
+import { locale, t } from "../i18n/translation.js";
 
 export const date = new Intl.DateTimeFormat(locale, { day: "numeric", month: "long", year: "numeric" });
 export const dateWithWeekday = new Intl.DateTimeFormat(locale, {

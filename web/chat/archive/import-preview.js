@@ -195,5 +195,5 @@ function sizeText(bytes) {
     ? t("{size} KB", { size: Math.ceil(bytes / 1_024) })
     : size < 1_000
       ? t("{size} MB", { size: Math.round(size) })
-      : t("{size} GB", { size: (size / 1_024).toFixed(1) });
+      : t("{size} GB", { size: Number((size / 1_024).toFixed(1)) });
 }

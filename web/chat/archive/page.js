@@ -230,7 +230,7 @@ function fileNode({ path, name, type, size, w, h }) {
   const sizeText =
     size < 1_048_576
       ? t("{size} KB", { size: Math.ceil(size / 1_024) })
-      : t("{size} MB", { size: (size / 1_048_576).toFixed(1) });
+      : t("{size} MB", { size: Number((size / 1_048_576).toFixed(1)) });
   const label = markup`<span>${name}<small>${sizeText}</small></span>`;
   return markup`<a class="file" data-type="${ending || t("FILE")}" href="${address}">${label}</a>`;
 }

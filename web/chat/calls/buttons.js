@@ -3,7 +3,7 @@
 import { running } from "./running-calls.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { t } from "../i18n/translation.js";
+import { formatNumber, t } from "../i18n/translation.js";
 
 export class CallButtons extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Conv} */
@@ -43,7 +43,7 @@ export class CallButtons extends LiveElement {
                 },
                 icon(call.video ? "video" : "phone"),
                 t("Join"),
-                el("b", { text: `${count}` }),
+                el("b", { text: formatNumber(count) }),
               ),
             ]
           : start),

@@ -1,7 +1,7 @@
 // The messages of a conversation in a scrolling area. Nothing moves while the user reads.
 
 import { backupProgress } from "../encryption/backup-progress.js";
-import { t } from "../i18n/translation.js";
+import { formatNumber, t } from "../i18n/translation.js";
 import { clockTime, dayName, sameDay } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { gestures } from "./gestures.js";
@@ -344,7 +344,7 @@ export class MessageList extends LiveElement {
     else if (below < NEAR && !this.#window.atEnd) this.#more("down");
     const unseen = this.#unseen();
     this.#down.hidden = this.#following || (below < 240 && this.#window.atEnd && !this.#returns.length);
-    this.#count.textContent = unseen ? String(unseen) : "";
+    this.#count.textContent = unseen ? formatNumber(unseen) : "";
     this.#count.hidden = !unseen;
     this.#down.ariaLabel = this.#returns.length
       ? t("Back to the reply")

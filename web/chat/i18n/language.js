@@ -12,13 +12,20 @@ const SETTING = "language";
 const RIGHT_TO_LEFT = ["Adlm", "Arab", "Hebr", "Nkoo", "Rohg", "Syrc", "Thaa"];
 
 /** Addresses of the catalogues by language tag. The bundler defines the constant. @type {Record<string, string>} */
-const ADDRESSES = /** @type {any} */ (globalThis).CATALOGUES ?? {};
+export const ADDRESSES = /** @type {any} */ (globalThis).CATALOGUES ?? {};
+
+/**
+ * Catalogues by address, also those that still load. The first paint and the app each have a copy of this module, and share one request.
+ *
+ * @type {Record<string, Promise<Catalogue> | undefined>}
+ */
+const requests = /** @type {any} */ (globalThis.catalogueRequests ??= {});
 
 /** Tags of all languages of the chat. */
 export const LANGUAGES = [ENGLISH, ...Object.keys(ADDRESSES)];
 
 /** Returns the language of a tag without its region: `pt` for `pt-BR`. @param {string} tag */
-export const baseOf = (tag) => tag.toLowerCase().split("-")[0];
+const baseOf = (tag) => tag.toLowerCase().split("-")[0];
 
 /**
  * Returns the offered language that fits the earliest wish. Another region of the same language fits, too.
@@ -39,6 +46,26 @@ export function matchLanguage(wishes, offered) {
 /** Returns the language for the user's setting, or else for the browser's languages. @param {string} [setting] */
 export const chooseLanguage = (setting) =>
   matchLanguage([...(setting ? [setting] : []), ...navigator.languages], LANGUAGES);
+
+/**
+ * Returns the tag for dates and numbers: the language with the user's region, if the browser names one.
+ *
+ * @param {string} language @param {readonly string[]} wishes
+ */
+export function regionalTag(language, wishes) {
+  // Some systems give tags that `Intl` refuses, such as `en-US@posix`.
+  const regional = wishes.filter((tag) => /^[a-z]+(-[a-z]{4})?-([a-z]{2}|\d{3})$/i.test(tag));
+  // Most of the world writes the day before the month.
+  return regional.find((tag) => baseOf(tag) === baseOf(language)) ?? (language === ENGLISH ? "en-GB" : language);
+}
+
+/** Returns the name of a language in that language, so that its speakers find it on any page. @param {string} language */
+export function languageName(language) {
+  // `Intl` has only "Indonesia", which is also the country.
+  if (language === "id") return "Bahasa Indonesia";
+  const name = new Intl.DisplayNames(language, { type: "language" }).of(language) ?? language;
+  return name.charAt(0).toLocaleUpperCase(language) + name.slice(1);
+}
 
 /** Returns the language that the user has chosen in this browser, if any. */
 export function languageSetting() {
@@ -75,11 +102,19 @@ export async function loadCatalogue(language) {
   const address = ADDRESSES[language];
   if (!address) return undefined;
   try {
-    const answer = await fetch(address);
-    if (!answer.ok) throw new Error(`status ${answer.status}`);
-    return await answer.json();
+    return await (requests[address] ??= fetchCatalogue(address));
   } catch (error) {
+    delete requests[address];
     console.warn(`cannot load the language ${language}:`, error);
     return undefined;
   }
+}
+
+/** @param {string} address @returns {Promise<Catalogue>} */
+async function fetchCatalogue(address) {
+  // The own requests of the service worker do not pass its cache, and upgraded nodes lack the files of its version.
+  const stored = globalThis.document ? undefined : await caches.match(address);
+  const answer = stored ?? (await fetch(address));
+  if (!answer.ok) throw new Error(`status ${answer.status}`);
+  return answer.json();
 }

@@ -39,6 +39,23 @@ const LIMITS = {
 /** Returns the text for a limit, if it has one. @param {string} [limit] */
 export const limitText = (limit = "") => (Object.hasOwn(LIMITS, limit) ? LIMITS[limit] : undefined);
 
-/** Returns the text for a code. Undefined in English, where the refusal's own reason is more exact. @param {string} [code] */
-export const refusalText = (code = "") =>
-  language !== ENGLISH && Object.hasOwn(TEXTS, code) ? TEXTS[/** @type {keyof typeof TEXTS} */ (code)] : undefined;
+/** Texts by the name of a limit or a reason code of the library, which say more than the code. @type {Record<string, string>} */
+const CAUSES = {
+  backup_bytes: t("Your backup has reached its size limit."),
+  blocked_users: t("You have blocked too many people. Unblock some first."),
+  devices: t("You have too many devices. Remove one in the settings."),
+  group_members: t("This group cannot have more members."),
+  invitations: t("You have too many open invitations."),
+  passkeys: t("You have too many passkeys. Remove one first."),
+  file_damaged: t("This file is damaged."),
+  file_lost: t("This file is no longer on this device."),
+  file_too_large: t("This file is larger than the server allows."),
+};
+
+/** Returns the text for a refusal. Undefined in English, where its own reason is more exact. @param {unknown} refusal */
+export function refusalText(refusal) {
+  if (language === ENGLISH) return undefined;
+  const { code, limit, reasonCode } = Object(refusal);
+  const texts = new Map(Object.entries({ ...TEXTS, ...CAUSES }));
+  return texts.get(limit) ?? texts.get(reasonCode) ?? texts.get(code);
+}

@@ -9,12 +9,32 @@
 // first-paint.js and browser-check.js run without this module, and look up their few plain phrases themselves.
 
 import { IntlMessageFormat } from "intl-messageformat";
-import { chooseLanguage, ENGLISH, languageSetting, loadCatalogue, markPageLanguage } from "./language.js";
+import {
+  chooseLanguage,
+  directionOf,
+  ENGLISH,
+  languageSetting,
+  loadCatalogue,
+  markPageLanguage,
+  regionalTag,
+} from "./language.js";
+import { useShownValues, withShownValues } from "./placeholders.js";
 
 /** Part of a text. @typedef {Node | string} Part */
 
 /** Tag of the language in use. */
 export let language = ENGLISH;
+
+const browserLanguages = globalThis.navigator?.languages ?? [];
+
+/** Tag for dates and numbers: the language in use, with the user's region. */
+export let locale = regionalTag(language, browserLanguages);
+
+/** @type {"ltr" | "rtl"} */
+let direction = "ltr";
+
+/** @type {Intl.NumberFormat | undefined} */
+let numbers;
 
 /** @type {import("./language.js").Catalogue} */
 let catalogue = {};
@@ -33,6 +53,9 @@ export async function useLanguage(wanted) {
   if (wanted === language) return;
   const loaded = await loadCatalogue(wanted);
   language = loaded ? wanted : ENGLISH;
+  locale = regionalTag(language, browserLanguages);
+  direction = directionOf(language);
+  numbers = undefined;
   catalogue = loaded ?? {};
   formats.clear();
 }
@@ -44,7 +67,7 @@ export async function useLanguage(wanted) {
  * @param {Record<string, string | number | boolean | undefined>} [values] Values of the placeholders.
  * @param {string} [context] Meaning of a phrase that has several, such as `verb`.
  */
-export const t = (phrase, values, context) => String(formatOf(phrase, context).format(values));
+export const t = (phrase, values, context) => String(translate(phrase, values, context));
 
 /**
  * Returns the parts of a text in the user's language, for placeholders that are elements.
@@ -52,9 +75,12 @@ export const t = (phrase, values, context) => String(formatOf(phrase, context).f
  * @param {string} phrase @param {Record<string, Part | Part[] | number | boolean | undefined>} values
  * @returns {Part[]}
  */
-export const tNodes = (phrase, values) => [/** @type {Part} */ (formatOf(phrase).format(values))].flat(2);
+export const tNodes = (phrase, values) => [/** @type {Part} */ (translate(phrase, values))].flat(2);
 
-/** Returns names as a list without a conjunction. @param {string[]} items */
+/** Returns a number with the digits and separators of the user's region. @param {number} value */
+export const formatNumber = (value) => (numbers ??= new Intl.NumberFormat(locale)).format(value);
+
+/** Returns names as a short list. @param {string[]} items */
 export const formatList = (items) => listNodes(items, "unit").join("");
 
 /**
@@ -64,21 +90,25 @@ export const formatList = (items) => listNodes(items, "unit").join("");
  * @returns {Part[]}
  */
 export function listNodes(items, type) {
-  const format = new Intl.ListFormat(language, { type, style: type === "unit" ? "short" : "long" });
+  // The type `unit` of `Intl` has no commas in Chinese, Japanese and Russian.
+  const format = new Intl.ListFormat(language, { style: type === "unit" ? "narrow" : "long" });
   return format
     .formatToParts(items.map((_, index) => String(index)))
     .map((part) => (part.type === "element" ? items[Number(part.value)] : part.value));
 }
 
-/** @param {string} phrase @param {string} [context] */
-function formatOf(phrase, context) {
+/** @param {string} phrase @param {Record<string, unknown>} [values] @param {string} [context] */
+function translate(phrase, values, context) {
   const key = context ? `${context}|${phrase}` : phrase;
+  // Translation tools write an empty text for a missing one.
+  const text = Object.hasOwn(catalogue, key) ? catalogue[key] : "";
   let format = formats.get(key);
   if (!format) {
-    // Translation tools write an empty text for a missing one. An English phrase needs the English rules for plurals.
-    const text = Object.hasOwn(catalogue, key) ? catalogue[key] : "";
-    format = new IntlMessageFormat(text || phrase, text ? language : ENGLISH, undefined, { ignoreTag: true });
+    // An English phrase needs the English rules for plurals.
+    const tag = text || language === ENGLISH ? locale : ENGLISH;
+    format = new IntlMessageFormat(text || phrase, tag, undefined, { ignoreTag: true });
+    useShownValues(format.getAst());
     formats.set(key, format);
   }
-  return format;
+  return format.format(values && withShownValues(values, text, direction, formatNumber));
 }

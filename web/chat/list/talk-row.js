@@ -1,6 +1,6 @@
 // Row of the conversation list.
 
-import { t, tNodes } from "../i18n/translation.js";
+import { formatNumber, t, tNodes } from "../i18n/translation.js";
 import { unseen } from "../stories/inbox.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
@@ -140,7 +140,7 @@ export class TalkRow extends LiveElement {
         el(
           "span",
           { class: muted ? "badge quiet" : "badge" },
-          unread > 999 ? "999+" : unread,
+          unread > 999 ? `${formatNumber(999)}+` : formatNumber(unread),
           el("span", { class: "unseen" }, " ", t("{count, plural, other {unread}}", { count: unread })),
         ),
       );

@@ -11,7 +11,7 @@ import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { webLinksIn } from "../messages/preview-card.js";
 import { showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
-import { language, t } from "../i18n/translation.js";
+import { locale, t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -21,7 +21,7 @@ const FIRST = 4;
 /** Messages that are loaded at once. */
 const PAGE = 200;
 
-const month = new Intl.DateTimeFormat(language, { month: "long", year: "numeric" });
+const month = new Intl.DateTimeFormat(locale, { month: "long", year: "numeric" });
 
 const VIEWS = /** @type {const} */ ({
   media: { label: t("Media"), empty: t("Photos and videos from this chat appear here.") },

@@ -6,7 +6,7 @@ import { formOf, lengthOf, mediaOf } from "../messages/message-text.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
 import { player } from "./voice-player.js";
 import { bytesOf, waveform } from "./waveform.js";
-import { t } from "../i18n/translation.js";
+import { formatNumber, t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -90,7 +90,7 @@ export class VoiceMessage extends LiveElement {
     this.#play.ariaLabel =
       name === "pause" ? t("Pause") : ms ? t("Play, {length}", { length: lengthOf(ms) }) : t("Play");
     this.#rate.hidden = !isHere;
-    this.#rate.textContent = `${player.rate}×`;
+    this.#rate.textContent = `${formatNumber(player.rate)}×`;
     this.#rate.ariaLabel = t("Speed {rate}", { rate: player.rate });
     this.#move();
   }

@@ -1,7 +1,7 @@
 // One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
 
 import { isUnencrypted } from "../../client/kinds.js";
-import { formatList, t, tNodes } from "../i18n/translation.js";
+import { formatList, formatNumber, t, tNodes } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
 import { clockTime, dayName, exactTime } from "../ui/dates.js";
 import { bdi, el, emit } from "../ui/element.js";
@@ -371,7 +371,7 @@ export class MessageRow extends HTMLElement {
                 : void talk.react(message, own ? "" : emoji).catch(toastError),
           },
           el("span", { text: emoji }),
-          users.length > 1 ? ` ${users.length}` : null,
+          users.length > 1 ? ` ${formatNumber(users.length)}` : null,
           unencrypted && icon("lock-open"),
         );
       }),

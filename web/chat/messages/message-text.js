@@ -2,7 +2,7 @@
 // Creates no elements, and translates only inside functions, so that the service worker can use it.
 
 import { fileOf } from "../../client/media/file.js";
-import { t } from "../i18n/translation.js";
+import { formatNumber, t } from "../i18n/translation.js";
 import { locationOf } from "./card-text.js";
 import { changeText } from "./change-text.js";
 import { LINK, linkOf } from "./links.js";
@@ -226,7 +226,7 @@ export function lengthOf(ms) {
   const parts = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60, seconds % 60];
   return parts
     .slice(parts[0] ? 0 : 1)
-    .map((part, index) => (index ? `${part}`.padStart(2, "0") : part))
+    .map((part, index) => formatNumber(part).padStart(index ? 2 : 1, formatNumber(0)))
     .join(":");
 }
 

@@ -1,6 +1,6 @@
 // Poll: the question, the options and their votes, inside a message.
 
-import { formatList, t } from "../i18n/translation.js";
+import { formatList, formatNumber, t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -53,7 +53,7 @@ export function pollNode({ question, options, many, unencrypted }, context, vote
         el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
         el("span", { text, dir: "auto" }),
         el("span", { class: "voters" }, ...users.slice(-FACES_MAX).map(faceOf)),
-        el("span", { class: "count", text: users.length || "" }),
+        el("span", { class: "count", text: users.length ? formatNumber(users.length) : "" }),
         el("span", { class: "track" }, bar),
       );
     }),

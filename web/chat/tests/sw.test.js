@@ -5,9 +5,12 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
 import { buildServiceWorker } from "../../bundler/bundle.js";
+import { catalogueFiles } from "../../bundler/catalogues.js";
 
 const GERMAN = { "Incoming call": "Eingehender Anruf" };
-const source = await buildServiceWorker({ de: GERMAN });
+const CATALOGUES = { de: GERMAN, es: {} };
+const [DE, ES] = catalogueFiles(CATALOGUES).map(({ name }) => `/chat/assets/${name}`);
+const source = await buildServiceWorker(CATALOGUES);
 const origin = "https://chat.example.org";
 
 /** Browser with its caches. `served` has the present files of the node, with their hashes. */
@@ -24,6 +27,7 @@ function browser(languages = ["en-GB"]) {
       stored.set(name, files);
       return {
         put: async (/** @type {string} */ path, /** @type {Response} */ answer) => void files.set(path, answer),
+        delete: async (/** @type {string} */ path) => files.delete(path),
       };
     },
     match: async (/** @type {string} */ path, /** @type {{ cacheName?: string }} */ { cacheName } = {}) =>
@@ -38,7 +42,7 @@ function browser(languages = ["en-GB"]) {
   const fetch = async (/** @type {string | { url: string }} */ asked) => {
     const path = typeof asked === "string" ? asked : new URL(asked.url).pathname;
     fetched.push(path);
-    if (path.startsWith("/chat/assets/de-")) return Response.json(GERMAN);
+    if (path === DE) return Response.json(GERMAN, { headers: { etag: `"${served[path]}"` } });
     const hash = served[path === "/chat/" ? "/chat/index.html" : path];
     const text =
       path === "/chat/" ? readFileSync(new URL("../index.html", import.meta.url), "utf8") : `${path} ${hash}`;
@@ -126,6 +130,24 @@ test("emoji in other languages and the video library are not stored in advance",
   });
   await start(served)("install");
   assert.deepEqual(fetched.sort(), ["/chat/", "/chat/assets/emoji-en-A.json"]);
+});
+
+test("only the catalogue in use is stored, also by the next version, and notifications read it there", async () => {
+  const { served, fetched, start, stored, notices } = browser(["de"]);
+  const catalogues = () => [...stored.values()].flatMap((files) => [DE, ES].filter((path) => files.has(path)));
+  const tell = start(Object.assign(served, { "/chat/index.html": "a1", [DE]: "b1", [ES]: "c1" }));
+  await tell("install");
+  assert.deepEqual(catalogues(), []);
+  for (const language of ["es", "de"]) await tell("message", { data: { language } });
+  assert.deepEqual(catalogues(), [DE]);
+
+  const tellNext = start(Object.assign(served, { [DE]: "b2" }));
+  await tellNext("install");
+  await tellNext("activate");
+  assert.deepEqual(catalogues(), [DE]);
+  fetched.length = 0;
+  await tellNext("push", { data: { json: () => ({ user: "bob", conv: "u:ann", kind: "signal" }) } });
+  assert.deepEqual([notices[0][1].body, fetched], ["Eingehender Anruf", []]);
 });
 
 test("later visits load only the files of the first paint at once", async () => {

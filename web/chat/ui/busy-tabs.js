@@ -5,6 +5,9 @@ import { live } from "../../client/live.js";
 /** Lock that all busy tabs share. The browser releases it when a tab closes or crashes. */
 const LOCK = "rookery busy";
 
+/** Interval in which a reload looks whether all data is stored. */
+const UNSAVED_POLL_MS = 1_000;
+
 /** Number of running tasks of this tab. */
 const tasks = live(0);
 
@@ -34,6 +37,13 @@ export function busyWhileOpen(dialog) {
 /** Resolves when this tab is not busy. */
 export async function idle() {
   for await (const count of tasks) if (!count) return;
+}
+
+/** Reloads the page as soon as that destroys no work. @param {import("../../client/chat.js").Client} chat */
+export async function reloadWhenIdle(chat) {
+  for (await idle(); chat.data.hasUnsaved; await idle())
+    await new Promise((resolve) => setTimeout(resolve, UNSAVED_POLL_MS));
+  location.reload();
 }
 
 /** Whether this tab or another one is busy. */

@@ -1,13 +1,10 @@
 // Times and days in words: `14:05`, `Yesterday`, `last seen today at 9:12`.
 
-import { baseOf, ENGLISH } from "../i18n/language.js";
-import { language, t } from "../i18n/translation.js";
+import { locale, t } from "../i18n/translation.js";
 
 const DAY = 86_400_000;
 
-// Dates have the language of the page, in the user's region. The hour follows the user's system, with 12 or 24 hours.
-const locale =
-  navigator.languages.find((tag) => baseOf(tag) === baseOf(language)) ?? (language === ENGLISH ? "en-GB" : language);
+// The hour follows the user's system, with 12 or 24 hours.
 const { hourCycle } = new Intl.DateTimeFormat(undefined, { hour: "numeric" }).resolvedOptions();
 
 const hour = hourCycle === "h23" ? "2-digit" : "numeric";

@@ -83,7 +83,7 @@ export function reasonOf(error) {
   // The encryption gives a reason of its own.
   const text = message.replace(/^the message was not encrypted: /, "");
   if (code === "unavailable" && text === message) return t("This needs a connection. Try again later.");
-  const translated = refusalText(code);
+  const translated = refusalText(error);
   if (translated) return text === message ? translated : t("The message could not be encrypted.");
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?…]$/.test(text) ? "" : ".");
 }
