@@ -16,6 +16,7 @@ const web = fileURLToPath(new URL("../", import.meta.url));
 const FOLDERS = [
   "tests",
   "tests/accounts",
+  "tests/browsers",
   "tests/calls",
   "tests/compose",
   "tests/lists",

@@ -9,9 +9,15 @@ import { eventually } from "./eventually.js";
 
 const PATH = `${process.env.PATH}${delimiter}/usr/sbin`;
 
+/** Returns the path of a program, if it is installed. @param {string} name */
+export const pathOf = (name) =>
+  PATH.split(delimiter)
+    .map((folder) => join(folder, name))
+    .find(existsSync);
+
 /** Returns the reason to skip a test if one of these programs is missing. @param {string[]} names */
 export function lacking(...names) {
-  const missing = names.find((name) => !PATH.split(delimiter).some((folder) => existsSync(join(folder, name))));
+  const missing = names.find((name) => !pathOf(name));
   return missing ? `${missing} is not installed` : false;
 }
 
