@@ -10,9 +10,9 @@ import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/inven
 const PHOTO = fileURLToPath(new URL("../chat/icon-192.png", import.meta.url));
 const PHONE = { width: 390, height: 800 };
 
-/** Latin letters in names of people, languages, devices and files, in addresses, and in codes of currencies and accounts. */
+/** Latin letters in names of people, devices and files, in initials, in addresses, and in codes of currencies and accounts. */
 const CONTENT =
-  /\b(ann|bob)-\w+|\b(Ann|Bob|English|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|birds\.example|_chat\.txt|https?:\S+/g;
+  /\b(ann|bob)-\w+|\b(Ann|Bob|NY|Rookery|[A-Z]{3}|DE02)\b|Chrome on \w+|icon-192\.png|birds\.example|_chat\.txt|https?:\S+/g;
 /** Title and initials of an imported chat until it is renamed. An import that continues in another language must send the same title. */
 const FIRST_TITLE = /^(Imported chat|IC)$/;
 

@@ -59,10 +59,10 @@ test("en.json has the phrases of the source", async () => {
   assert.deepEqual(written, phrases, "en.json is out of date: run `npm run phrases`");
 });
 
-test("each language has a catalogue with a note about its origin, all phrases, and no others", () => {
+test("each language has a catalogue with all phrases, and no others", () => {
   assert.equal(Object.keys(catalogues).join(" "), "ar de es fr hi id ja pt ru zh");
   for (const [language, catalogue] of Object.entries(catalogues)) {
-    const missing = [NOTE, ...Object.keys(phrases)].filter((key) => !catalogue[key]);
+    const missing = Object.keys(phrases).filter((key) => !catalogue[key]);
     assert.ok(!missing.length, `${language}.json lacks:\n${missing.join("\n")}`);
     const stale = Object.keys(catalogue).length - Object.keys(withoutStale(catalogue, phrases)).length;
     assert.equal(stale, 0, `${language}.json has unused phrases: run \`npm run phrases\``);

@@ -36,14 +36,15 @@ export function watchTexts() {
   const scan = () => {
     if (!document.body) return;
     let open = 0;
-    // The line `.loading` is there before any catalogue.
+    // The line `.loading` is there before any catalogue. Names of languages have their own `lang`.
     const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_ELEMENT | NodeFilter.SHOW_TEXT);
     while (walker.nextNode()) {
       const node = walker.currentNode;
       if (node instanceof Element) {
         for (const name of ["alt", "aria-label", "aria-valuetext", "placeholder", "title"])
           read(node.getAttribute(name) ?? "");
-      } else if (!node.parentElement.closest("noscript, style, body > .loading")) open = read(node.data, open);
+      } else if (!node.parentElement.closest("noscript, style, body > .loading, body [lang]"))
+        open = read(node.data, open);
     }
   };
   new MutationObserver(scan).observe(document, {
