@@ -139,12 +139,15 @@ export class ComposeBox extends LiveElement {
           : refuse(""),
       );
     }
+    let knownDraft = "";
     this.watch(this.chat.conversations, (list) => {
       const draft = list.find(({ conv }) => conv === talk.conv)?.draft ?? "";
+      // Only a change counts: the stored draft lags behind the input, and a new chat is not in the list.
+      if (draft === knownDraft || this.#about?.edit) return;
+      knownDraft = draft;
       // Another tab can change the draft. While the user types here, this input is right.
       const isActive = document.activeElement === this.#input || this.querySelector("emoji-panel");
-      if ((isActive && this.#typed) || this.#about?.edit) return;
-      if (draft === this.#input.value) return;
+      if ((isActive && this.#typed) || draft === this.#input.value) return;
       this.#input.value = draft;
       this.#resize();
     });

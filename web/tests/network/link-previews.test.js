@@ -43,6 +43,8 @@ browserTest(
       .getByRole("button", { name: "Add preview" });
     await consent.waitFor();
     await checkAccessibility(ann, "question about link previews");
+    await ann.locator("talk-list").evaluate((/** @type {any} */ { chat }) => chat.talk(`u:${chat.user}`).send("Note"));
+    assert.equal(await ann.locator("compose-box textarea").inputValue(), `Look: ${LINK}`, "after a change of the list");
     assert.equal(asked.length, 0);
     await consent.click();
     await ann.getByRole("button", { name: "Remove preview" }).waitFor();
