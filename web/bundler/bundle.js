@@ -184,7 +184,9 @@ async function addPage(bundle) {
     const preloads = imports.map((path) => `\n  <link rel="modulepreload" href="${addressOf(path)}"${delayed}>`);
     page = page.replace(tag, tag.replace(`"${name}"`, `"${addressOf(built)}"`) + preloads.join(""));
   }
-  bundle.files.set("chat/index.html", page);
+  // The icon is smaller than the headers of its request.
+  const icon = await readFile(join(WEB, "chat/icon.svg"), "base64");
+  bundle.files.set("chat/index.html", page.replace('"icon.svg"', `"data:image/svg+xml;base64,${icon}"`));
 }
 
 /** Adds the service worker: a classic script at a fixed address, as browsers have registered it. @param {Bundle} bundle */

@@ -46,8 +46,11 @@ browserTest(
     context.on("request", (request) => paths.push(new URL(request.url()).pathname));
     await page.goto(visit.url);
     await page.locator("html[lang=de] input[name=user]").waitFor();
-    // The browser asks for these two at a time of its choice.
-    const all = [...paths, ...["/chat/manifest.webmanifest", "/chat/icon.svg"].filter((path) => !paths.includes(path))];
+    // The browser asks for these at a time of its choice.
+    const linked = await page
+      .locator("link[rel=manifest], link[rel=icon]:not([href^='data:'])")
+      .evaluateAll((links) => links.map(({ href }) => new URL(href).pathname));
+    const all = [...paths, ...linked.filter((path) => !paths.includes(path))];
     assert.ok(all.length <= 12, all.join(" "));
     // The page names all its scripts, so that the browser asks for them at once.
     const html = await (await fetch(`${visit.url}/chat/`)).text();
