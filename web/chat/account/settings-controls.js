@@ -80,6 +80,6 @@ export function radioRow(name, value, label, text, checked, choose) {
     "label",
     { class: "item" },
     box,
-    el("span", { class: "item-text" }, el("b", { text: label }), text ? el("small", { text }) : null),
+    el("span", { class: "item-text wrap" }, el("b", { text: label }), text ? el("small", { text }) : null),
   );
 }

@@ -151,7 +151,7 @@ export class GroupSheet extends LiveElement {
         icon("megaphone"),
         el(
           "span",
-          { class: "item-text" },
+          { class: "item-text wrap" },
           el("b", { text: t("Only admins can send messages") }),
           el("small", { text: t("Everyone can still react and vote.") }),
         ),
@@ -163,7 +163,7 @@ export class GroupSheet extends LiveElement {
         icon("link"),
         el(
           "span",
-          { class: "item-text" },
+          { class: "item-text wrap" },
           el("b", { text: t("Invite link") }),
           el("small", { text: group.link ? t("Everyone with the link can join.") : t("Off") }),
         ),

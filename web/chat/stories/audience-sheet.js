@@ -63,7 +63,7 @@ export class StoryAudienceSheet extends HTMLElement {
               "data-for": value,
               onchange: () => this.#choose({ mode: value, users: [] }),
             }),
-            el("span", { class: "item-text" }, el("b", { text: label }), text ? el("small", { text }) : null),
+            el("span", { class: "item-text wrap" }, el("b", { text: label }), text ? el("small", { text }) : null),
           ),
         ),
       ),
