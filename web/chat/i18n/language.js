@@ -14,12 +14,14 @@ const RIGHT_TO_LEFT = ["Adlm", "Arab", "Hebr", "Nkoo", "Rohg", "Syrc", "Thaa"];
 /** Addresses of the catalogues by language tag. The bundler defines the constant. @type {Record<string, string>} */
 export const ADDRESSES = /** @type {any} */ (globalThis).CATALOGUES ?? {};
 
+const shared = /** @type {any} */ (globalThis);
+
 /**
  * Catalogues by address, also those that still load. The first paint and the app each have a copy of this module, and share one request.
  *
  * @type {Record<string, Promise<Catalogue> | undefined>}
  */
-const requests = /** @type {any} */ (globalThis.catalogueRequests ??= {});
+const requests = (shared.catalogueRequests ??= {});
 
 /** Tags of all languages of the chat. */
 export const LANGUAGES = [ENGLISH, ...Object.keys(ADDRESSES)];
