@@ -12,25 +12,8 @@ import { parseArgs } from "node:util";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
 
-/** Folders with tests. Those with a browser come first, because they take longest. */
-const FOLDERS = [
-  "tests",
-  "tests/accounts",
-  "tests/browsers",
-  "tests/calls",
-  "tests/compose",
-  "tests/lists",
-  "tests/media",
-  "tests/network",
-  "tests/recovery",
-  "tests/safety",
-  "e2ee/tests",
-  "e2ee/tests/backup",
-  "client/tests",
-  "chat/tests",
-  "operator/tests",
-  "tools/tests",
-];
+/** Folders with tests, also in their subfolders. Those with a browser come first, because they take longest. */
+const FOLDERS = ["tests", "e2ee/tests", "client/tests", "chat/tests", "operator/tests", "tools/tests"];
 /** Files that take longest, in this order. They start first, so that both processes end at about the same time. */
 const LONGEST = [
   "encryption",
@@ -58,7 +41,7 @@ const FILE_TIMEOUT = 25 * 60_000;
 /** Returns all test files, relative to `web`, the longest first. */
 function findFiles() {
   const found = FOLDERS.flatMap((folder) =>
-    readdirSync(join(web, folder))
+    readdirSync(join(web, folder), { recursive: true })
       .sort()
       .map((name) => `${folder}/${name}`),
   ).filter((file) => file.endsWith(".test.js"));
