@@ -43,7 +43,7 @@ export function openDevicesPage(sheet) {
             : el("button", {
                 type: "button",
                 class: "button small danger",
-                text: t("Log out"),
+                text: t("Log out", {}, "another device"),
                 "aria-label": t("Log out {device}", { device: device.label || device.device }),
                 onclick: () => void removeDevice(sheet, device).then(show),
               }),
@@ -76,7 +76,7 @@ async function removeDevice(sheet, { device, label }) {
   const text = t(
     "If it is online, it deletes its messages. Messages that only it has are then lost. It needs a new sign-in and your approval to read new ones.",
   );
-  const choices = [{ value: "out", label: t("Log out"), danger: true }];
+  const choices = [{ value: "out", label: t("Log out", {}, "another device"), danger: true }];
   if (!(await ask({ title: t("Log out {device}?", { device: label || device }), text, choices }))) return;
   await attempt(async () => {
     await sheet.chat.removeDevice(device);

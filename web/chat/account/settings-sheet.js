@@ -159,7 +159,7 @@ customElements.define("settings-sheet", SettingsSheet);
 /** Returns the time of the last backup, or a word for its absence. */
 function backupAge() {
   const { state, at } = encryption.value?.backup.value ?? {};
-  if (state === "none" || state === "off") return t("Off");
+  if (state === "none" || state === "off") return t("Off", {}, "backup");
   if (state === "failed") return t("Failed");
   return at ? shortTime(at) : "";
 }

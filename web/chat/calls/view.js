@@ -103,7 +103,7 @@ export class CallView {
     );
     const accept = button(
       call.video ? "video" : "phone",
-      t("Accept"),
+      t("Accept", {}, "call"),
       () => void call.accept().catch(toastError),
       "accept",
     );
@@ -267,7 +267,7 @@ export class CallView {
     this.#press(this.#mute, muted, muted ? "mic-off" : "mic");
     const isCameraOn = camera && !media.isSharing;
     this.#press(this.#camera, !isCameraOn, isCameraOn ? "video" : "video-off");
-    this.#camera.ariaLabel = this.#camera.title = isCameraOn ? t("Camera off") : t("Camera on");
+    this.#camera.ariaLabel = this.#camera.title = isCameraOn ? t("Turn off camera") : t("Turn on camera");
     this.#camera.removeAttribute("aria-pressed");
     this.#press(this.#screen, media.isSharing, "screen");
   }

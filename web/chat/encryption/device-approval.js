@@ -137,7 +137,7 @@ export class DeviceApproval extends LiveElement {
         text: t(
           "If that device is online, it deletes its messages. Somebody else may be able to sign in to your account. Change your password or passkeys under Settings, Account.",
         ),
-        choices: [{ value: "out", label: t("Log out"), danger: true }],
+        choices: [{ value: "out", label: t("Log out", {}, "another device"), danger: true }],
       }))
     )
       return;

@@ -19,10 +19,13 @@ export function changeNodes(change, nameOf, me) {
       users.map((user) => (user === me ? t("you", {}, "object") : nameOf(user))),
       "conjunction",
     );
+  // Many languages put the pronoun elsewhere than a name, so changes of the user alone have their own phrases.
+  const isOnlyMe = (/** @type {readonly string[]} */ users) => !isMe && users.length === 1 && users[0] === me;
   switch (change.change) {
     case "created":
       return tNodes("{isMe, select, true {You created the group} other {{name} created the group}}", author);
     case "added":
+      if (isOnlyMe(change.users)) return tNodes("{name} added you", author);
       return change.users.length === 1 && change.users[0] === change.by
         ? tNodes("{isMe, select, true {You joined by the group link} other {{name} joined by the group link}}", author)
         : tNodes("{isMe, select, true {You added {members}} other {{name} added {members}}}", {
@@ -30,6 +33,7 @@ export function changeNodes(change, nameOf, me) {
             members: listOf(change.users),
           });
     case "removed":
+      if (isOnlyMe(change.users)) return tNodes("{name} removed you", author);
       return tNodes("{isMe, select, true {You removed {members}} other {{name} removed {members}}}", {
         ...author,
         members: listOf(change.users),
@@ -37,7 +41,10 @@ export function changeNodes(change, nameOf, me) {
     case "left":
       return tNodes("{isMe, select, true {You left the group} other {{name} left the group}}", author);
     case "role":
-      return roleNodes(author, listOf([change.user]), change.role === "admin");
+      if (!isOnlyMe([change.user])) return roleNodes(author, listOf([change.user]), change.role === "admin");
+      return change.role === "admin"
+        ? tNodes("{name} made you an admin", author)
+        : tNodes("{name} removed you as admin", author);
     case "timer":
       return timerNodes(author, change);
     case "history":

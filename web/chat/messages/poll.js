@@ -35,7 +35,7 @@ export function pollNode({ question, options, many, unencrypted }, context, vote
     "div",
     { class: "poll", role: "group", "aria-label": question },
     el("b", { text: question, dir: "auto" }),
-    el("small", { text: many ? t("Choose one or more") : t("Choose one") }),
+    el("small", { text: many ? t("Choose one or more") : t("Choose one", {}, "poll") }),
     ...options.map(({ text, users }, index) => {
       const bar = el("i");
       bar.style.width = `${voters.size ? (users.length / voters.size) * 100 : 0}%`;

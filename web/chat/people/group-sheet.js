@@ -284,7 +284,7 @@ export class GroupSheet extends LiveElement {
         icon: "leave",
         danger: true,
         run: async () => {
-          const choices = [{ value: "remove", label: t("Remove"), danger: true }];
+          const choices = [{ value: "remove", label: t("Remove", {}, "member"), danger: true }];
           const answer = await ask({ title: t("Remove {name} from the group?", { name: title }), choices });
           if (answer) await this.#attempt(() => this.#talk.remove(user));
         },

@@ -153,7 +153,7 @@ async function offerRemoval(chat, running) {
     content: el("div", { class: "choices" }, ...rows),
     ready: () => boxes.some(({ checked }) => checked),
     cancel: t("Keep all"),
-    choices: [{ value: "out", label: t("Log out"), danger: true }],
+    choices: [{ value: "out", label: t("Log out", {}, "another device"), danger: true }],
   });
   if (!answer) return;
   for (const { device } of others.filter((_, index) => boxes[index].checked)) {

@@ -133,7 +133,7 @@ browserTest("microphone, loudspeaker, camera and screen change during a call", a
   await flows(bob);
   await press(ann, "Share screen");
   await picture(":not(.with-picture)");
-  await press(ann, "Camera on");
+  await press(ann, "Turn on camera");
   await picture(".with-picture:not(.with-screen)");
   await flows(bob);
 });
