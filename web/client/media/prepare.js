@@ -26,6 +26,16 @@ const VIDEO_WAIT = 10_000;
 
 /** @typedef {{ width: number, height: number, draw(context: OffscreenCanvasRenderingContext2D, w: number, h: number): void }} Source */
 
+/** End of the work on the last picture. A decoded photo takes up to 200 MB, so pictures take turns. @type {Promise<unknown>} */
+let last = Promise.resolve();
+
+/** @template T @param {() => Promise<T>} work */
+function inTurn(work) {
+  const result = last.then(work);
+  last = Promise.allSettled([result]).then(() => {});
+  return result;
+}
+
 /** @param {Blob} file @param {{ best?: boolean }} [options] @returns {Promise<PreparedFile>} */
 export async function prepareFile(file, { best } = {}) {
   const name = /** @type {File} */ (file).name || undefined;
@@ -35,7 +45,8 @@ export async function prepareFile(file, { best } = {}) {
   /** @type {Partial<PreparedFile>} */
   let found = {};
   try {
-    found = await (type.startsWith("video/") ? describeVideo(file) : preparePicture(file, isAnimated(head), best));
+    if (type.startsWith("video/")) found = await describeVideo(file);
+    else found = await inTurn(() => preparePicture(file, isAnimated(head), best));
   } catch {
     // The browser cannot show this format, such as HEIC. Others may be able to.
   }

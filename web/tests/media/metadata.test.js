@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import * as bunny from "mediabunny";
 import { compressVideo } from "../../chat/media/video-compression.js";
 import { planVideo } from "../../chat/media/video-plan.js";
@@ -119,6 +120,28 @@ test("a file that is cut off anywhere never passes with its location", async () 
   for (const { buffer, place } of [CLIP, HEIC])
     for (let end = 0; end < buffer.length; end++)
       assert.ok(!(await cleaned(buffer.subarray(0, end)))?.includes(place), `${end}`);
+});
+
+test("a damaged byte gives a file of the same size or a question, and never an error", async () => {
+  for (const bytes of [CLIP.buffer, HEIC.buffer, await write(new bunny.MkvOutputFormat())])
+    for (let at = 0; at < bytes.length; at++) {
+      const clean = await withoutMetadata(new Blob([bytes.with(at, 0xff)]));
+      assert.ok(!clean || clean.size === bytes.length, `${at}`);
+    }
+});
+
+test("the photos of an album are decoded one at a time, also after a failure", async (t) => {
+  const steps = [];
+  globalThis.createImageBitmap = async () => {
+    steps.push("start");
+    await setImmediate();
+    steps.push("end");
+    throw new Error("no decoder");
+  };
+  t.after(() => delete globalThis.createImageBitmap);
+  const photo = new Blob([HEIC.buffer], { type: HEIC.mimeType });
+  await Promise.all([prepareFile(photo), prepareFile(photo)]);
+  assert.deepEqual(steps, ["start", "end", "start", "end"]);
 });
 
 test("long screenshots and panoramas keep their short side", () => {
