@@ -23,12 +23,14 @@ const SHOW_EVERY = 250;
 const HASH_PART = 0.1;
 /** Part of the progress for the compression of a video. */
 const COMPRESSION_PART = 0.5;
+/** Most compressions of one video. A phone ends a page that lacks memory, and each new page would begin again. */
+const ATTEMPTS_MAX = 3;
 
 /**
  * Description of a file before its upload. `prepare` and `compress` are the steps before it, with the wanted quality.
- * `result` is the fingerprint of the content after these steps.
+ * `result` is the fingerprint of the content after these steps. `attempts` counts the compressions that have begun.
  *
- * @typedef {MediaFile & { prepare?: string, compress?: string, result?: string }} Written
+ * @typedef {MediaFile & { prepare?: string, compress?: string, result?: string, attempts?: number }} Written
  */
 
 const newKey = () => toBase64url(crypto.getRandomValues(new Uint8Array(32)));
@@ -178,7 +180,7 @@ async function storeWritten(chat, key, written, { signal, onProgress, onChange }
   const kept = await files.written(key);
   if (!kept)
     throw new Refusal({ code: "gone", reasonCode: "file_lost", message: "the file is not on this device any more" });
-  const { prepare: quality, compress, result, ...plain } = written;
+  const { prepare: quality, compress, result, attempts = 0, ...plain } = written;
   // The original is still there if the page closed before the new content was stored.
   if (result ? result === (await fingerprint(kept)) : !quality && !compress)
     return store(chat, kept, plain, { signal, onProgress });
@@ -186,14 +188,20 @@ async function storeWritten(chat, key, written, { signal, onProgress, onChange }
     ? await prepare(kept, { ...plain, prepare: quality })
     : { content: kept, info: plain };
   let done = 0;
-  if (compress) {
+  if (compress && attempts < ATTEMPTS_MAX) {
+    /** @type {Promise<void> | undefined} */
+    let counted;
     const video = await chat.options
       .compressVideo?.(content, {
         best: compress === "best",
         signal,
-        onProgress: (part) => onProgress((done = part * COMPRESSION_PART)),
+        onProgress(part) {
+          counted ??= onChange({ ...written, attempts: attempts + 1 });
+          onProgress((done = part * COMPRESSION_PART));
+        },
       })
       .catch((error) => console.warn("rookery: cannot compress a video:", error));
+    await counted;
     signal.throwIfAborted();
     if (video) {
       content = video.file;
@@ -209,7 +217,7 @@ async function storeWritten(chat, key, written, { signal, onProgress, onChange }
   // A key must never encrypt two contents.
   info = { ...info, key: newKey(), size: content.size };
   if (content !== kept) files.put(key, content);
-  await onChange({ ...info, prepare: quality, compress, result: await fingerprint(content) });
+  await onChange({ ...info, prepare: quality, compress, attempts, result: await fingerprint(content) });
   return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
 }
 

@@ -2,8 +2,11 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { after, before, test } from "node:test";
-import { fileOf, keepFile, storeFile } from "../rookery.js";
+import { eventually } from "../../tests/support/eventually.js";
+import { filesOf } from "../media/files.js";
+import { fileOf, keepFile, memoryStore, storeFile } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
 /** @import { Chat, Message } from "../rookery.js" */
@@ -76,6 +79,32 @@ test("a video is compressed with progress before its upload, unless it is an ori
   assert.equal(fileOf(sent)?.name, "lake.mp4");
   assert.equal(await sha(await bob.openFile(fileOf(sent))), await sha(small));
   assert.equal(fileOf(await cat.talk("u:bob").sendFile(video("lake.mov"), { quality: "original" }))?.size, SIZE);
+});
+
+test("a video goes as it is after three pages have ended during its compression", { skip }, async (t) => {
+  const file = video("heavy.mov");
+  const store = memoryStore();
+  const compressVideo = t.mock.fn(async (_file, { onProgress, signal }) => {
+    onProgress(0.5);
+    await once(signal, "abort");
+    return undefined;
+  });
+  for (let page = 0; page <= 3; page++) {
+    const dan = open(cluster.urls[0], "dan", { store, compressVideo });
+    t.after(() => dan.close());
+    await dan.ready;
+    if (page === 3) break;
+    const talk = dan.talk("u:bob");
+    if (!page) void Promise.allSettled([talk.sendFile(file)]);
+    await until(talk.messages, (all) => all.some(({ progress }) => progress === 0.25));
+    // Unlike pages, the clients of one process share their running uploads.
+    const { running } = filesOf(dan);
+    await dan.close();
+    await eventually(() => !running.size);
+  }
+  const [received] = await until(bob.talk("u:dan").messages, named("heavy.mov"));
+  assert.equal(await sha(await bob.openFile(received)), await sha(file));
+  assert.equal(compressVideo.mock.callCount(), 3);
 });
 
 test("an upload can be cancelled", { skip }, async () => {
