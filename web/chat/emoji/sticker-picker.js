@@ -20,6 +20,8 @@ export class StickerPicker extends LiveElement {
   /** Number of the last reading of the collection. */
   #round = 0;
   #isEditing = false;
+  /** Content of the grid. A tap gets lost if its button is replaced, for example at the end of an upload. */
+  #shown = "";
   #edit = el("button", { type: "button", class: "button plain", hidden: true, onclick: () => this.#toggleEditing() });
   #status = el("p", { class: "picker-note", role: "status", text: t("Loading …") });
   #body = el("div", { class: "picker-body" });
@@ -64,7 +66,10 @@ export class StickerPicker extends LiveElement {
     this.#status.textContent = isEmpty
       ? t("Turn your pictures into stickers. They are kept in “Notes to yourself”, for all your devices.")
       : "";
-    const buttons = this.#stickers.map((copies, index) => this.#button(copies, index + 1));
+    const shown = JSON.stringify([this.#isEditing, this.#stickers.map(([{ key }]) => key)]);
+    if (shown === this.#shown) return;
+    this.#shown = shown;
+    const buttons = this.#stickers.map((_, index) => this.#button(index + 1));
     this.#body.replaceChildren(buttonGrid("sticker-grid", t("Stickers"), buttons));
   }
 
@@ -73,18 +78,22 @@ export class StickerPicker extends LiveElement {
     this.#show();
   }
 
-  /** @param {Message[]} copies @param {number} number */
-  #button(copies, number) {
+  /** @param {number} number */
+  #button(number) {
+    const copies = () => this.#stickers[number - 1];
     const picture = el("img", { alt: "" });
-    loadAddress(this.#box.chat, copies[0]).then(
+    loadAddress(this.#box.chat, copies()[0]).then(
       (address) => (picture.src = address),
       // A tap tries again, and shows the reason.
-      () => picture.replaceWith(icon("photo")),
+      () => {
+        picture.replaceWith(icon("photo"));
+        this.#shown = "";
+      },
     );
     const label = this.#isEditing
       ? t("Remove sticker {number, number}", { number })
       : t("Send sticker {number, number}", { number });
-    const onclick = () => void (this.#isEditing ? this.#remove(copies) : this.#send(copies[0])).catch(toastError);
+    const onclick = () => void (this.#isEditing ? this.#remove(copies()) : this.#send(copies()[0])).catch(toastError);
     const mark = this.#isEditing && el("span", {}, icon("close"));
     return el("button", { type: "button", "aria-label": label, onclick }, picture, mark);
   }
