@@ -183,8 +183,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
   }
 
   function show() {
-    const photos = items.filter(({ file }) => file.type.startsWith("image/")).length;
-    const videos = items.filter(({ file }) => file.type.startsWith("video/")).length;
+    const photos = items.filter(({ file }) => visualTypeOf(file)?.startsWith("image/")).length;
+    const videos = items.filter(({ file }) => visualTypeOf(file)?.startsWith("video/")).length;
     const count = items.length;
     title.textContent =
       photos === count
