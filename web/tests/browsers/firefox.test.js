@@ -21,11 +21,11 @@ after(() => firefox?.close());
 const sees = (page, text) =>
   eventually(() => page.evaluate((wanted) => document.querySelector("[role=log]")?.textContent.includes(wanted), text));
 
-/** Waits for a decoded photo of this width in the conversation, in either browser. */
+/** Waits for a decoded photo of this width, in either browser. Its thumbnail has the same width. */
 const seesPhoto = (page, width) =>
   eventually(() =>
     page.$$eval(
-      "[role=log] img",
+      "[role=log] img.full",
       (images, wanted) => images.some(({ naturalWidth }) => naturalWidth === wanted),
       width,
     ),

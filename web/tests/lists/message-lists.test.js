@@ -5,6 +5,7 @@ import { fileOf } from "../../client/rookery.js";
 import { until } from "../../client/tests/cluster.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
 import { browserTest, messages, say, talkTo } from "../support/browser.js";
+import { eventually } from "../support/eventually.js";
 
 const click = (scope, name, role = "button") => scope.getByRole(role, { name, exact: true }).click();
 const row = (page, hasText) => messages(page).filter({ hasText }).first();
@@ -173,7 +174,7 @@ browserTest("a finger lifts a message, sees who has read and reacted, and acts o
   await ann.getByRole("menu").waitFor({ state: "detached" });
   await select(ann, "Bread", row(ann, "Milk"));
   await tap(ann, "Copy");
-  assert.equal(await ann.evaluate(() => navigator.clipboard.readText()), "Ann: Milk\nBob: Bread");
+  assert.equal(await eventually(() => ann.evaluate(() => navigator.clipboard.readText())), "Ann: Milk\nBob: Bread");
   await select(ann, "Bread", row(ann, "Milk"));
   await tap(ann, "Delete for me");
   await tap(ann.getByRole("dialog"), "Delete");

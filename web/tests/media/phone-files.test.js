@@ -146,7 +146,6 @@ browserTest("files of phones arrive readable and without their location, or the 
   await send(AVI);
   const question = ann.getByRole("dialog", { name: "Send with location?" });
   await question.getByText(AVI.name).waitFor();
-  await question.evaluate((dialog) => Promise.all(dialog.getAnimations().map(({ finished }) => finished)));
   await checkAccessibility(ann, "location question");
   await press(question, "Cancel");
   await press(ann.getByRole("dialog", { name: "Send files" }), "Send");

@@ -14,7 +14,10 @@ export async function checkAccessibility(page, view) {
     await page.emulateMedia({ colorScheme });
     const violations = await page.evaluate(async () => {
       // Colours that are between two values would count as a low contrast.
-      const isChange = (/** @type {Animation} */ animation) => animation instanceof CSSTransition;
+      const isChange = (/** @type {Animation} */ animation) =>
+        animation instanceof CSSTransition ||
+        // With reduced motion, a fade lasts 1 ms, but still waits for the next frame.
+        (animation.playState === "running" && animation.effect?.getComputedTiming().endTime === 1);
       const changes = () => document.getAnimations().filter(isChange);
       // An inherited colour begins its transition after that of the parent.
       while (changes().length > 0) await Promise.allSettled(changes().map(({ finished }) => finished));
