@@ -21,6 +21,7 @@ const SESSION = [
     "updates",
     "people/invite-links",
     "list/connection-line",
+    "list/first-steps",
     "conversation/message-menu",
     "notifications/notifications",
     "recovery/backup-line",

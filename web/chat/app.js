@@ -11,6 +11,8 @@ import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
 import { TalkList } from "./list/talk-list.js";
 import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
+import { skeleton } from "./ui/placeholders.js";
+import { cancelColumn, sideColumn } from "./ui/side-column.js";
 
 /** @typedef {import("../client/rookery.js").Conv} Conv */
 /** @typedef {import("./conversation/talk-view.js").TalkView} TalkView */
@@ -188,7 +190,10 @@ function show() {
   app.classList.toggle("talking", conv !== undefined);
   list.current = conv;
   if (view?.isConnected && view.conv === conv) return;
+  // Only the search in all chats is of use beside another conversation.
+  if (!sideColumn()?.querySelector(".everywhere")) sideColumn()?.close();
   if (conv && !View) {
+    place.replaceChildren(skeleton("bubbles", 9));
     return void viewing.then(() => (View ? show() : offerReload()));
   }
   if (!conv && view && matchMedia("(width < 700px)").matches) {
@@ -206,12 +211,13 @@ function show() {
         "div",
         { class: "empty" },
         el("img", { src: "icon.svg", alt: "", width: 88, height: 88 }),
-        el("b", { text: t("Choose a conversation") }),
+        el("b", { text: t("Select a chat") }),
         el("span", { text: t("{shortcut} finds people and groups.", { shortcut }) }),
+        document.createElement("first-steps"),
       ),
   );
   // A phone would cover half of the messages with its keyboard.
-  if (matchMedia("(hover: hover)").matches) view?.focus();
+  if (matchMedia("(hover: hover)").matches && !sideColumn()?.matches(":focus-within")) view?.focus();
 }
 window.addEventListener("hashchange", () => {
   document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
@@ -292,7 +298,8 @@ document.addEventListener("keydown", (event) => {
   else if (altKey && !command && (key === "ArrowUp" || key === "ArrowDown")) {
     const next = list.neighbour(key === "ArrowUp" ? -1 : 1, shiftKey);
     if (next) open(next);
-  } else if (key === "Escape") view?.escape();
+  } else if (key === "Escape" && sideColumn() && !view?.needsEscape) cancelColumn();
+  else if (key === "Escape") view?.escape();
   else return;
   event.preventDefault();
 });
@@ -315,6 +322,7 @@ async function loadModules() {
   await registerServiceWorker(chat).catch((error) => console.warn("cannot register the service worker:", error));
   await Promise.all([
     stories,
+    import("./list/first-steps.js"),
     // Deletes the opened files of erased messages, even if the user opens no other file.
     import("../client/media/files.js").then(({ filesOf }) =>
       chat.me.subscribe((me) => {

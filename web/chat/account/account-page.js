@@ -14,6 +14,7 @@ import { confirmWithPasskey } from "./passkeys.js";
 import { attempt } from "./settings-controls.js";
 import { passkeyErrorOf } from "./sign-in-errors.js";
 import { hiddenUserField } from "./sign-in-fields.js";
+import { skeleton } from "../ui/placeholders.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { SettingsSheet } from "./settings-sheet.js" */
@@ -22,7 +23,7 @@ import { hiddenUserField } from "./sign-in-fields.js";
 export function openAccountPage(sheet) {
   const { chat } = sheet;
   const user = chat.me.value?.user ?? "";
-  const page = el("div", {}, el("p", { class: "note padded", text: t("Loading …") }));
+  const page = el("div", {}, skeleton());
   const back = sheet.showPage(t("Account"), page);
   const show = async () => {
     const [options, credentials] = await Promise.all([

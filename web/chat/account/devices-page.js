@@ -10,12 +10,13 @@ import { ask } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { logOutEverywhere, logOutOthers } from "./logout.js";
 import { attempt, logoutRow } from "./settings-controls.js";
+import { skeleton } from "../ui/placeholders.js";
 
 /** @import { SettingsSheet } from "./settings-sheet.js" */
 
 /** @param {SettingsSheet} sheet */
 export function openDevicesPage(sheet) {
-  const page = el("div", {}, el("p", { class: "note padded", text: t("Loading …") }));
+  const page = el("div", {}, skeleton());
   const show = async () => {
     // The list has at least this device, so an empty one shows the failure.
     const devices = [...(await sheet.chat.devices().catch(() => []))];
@@ -28,7 +29,11 @@ export function openDevicesPage(sheet) {
         el(
           "div",
           { class: "item" },
-          el("span", { class: "round-icon" }, icon("device")),
+          el(
+            "span",
+            { class: "round-icon" },
+            icon(/Android|iPhone|iPad/.test(device.label ?? "") ? "mobile" : "device"),
+          ),
           el(
             "span",
             { class: "item-text" },

@@ -26,7 +26,7 @@ import { SignIn } from "./sign-in.js";
 export class SettingsSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {{ page?: "devices" | "backup" }} */
+  /** @type {{ page?: "devices" | "backup" | "profile" | "notifications" }} */
   detail = {};
   #body = el("div", { class: "sheet-body" });
 
@@ -36,6 +36,8 @@ export class SettingsSheet extends LiveElement {
     const user = chat.me.value?.user;
     if (user) this.watch(chat.person(user), () => this.#show());
     this.watch(chat.blocked, () => this.#show());
+    if (this.detail.page === "profile") openProfilePage(this);
+    if (this.detail.page === "notifications") openNotificationsPage(this);
     if (this.detail.page === "devices") openDevicesPage(this);
     if (this.detail.page === "backup") this.#openBackupPage();
   }

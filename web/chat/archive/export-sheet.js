@@ -3,7 +3,7 @@
 import { exportChat } from "./export.js";
 import { SafeNames } from "./file-names.js";
 import { chooseTarget } from "./export-target.js";
-import { avatar } from "../ui/avatar.js";
+import { talkAvatar } from "../ui/avatar.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -57,7 +57,7 @@ export class ExportSheet extends HTMLElement {
     const { conv } = this.detail;
     const withFiles = el("input", { type: "checkbox", class: "switch", checked: true });
     this.#showPage(
-      avatar({ title: this.#title, id: conv.slice(2), size: 88, group: conv.startsWith("g:") }),
+      talkAvatar(this.chat, { conv, title: this.#title, size: 88 }),
       t("One ZIP file with a page that opens in any browser. You can also import it again, here or on another server."),
       problem
         ? el("p", { class: "problem", role: "alert" }, icon("info"), el("span", { text: reasonOf(problem) }))
@@ -96,7 +96,7 @@ export class ExportSheet extends HTMLElement {
     const bar = el("progress", { "aria-label": t("Progress") });
     const amount = el("small");
     this.#showPage(
-      avatar({ title, id: this.detail.conv.slice(2), size: 88, group: this.detail.conv.startsWith("g:") }),
+      talkAvatar(this.chat, { conv: this.detail.conv, title, size: 88 }),
       t("Exporting …"),
       bar,
       amount,

@@ -4,6 +4,7 @@ import { running } from "./running-calls.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { formatNumber, t } from "../i18n/translation.js";
+import { openMenu } from "../ui/menu.js";
 
 export class CallButtons extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Conv} */
@@ -25,6 +26,7 @@ export class CallButtons extends LiveElement {
       );
     const start = [tool("phone", t("Voice call"), false), tool("video", t("Video call"), true)];
     if (conv.startsWith("u:")) return this.replaceChildren(...start);
+    start.unshift(menuButton(conv));
     this.watch(running, (calls) => {
       const call = calls.get(conv);
       const count = Object.keys(call?.people ?? {}).length;
@@ -52,3 +54,21 @@ export class CallButtons extends LiveElement {
   }
 }
 customElements.define("call-buttons", CallButtons);
+
+/** Returns one button for both kinds of calls. On a phone, it leaves room for a group's title. @param {string} conv */
+function menuButton(conv) {
+  const label = t("Start a call");
+  const start = (/** @type {boolean} */ video) => () => emit(document.body, "start-call", { conv, video });
+  const button = el(
+    "button",
+    { type: "button", class: "icon-button call-choice", "aria-label": label, "aria-haspopup": "menu" },
+    icon("phone"),
+  );
+  button.addEventListener("click", () =>
+    openMenu(button, [
+      { label: t("Voice call"), icon: "phone", run: start(false) },
+      { label: t("Video call"), icon: "video", run: start(true) },
+    ]),
+  );
+  return button;
+}

@@ -1,7 +1,7 @@
 // Sheet that sends copies of messages to the chosen conversations.
 
 import { listNodes, t, tNodes } from "../i18n/translation.js";
-import { avatar } from "../ui/avatar.js";
+import { talkAvatar } from "../ui/avatar.js";
 import { isNamed, searchWords } from "../people/search-words.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -101,7 +101,7 @@ export class ForwardSheet extends LiveElement {
           el(
             "label",
             { class: "item" },
-            avatar({ title, id: conv.slice(2), avatar: image, size: 44, group }),
+            talkAvatar(this.chat, { conv, title, avatar: image, size: 44 }),
             el(
               "span",
               { class: "item-text" },

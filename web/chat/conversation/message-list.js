@@ -2,7 +2,7 @@
 
 import { backupProgress } from "../encryption/backup-progress.js";
 import { formatNumber, t } from "../i18n/translation.js";
-import { clockTime, dayName, sameDay } from "../ui/dates.js";
+import { clockTime, sameDay } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { gestures } from "./gestures.js";
 import { icon } from "../ui/icon.js";
@@ -14,6 +14,7 @@ import { isUnreadable } from "../messages/message-text.js";
 import { indexOf, RowWindow } from "./row-window.js";
 import { ScrollPlace } from "./scroll-place.js";
 import { toast } from "../ui/toast.js";
+import { FloatingDay, keepAvatarInView } from "./scroll-marks.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -38,7 +39,7 @@ export class MessageList extends LiveElement {
   #list = el("div", { role: "list", class: "rows" });
   #head = el("div", { class: "beginning", hidden: true });
   #scroll = el("div", { class: "scroll", tabIndex: 0 });
-  #floatingDay = el("div", { class: "day floating", "aria-hidden": "true" }, el("span"));
+  #floatingDay = new FloatingDay();
   #count = el("span", { class: "badge" });
   #down = el("button", { type: "button", class: "jump-down", hidden: true }, icon("down"), this.#count);
 
@@ -80,7 +81,7 @@ export class MessageList extends LiveElement {
     const { talk } = this.#context;
     this.#log.append(this.#list);
     this.#scroll.append(this.#head, this.#log);
-    this.replaceChildren(this.#scroll, this.#floatingDay, this.#down);
+    this.replaceChildren(this.#scroll, this.#floatingDay.element, this.#down);
     this.#down.addEventListener("click", () => this.#goDown());
     this.#scroll.addEventListener("scroll", () => this.#scrolled(), { passive: true });
     for (const event of ["wheel", "touchstart", "keydown"]) {
@@ -175,7 +176,7 @@ export class MessageList extends LiveElement {
     // The first message of an album shows all of its pictures.
     while (row?.matches(".inside")) row = /** @type {MessageRow} */ (row.previousElementSibling);
     row?.scrollIntoView({ block: "center", behavior: near ? movement() : "instant" });
-    row?.enter();
+    if (!document.activeElement?.closest(".docked")) row?.enter();
     row?.classList.add("found");
     setTimeout(() => row?.classList.remove("found"), 1_800);
     this.#scrolled();
@@ -339,7 +340,7 @@ export class MessageList extends LiveElement {
     this.#following = this.#window.atEnd && below < 40;
     this.#place.remember();
     this.#look();
-    this.#showDay();
+    this.#showMarks();
     if (scrollTop < NEAR) this.#more("up");
     else if (below < NEAR && !this.#window.atEnd) this.#more("down");
     const unseen = this.#unseen();
@@ -381,8 +382,11 @@ export class MessageList extends LiveElement {
         } else if (this.isConnected) this.#scrolled();
       },
       () => {
-        // Without a connection there are no older messages. The next scrolling tries again.
-        setTimeout(() => (this.#loading = false), 2_000);
+        // Without a connection there are no older messages. The next scrolling tries again, or an empty list itself.
+        setTimeout(() => {
+          this.#loading = false;
+          if (this.isConnected && !this.#rows.size) this.#more("up");
+        }, 2_000);
       },
     );
   }
@@ -435,19 +439,11 @@ export class MessageList extends LiveElement {
     if (newest) this.#context.talk.read(newest);
   }
 
-  /** Shows the day of the first visible message while the user scrolls. */
-  #showDay() {
-    const row = this.#place.first;
-    if (!(row instanceof MessageRow) || this.#following || !this.#touched) return;
-    const text = dayName(row.message.at);
-    const label = /** @type {HTMLElement} */ (this.#floatingDay.firstElementChild);
-    if (label.textContent !== text) label.textContent = text;
-    this.#floatingDay.classList.add("shown");
-    clearTimeout(this.#dayTimer);
-    this.#dayTimer = setTimeout(() => this.#floatingDay.classList.remove("shown"), 1_200);
+  #showMarks() {
+    const { first, last } = this.#place;
+    if (first instanceof MessageRow && !this.#following && this.#touched) this.#floatingDay.show(first.message.at);
+    if (this.#context.group) keepAvatarInView(last?.nextElementSibling ?? first);
   }
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #dayTimer;
 
   /**
    * @param {MessageRow} row

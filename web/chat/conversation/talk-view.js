@@ -2,7 +2,7 @@
 
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { onDrop } from "../media/file-input.js";
-import { avatar } from "../ui/avatar.js";
+import { talkAvatar } from "../ui/avatar.js";
 import { CallButtons } from "../calls/buttons.js";
 import { ComposeBox } from "./compose-box.js";
 import { showDelays } from "./delay-notice.js";
@@ -19,6 +19,8 @@ import { RequestCard } from "../requests/request-card.js";
 import { MessageList } from "./message-list.js";
 import { PinBar } from "./pin-bar.js";
 import { TimerButton } from "./timer-button.js";
+import { LinkState } from "../list/connection-state.js";
+import { skeleton } from "../ui/placeholders.js";
 import "../payments/card.js";
 import "../stories/quote.js";
 
@@ -71,7 +73,7 @@ export class TalkView extends LiveElement {
         "button",
         { type: "button", class: "identity", onclick: open },
         this.#avatar,
-        el("span", { class: "item-text" }, this.#title, this.#status),
+        el("span", { class: "item-text" }, this.#title, Object.assign(new LinkState(), { chat }), this.#status),
       ),
       Object.assign(new TimerButton(), { talk }),
       ...(user === me || !navigator.mediaDevices ? [] : [Object.assign(new CallButtons(), { conv })]),
@@ -114,6 +116,7 @@ export class TalkView extends LiveElement {
       Object.assign(new KeyNotice(), { chat, conv }),
       this.#compose,
     );
+    this.#list.append(skeleton("bubbles", 9));
 
     if (group) {
       this.#compose.before(Object.assign(new LeftOutNotice(), { chat, conv }));
@@ -121,7 +124,7 @@ export class TalkView extends LiveElement {
       this.watch(group, ({ title, icon: picture, members: list }) => {
         for (const member of list) members.set(member.user, member.name);
         update();
-        this.#identity(title, conv.slice(2), picture);
+        this.#identity(title, picture);
         this.#showStatus();
       });
     } else {
@@ -175,7 +178,7 @@ export class TalkView extends LiveElement {
       const { name, avatar: own } = chat.person(user).value;
       const title = user === chat.me.value?.user ? t("Notes to yourself") : cleanName(name || user);
       const picture = isRequest(chat, conv) ? undefined : own;
-      if (shown !== `${title} ${picture}`) this.#identity(title, user, picture);
+      if (shown !== `${title} ${picture}`) this.#identity(title, picture);
       shown = `${title} ${picture}`;
       this.#showStatus();
     };
@@ -200,6 +203,11 @@ export class TalkView extends LiveElement {
     this.#compose.focus();
   }
 
+  /** Whether the user is at a selection, a reply or a correction, which Escape ends. */
+  get needsEscape() {
+    return this.matches(":focus-within:has(selection-bar, compose-box .banner:not([hidden]))");
+  }
+
   /** Puts the cursor into the input. With a selection, an answer or a correction, it first ends this one. */
   escape() {
     const selection = this.querySelector("selection-bar");
@@ -219,16 +227,17 @@ export class TalkView extends LiveElement {
 
   /**
    * @param {string} title
-   * @param {string} id
    * @param {string} [picture]
    */
-  #identity(title, id, picture) {
+  #identity(title, picture) {
     const group = this.conv.startsWith("g:");
     const own = this.conv === `u:${this.chat.me.value?.user}`;
+    const image = (/** @type {number} */ size) =>
+      talkAvatar(this.chat, { conv: this.conv, title, avatar: picture, size });
     this.#title.textContent = title;
-    this.#avatar.replaceChildren(avatar({ title, id, avatar: picture, size: 40, group }));
+    this.#avatar.replaceChildren(image(40));
     this.#list.beginning = [
-      avatar({ title, id, avatar: picture, size: 88, group }),
+      image(88),
       el("b", { text: title, dir: "auto" }),
       group
         ? el("span", {}, Object.assign(new HistoryNote(), { chat: this.chat, conv: this.conv }))

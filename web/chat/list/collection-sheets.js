@@ -5,13 +5,14 @@ import { t } from "../i18n/translation.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
 import { callOf } from "../messages/message-text.js";
-import { avatar } from "../ui/avatar.js";
+import { talkAvatar } from "../ui/avatar.js";
 import { exactTime, shortTime } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { fullName, fullTitle } from "../ui/names.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
+import { emptyState, skeleton } from "../ui/placeholders.js";
 
 /** @import { Chat, Message } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
@@ -39,7 +40,7 @@ class CollectionSheet extends LiveElement {
   #turn = 0;
   /** Time at which the first shown message disappears. */
   #expiresAt = Infinity;
-  #body = el("div", { class: "sheet-body", tabIndex: -1, "aria-busy": true });
+  #body = el("div", { class: "sheet-body", tabIndex: -1, "aria-busy": true }, skeleton());
 
   /** @param {Collection} collection */
   constructor(collection) {
@@ -86,10 +87,7 @@ class CollectionSheet extends LiveElement {
     const [name, heading, hint] = empty;
     if (this.#body.contains(document.activeElement)) this.#body.focus({ preventScroll: true });
     this.#body.replaceChildren(...nodes);
-    if (!nodes.length)
-      this.#body.append(
-        el("div", { class: "empty" }, icon(name), el("b", { text: heading }), el("span", { text: hint })),
-      );
+    if (!nodes.length) this.#body.append(emptyState(name, heading, hint));
     this.#body.ariaBusy = "false";
   }
 
@@ -119,7 +117,7 @@ class CollectionSheet extends LiveElement {
         ...previewNodes(message, nameOf, me),
       ),
     );
-    const image = avatar({ title, id: conv.slice(2), avatar: picture, size: 44, group: conv[0] === "g" });
+    const image = talkAvatar(chat, { conv, title, avatar: picture, size: 44 });
     return el(
       "li",
       {},

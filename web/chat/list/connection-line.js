@@ -1,11 +1,9 @@
-// The state of the connection as a quiet line above the conversations. It is hidden while all is well.
+// Line above the conversations while the user must act to get a connection.
 
 import { refusalText } from "../i18n/refusal-text.js";
 import { t } from "../i18n/translation.js";
 import { el, emit, LiveElement } from "../ui/element.js";
-
-/** Most interruptions are shorter, and nobody needs to know of them. */
-const PATIENCE_MS = 1_500;
+import { PATIENCE_MS } from "./connection-state.js";
 
 export class LinkLine extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
@@ -17,36 +15,23 @@ export class LinkLine extends LiveElement {
     this.role = "status";
     this.watch(this.chat.link, (link) => {
       clearTimeout(this.#timer);
-      if (link.state === "live" || link.state === "catching-up") this.#show(undefined);
-      else this.#timer = setTimeout(() => this.#show(link), this.childElementCount ? 0 : PATIENCE_MS);
+      if (link.state === "elsewhere" || link.refusal?.code === "forbidden")
+        this.#timer = setTimeout(() => this.#show(link), this.childElementCount ? 0 : PATIENCE_MS);
+      else this.#timer = setTimeout(() => this.#hide(), link.state === "connecting" ? PATIENCE_MS : 0);
     });
   }
 
-  /** @param {import("../../client/rookery.js").Link | undefined} link */
-  #show(link) {
-    const { chat } = this;
-    if (!link || link.state === "signed-out" || link.state === "closed") {
-      if (this.childElementCount) this.replaceChildren(el("span", { text: t("Connected") }));
-      this.#timer = setTimeout(() => this.#hide(), 800);
-      return;
-    }
+  /** @param {import("../../client/rookery.js").Link} link */
+  #show({ state, refusal }) {
     const button = (/** @type {string} */ text, /** @type {() => void} */ run) =>
       el("button", { type: "button", text, onclick: run });
-    const isLater = link.retryAt && link.retryAt - Date.now() > 3_000;
     this.replaceChildren(
-      ...(link.state === "elsewhere"
-        ? [
+      ...(refusal && state !== "elsewhere"
+        ? this.#refused(refusal, button)
+        : [
             el("span", { text: t("Rookery is open in another window.") }),
-            button(t("Use it here"), () => chat.takeOver()),
-          ]
-        : link.refusal?.code === "forbidden"
-          ? this.#refused(link.refusal, button)
-          : navigator.onLine && !isLater
-            ? [el("span", { class: "dots", text: t("Connecting") })]
-            : [
-                el("span", { text: t("No connection. Messages will be sent when you are back online.") }),
-                button(t("Try now"), () => chat.reconnect()),
-              ]),
+            button(t("Use it here"), () => this.chat.takeOver()),
+          ]),
     );
     this.classList.add("shown");
   }

@@ -33,7 +33,7 @@ export class NewTalkSheet extends HTMLElement {
           closeSheet(this);
           void inviteByLink(chat);
         }),
-        entry("star", t("Notes to yourself"), () => this.#open(chat.me.value?.user ?? "")),
+        entry("bookmark", t("Notes to yourself"), () => this.#open(chat.me.value?.user ?? "")),
         entry("import", t("Import a chat"), () => {
           closeSheet(this);
           emit(document.body, "open-sheet", { name: "import" });

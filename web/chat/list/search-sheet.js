@@ -2,7 +2,7 @@
 
 import { hasAll, wordsOf } from "../../client/search.js";
 import { t } from "../i18n/translation.js";
-import { avatar } from "../ui/avatar.js";
+import { avatar, talkAvatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -14,7 +14,10 @@ import { knownPeople } from "../people/people-picker.js";
 import { hasWords, isNamed, searchWords } from "../people/search-words.js";
 import { excerptOf, isSearchable } from "./search-excerpt.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
-import { fullName, fullTitle } from "../ui/names.js";
+import { fullName, fullTitle, isRequest } from "../ui/names.js";
+import { emptyState } from "../ui/placeholders.js";
+import { refill } from "../ui/sheet-page.js";
+import { HitStepper } from "./hit-stepper.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -41,7 +44,8 @@ export class SearchSheet extends HTMLElement {
   });
   #places = el("div");
   #messages = el("div");
-  #status = el("p", { class: "note padded", role: "status" });
+  #stepper = new HitStepper();
+  #status = el("div", { class: "note padded", role: "status" });
   #timer = 0;
   /** @type {OlderMessages} */
   #older = /** @type {any} */ (undefined);
@@ -55,14 +59,12 @@ export class SearchSheet extends HTMLElement {
     this.#input.value = words;
     this.#input.placeholder = conv ? t("Search messages") : t("Search people and messages");
     this.#input.addEventListener("input", () => this.#search());
-    this.addEventListener("keydown", (event) => {
-      /** @type {NodeListOf<HTMLElement>} */
-      const rows = this.querySelectorAll(".sheet-body button");
-      moveInList(event, this.#input, [...rows]);
-    });
+    this.addEventListener("keydown", (event) => this.#key(event));
+    this.classList.toggle("everywhere", !conv);
     this.replaceChildren(
       sheetBar(title),
       el("label", { class: "search-field search-top" }, icon("search"), this.#input),
+      this.#stepper.element,
       el("div", { class: "sheet-body" }, this.#places, this.#messages, this.#status),
     );
     this.#search();
@@ -73,9 +75,22 @@ export class SearchSheet extends HTMLElement {
     this.#turn++;
   }
 
+  get #isDocked() {
+    return this.closest(".docked") !== null;
+  }
+
+  /** @param {KeyboardEvent} event */
+  #key(event) {
+    if (event.key === "Enter" && event.target === this.#input && this.#isDocked && !this.#places.firstChild)
+      return this.#stepper.step(event.shiftKey ? -1 : 1);
+    /** @type {NodeListOf<HTMLElement>} */
+    const rows = this.querySelectorAll(".sheet-body button");
+    moveInList(event, this.#input, [...rows]);
+  }
+
   /** @param {Conv} conv */
   #title(conv) {
-    return fullTitle(this.chat, conv);
+    return conv === `u:${this.chat.me.value?.user}` ? t("Notes to yourself") : fullTitle(this.chat, conv);
   }
 
   #search() {
@@ -85,7 +100,10 @@ export class SearchSheet extends HTMLElement {
     this.#places.replaceChildren(...(this.detail.conv ? [] : this.#findPlaces(text)));
     this.#status.textContent = "";
     if (!isSearchable(text)) {
-      this.#messages.replaceChildren();
+      this.#stepper.show([]);
+      this.#messages.replaceChildren(
+        this.detail.conv ? emptyState("search", "", t("Type a word to find it in this chat.")) : "",
+      );
       return;
     }
     this.#timer = window.setTimeout(() => void this.#findMessages(text, turn), PAUSE_MS);
@@ -126,7 +144,7 @@ export class SearchSheet extends HTMLElement {
     return el(
       "button",
       { type: "button", class: "item", onclick: () => this.#open({ conv }) },
-      avatar({ title, id: conv.slice(2), avatar: image, size: 44, group: conv.startsWith("g:") }),
+      talkAvatar(this.chat, { conv, title, avatar: image, size: 44 }),
       el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }), el("small", {}, bdi(text))),
     );
   }
@@ -167,13 +185,14 @@ export class SearchSheet extends HTMLElement {
       missing = t("Without a connection, only messages on this device are found.");
     }
     if (isOver()) return;
-    this.#status.textContent =
+    this.#status.replaceChildren(
       missing ||
-      (hits.size >= PAGE
-        ? t("{count, plural, other {The newest # messages are shown.}}", { count: PAGE })
-        : hits.size || this.#places.firstChild
-          ? ""
-          : t("Nothing found for “{text}”.", { text }));
+        (hits.size >= PAGE
+          ? t("{count, plural, other {The newest # messages are shown.}}", { count: PAGE })
+          : hits.size || this.#places.firstChild
+            ? ""
+            : emptyState("search", "", t("Nothing found for “{text}”.", { text }))),
+    );
   }
 
   /** @param {string} user */
@@ -188,12 +207,9 @@ export class SearchSheet extends HTMLElement {
   #showHits(hits, text) {
     const words = wordsOf(text);
     const sorted = [...hits.values()].sort((a, b) => b.at - a.at);
-    this.#messages.replaceChildren(
-      ...section(
-        t("Messages"),
-        sorted.map((hit) => this.#found(hit, words)),
-      ),
-    );
+    const rows = sorted.map((hit) => this.#found(hit, words));
+    refill(this.#messages, ...section(this.detail.conv ? "" : t("Messages"), rows));
+    this.#stepper.show(rows);
   }
 
   /**
@@ -203,15 +219,11 @@ export class SearchSheet extends HTMLElement {
   #found({ conv, from, at, mid, text }, words) {
     const author = from === this.chat.me.value?.user ? t("You") : this.#nameOf(from);
     const title = this.detail.conv ? author : this.#title(conv);
+    const picture = this.chat.conversations.value.find((each) => each.conv === conv)?.avatar;
     return el(
       "button",
-      { type: "button", class: "item found", onclick: () => this.#open({ conv, mid }) },
-      avatar({
-        title,
-        id: this.detail.conv ? from : conv.slice(2),
-        size: 44,
-        group: !this.detail.conv && conv.startsWith("g:"),
-      }),
+      { type: "button", class: "item found", "data-for": mid ?? "", onclick: () => this.#open({ conv, mid }) },
+      this.detail.conv ? this.#authorAvatar(from) : talkAvatar(this.chat, { conv, title, avatar: picture, size: 44 }),
       el(
         "span",
         { class: "item-text" },
@@ -226,9 +238,17 @@ export class SearchSheet extends HTMLElement {
     );
   }
 
+  /** @param {string} user */
+  #authorAvatar(user) {
+    const hasPicture = !user.startsWith("~") && !isRequest(this.chat, `u:${user}`);
+    const picture = hasPicture ? this.chat.person(user).value.avatar : undefined;
+    return avatar({ title: this.#nameOf(user), id: user, avatar: picture, size: 44 });
+  }
+
   /** @param {{ conv: Conv, mid?: string }} place */
   #open(place) {
-    closeSheet(this);
+    if (this.#isDocked && place.mid !== undefined) this.#stepper.select(place.mid);
+    else closeSheet(this);
     emit(document.body, "open-talk", place);
   }
 }
@@ -241,7 +261,7 @@ customElements.define("search-sheet", SearchSheet);
 function section(title, rows) {
   return rows.length
     ? [
-        el("h3", { class: "heading", text: title }),
+        ...(title ? [el("h3", { class: "heading", text: title })] : []),
         el("ul", { class: "list" }, ...rows.map((row) => el("li", {}, row))),
       ]
     : [];

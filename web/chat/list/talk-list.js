@@ -10,6 +10,8 @@ import { unseen } from "../stories/inbox.js";
 import { RequestSection } from "./request-section.js";
 import { TalkRow } from "./talk-row.js";
 import { isUnread, UnreadFilter } from "./unread-filter.js";
+import { LinkState } from "./connection-state.js";
+import { emptyState, skeleton } from "../ui/placeholders.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
@@ -44,7 +46,11 @@ export class TalkList extends LiveElement {
   #suggested;
   /** Place below the conversations. */
   footer = el("div");
-  /** Its module loads after the list. */
+  #skeleton = skeleton("items", 8);
+  /** Whether the list has been up to date once. Until then, an empty one may still get chats. */
+  #isLoaded = false;
+  /** The modules of these two load after the list. */
+  #steps = document.createElement("first-steps");
   #stories = document.createElement("story-strip");
 
   connectedCallback() {
@@ -65,11 +71,19 @@ export class TalkList extends LiveElement {
       },
       icon("pen"),
     );
-    const header = el("header", { class: "bar" }, this.#ownAvatar, this.#back, this.#title, add, menuButton());
+    const header = el(
+      "header",
+      { class: "bar" },
+      this.#ownAvatar,
+      this.#back,
+      titleBlock(chat, this.#title),
+      add,
+      menuButton(),
+    );
     this.replaceChildren(
       header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search), this.#unread.element),
-      el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more),
+      el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more, this.#steps),
       this.footer,
     );
     this.#list.addEventListener("click", (event) => {
@@ -213,9 +227,11 @@ export class TalkList extends LiveElement {
     if (this.#unread.isOn && !this.#unread.element.hidden && !convs.size) more.push(this.#unread.empty);
     if (this.#filter) more.push(this.#searchEntry(), this.#peopleEntry());
     else if (!this.#archive && archived.length) more.push(this.#archiveEntry(archived));
-    if (!all.length && !this.#filter && this.chat.link.value.state === "live")
-      more.push(this.#empty(), this.#suggestions());
-    this.#more.replaceChildren(...more);
+    this.#isLoaded ||= this.chat.link.value.state === "live";
+    if (!all.length && !this.#filter)
+      more.push(...(this.#isLoaded ? [this.#empty(), this.#suggestions()] : [this.#skeleton]));
+    // Inserting the skeleton again would restart its delay.
+    if (more[0] !== this.#skeleton || !this.#skeleton.isConnected) this.#more.replaceChildren(...more);
   }
 
   #searchEntry() {
@@ -270,12 +286,10 @@ export class TalkList extends LiveElement {
 
   #empty() {
     const begin = () => emit(this, "open-sheet", { name: "new-talk" });
-    return el(
-      "div",
-      { class: "empty" },
-      icon("message"),
-      el("b", { text: t("No chats yet") }),
-      el("span", { text: t("Find someone by their user name, or invite a friend with your link.") }),
+    return emptyState(
+      "message",
+      t("No chats yet"),
+      t("Find someone by their user name, or invite a friend with your link."),
       el("button", { type: "button", class: "button primary", text: t("New chat"), onclick: begin }),
       el("button", {
         type: "button",
@@ -334,6 +348,19 @@ export class TalkList extends LiveElement {
   }
 }
 customElements.define("talk-list", TalkList);
+
+/** Returns the title with the state of the connection, and a button that connects at once. @param {Chat} chat @param {Node} title */
+function titleBlock(chat, title) {
+  const label = t("Try now");
+  const onclick = () => chat.reconnect();
+  return el(
+    "div",
+    { class: "list-title" },
+    title,
+    Object.assign(new LinkState(), { chat }),
+    el("button", { type: "button", class: "icon-button", title: label, "aria-label": label, onclick }, icon("refresh")),
+  );
+}
 
 function menuButton() {
   const button = el(

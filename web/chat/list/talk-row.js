@@ -2,7 +2,7 @@
 
 import { formatNumber, t, tNodes } from "../i18n/translation.js";
 import { unseen } from "../stories/inbox.js";
-import { avatar } from "../ui/avatar.js";
+import { talkAvatar } from "../ui/avatar.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { shortTime } from "../ui/dates.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
@@ -111,7 +111,7 @@ export class TalkRow extends LiveElement {
     const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? user.slice(1) : shortName(this.#chat, user));
     const tag = tagOf(this.#chat, this.conversation);
     const muted = mutedUntil > Date.now();
-    const image = avatar({ title, id: conv.slice(2), avatar: picture, group });
+    const image = talkAvatar(this.#chat, { conv, title, avatar: picture });
     image.classList.toggle("online", this.#online);
 
     const text = el("span", { class: "last" });
@@ -128,7 +128,8 @@ export class TalkRow extends LiveElement {
         const tick = labelled(name, label);
         tick.classList.add(last.state);
         text.append(tick);
-      } else if (group && !last.change) text.append(...authorPrefix(author === me ? t("You") : nameOf(author)));
+      } else if (group && !last.change)
+        text.append(el("span", {}, ...authorPrefix(author === me ? t("You") : nameOf(author))));
       text.append(el("bdi", {}, ...previewNodes(last, nameOf, me)));
     } else text.append(t("No messages yet"));
     this.showTime();

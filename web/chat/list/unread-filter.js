@@ -2,7 +2,7 @@
 
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
-import { icon } from "../ui/icon.js";
+import { emptyState } from "../ui/placeholders.js";
 
 /** @param {import("../../client/rookery.js").Conversation} conversation */
 export const isUnread = ({ unread, markedUnread }) => unread > 0 || !!markedUnread;
@@ -11,7 +11,7 @@ export class UnreadFilter {
   isOn = false;
   element = el("div", { class: "filters" });
   /** Shown in the place of an empty list. */
-  empty = el("div", { class: "empty" }, icon("ticks"), el("b", { text: t("No unread chats") }));
+  empty = emptyState("ticks", t("No unread chats"));
 
   /** @param {() => void} refresh Shows the list again. */
   constructor(refresh) {

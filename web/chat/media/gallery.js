@@ -12,6 +12,7 @@ import { webLinksIn } from "../messages/preview-card.js";
 import { showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
 import { locale, t } from "../i18n/translation.js";
+import { emptyState } from "../ui/placeholders.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
@@ -24,9 +25,9 @@ const PAGE = 200;
 const month = new Intl.DateTimeFormat(locale, { month: "long", year: "numeric" });
 
 const VIEWS = /** @type {const} */ ({
-  media: { label: t("Media"), empty: t("Photos and videos from this chat appear here.") },
-  files: { label: t("Files"), empty: t("Files from this chat appear here.") },
-  links: { label: t("Links"), empty: t("Links from this chat appear here.") },
+  media: { label: t("Media"), image: "photo", empty: t("Photos and videos from this chat appear here.") },
+  files: { label: t("Files"), image: "file", empty: t("Files from this chat appear here.") },
+  links: { label: t("Links"), image: "link", empty: t("Links from this chat appear here.") },
 });
 
 /** The newest pictures, and a button that opens the gallery. */
@@ -80,7 +81,7 @@ class Gallery extends LiveElement {
   #view = "media";
   #tabs = el("div", { class: "segments", role: "group", "aria-label": t("Show") });
   #content = el("div");
-  #end = el("p", { class: "note padded", role: "status" });
+  #end = el("div", { class: "note padded", role: "status" });
   /** Elements stay while older messages are added below them. @type {Map<string, HTMLElement>} */
   #entries = new Map();
   #isComplete = false;
@@ -153,7 +154,8 @@ class Gallery extends LiveElement {
         el("div", { class: this.#view === "media" ? "gallery-grid" : "list" }, ...entries),
       ]),
     );
-    if (this.#isComplete) this.#end.textContent = months.size ? "" : VIEWS[this.#view].empty;
+    const { image, empty } = VIEWS[this.#view];
+    if (this.#isComplete) this.#end.replaceChildren(months.size ? "" : emptyState(image, "", empty));
   }
 
   /** @param {Message} message */

@@ -237,14 +237,13 @@ export class MessageRow extends HTMLElement {
     const slowest = album.reduce((a, b) => (ORDER.indexOf(b.state) < ORDER.indexOf(a.state) ? b : a));
     const described = album.find((message) => mediaOf(message)?.text);
     const text = described && mediaOf(described)?.text;
+    const meta = metaNode(slowest, timed || !text, album.some(isUnencrypted));
+    const words = text && el("span", {}, ...textNodes(text, described.mentions, context.nameOf));
     return el(
       "div",
       { class: "text" },
       this.#media,
-      text
-        ? el("div", { class: "caption", dir: "auto" }, ...textNodes(text, described.mentions, context.nameOf))
-        : null,
-      metaNode(slowest, timed || !text, album.some(isUnencrypted)),
+      words ? el("div", { class: "caption", dir: "auto" }, words, meta) : meta,
     );
   }
 

@@ -1,10 +1,11 @@
-// Sheet that creates a group: its title and its members.
+// Sheet that creates a group: its picture, its title and its members.
 
 import { el, emit } from "../ui/element.js";
 import { PeoplePicker } from "./people-picker.js";
 import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { toastGroupError } from "./blocks.js";
 import { t } from "../i18n/translation.js";
+import { pictureButton } from "./picture-button.js";
 
 export class NewGroupSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -19,6 +20,15 @@ export class NewGroupSheet extends HTMLElement {
       autocomplete: "off",
       placeholder: t("Family, Friday football …"),
       autofocus: true,
+    });
+    let icon = "";
+    const picture = pictureButton({
+      chat,
+      title: "",
+      id: "",
+      group: true,
+      size: 72,
+      save: async (next) => (icon = next),
     });
     const create = el("button", { class: "button primary wide", text: t("Create group") });
     const picker = Object.assign(new PeoplePicker(), { chat, many: true });
@@ -39,9 +49,10 @@ export class NewGroupSheet extends HTMLElement {
             if (!isFilled(title)) return;
             create.disabled = true;
             try {
-              const { conv } = await chat.createGroup(title.value, [...picker.chosen.keys()]);
+              const talk = await chat.createGroup(title.value, [...picker.chosen.keys()]);
               closeSheet(this);
-              emit(document.body, "open-talk", { conv });
+              emit(document.body, "open-talk", { conv: talk.conv });
+              if (icon) await talk.update({ icon });
             } catch (error) {
               toastGroupError(chat, error);
             } finally {
@@ -52,7 +63,12 @@ export class NewGroupSheet extends HTMLElement {
         el(
           "div",
           { class: "sheet-body" },
-          el("div", { class: "inset" }, el("label", { class: "field" }, el("span", { text: t("Group name") }), title)),
+          el(
+            "div",
+            { class: "inset with-picture-button" },
+            picture,
+            el("label", { class: "field" }, el("span", { text: t("Group name") }), title),
+          ),
           picker,
         ),
         el("footer", { class: "sheet-foot" }, create),

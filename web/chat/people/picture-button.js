@@ -17,7 +17,7 @@ const FIELD = 280;
 
 /**
  * @param {{ chat: import("../../client/rookery.js").Chat, title: string, id: string, avatar?: string, group?: boolean,
- *   save: (avatar: string) => Promise<unknown> }} options `save` stores the field of the profile. Empty removes it.
+ *   size?: number, save: (avatar: string) => Promise<unknown> }} options `save` stores the field of the profile. Empty removes it.
  */
 export function pictureButton({ chat, save, avatar: now = "", ...about }) {
   const choose = () => chooseFiles("photo", ([file]) => file && void busyWith(change(file)));
@@ -35,7 +35,7 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
   const show = () => {
     button.ariaLabel = now ? t("Change photo") : t("Add a photo");
     button.replaceChildren(
-      avatar({ ...about, avatar: now, size: 112 }),
+      avatar({ size: 112, ...about, avatar: now }),
       el("span", { class: "camera" }, icon("camera")),
     );
   };

@@ -19,6 +19,7 @@ import { CodeCard } from "./code-card.js";
 import { recoveryErrorOf } from "./errors.js";
 import { recoverByCode, recoverByPasskey } from "./new-device.js";
 import { addPasskeySpare, removeSpare, replaceBackup } from "./spare-actions.js";
+import { skeleton } from "../ui/placeholders.js";
 
 /** @import { Calls, Chat, Device } from "../../client/rookery.js" */
 /** @import { Encryption, Spare, SpareNotice } from "../../e2ee/seal.js" */
@@ -41,7 +42,7 @@ export class BackupPage extends LiveElement {
   #error = el("p", { class: "error", role: "alert" });
 
   async connectedCallback() {
-    this.replaceChildren(el("p", { class: "note padded", text: t("Loading …") }));
+    this.replaceChildren(skeleton());
     const [isOn] = await Promise.all([takesBackups(this.chat), this.#loadAccount()]);
     this.#isOff = isOn === false;
     if (!this.isConnected) return;

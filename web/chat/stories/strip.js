@@ -42,13 +42,13 @@ export class StoryStrip extends LiveElement {
       const label = shortName(chat, person.user, title);
       return { ...person, stories: [], title: fullName(chat, person.user, title), label, picture };
     });
-    const shown = JSON.stringify([own, others]);
+    const hasChats = chat.conversations.value.some(({ request }) => !request);
+    const shown = JSON.stringify([own, others, hasChats]);
     if (shown === this.#shown) return;
     this.#shown = shown;
     const news = others.filter(({ isUnseen, isMuted }) => isUnseen && !isMuted).map(({ user }) => user);
     if (news.join() !== [...unseen.value].join()) unseen.set(new Set(news));
-    this.hidden = !own && !others.length;
-    if (this.hidden) return this.replaceChildren();
+    if (!own && !others.length) return this.replaceChildren(hasChats ? firstStoryButton() : "");
     const me = chat.me.value?.user ?? "";
     const { name, avatar: picture } = chat.person(me).value;
     const focused =
@@ -87,6 +87,21 @@ export class StoryStrip extends LiveElement {
   }
 }
 customElements.define("story-strip", StoryStrip);
+
+/** Returns the low row that stands for the stories while there are none. */
+function firstStoryButton() {
+  return el(
+    "button",
+    { type: "button", class: "item", onclick: () => emit(document.body, "new-story") },
+    icon("add"),
+    el(
+      "span",
+      { class: "item-text" },
+      el("b", { text: t("Post a story") }),
+      el("small", { text: t("Visible for 24 hours") }),
+    ),
+  );
+}
 
 /**
  * @param {string} title

@@ -1,4 +1,4 @@
-// Pictures of people and groups: an image if there is one, else initials on a colour that is computed from the name.
+// Pictures of people and groups: an image if there is one, else initials or a glyph on a colour of their own.
 
 import { el, emit } from "./element.js";
 import { icon } from "./icon.js";
@@ -55,14 +55,19 @@ const TINTS = [
 ];
 
 /**
- * @param {{ title: string, id: string, avatar?: string, size?: number, group?: boolean }} of
+ * @param {{ title: string, id: string, avatar?: string, size?: number, group?: boolean, glyph?: string }} of
  *   `id` is the user name or the group's id: the colour stays the same when the title changes.
  * @returns {HTMLSpanElement}
  */
-export function avatar({ title, id, avatar: image, size, group }) {
+export function avatar({ title, id, avatar: image, size, group, glyph }) {
   const [light, dark] = TINTS[tintOf(id)] ?? [];
-  const letters = initials(title);
-  const picture = el("span", { class: "avatar", "aria-hidden": "true" }, letters || icon(group ? "group" : "person"));
+  const letters = glyph ? "" : group ? firstEmoji(title) : initials(title);
+  const content = letters || icon(glyph ?? (group ? "group" : "person"));
+  const picture = el(
+    "span",
+    { class: group && letters ? "avatar with-emoji" : "avatar", "aria-hidden": "true" },
+    content,
+  );
   picture.style.setProperty("--tint-light", light ?? "");
   picture.style.setProperty("--tint", dark ?? "");
   if (size) picture.style.setProperty("--size", `${size}px`);
@@ -83,6 +88,17 @@ export function avatar({ title, id, avatar: image, size, group }) {
 }
 
 /**
+ * Returns the picture of a conversation. The user's notes have a bookmark.
+ *
+ * @param {import("../../client/rookery.js").Chat} chat
+ * @param {{ conv: string, title: string, avatar?: string, size?: number }} of
+ */
+export function talkAvatar(chat, { conv, ...about }) {
+  const notes = conv === `u:${chat.me.value?.user}` && { avatar: undefined, glyph: "bookmark" };
+  return avatar({ ...about, id: conv.slice(2), group: conv.startsWith("g:"), ...notes });
+}
+
+/**
  * Number of the colour that belongs to a user or group, 0 to 8. `.tint-3` colours a name in a group.
  *
  * @param {string} id
@@ -94,6 +110,12 @@ export function tintOf(id) {
 }
 
 /** @param {string} title */
+function firstEmoji(title) {
+  const index = title.search(/\p{Emoji_Presentation}|\p{Emoji}\uFE0F/u);
+  return index < 0 ? undefined : new Intl.Segmenter().segment(title).containing(index)?.segment;
+}
+
+/** @param {string} title */
 function initials(title) {
   // `names.js` can add the user name.
   const words = title
@@ -101,7 +123,9 @@ function initials(title) {
     .trim()
     .split(/[\s._-]+/u)
     .filter((word) => /[\p{L}\p{N}]/u.test(word));
-  const first = words.length > 1 ? [words[0], words[words.length - 1]] : words;
+  // Two Arabic letters would join and read as a word.
+  const hasTwo = words.length > 1 && !/\p{Script=Arabic}/u.test(title);
+  const first = hasTwo ? [words[0], words.at(-1)] : words.slice(0, 1);
   return first
     .map((word) => (word ?? "").match(/[\p{L}\p{N}]/u)?.[0] ?? "")
     .join("")

@@ -30,7 +30,7 @@ export function showPage(sheet, title, back, ...content) {
     icon("back"),
   );
   sheet.replaceChildren(
-    el("header", { class: "bar" }, button, el("h2", { text: title })),
+    el("div", { class: "bar" }, button, el("h2", { text: title })),
     el("div", { class: "sheet-body" }, ...content),
   );
   button.focus({ preventScroll: true });

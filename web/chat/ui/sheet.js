@@ -3,6 +3,7 @@
 import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 import { icon } from "./icon.js";
+import { canDock, dock } from "./side-column.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../i18n/translation.js").Part} Part */
@@ -18,13 +19,14 @@ import { icon } from "./icon.js";
 export function openSheet(chat, detail) {
   const content = Object.assign(document.createElement(`${detail.name}-sheet`), { chat, detail });
   const dialog = el("dialog", { class: "sheet" }, content);
-  dialog.addEventListener("click", (event) => event.target === dialog && dialog.close());
+  dialog.addEventListener("click", (event) => event.target === dialog && dialog.matches(":modal") && dialog.close());
   dialog.addEventListener("close", () => {
     // The element stays until the movement of the dialog has ended.
     setTimeout(() => dialog.remove(), 250);
   });
   document.body.append(dialog);
-  dialog.showModal();
+  if (canDock(detail.name)) dock(dialog);
+  else dialog.showModal();
   return dialog;
 }
 
@@ -81,7 +83,7 @@ export function sheetBar(title, ...buttons) {
     },
     icon("close"),
   );
-  return el("header", { class: "bar" }, close, el("h2", { text: title }), ...buttons);
+  return el("div", { class: "bar" }, close, el("h2", { text: title }), ...buttons);
 }
 
 /**
