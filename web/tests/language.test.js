@@ -297,7 +297,7 @@ async function visitGroup(ann, visit) {
 
 async function visitGroupCall(ann, bob) {
   await click(bob, /λίμνη/, "link");
-  await choose(bob, "Start a call", "Voice call");
+  await click(bob, "Voice call");
   await click(ann, "Decline");
   await click(ann, /Join the call/);
   await click(bob, "Mute");

@@ -1,0 +1,140 @@
+// Layout: the third column, skeletons, empty states, and the state of the connection.
+
+import assert from "node:assert/strict";
+import { photo } from "../support/attachments.js";
+import { AXE, checkAccessibility } from "../support/axe.js";
+import { browserTest, enterPassword, messages, ready, say, UNREACHABLE } from "../support/browser.js";
+import { eventually } from "../support/eventually.js";
+
+const PHONE = { width: 390, height: 800 };
+
+const button = (within, name) => within.getByRole("button", { name, exact: true });
+
+async function openPage(visit) {
+  const context = await visit.profile();
+  await context.addInitScript({ path: AXE });
+  const page = await context.newPage();
+  await page.goto(visit.url);
+  return page;
+}
+
+browserTest("info and search stay beside a usable chat, until the window is too narrow", async (visit) => {
+  const ann = await visit.register(await openPage(visit), "Ann");
+  const bob = await visit.plainClient("Bob");
+  const group = await bob.createGroup("Choir 🎵", [visit.user("ann")]);
+  for (let line = 0; line < 30; line++) await group.send(line % 10 ? "La" : `Verse ${line}`);
+  await ann.getByRole("link", { name: /Choir/ }).click();
+  await messages(ann).getByText("Verse 20").waitFor();
+  assert.equal(await ann.locator(".identity .avatar").innerText(), "🎵");
+
+  await ann.locator(".identity").click();
+  const info = ann.getByRole("dialog", { name: "Group info" });
+  const [column, chat] = [await info.boundingBox(), await ann.getByRole("main").boundingBox()];
+  assert.equal(chat.x + chat.width, column.x);
+  await say(ann, "Bravo");
+  await messages(ann).getByText("Bravo").waitFor();
+  await checkAccessibility(ann, "info column");
+  await button(info, "Media, files and links").click();
+  await info.getByText("Photos and videos from this chat appear here.").waitFor();
+  await ann.keyboard.press("Escape");
+  await button(info, "Search").click();
+
+  const search = ann.getByRole("dialog", { name: "Search in" });
+  await search.getByRole("searchbox").fill("verse");
+  await search.getByText("3 results").waitFor();
+  for (const [step, position, text] of [
+    [() => ann.keyboard.press("Enter"), "1 of 3", "Verse 20"],
+    [() => ann.keyboard.press("Enter"), "2 of 3", "Verse 10"],
+    [() => button(search, "Previous result").click(), "1 of 3", "Verse 20"],
+    [() => button(search, "Previous result").click(), "3 of 3", "Verse 0"],
+    [() => button(search, "Next result").click(), "1 of 3", "Verse 20"],
+    [() => search.getByText("Verse 0").click(), "3 of 3", "Verse 0"],
+  ]) {
+    await step();
+    await search.getByText(position).waitFor();
+    await eventually(() => isInView(messages(ann).getByText(text)));
+  }
+  await eventually(() => isInView(messages(ann).locator(".avatar").last()));
+  await checkAccessibility(ann, "search column");
+
+  await ann.setViewportSize(PHONE);
+  await ann.locator("dialog:modal").getByText("Verse 10").click();
+  await search.waitFor({ state: "detached" });
+  await button(ann, "Start a call").click();
+  await ann.getByRole("menuitem", { name: "Voice call" }).click();
+  await button(ann, "Hang up").click();
+});
+
+/** Whether an element is within the visible part of the messages. */
+const isInView = (locator) =>
+  locator.evaluate((element) => {
+    const [own, area] = [element, element.closest(".scroll")].map((each) => each.getBoundingClientRect());
+    return own.top >= area.top && own.bottom <= area.bottom;
+  });
+
+browserTest("a new user gets first steps, and gives a new group its picture", async (visit) => {
+  const ann = await visit.register(await openPage(visit), "Ann");
+  const steps = ann.getByRole("group", { name: "Get started" });
+  const choosePicture = async () => {
+    const [chooser] = await Promise.all([ann.waitForEvent("filechooser"), button(ann, "Add a photo").click()]);
+    await chooser.setFiles([await photo(ann, "red")]);
+    await button(ann, "Use photo").click();
+    await button(ann, "Change photo").waitFor();
+  };
+  await steps.waitFor();
+  await ann.getByText("No chats yet").waitFor();
+  await checkAccessibility(ann, "empty states");
+  await button(steps, "Choose a profile picture").click();
+  await choosePicture();
+  await steps.getByRole("button", { name: /picture Completed/ }).waitFor();
+  for (const name of ["Back", "Close"]) await button(ann, name).click();
+  await button(steps, "Dismiss").click();
+  await ann.reload();
+  await ready(ann);
+  await button(ann, "New chat").click();
+  assert.equal(await steps.count(), 0);
+
+  await button(ann, "New group").click();
+  await choosePicture();
+  await ann.getByLabel("Group name").fill("Team 2");
+  await button(ann, "Create group").click();
+  await ann.locator(".identity img").waitFor();
+  await ann.getByRole("button", { name: "Post a story" }).waitFor();
+
+  await ann.locator(".identity").click();
+  await ann.getByRole("dialog", { name: "Group info" }).waitFor();
+  await ann.keyboard.press("Escape");
+  await ann.locator("group-sheet").waitFor({ state: "detached" });
+});
+
+browserTest(
+  "skeletons stand for chats and messages, and the header tells of the connection",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.plainClient("Bob")]);
+    await ann.talk(`u:${bob.user}`).send("Hello Bob");
+    const page = await openPage(visit);
+    let release = () => {};
+    const released = new Promise((resolve) => (release = resolve));
+    let isHeld = true;
+    await page.routeWebSocket(/./, (socket) => (isHeld ? socket.close() : socket.connectToServer()));
+    await page.route("**/v1/conversations**", (route) => released.then(() => route.continue()));
+    await page.goto(`${visit.url}/chat/#u:${bob.user}`);
+    await page.reload();
+    await enterPassword(page, ann.user);
+    const state = page.getByRole("banner").getByRole("status");
+    await state.getByText(/Connecting|No connection/).waitFor();
+    await page.locator("talk-list .skeleton").waitFor();
+    await page.locator("message-list .skeleton").waitFor();
+    const { height } = await page.getByRole("banner").boundingBox();
+    assert.equal(await page.locator("link-line.shown").count(), 0);
+    await checkAccessibility(page, "skeletons");
+
+    isHeld = false;
+    release();
+    await page.locator("talk-list").evaluate(({ chat }) => chat.reconnect());
+    await messages(page).getByText("Hello Bob").waitFor();
+    await eventually(async () => (await page.locator(".skeleton:visible, link-state > *").count()) === 0);
+    assert.equal((await page.getByRole("banner").boundingBox()).height, height);
+  },
+  { allowed: UNREACHABLE },
+);
