@@ -70,6 +70,7 @@ async function sendMessage(from, to, text) {
 /** Returns a screen as an element `img`. @param {Page} page @param {string} frame Class in `STYLE`. */
 async function imageOf(page, frame) {
   await page.mouse.move(0, 0);
+  await page.locator(".toast").evaluateAll((toasts) => toasts.forEach((toast) => toast.remove()));
   const bytes = await page.screenshot({ animations: "disabled" });
   return `<img class="${frame}" src="data:image/png;base64,${bytes.toString("base64")}">`;
 }
