@@ -4,7 +4,7 @@ import { hasAll, wordsOf } from "../../client/search.js";
 import { t } from "../i18n/translation.js";
 import { avatar, talkAvatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
-import { bdi, el, emit } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { authorPrefix } from "../messages/message-nodes.js";
@@ -21,7 +21,8 @@ import { HitStepper } from "./hit-stepper.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("../../client/rookery.js").Message} Message */
-/** @typedef {{ conv: Conv, from: string, at: number, mid?: string, text: string }} Hit */
+/** @typedef {{ conv: Conv, from: string, at: number, mid?: string, text: string, expiresAt?: number }} Hit */
+/** @typedef {import("../../client/data.js").Change} Change */
 
 /** Found messages that are shown at once. */
 const PAGE = 50;
@@ -30,7 +31,7 @@ const PAUSE_MS = 150;
 /** Further time after which the cluster is asked. */
 const LONG_PAUSE_MS = 350;
 
-export class SearchSheet extends HTMLElement {
+export class SearchSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
   /** `conv`: searches only there. `words`: entered at the beginning. @type {{ conv?: Conv, words?: string }} */
@@ -51,6 +52,8 @@ export class SearchSheet extends HTMLElement {
   #older = /** @type {any} */ (undefined);
   /** Number of the search whose results are shown. */
   #turn = 0;
+  /** Found messages by their ids. @type {Map<string | undefined, Hit>} */
+  #hits = new Map();
 
   connectedCallback() {
     const { conv, words = "" } = this.detail;
@@ -68,9 +71,28 @@ export class SearchSheet extends HTMLElement {
       el("div", { class: "sheet-body" }, this.#places, this.#messages, this.#status),
     );
     this.#search();
+    this.#followDeletions();
   }
 
+  /** The results stay open beside a chat, so they must lose the texts that are deleted, edited or disappear. */
+  #followDeletions() {
+    const chat = /** @type {import("../../client/chat.js").Client} */ (this.chat);
+    this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
+      const isPurged = changes.some(({ table }) => table === "purges");
+      const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row?.kind === ".edit" ? row.reply_to : []));
+      if (isPurged || mids.length) this.#older = new OlderMessages(chat, this.detail.conv);
+      if (isPurged || mids.some((mid) => this.#hits.has(mid))) this.#search();
+    });
+    this.repeat(1_000, () => {
+      if (![...this.#hits.values()].some(({ expiresAt = Infinity }) => expiresAt <= Date.now())) return;
+      this.#older = new OlderMessages(chat, this.detail.conv);
+      this.#search();
+    });
+  }
+
+  /** @override */
   disconnectedCallback() {
+    super.disconnectedCallback();
     clearTimeout(this.#timer);
     this.#turn++;
   }
@@ -96,6 +118,7 @@ export class SearchSheet extends HTMLElement {
   #search() {
     const text = this.#input.value.trim();
     const turn = ++this.#turn;
+    this.#hits = new Map();
     clearTimeout(this.#timer);
     this.#places.replaceChildren(...(this.detail.conv ? [] : this.#findPlaces(text)));
     this.#status.textContent = "";
@@ -157,14 +180,13 @@ export class SearchSheet extends HTMLElement {
     const { chat } = this;
     const me = chat.me.value?.user ?? "";
     const isOver = () => turn !== this.#turn;
-    /** @type {Map<string | undefined, Hit>} */
-    const hits = new Map();
+    const hits = this.#hits;
     for await (const message of chat.search(text, this.detail.conv)) {
       if (isOver()) return;
       const { conv, from, at, mid } = asWritten(message);
       const beginning = preview(message, (user) => this.#nameOf(user), me);
       const shown = hasAll(beginning, wordsOf(text)) ? beginning : writtenText(message) || beginning;
-      hits.set(mid, { conv, from, at, mid, text: shown });
+      hits.set(mid, { conv, from, at, mid, text: shown, expiresAt: message.expiresAt });
       if (hits.size === PAGE) break;
     }
     if (isOver()) return;

@@ -22,7 +22,8 @@ browserTest("info and search stay beside a usable chat, until the window is too 
   const ann = await visit.register(await openPage(visit), "Ann");
   const bob = await visit.plainClient("Bob");
   const group = await bob.createGroup("Choir 🎵", [visit.user("ann")]);
-  for (let line = 0; line < 30; line++) await group.send(line % 10 ? "La" : `Verse ${line}`);
+  const lines = [];
+  for (let line = 0; line < 30; line++) lines.push(await group.send(line % 10 ? "La" : `Verse ${line}`));
   await ann.getByRole("link", { name: /Choir/ }).click();
   await messages(ann).getByText("Verse 20").waitFor();
   assert.equal(await ann.locator(".identity .avatar").innerText(), "🎵");
@@ -56,6 +57,13 @@ browserTest("info and search stay beside a usable chat, until the window is too 
   }
   await eventually(() => isInView(messages(ann).locator(".avatar").last()));
   await checkAccessibility(ann, "search column");
+
+  await group.erase(lines[20]);
+  await search.getByText("Verse 20").waitFor({ state: "detached" });
+  await messages(ann).getByText("Verse 0").click({ button: "right" });
+  await ann.getByRole("menuitem", { name: "Delete for me" }).click();
+  await button(ann, "Delete").click();
+  await search.getByText("1 result").waitFor();
 
   await ann.setViewportSize(PHONE);
   await ann.locator("dialog:modal").getByText("Verse 10").click();
