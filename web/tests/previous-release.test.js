@@ -57,7 +57,7 @@ const liveToken = (page) =>
 async function safetyNumber(page) {
   await page.getByRole("button", { name: "Messages are end-to-end encrypted" }).click();
   const number = await page.getByRole("group", { name: "Safety number" }).innerText();
-  await page.getByRole("button", { name: "Back" }).click();
+  await page.getByRole("button", { name: "Back", exact: true }).click();
   await page.getByRole("button", { name: "Close" }).click();
   return number;
 }
@@ -71,6 +71,14 @@ async function download(page, name) {
   return Buffer.concat(await (await saved.createReadStream()).toArray()).toString();
 }
 
+/** The list of calls needs an index, which the storage of the previous release lacks. @param {Page} page */
+async function findMissedCall(page) {
+  await page.getByRole("button", { name: "Menu", exact: true }).click();
+  await page.getByRole("menuitem", { name: "Calls" }).click();
+  await page.getByRole("list", { name: "Calls" }).getByText("Missed voice call").waitFor();
+  await page.getByRole("button", { name: "Close" }).click();
+}
+
 browserTest(
   "profiles of the previous release keep their keys, history and files, and write with new accounts",
   async (visit) => {
@@ -80,7 +88,9 @@ browserTest(
     await ann.evaluate(
       async (conv) => {
         const file = new File(["The plan of the wolpertinger"], "plan.txt", { type: "text/plain" });
-        await /** @type {any} */ (document.querySelector("talk-list")).chat.talk(conv).sendFile(file);
+        const talk = /** @type {any} */ (document.querySelector("talk-list")).chat.talk(conv);
+        await talk.send({ kind: "call", body: '{"outcome":"missed"}' });
+        await talk.sendFile(file);
       },
       `u:${visit.user("bob")}`,
     );
@@ -105,6 +115,7 @@ browserTest(
     assert.equal(await download(bob, "plan.txt"), "The plan of the wolpertinger");
     assert.equal(await safetyNumber(bob), number);
     assert.equal(await bob.evaluate(async () => (await caches.keys()).length), 1);
+    await findMissedCall(bob);
 
     // No service worker serves the tab of a first visit, and the nodes no longer have its modules.
     await ann.getByRole("button", { name: "Settings" }).click();
