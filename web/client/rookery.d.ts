@@ -328,6 +328,8 @@ export interface Talk {
    * as often as the protocol allows.
    */
   write(text: string): void;
+  /** Stored draft, also of a conversation that is not in the list yet. */
+  readonly draft: string;
   /** `mid` of the message that the draft answers. The application sets and clears it, and this device stores it. */
   draftReplyTo: string | undefined;
 }

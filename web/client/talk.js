@@ -433,6 +433,10 @@ export class Talk extends History {
     if (!this.chat.requests.has(this.conv)) this.#reportTyping(text);
   }
 
+  get draft() {
+    return this.chat.tables.drafts.get(this.conv) ?? "";
+  }
+
   get draftReplyTo() {
     return this.chat.tables.replies.get(this.conv);
   }

@@ -140,9 +140,9 @@ export class ComposeBox extends LiveElement {
       );
     }
     let knownDraft = "";
-    this.watch(this.chat.conversations, (list) => {
-      const draft = list.find(({ conv }) => conv === talk.conv)?.draft ?? "";
-      // Only a change counts: the stored draft lags behind the input, and a new chat is not in the list.
+    this.watch(this.chat.conversations, () => {
+      const { draft } = talk;
+      // Only a change counts: the stored draft lags behind the input.
       if (draft === knownDraft || this.#about?.edit) return;
       knownDraft = draft;
       // Another tab can change the draft. While the user types here, this input is right.

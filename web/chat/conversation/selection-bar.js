@@ -51,6 +51,9 @@ export class SelectionBar extends LiveElement {
     for (const name of ["click", "keydown"]) this.#list.addEventListener(name, (event) => this.#choose(event), options);
     for (const name of ["pointerdown", "contextmenu", "dblclick"])
       this.#list.addEventListener(name, (event) => event.stopPropagation(), options);
+    // Android's Back key ends the selection, and does not leave the chat.
+    const { CloseWatcher } = /** @type {any} */ (window);
+    if (CloseWatcher) new CloseWatcher({ signal: this.#end.signal }).addEventListener("close", () => this.#close());
     this.#list.classList.add("selecting");
     this.#observer.observe(this.#list, { childList: true, subtree: true });
     this.watch(this.#context.talk.messages, () => this.#show());

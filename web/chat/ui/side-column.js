@@ -20,14 +20,18 @@ export function dock(dialog) {
   dialog.ariaLabel = dialog.querySelector("h2")?.textContent ?? null;
   dialog.show();
   const wide = matchMedia(WIDE);
-  wide.onchange = () => {
+  const undock = () => {
     if (wide.matches || !dialog.open || hasModal()) return;
     dialog.classList.remove("docked");
     // `close()` would end the sheet, with all that the user has entered.
     dialog.removeAttribute("open");
     dialog.showModal();
   };
+  wide.onchange = undock;
+  // The window can have become narrow while another dialog was open.
+  document.addEventListener("close", undock, true);
   dialog.addEventListener("close", () => {
+    document.removeEventListener("close", undock, true);
     wide.onchange = null;
     if (dialog.matches(".docked")) dialog.remove();
   });
