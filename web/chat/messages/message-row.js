@@ -444,14 +444,16 @@ function isForwarded({ client }) {
 }
 
 /**
- * Time and check marks. They stand in the last bubble of a minute. For the others, the mouse and the menu show them.
+ * Time and check marks. They stand in the last bubble of a minute, and beside marks such as a star. For the others, the
+ * mouse and the menu show them.
  *
  * @param {Message} message
  * @param {boolean} timed
  * @param {boolean} [unencrypted] Whether the row has clear text, although its conversation is encrypted.
  */
 function metaNode(message, timed, unencrypted = isUnencrypted(message)) {
-  const meta = el("span", { class: timed || unencrypted ? "meta" : "meta aside unseen" });
+  const hasMark = unencrypted || message.starred || message.edited;
+  const meta = el("span", { class: timed || hasMark ? "meta" : "meta aside unseen" });
   if (unencrypted) meta.append(labelled("lock-open", t("Not encrypted")));
   if (message.starred) meta.append(labelled("star", t("Starred")));
   if (message.expiresAt && !message.erased) meta.append(labelled("timer", t("Disappears")));

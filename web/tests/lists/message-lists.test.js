@@ -82,6 +82,7 @@ browserTest("messages are examined, pinned, forwarded together, and found again 
   await showPeople(ann, talk);
   await pinAndForward(ann, talk);
   await choose(ann, "Milk", "Star");
+  await row(ann, "Milk").locator(".meta:not(.aside)").getByRole("img", { name: "Starred" }).waitFor();
   await talk.send({ kind: "call", body: '{"outcome":"missed"}' });
   await row(ann, "Missed voice call").waitFor();
   for (const [name, text] of Object.entries({ "Starred messages": "Milk", Calls: "Missed voice call" })) {
