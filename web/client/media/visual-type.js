@@ -5,6 +5,11 @@ const TYPES = new Map([
   ...["heic", "heif", "avif", "webp", "dng", "jpeg", "png", "gif", "tiff"].map(
     (end) => /** @type {[string, string]} */ ([end, `image/${end}`]),
   ),
+  ...["arw", "cr2", "cr3", "nef", "orf", "raf", "rw2"].map(
+    (end) => /** @type {[string, string]} */ ([end, "image/x-raw"]),
+  ),
+  ["hif", "image/heif"],
+  ["tif", "image/tiff"],
   ["jpg", "image/jpeg"],
   ["webm", "video/webm"],
   ["m4v", "video/mp4"],
@@ -12,6 +17,8 @@ const TYPES = new Map([
   ["mov", "video/quicktime"],
   ["mkv", "video/x-matroska"],
   ["3gp", "video/3gpp"],
+  ["mts", "video/mp2t"],
+  ["m2ts", "video/mp2t"],
   ["avi", "video/x-msvideo"],
 ]);
 

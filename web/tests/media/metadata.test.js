@@ -116,6 +116,16 @@ test("a location that may remain is reported", async () => {
   }
 });
 
+test("files of cameras without a media type are reported, too", async () => {
+  const raw = Buffer.concat([CLIP.buffer.subarray(0, 8), Buffer.from("crx "), CLIP.buffer.subarray(12)]);
+  for (const file of [
+    new File([raw], "A.CR3"),
+    new File(["II*\0 raw picture"], "B.NEF"),
+    new File(["G".repeat(376)], "C.MTS"),
+  ])
+    assert.equal((await prepareFile(file)).mayHaveLocation, true, file.name);
+});
+
 test("a file that is cut off anywhere never passes with its location", async () => {
   for (const { buffer, place } of [CLIP, HEIC])
     for (let end = 0; end < buffer.length; end++)

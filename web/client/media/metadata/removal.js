@@ -8,7 +8,8 @@ import { matroskaEdits } from "./matroska.js";
 
 /** Formats by the first bytes of their files. Names and media types are often wrong. */
 const FORMATS = [
-  { start: /^.{4}(ftyp|moov|mdat|wide)/s, editsOf: isoMediaEdits },
+  // Canon's raw pictures (`crx`) cannot be decoded without their metadata.
+  { start: /^.{4}(ftyp(?!crx)|moov|mdat|wide)/s, editsOf: isoMediaEdits },
   { start: /^.E\xdf\xa3/s, editsOf: matroskaEdits },
   { start: /^\xff\xd8\xff/, editsOf: jpegEdits },
   { start: /^GIF8/, editsOf: gifEdits },
