@@ -154,7 +154,8 @@ async fn no_message_overtakes_a_temporarily_refused_one() {
 async fn a_connection_with_too_many_refusals_closes() {
     let node = node(|limits| limits.frames_per_second = 0);
     let client = node.open().await;
-    *node.model.refusal.lock().unwrap() = Some(Refusal::MailboxFull);
+    // The node remembers this refusal for a minute. Others can expire during the test.
+    *node.model.refusal.lock().unwrap() = Some(Refusal::Upgrading);
     let (mut write, mut read) = client.0.split();
     let write = async {
         for n in 0..REFUSED_MAX + 100 {
@@ -171,10 +172,10 @@ async fn a_connection_with_too_many_refusals_closes() {
     let read = async {
         let mut refused = 0;
         loop {
-            match timeout(PATIENCE, read.next()).await.expect("in time") {
+            match read.next().await {
                 Some(Ok(Message::Text(text))) => {
                     assert!(
-                        text.contains("mailbox_full"),
+                        text.contains("unavailable"),
                         "the refused messages were not repeated, so none may be accepted: {text}"
                     );
                     refused += 1;
@@ -185,7 +186,8 @@ async fn a_connection_with_too_many_refusals_closes() {
             }
         }
     };
-    let ((), result) = tokio::join!(write, read);
+    let ((), result) =
+        timeout(PATIENCE, async { tokio::join!(write, read) }).await.expect("in time");
     assert_eq!(result, (REFUSED_MAX + 1, 4009));
 }
 
